@@ -1,9 +1,7 @@
 //! One replicated database on this node.
-//!
-//! Invariants:
-//! 1. Proposals reach the library in the order in which the store has admitted them.
-//! 2. The store admits while this node leads and everything before is applied; if one proposal is refused, it stops, since what comes behind
-//!    rests on that, and begins again.
+
+mod lead;
+pub(crate) mod retention;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -11,54 +9,60 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use bonsaidb_store::{Proposal, Replica, Store};
-use futures_util::StreamExt;
+use bonsaidb_store::{Replica, Store};
 use openraft::async_runtime::WatchReceiver;
-use openraft::{ChangeMembers, Config, Instant, ServerState, SnapshotPolicy};
-use tokio::sync::{Notify, mpsc, oneshot};
-use tokio::task::JoinHandle;
-use tokio::time::{sleep, timeout};
+use openraft::{ChangeMembers, Config, Instant, SnapshotPolicy};
+use tokio::sync::{Mutex, Notify, mpsc};
+use tokio::task::JoinSet;
+use tokio::time::sleep;
 
+use self::lead::{Lead, may_campaign};
 use crate::member::{MemberList, Membership};
-use crate::mesh::{Mesh, Purpose, Stream};
+use crate::mesh::{Mesh, Purpose};
+use crate::raft::transport::{Messages, Transport};
 use crate::raft::{self, Current, Data, LogStore, Machine, Network, Own, Raft, Writer};
 use crate::{Member, NodeId};
 
 /// How often it is looked whether a node that is to lead can do so.
 const LOOK: Duration = Duration::from_millis(1);
-/// For how long a node that is to lead may take to apply what is agreed on, before it looks again who leads.
-const APPLIED: Duration = Duration::from_secs(1);
 /// How many entries a node may lack when it gets a vote.
 const CLOSE: u64 = 100;
-/// How many bytes of entries a node keeps for others that lack some, and at most. Whoever lacks more gets a copy.
-const KEPT_BYTES: usize = 16 << 20;
-const KEPT_BYTES_MAX: usize = 64 << 20;
 /// When a change of members is tried again.
 const CHANGE_AGAIN: Duration = Duration::from_millis(500);
-/// How many write sets go to the library at once.
-const BATCH: usize = 1_024;
 
 /// A group that this node is in.
 pub(crate) struct Group {
     raft: Raft,
     current: Current,
-    tasks: [JoinHandle<()>; 2],
+    lead: Arc<Lead>,
+    tasks: Mutex<JoinSet<()>>,
     /// Whether members are being changed.
     is_changing: AtomicBool,
-    /// Whether this node is to lead, whoever does now.
-    is_wanted: Arc<AtomicBool>,
-    /// Whether it has failed, for example on a full disk.
-    is_over: Arc<AtomicBool>,
+    /// Ends the streams that are being answered.
+    stopped: Notify,
+    /// Ends the transfer of a copy when another one begins.
+    superseded: Notify,
 }
 
 /// What all groups of a node have in common.
-#[derive(Clone)]
-pub(crate) struct Shared {
+pub(crate) struct Shared<T = Mesh> {
     pub node: NodeId,
     pub store: Store,
-    pub mesh: Arc<Mesh>,
+    pub mesh: Arc<T>,
     pub writer: Writer,
     pub own: Own,
+}
+
+impl<T> Clone for Shared<T> {
+    fn clone(&self) -> Self {
+        Self {
+            node: self.node,
+            store: self.store.clone(),
+            mesh: Arc::clone(&self.mesh),
+            writer: self.writer.clone(),
+            own: Arc::clone(&self.own),
+        }
+    }
 }
 
 /// Why members cannot be changed at the moment. What the library says is about its own terms.
@@ -68,19 +72,15 @@ fn refused(error: impl std::fmt::Display) -> io::Error {
     io::Error::other("another change is under way, or another node leads by now: try again")
 }
 
-enum Said {
-    Proposal(Proposal),
-    /// Told when everything before has reached the library.
-    Barrier(oneshot::Sender<()>),
-}
-
-/// The greater election timeout is also for how long a leader that was cut off may believe that it leads.
-fn config() -> io::Result<Arc<Config>> {
+/// The greater election timeout is also for how long a leader that was cut off may believe that it leads. Followers wait for that
+/// lease and then for their timeout, so an election begins 0.9 to 1.2 s after the last message of a leader.
+fn config(may_campaign: bool) -> io::Result<Arc<Config>> {
     let config = Config {
         cluster_name: "bonsaidb".to_owned(),
         heartbeat_interval: 150,
-        election_timeout_min: 500,
-        election_timeout_max: 1_000,
+        election_timeout_min: 300,
+        election_timeout_max: 600,
+        enable_elect: may_campaign,
         // It is decided elsewhere which entries are given up.
         snapshot_policy: SnapshotPolicy::Never,
         max_in_snapshot_log_to_keep: 0,
@@ -101,16 +101,29 @@ fn config() -> io::Result<Arc<Config>> {
 
 impl Group {
     /// Begins to replicate a database, which the store has as a replicated one.
-    pub async fn start(shared: &Shared, id: u64, database: &str) -> io::Result<Self> {
-        let (sender, said) = mpsc::unbounded_channel();
-        let proposals = sender.clone();
-        let propose = move |proposal| _ = proposals.send(Said::Proposal(proposal));
-        let current = Current::open(&shared.store, database, propose).map_err(io::Error::other)?;
-        let applied = Arc::new(Notify::new());
+    /// This node does not campaign while the term of its last entry is below `first_term`.
+    ///
+    /// Fails as long as the disk has no room for what an earlier run of the group has left.
+    pub async fn start(
+        shared: &Shared<impl Transport>,
+        id: u64,
+        database: &str,
+        first_term: u64,
+    ) -> io::Result<Self> {
+        let (proposals, proposed) = mpsc::unbounded_channel();
+        let sender = proposals.clone();
+        let propose = move |proposal| _ = sender.send(Data::Proposed(proposal));
+        let (store, database) = (shared.store.clone(), database.to_owned());
+        let current = raft::blocking(move || {
+            let current = Current::open(&store, &database, propose)?;
+            current.with(Replica::resume).map(|()| current)
+        });
+        let current = current.await?;
+        let interrupted = Arc::new(Notify::new());
         let machine = Machine {
             current: current.clone(),
             own: Arc::clone(&shared.own),
-            applied: Arc::clone(&applied),
+            interrupted: Arc::clone(&interrupted),
         };
         let log = LogStore {
             group: id,
@@ -118,39 +131,59 @@ impl Group {
             writer: shared.writer.clone(),
         };
         let network = Network {
-            mesh: Arc::clone(&shared.mesh),
+            mesh: Arc::clone(&shared.mesh) as _,
             group: id,
         };
-        let raft = Raft::new(shared.node, config()?, network, log, machine).await;
+        let config = config(may_campaign(&current, first_term))?;
+        let raft = Raft::new(shared.node, config, network, log, machine).await;
         let raft = raft.map_err(io::Error::other)?;
-        let [is_wanted, is_over] = [(); 2].map(|()| Arc::<AtomicBool>::default());
-        let watch = Watch {
+        // The metrics are empty until the library has handled a first message.
+        raft.with_raft_state(|_| ())
+            .await
+            .map_err(io::Error::other)?;
+        let lead = Arc::new(Lead {
             raft: raft.clone(),
             current: current.clone(),
-            sender,
-            applied,
-            is_wanted: Arc::clone(&is_wanted),
-            is_over: Arc::clone(&is_over),
-        };
-        let tasks = [
-            tokio::spawn(propose_all(said, raft.clone(), current.clone())),
-            tokio::spawn(watch.run()),
-        ];
+            proposals,
+            interrupted,
+            first_term,
+            has_barrier: AtomicBool::new(false),
+            is_over: AtomicBool::new(false),
+        });
+        lead.update(true);
+        let mut tasks = JoinSet::new();
+        tasks.spawn(Arc::clone(&lead).propose(proposed));
+        tasks.spawn(Arc::clone(&lead).watch());
         Ok(Self {
             raft,
             current,
-            tasks,
+            lead,
+            tasks: Mutex::new(tasks),
             is_changing: AtomicBool::new(false),
-            is_wanted,
-            is_over,
+            stopped: Notify::new(),
+            superseded: Notify::new(),
         })
     }
 
-    /// Answers another node.
-    pub async fn answer(&self, purpose: Purpose, stream: Stream) -> io::Result<()> {
-        match purpose {
-            Purpose::Copy(_) => raft::receive(&self.raft, &self.current, stream).await,
-            _ => raft::answer(&self.raft, stream).await,
+    /// Answers another node, until the stream ends or the group stops.
+    pub async fn answer(&self, purpose: Purpose, stream: impl Messages) -> io::Result<()> {
+        let stopped = self.stopped.notified();
+        if self.is_over() {
+            return Ok(());
+        }
+        let may_campaign = || may_campaign(&self.current, self.lead.first_term);
+        let answered = async {
+            match purpose {
+                Purpose::Copy(_) => {
+                    raft::receive(&self.raft, &self.current, &self.superseded, stream).await
+                }
+                _ => raft::answer(&self.raft, may_campaign, stream).await,
+            }
+        };
+        tokio::select! {
+            biased;
+            () = stopped => Ok(()),
+            answered = answered => answered,
         }
     }
 
@@ -159,16 +192,9 @@ impl Group {
         self.current.with(Replica::is_leading)
     }
 
-    /// Says whether this node is to lead. Writes wait until it does.
-    pub fn want_lead(&self, is_wanted: bool) {
-        if self.is_wanted.swap(is_wanted, Ordering::AcqRel) != is_wanted {
-            self.current.with(|replica| replica.expect_lead(is_wanted));
-        }
-    }
-
-    /// Whether it has failed: the database has to be opened anew.
+    /// Whether it was stopped or has failed, for example on a full disk. After [`stop`](Self::stop) it can be started again.
     pub fn is_over(&self) -> bool {
-        self.is_over.load(Ordering::Acquire)
+        self.lead.is_over.load(Ordering::Acquire)
     }
 
     /// The node that leads, as far as this one knows.
@@ -293,124 +319,17 @@ impl Group {
         handed.map_err(io::Error::other)
     }
 
-    /// Gives up entries that the file of the database has: those that all nodes have, but for some, and others if there are very many.
-    pub async fn give_up(&self) -> io::Result<()> {
-        let replica = self.current.get();
-        let entries = replica.entries();
-        let [kept, most] =
-            [KEPT_BYTES, KEPT_BYTES_MAX].map(|bytes| entries.before_last(bytes).as_u64());
-        let replicated = self.replicated();
-        let replicated = replicated.values().min().copied().unwrap_or(kept);
-        let last = kept.min(replicated).max(most);
-        if last <= entries.given_up().index.as_u64() + CLOSE {
-            return Ok(());
-        }
-        let trigger = self.raft.trigger();
-        trigger.snapshot().await.map_err(io::Error::other)?;
-        let given_up = trigger.purge_log(last - 1).await;
-        given_up.map_err(io::Error::other)
-    }
-
     /// Takes part no more. What is on its way is decided by the others.
     pub async fn stop(&self) {
-        for task in &self.tasks {
-            task.abort();
+        let mut tasks = self.tasks.lock().await;
+        if tasks.is_empty() {
+            return; // The replica may belong to the next run of the group by now.
         }
-        self.current.with(Replica::follow);
+        tasks.shutdown().await;
+        self.lead.end();
+        self.stopped.notify_waiters();
         let _ = self.raft.shutdown().await; // It may have failed before.
-    }
-}
-
-/// Hands proposals on.
-async fn propose_all(mut said: mpsc::UnboundedReceiver<Said>, raft: Raft, current: Current) {
-    let mut batch = Vec::new();
-    while said.recv_many(&mut batch, BATCH).await > 0 {
-        let (mut proposals, mut barriers) = (Vec::new(), Vec::new());
-        for said in batch.drain(..) {
-            match said {
-                Said::Proposal(proposal) => proposals.push(Data::Proposed(proposal)),
-                Said::Barrier(reached) => barriers.push(reached),
-            }
-        }
-        if !proposals.is_empty() {
-            match raft.client_write_many(proposals).await {
-                Ok(mut results) => {
-                    let current = current.clone();
-                    tokio::spawn(async move {
-                        while let Some(result) = results.next().await {
-                            if !matches!(result, Ok(Ok(_))) {
-                                return current.with(Replica::follow);
-                            }
-                        }
-                    });
-                }
-                Err(_) => current.with(Replica::follow),
-            }
-        }
-        for reached in barriers {
-            let _ = reached.send(());
-        }
-    }
-}
-
-/// Has the store admit writes while this node leads.
-struct Watch {
-    raft: Raft,
-    current: Current,
-    sender: mpsc::UnboundedSender<Said>,
-    /// Told when entries were applied.
-    applied: Arc<Notify>,
-    is_wanted: Arc<AtomicBool>,
-    is_over: Arc<AtomicBool>,
-}
-
-impl Watch {
-    async fn run(self) {
-        let mut metrics = self.raft.server_metrics();
-        loop {
-            let (is_leader, is_led, term) = {
-                let metrics = metrics.borrow_watched();
-                let vote = &metrics.vote;
-                let is_leader = metrics.state == ServerState::Leader && vote.committed;
-                let leader = metrics.current_leader;
-                let is_led = leader.is_some_and(|leader| leader != metrics.id);
-                (is_leader, is_led, vote.leader_id.term)
-            };
-            let is_leading = self.current.with(Replica::is_leading);
-            if !is_leader && is_leading {
-                self.current.with(Replica::follow);
-            }
-            // Writes wait while no other node is known to lead.
-            let is_expected = is_leader || !is_led || self.is_wanted.load(Ordering::Acquire);
-            self.current
-                .with(|replica| replica.expect_lead(is_expected));
-            if is_leader && !is_leading {
-                let led = timeout(APPLIED, self.lead(term)).await;
-                if matches!(led, Ok(Some(()))) {
-                    continue;
-                }
-            }
-            let changed = metrics.changed();
-            tokio::select! {
-                changed = changed => if changed.is_err() {
-                    return self.is_over.store(true, Ordering::Release);
-                },
-                () = self.applied.notified() => {}
-            }
-        }
-    }
-
-    /// Begins to admit writes, when everything is applied that this node has sent on its way, and all before it.
-    async fn lead(&self, term: u64) -> Option<()> {
-        let (told, reached) = oneshot::channel();
-        self.sender.send(Said::Barrier(told)).ok()?;
-        reached.await.ok()?;
-        // The library does one thing after the other.
-        self.raft.with_raft_state(|_| ()).await.ok()?;
-        while !self.current.with(|replica| replica.lead(term)) {
-            sleep(LOOK).await;
-        }
-        Some(())
+        self.current.stop().await;
     }
 }
 

@@ -30,7 +30,7 @@ const RELEASE_PAUSE: Duration = Duration::from_millis(1);
 impl Inner {
     /// Checkpoints in the background. Returns whether there is a thread to do it.
     pub(crate) fn start_checkpoint(&self) -> bool {
-        let Some(inner) = self.this.upgrade() else {
+        let Some(inner) = self.this.upgrade().filter(|_| !self.manual_checkpoints) else {
             return false;
         };
         self.read_only
@@ -77,7 +77,7 @@ fn flush_with(inner: &Inner, before_last: impl FnOnce(&Engine)) -> Result<(), Er
     let caught_up = inner.pipeline.last_published().stored.engine.catch_up();
     caught_up.map_err(|error| inner.writing_failed(error))?;
     while step_with(inner, |_| Ok(()))?.is_some() {}
-    if inner.pipeline.freeze() {
+    if inner.pipeline.freeze()? {
         before_last(&inner.pipeline.last_published().stored.engine);
         step_with(inner, |_| Ok(()))?;
     }
@@ -115,6 +115,10 @@ pub(crate) fn step_with(
 /// Writes a frozen memtable, unless the file has it: it was written when the disk had no room for the last of
 /// that.
 fn write(inner: &Inner, engine: &Engine, frozen: &Frozen) -> Result<Rows, Error> {
+    if let Some(entries) = inner.entries.get() {
+        // An entry can be applied before it is durable here. After a crash, the log could have another one in its place.
+        entries.sync()?;
+    }
     engine.catch_up()?;
     if last_record(engine)? == frozen.progress.records {
         return engine.rows();

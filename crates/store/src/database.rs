@@ -31,6 +31,7 @@ pub(crate) struct Inner {
     pub(crate) this: Weak<Self>,
     pub(crate) name: String,
     pub(crate) read_only: bool,
+    pub(crate) manual_checkpoints: bool,
     pub(crate) pipeline: Pipeline,
     pub(crate) files: Files,
     /// The place in the log.
@@ -207,6 +208,16 @@ impl Database {
         synced
     }
 
+    /// Writes a checkpoint in this thread if one is due; see [`Options::manual_checkpoints`](crate::Options::manual_checkpoints).
+    ///
+    /// # Errors
+    ///
+    /// [`Error::CommitFailed`], [`Error::Poisoned`], [`Error::Closed`] or [`Error::DatabaseDeleted`].
+    pub fn checkpoint_if_due(&self) -> Result<(), Error> {
+        self.inner.pipeline.check_usable()?;
+        checkpoint::step(&self.inner).map(drop)
+    }
+
     /// Returns the replicated table of this name, creating it if necessary; see [`Plan::table`].
     ///
     /// # Errors
@@ -242,7 +253,7 @@ impl Database {
     ///
     /// # Errors
     ///
-    /// Those of [`transact`](Self::transact), and [`Error::ImportDisturbed`]. When
+    /// Those of [`transact`](Self::transact), [`Error::ReplicatedInImport`] and [`Error::ImportDisturbed`]. When
     /// [the disk was full](Error::is_disk_full), the rows may be there all the same: all of them or none.
     pub fn import(&self, rows: &mut Import) -> Result<Option<DuplicateKey>, Error> {
         import::import(&self.inner, rows)

@@ -189,10 +189,10 @@ pub enum Error {
         /// The database.
         database: String,
     },
-    /// The database was closed before its group had agreed on the transaction, or on something else.
+    /// This node lost its quorum, or closed the database, before the group had decided on the transaction. It may still be committed.
     #[error(
-        "database `{database}` was closed before it was known whether the transaction happens: look \
-         whether it did"
+        "this node stopped leading database `{database}` before the transaction was decided, and it may \
+         still be committed: check whether it was"
     )]
     Undecided {
         /// The database.
@@ -258,6 +258,18 @@ pub enum Error {
     AppendInDerived {
         /// The table.
         table: TableId,
+    },
+    /// Imports are not replicated, so a replicated database takes them only into tables of the node.
+    #[error("rows cannot be imported into table {table}, which is replicated: use transactions")]
+    ReplicatedInImport {
+        /// The table.
+        table: TableId,
+    },
+    /// A copy of a replicated database came while another one was being received.
+    #[error("database `{database}` is receiving another copy: try again")]
+    CopyUnderWay {
+        /// The database.
+        database: String,
     },
     /// Derived writes are those of one node, and a replicated table was among them.
     #[error("derived writes cannot change table {table}, which is replicated")]

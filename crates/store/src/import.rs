@@ -19,7 +19,7 @@ use crate::checkpoint;
 use crate::database::Inner;
 use crate::engine::rows::TABLE_BYTES;
 use crate::error::Error;
-use crate::ids::TableId;
+use crate::ids::{Scope, TableId};
 use crate::merge::Layer;
 use crate::options::{KEY_BYTES_MAX, VALUE_BYTES_MAX};
 use crate::published::Stored;
@@ -242,6 +242,12 @@ pub(crate) fn import(inner: &Inner, rows: &mut Import) -> Result<Option<Duplicat
 
 fn check_tables(inner: &Inner, rows: &Import) -> Result<(), Error> {
     inner.pipeline.check_usable()?;
+    let mut tables = rows.tables.keys().copied();
+    if inner.pipeline.group().is_some()
+        && let Some(table) = tables.find(|table| table.scope() == Scope::Replicated)
+    {
+        return Err(Error::ReplicatedInImport { table });
+    }
     let published = inner.pipeline.last_published();
     rows.tables()
         .try_for_each(|(table, _, _)| published.check_table(table))

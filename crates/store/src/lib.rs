@@ -89,7 +89,7 @@ pub use self::plan::Plan;
 pub use self::read::{Direction, Entries, Read};
 pub use self::replica::{
     Content, CopiedState, Copy, Entries as ReplicaEntries, Entry, EntryId, Members, Own, Proposal,
-    ReceivedCopy, Replica, Step, WriteSet,
+    ReceivedCopy, Replica, Step, SyncPoint, WriteSet,
 };
 pub use self::salvage::{Gap, IsNewer, Mark, Place, Salvaged, salvage};
 pub use self::snapshot::Snapshot;

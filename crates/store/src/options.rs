@@ -12,6 +12,7 @@ pub const VALUE_BYTES_MAX: usize = 1 << 30;
 /// How [`Store::open`](crate::Store::open) opens a store.
 #[derive(Debug)]
 #[non_exhaustive]
+#[allow(clippy::struct_excessive_bools)] // independent settings
 pub struct Options {
     /// Whether to open without writing a byte. Writes are refused with
     /// [`Error::ReadOnly`](crate::Error::ReadOnly). Defaults to false.
@@ -53,6 +54,7 @@ pub struct Options {
     pub lock: Option<Lock>,
     /// The keys for databases that are encrypted.
     pub(crate) master_keys: Option<MasterKeys>,
+    pub(crate) manual_checkpoints: bool,
     /// Whether each new database is.
     pub(crate) encrypts_all: bool,
 }
@@ -70,6 +72,7 @@ impl Default for Options {
             accept_missing_log: false,
             lock: None,
             master_keys: None,
+            manual_checkpoints: false,
             encrypts_all: false,
         }
     }
@@ -140,6 +143,14 @@ impl Options {
     #[must_use]
     pub fn accept_missing_log(mut self, accept: bool) -> Self {
         self.accept_missing_log = accept;
+        self
+    }
+
+    /// Starts no threads for checkpoints, so that a simulation decides when they happen. They are written by
+    /// [`Database::checkpoint_if_due`](crate::Database::checkpoint_if_due), and by writers that need room.
+    #[must_use]
+    pub fn manual_checkpoints(mut self) -> Self {
+        self.manual_checkpoints = true;
         self
     }
 

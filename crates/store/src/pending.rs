@@ -36,7 +36,8 @@ impl<T, E: From<Error>> Pending<T, E> {
     ///
     /// # Errors
     ///
-    /// Those of the plan, [`Error::CommitFailed`] and [`Error::Poisoned`].
+    /// Those of the plan, [`Error::CommitFailed`] and [`Error::Poisoned`]. In a replicated database also
+    /// [`Error::Displaced`] and [`Error::Undecided`].
     pub fn wait(self) -> Result<T, E> {
         self.settle()?
     }
@@ -60,12 +61,13 @@ impl<T, E: From<Error>> Pending<T, E> {
         Ok(answer)
     }
 
-    /// Whether the group of a replicated database has decided, so that [`wait`](Self::wait) returns at once.
-    pub fn is_decided(&self) -> bool {
+    /// Whether [`wait`](Self::wait) returns at once in a replicated database: its group has decided, or the transaction was
+    /// [abandoned](crate::Replica::abandon).
+    pub fn is_ready(&self) -> bool {
         let Some(group) = self.database.pipeline.group() else {
             return false;
         };
-        group.has_decided(match &self.awaited {
+        group.is_ready(match &self.awaited {
             Awaited::Writes(ticket) => ticket.node(),
             Awaited::State(node) => node,
         })

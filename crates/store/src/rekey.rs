@@ -19,6 +19,9 @@ use crate::sync::lock;
 /// which are busy or cannot be opened, goes when these have written it to their files.
 pub(crate) fn encrypt(inner: &Inner, store: &Shared, progress: Progress<'_>) -> Result<(), Error> {
     inner.pipeline.encrypt(inner.files.keys()?);
+    if let Some(entries) = inner.entries.get() {
+        entries.encrypt(inner.files.keys()?);
+    }
     renew_log(store, |inner| {
         if let Ok(_maintenance) = inner.maintenance.try_lock() {
             return flush(inner);
@@ -59,10 +62,14 @@ pub(crate) fn renew_keys(store: &Shared) -> Result<(), Error> {
 }
 
 fn flush(inner: &Inner) -> Result<(), Error> {
-    if inner.pipeline.is_suspended() {
-        return Ok(()); // Everything is in its file.
+    // A suspended database has everything in its file.
+    if !inner.pipeline.is_suspended() {
+        checkpoint::flush_locked(inner)?;
     }
-    checkpoint::flush_locked(inner)
+    match inner.entries.get() {
+        Some(entries) => entries.release(inner.stored_index(), u64::MAX),
+        None => Ok(()),
+    }
 }
 
 /// Begins another segment, and has `flush` write what each database has in the former ones to its file. Returns whether these are

@@ -514,6 +514,7 @@ impl Shared {
             this: Weak::clone(weak),
             name: name.to_owned(),
             read_only: self.options.read_only,
+            manual_checkpoints: self.options.manual_checkpoints,
             pipeline: Pipeline::new(
                 published,
                 limits,

@@ -22,8 +22,8 @@ use crate::pipeline::{Admission, Draft, Head, Kind, Ticket};
 use crate::plan::Plan;
 use crate::published::Published;
 
-/// For how long transactions wait for a node that may lead soon. Elections take a second or two.
-const PATIENCE: Duration = Duration::from_secs(10);
+/// For how long transactions wait for a node that is about to admit them. The founder of a group needs one election.
+const PATIENCE: Duration = Duration::from_secs(3);
 
 impl Inner {
     /// Refuses writes to a read-only store, and from within a plan.
@@ -75,7 +75,7 @@ impl Inner {
     pub(crate) fn make_room(&self) -> Result<(), Error> {
         while self.pipeline.is_full() {
             // What is to be written to the file may wait for transactions of this very thread.
-            self.pipeline.freeze();
+            self.pipeline.freeze()?;
             if !self.pipeline.is_stalled() && self.start_checkpoint() {
                 self.pipeline.wait_for_room();
             } else {

@@ -119,6 +119,15 @@ fn marks(database: &Database, name: &str) -> Vec<u64> {
         .collect()
 }
 
+fn copy(from: &Replica, to: &Store) -> Result<(), Error> {
+    let mut copy = from.copy()?;
+    let mut received = to.receive("test", copy.state())?;
+    while let Some(part) = copy.next_part()? {
+        received = received.write(&part)?;
+    }
+    to.install(received)
+}
+
 impl Up {
     fn open(folder: &Arc<FaultyFolder>, random: &mut Random) -> Self {
         // A transaction waits for room, for which the group has to agree on what is queued: so there is some for all of that.
@@ -148,15 +157,13 @@ impl Up {
     /// Takes in a copy of another node.
     fn install(self, from: &Replica) -> Self {
         // The first time, the connection ends.
-        let mut copy = from.copy().unwrap();
-        let cut_off = || Err(Error::Cancelled);
-        let cut_off = self.store.receive("test", copy.state(), cut_off);
-        assert!(matches!(cut_off, Err(Error::Cancelled)));
+        let state = from.copy().unwrap().state();
+        let cut_off = self.store.receive("test", state).unwrap();
+        let second = self.store.receive("test", state);
+        assert!(matches!(second, Err(Error::CopyUnderWay { .. })));
+        drop(cut_off);
         self.check();
-        let state = copy.state();
-        let next = || copy.next_part();
-        let received = self.store.receive("test", state, next).unwrap();
-        self.store.install(received).unwrap();
+        copy(from, &self.store).unwrap();
         let installed = Self::of(self.store);
         // What the node has for itself is made again.
         let marks = marks(&installed.database, "marks");
@@ -429,7 +436,7 @@ impl Cluster {
         };
         let (decided, waiting) = std::mem::take(&mut up.waiting)
             .into_iter()
-            .partition(|(_, pending)| pending.is_decided());
+            .partition(|(_, pending)| pending.is_ready());
         up.waiting = waiting;
         for (mark, pending) in decided {
             match pending.wait() {
@@ -506,7 +513,8 @@ impl Cluster {
     fn give_up(&mut self, node: usize) {
         if let Some(up) = self.up(node) {
             let applied = up.replica.applied().unwrap().index;
-            up.replica.give_up(applied).unwrap();
+            up.replica.give_up(applied);
+            up.replica.trim_log().unwrap();
         }
     }
 
@@ -664,10 +672,7 @@ fn a_copy_is_taken_in_as_a_whole_or_not_at_all_and_votes_stay() {
             power_off_at_call: Some(call),
             ..Faults::default()
         });
-        let mut copy = source.replica.copy().unwrap();
-        let state = copy.state();
-        let received = up.store.receive("test", state, || copy.next_part());
-        let _ = received.and_then(|received| up.store.install(received));
+        let _ = copy(&source.replica, &up.store);
         let is_over = !folder.is_off();
         drop(up);
         let folder = Arc::new(folder.restart(call));

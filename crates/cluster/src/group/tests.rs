@@ -78,7 +78,7 @@ impl Node {
                 writer: Writer::start().unwrap(),
                 own: Arc::new(|_, _| Ok(())),
             };
-            let started = Group::start(&shared, GROUP, NAME).await.unwrap();
+            let started = Group::start(&shared, GROUP, NAME, 0).await.unwrap();
             *group.write().unwrap() = Some(Arc::new(started));
             self.up = Some(Up { store, mesh, group });
         });

@@ -88,8 +88,7 @@ impl Node {
         let store = storage.store().clone();
         let emptied = spawn_blocking(move || {
             store.replicate(ADMIN_DATABASE_NAME, None)?;
-            let nothing = || Ok::<_, bonsaidb_store::Error>(None);
-            let empty = store.receive(ADMIN_DATABASE_NAME, CopiedState::default(), nothing)?;
+            let empty = store.receive(ADMIN_DATABASE_NAME, CopiedState::default())?;
             store.install(empty)
         });
         emptied.await.map_err(io::Error::other)??;

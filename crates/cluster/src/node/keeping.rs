@@ -97,9 +97,6 @@ impl Shared {
         };
         let (members, present) = admin.members();
         let leads = admin.is_leading();
-        for Running { group, .. } in self.groups().values() {
-            group.want_lead(leads);
-        }
         self.leads.store(leads, Ordering::Release);
         if leads {
             let wanted = voters(&members, &present, self.common.node);

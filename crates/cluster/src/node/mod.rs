@@ -373,8 +373,7 @@ impl Shared {
             Ok::<_, Error>(())
         });
         claimed.await.map_err(io::Error::other)??;
-        let group = Group::start(&self.common, id, database).await?;
-        group.want_lead(self.leads.load(Ordering::Acquire));
+        let group = Group::start(&self.common, id, database, 0).await?;
         let running = Running {
             database: database.to_owned(),
             group: Arc::new(group),

@@ -3,7 +3,7 @@
 use std::fmt::Debug;
 use std::io;
 use std::ops::{Bound, RangeBounds};
-use std::sync::mpsc;
+use std::sync::{Arc, mpsc};
 
 use bonsaidb_store::{Content, EntryId, LogIndex, Replica, Step};
 use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
@@ -20,32 +20,33 @@ const BATCH_BYTES: usize = 1 << 20;
 /// Told when something is durable.
 type Flushed = Box<dyn FnOnce(io::Result<()>) + Send>;
 
-/// A thread that makes durable what the groups of a node have appended: all of it with one sync.
+/// Syncs the log, and tells a group.
+type Flush = Box<dyn FnOnce() + Send>;
+
+/// Makes durable what the groups of a node have appended, and tells them in order. One sync serves all that waits.
 #[derive(Clone)]
-pub(crate) struct Writer(mpsc::Sender<(Replica, Flushed)>);
+pub(crate) struct Writer(Arc<dyn Fn(Flush) + Send + Sync>);
 
 impl Writer {
-    /// Starts the thread. It ends with the last of its users.
+    /// Starts a thread for it, which ends with the last of its users.
     pub fn start() -> io::Result<Self> {
-        let (sender, receiver) = mpsc::channel::<(Replica, Flushed)>();
+        let (sender, flushes) = mpsc::channel::<Flush>();
         let thread = std::thread::Builder::new().name("bonsaidb-entries".to_owned());
-        thread.spawn(move || {
-            while let Ok(first) = receiver.recv() {
-                let batch = std::iter::once(first).chain(receiver.try_iter());
-                for (replica, flushed) in batch.collect::<Vec<_>>() {
-                    // The first one does it for all.
-                    let synced = replica.entries().sync();
-                    flushed(synced.map_err(io::Error::other));
-                }
-            }
-        })?;
-        Ok(Self(sender))
+        thread.spawn(move || flushes.into_iter().for_each(|flush| flush()))?;
+        Ok(Self::new(move |flush| _ = sender.send(flush)))
+    }
+
+    /// `enqueue` has flushes run one after the other.
+    pub fn new(enqueue: impl Fn(Flush) + Send + Sync + 'static) -> Self {
+        Self(Arc::new(enqueue))
     }
 
     fn sync(&self, replica: Replica, flushed: Flushed) {
-        if let Err(mpsc::SendError((_, flushed))) = self.0.send((replica, flushed)) {
-            flushed(Err(io::ErrorKind::BrokenPipe.into()));
-        }
+        let point = replica.entries().sync_point();
+        self.0(Box::new(move || {
+            let synced = replica.entries().sync_up_to(point);
+            flushed(synced.map_err(io::Error::other));
+        }));
     }
 }
 
@@ -253,8 +254,7 @@ impl RaftLogStorage<Types> for LogStore {
 
     async fn purge(&mut self, last: LogId) -> io::Result<()> {
         let last = entry_id(Some(&last));
-        self.current
-            .with(|replica| replica.give_up(last.index))
-            .map_err(io::Error::other)
+        self.current.with(|replica| replica.give_up(last.index));
+        Ok(())
     }
 }

@@ -7,10 +7,9 @@ use bonsaidb_store::{Copy, Entry, Error, Plan, Proposal, ReceivedCopy, Replica, 
 use futures_util::{Stream, StreamExt};
 use openraft::storage::{EntryResponder, RaftStateMachine};
 use openraft::{OptionalSend, RaftSnapshotBuilder};
-use tokio::sync::Notify;
-use tokio::task::spawn_blocking;
+use tokio::sync::{Mutex, MutexGuard, Notify};
 
-use super::{LogId, StoredMembers, Types, entry_id, log_id, stored_members};
+use super::{LogId, StoredMembers, Types, blocking, entry_id, log_id, stored_members};
 
 type Meta = openraft::alias::SnapshotMetaOf<Types>;
 type Snapshot = openraft::alias::SnapshotOf<Types, Copied>;
@@ -27,6 +26,8 @@ pub(crate) struct Current {
     store: Store,
     name: Arc<str>,
     propose: Propose,
+    /// Locked while entries are applied or a copy is installed.
+    is_stopped: Arc<Mutex<bool>>,
 }
 
 impl Current {
@@ -41,6 +42,7 @@ impl Current {
             store: store.clone(),
             name: name.into(),
             propose,
+            is_stopped: Arc::default(),
         })
     }
 
@@ -60,13 +62,22 @@ impl Current {
         work(&self.replica.read().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// Takes in a copy, beside the replica.
-    pub fn receive(
-        &self,
-        state: bonsaidb_store::CopiedState,
-        next: impl FnMut() -> Result<Option<Vec<u8>>, Error>,
-    ) -> Result<ReceivedCopy, Error> {
-        self.store.receive(&self.name, state, next)
+    /// Begins to receive a copy, beside the replica.
+    pub fn receive(&self, state: bonsaidb_store::CopiedState) -> Result<ReceivedCopy, Error> {
+        self.store.receive(&self.name, state)
+    }
+
+    /// Waits for the state machine, and has it change nothing more. Its task outlives the shutdown of the library.
+    pub async fn stop(&self) {
+        *self.is_stopped.lock().await = true;
+    }
+
+    async fn lock_running(&self) -> io::Result<MutexGuard<'_, bool>> {
+        let is_stopped = self.is_stopped.lock().await;
+        if *is_stopped {
+            return Err(io::Error::other("the group has stopped"));
+        }
+        Ok(is_stopped)
     }
 
     fn install(&self, copy: ReceivedCopy) -> Result<(), Error> {
@@ -89,24 +100,25 @@ pub(crate) enum Copied {
 pub(crate) struct Machine {
     pub current: Current,
     pub own: Own,
-    /// Told after entries that this node has not planned, if it was to lead.
-    pub applied: Arc<Notify>,
+    /// Told when an entry has made the store stop admitting writes.
+    pub interrupted: Arc<Notify>,
 }
 
 impl Machine {
     async fn apply_up_to(&self, last: LogId) -> io::Result<()> {
+        let _running = self.current.lock_running().await?;
         let replica = self.current.get();
         let index = entry_id(Some(&last)).index;
-        let applied = if replica.is_leading() {
-            // That is quick: the rows are in memory.
-            replica.apply(index, &*self.own)
-        } else {
+        if !replica.is_leading() {
             let own = Arc::clone(&self.own);
-            let apply = move || replica.apply(index, &*own);
-            spawn_blocking(apply).await.map_err(io::Error::other)?
-        };
-        self.applied.notify_one();
-        applied.map_err(io::Error::other)
+            return blocking(move || replica.apply(index, &*own)).await;
+        }
+        // That is quick: the rows are in memory.
+        replica.apply(index, &*self.own).map_err(io::Error::other)?;
+        if !replica.is_leading() {
+            self.interrupted.notify_one();
+        }
+        Ok(())
     }
 }
 
@@ -166,14 +178,19 @@ impl RaftStateMachine<Types> for Machine {
         Builder(self.current.clone())
     }
 
-    async fn install_snapshot(&mut self, _: &Meta, copied: Copied) -> io::Result<()> {
+    async fn install_snapshot(&mut self, meta: &Meta, copied: Copied) -> io::Result<()> {
         let Copied::Received(copy) = copied else {
             return Err(io::Error::other("a copy that was not received"));
         };
+        if let Some(last) = meta.last_log_id
+            && self.current.get().entries().contains(entry_id(Some(&last)))
+        {
+            // Installing would drop the entries behind the copy, which this node may have acknowledged.
+            return self.apply_up_to(last).await;
+        }
+        let _running = self.current.lock_running().await?;
         let current = self.current.clone();
-        let installed = spawn_blocking(move || current.install(copy));
-        let installed = installed.await.map_err(io::Error::other)?;
-        installed.map_err(io::Error::other)
+        blocking(move || current.install(copy)).await
     }
 
     async fn get_current_snapshot(&mut self) -> io::Result<Option<Snapshot>> {

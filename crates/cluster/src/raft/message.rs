@@ -144,7 +144,9 @@ fn push_entry(entry: RaftEntry, contents: &mut Vec<u8>) -> io::Result<Head> {
             contents.extend_from_slice(&encode_members(&members)?);
             Kind::Members
         }
-        openraft::EntryPayload::Blank => Kind::Empty,
+        openraft::EntryPayload::Blank | openraft::EntryPayload::Normal(Data::Barrier) => {
+            Kind::Empty
+        }
         openraft::EntryPayload::Normal(Data::Proposed(_)) => {
             return Err(io::Error::other("an entry that has no place yet"));
         }

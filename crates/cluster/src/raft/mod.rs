@@ -6,6 +6,7 @@ mod log;
 mod machine;
 mod message;
 mod network;
+pub(crate) mod transport;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -15,6 +16,7 @@ use bonsaidb_store::{Content, Entry, EntryId, LogIndex, Proposal, Step, WriteSet
 use openraft::EntryPayload;
 use openraft::vote::RaftLeaderId;
 use serde::{Deserialize, Serialize};
+use tokio::task::spawn_blocking;
 
 pub(crate) use self::log::{LogStore, Writer, claim, found_anew, group_of};
 pub(crate) use self::machine::{Current, Machine, Own};
@@ -49,12 +51,21 @@ pub(crate) enum Data {
     Proposed(Proposal),
     /// The leader has it.
     Known(WriteSet),
+    /// An empty entry. When it is applied, all earlier proposals are decided.
+    Barrier,
 }
 
 impl fmt::Display for Data {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("a write set")
     }
+}
+
+/// Uses the store in a thread that may block.
+pub(crate) async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, bonsaidb_store::Error> + Send + 'static,
+) -> io::Result<T> {
+    spawn_blocking(work).await?.map_err(io::Error::other)
 }
 
 fn log_id(id: EntryId) -> Option<LogId> {
@@ -75,7 +86,7 @@ fn step(entry: RaftEntry) -> io::Result<(EntryId, Step)> {
     let step = match entry.payload {
         EntryPayload::Normal(Data::Proposed(proposal)) => Step::Proposed(proposal),
         EntryPayload::Normal(Data::Known(set)) => Step::Known(Content::Writes(set)),
-        EntryPayload::Blank => Step::Known(Content::Empty),
+        EntryPayload::Blank | EntryPayload::Normal(Data::Barrier) => Step::Known(Content::Empty),
         EntryPayload::Membership(members) => {
             Step::Known(Content::Members(encode_members(&members)?.into()))
         }

@@ -5,7 +5,8 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bonsaidb_store::{CopiedState, Copy, EntryId, Error, LogIndex, Sequence};
+use bonsaidb_store::{CopiedState, EntryId, LogIndex, Sequence};
+use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::RPCOption;
 use openraft::raft::{
@@ -14,15 +15,15 @@ use openraft::raft::{
 };
 use openraft::{RaftNetworkFactory, RaftNetworkV2};
 use serde::{Deserialize, Serialize};
-use tokio::sync::mpsc;
-use tokio::task::spawn_blocking;
+use tokio::sync::Notify;
 use tokio::time::timeout;
 
 use super::log::StoredVote;
 use super::machine::Copied;
 use super::message::{Appended, Request, Voted, id_at, place};
-use super::{Current, Raft, Types, Vote, encode_members, entry_id, stored_members};
-use crate::mesh::{Mesh, Purpose, Stream, decode, encode};
+use super::transport::{Messages, Transport};
+use super::{Current, Raft, Types, Vote, blocking, encode_members, entry_id, stored_members};
+use crate::mesh::{Purpose, decode, encode};
 use crate::{Member, NodeId};
 
 type Snapshot = openraft::alias::SnapshotOf<Types, Copied>;
@@ -34,21 +35,19 @@ const QUICK: Duration = Duration::from_millis(250);
 const WRITTEN: Duration = Duration::from_secs(10);
 /// For how long a part of a copy may take.
 const PART: Duration = Duration::from_secs(30);
-/// How many parts of a copy are read before they are sent.
-const PARTS: usize = 2;
 
 /// The other nodes of a group.
 pub(crate) struct Network {
-    pub mesh: Arc<Mesh>,
+    pub mesh: Arc<dyn Transport>,
     pub group: u64,
 }
 
 /// The way to one of them.
 pub(crate) struct Peer {
-    mesh: Arc<Mesh>,
+    mesh: Arc<dyn Transport>,
     group: u64,
     node: NodeId,
-    stream: Option<Stream>,
+    stream: Option<Box<dyn Messages>>,
 }
 
 impl RaftNetworkFactory<Types> for Network {
@@ -136,6 +135,7 @@ impl RaftNetworkV2<Types> for Peer {
         _: RPCOption,
     ) -> Result<SnapshotResponse<Types>, StreamingError<Types>> {
         let sent = tokio::select! {
+            biased;
             closed = cancel => return Err(StreamingError::Closed(closed)),
             sent = self.send(vote, snapshot) => sent,
         };
@@ -194,7 +194,11 @@ impl From<Taken> for TransferLeaderResponse<Types> {
 }
 
 /// Answers the messages of another node, until it has no more.
-pub(crate) async fn answer(raft: &Raft, mut stream: Stream) -> io::Result<()> {
+pub(crate) async fn answer(
+    raft: &Raft,
+    may_campaign: impl Fn() -> bool,
+    mut stream: impl Messages,
+) -> io::Result<()> {
     while let Some(message) = stream.read().await? {
         let answer = match Request::decode(&message)? {
             Request::Append(request) => {
@@ -208,6 +212,10 @@ pub(crate) async fn answer(raft: &Raft, mut stream: Stream) -> io::Result<()> {
             Request::PreVote(request) => {
                 let voted = raft.pre_vote(request).await;
                 encode(&Voted::from(voted.map_err(io::Error::other)?))?
+            }
+            // The library would campaign although elections are disabled.
+            Request::TakeLead(_) if !may_campaign() => {
+                return Err(io::Error::other("this node must not lead yet"));
             }
             Request::TakeLead(request) => {
                 let taken = raft.handle_transfer_leader(request).await;
@@ -233,7 +241,7 @@ struct Begin {
 impl Peer {
     /// Sends a copy, part by part, and behind them an empty one. Returns the vote of the other node when it has taken it in.
     async fn send(&self, vote: Vote, snapshot: Snapshot) -> io::Result<Vote> {
-        let Copied::Read(copy) = snapshot.snapshot else {
+        let Copied::Read(mut copy) = snapshot.snapshot else {
             return Err(io::Error::other("a copy that cannot be read"));
         };
         let members = &snapshot.meta.last_membership;
@@ -249,9 +257,8 @@ impl Peer {
         };
         let mut stream = self.mesh.open(self.node, Purpose::Copy(self.group)).await?;
         stream.write(&encode(&begin)?).await?;
-        let mut parts = read_parts(copy);
-        while let Some(part) = parts.recv().await {
-            let part = part.map_err(io::Error::other)?;
+        while let (Some(part), rest) = blocking(move || Ok((copy.next_part()?, copy))).await? {
+            copy = rest;
             timeout(PART, stream.write(&part)).await??;
         }
         stream.write(&[]).await?;
@@ -261,24 +268,20 @@ impl Peer {
     }
 }
 
-/// Reads a copy in a thread that may block.
-fn read_parts(mut copy: Box<Copy>) -> mpsc::Receiver<Result<Vec<u8>, Error>> {
-    let (sender, parts) = mpsc::channel(PARTS);
-    spawn_blocking(move || {
-        while let Some(part) = copy.next_part().transpose() {
-            let has_failed = part.is_err();
-            if sender.blocking_send(part).is_err() || has_failed {
-                return;
-            }
-        }
-    });
-    parts
-}
-
-/// Takes in a copy that another node sends.
-pub(crate) async fn receive(raft: &Raft, current: &Current, mut stream: Stream) -> io::Result<()> {
+/// Takes in a copy that another node sends. `superseded` ends an earlier transfer, whose sender may be gone.
+pub(crate) async fn receive(
+    raft: &Raft,
+    current: &Current,
+    superseded: &Notify,
+    mut stream: impl Messages,
+) -> io::Result<()> {
     let begin = stream.read().await?.ok_or(io::ErrorKind::UnexpectedEof)?;
     let begin = decode::<Begin>(&begin)?;
+    if begin.leader.term < raft.server_metrics().borrow_watched().vote.leader_id.term {
+        return Err(io::Error::other("a copy from a former leader"));
+    }
+    superseded.notify_waiters();
+    let mut superseded = std::pin::pin!(superseded.notified());
     let last = id_at(begin.last);
     let state = CopiedState {
         last: entry_id(last.as_ref()),
@@ -289,30 +292,25 @@ pub(crate) async fn receive(raft: &Raft, current: &Current, mut stream: Stream) 
         let index = LogIndex::from(index);
         (EntryId { term, index }, members)
     });
-    let (sender, mut parts) = mpsc::channel::<Vec<u8>>(PARTS);
     let current = current.clone();
-    let received = spawn_blocking(move || {
-        current.receive(state, || match parts.blocking_recv() {
-            Some(part) if part.is_empty() => Ok(None),
-            Some(part) => Ok(Some(part)),
-            None => Err(Error::Cancelled),
-        })
-    });
+    let mut copy = blocking(move || current.receive(state)).await?;
     loop {
-        let part = timeout(PART, stream.read()).await??;
-        let part = part.ok_or(io::ErrorKind::UnexpectedEof)?;
-        let is_last = part.is_empty();
-        if sender.send(part).await.is_err() || is_last {
-            break; // What went wrong, the other thread says.
+        let part = tokio::select! {
+            biased;
+            () = &mut superseded => return Err(io::ErrorKind::Interrupted.into()),
+            part = timeout(PART, stream.read()) => part??.ok_or(io::ErrorKind::UnexpectedEof)?,
+        };
+        if part.is_empty() {
+            break;
         }
+        copy = blocking(move || copy.write(&part)).await?;
     }
-    let copy = received.await.map_err(io::Error::other)?;
     let snapshot = Snapshot {
         meta: Meta {
             last_log_id: last,
             last_membership: stored_members(members)?,
         },
-        snapshot: Copied::Received(copy.map_err(io::Error::other)?),
+        snapshot: Copied::Received(copy),
     };
     let installed = raft.install_full_snapshot(begin.leader.into(), snapshot);
     let vote = installed.await.map_err(io::Error::other)?.vote;

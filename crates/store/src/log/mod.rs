@@ -244,19 +244,20 @@ impl Log {
         Ok(queue.hand_in(stream, record, content, is_synced, UNWRITTEN_BYTES_MAX))
     }
 
-    /// Takes a record that no thread waits for, however much there is of them: it goes with the next write.
+    /// Takes a record that goes with the next write, however much there is of them, and returns its number. It is never refused: on a
+    /// full disk it stays queued.
     pub(crate) fn hand_in_later(
         &self,
         stream: Stream,
         record: u64,
         content: Encoded,
-    ) -> Result<(), Failure> {
+    ) -> Result<u64, Failure> {
         let mut queue = lock(&self.queue);
         if let Some(cause) = queue.failure() {
             return Err(Failure::lasting(cause, false));
         }
         queue.hand_in(stream, record, content, false, usize::MAX);
-        Ok(())
+        Ok(queue.handed_in())
     }
 
     /// Up to this number, what was handed in is durable, or undone.
@@ -416,6 +417,11 @@ impl Log {
     /// Takes records of a stream again, whose database has undone what was refused.
     pub(crate) fn resume(&self, stream: Stream) {
         lock(&self.queue).resume(stream);
+    }
+
+    /// The last record of a stream in the segments that should be gone by now, 0 if there is none.
+    pub(crate) fn overdue(&self, stream: Stream) -> u64 {
+        lock(&self.retention).overdue(stream)
     }
 
     /// Takes note of how far the file of a database is.

@@ -194,6 +194,13 @@ impl Retention {
         given_up
     }
 
+    /// The last record of a stream in the segments that should be gone by now, 0 if there is none.
+    pub(super) fn overdue(&self, stream: Stream) -> u64 {
+        let old = self.segments.values().rev().skip(SEGMENTS_MAX);
+        let found = old.filter_map(|marks| marks.get(&stream));
+        found.copied().max().unwrap_or(0)
+    }
+
     /// The databases to ask for a checkpoint, because they hold back too many segments.
     pub(super) fn laggards(&self) -> Vec<Weak<dyn Client>> {
         // Those with nothing in them were begun when the disk was full, but for the last.

@@ -131,7 +131,10 @@ impl Draft {
     fn meet_all_after(&mut self, node: &Arc<Node>) -> Option<Arc<Node>> {
         let mut last = node;
         while let Some(next) = last.next() {
-            if !self.meet(&next.writes) {
+            // What a node adds to an entry depends on which tables it has.
+            let is_followed = matches!(self.kind, Kind::Followed(_));
+            let has_other_tables = is_followed && !Arc::ptr_eq(&last.catalog, &next.catalog);
+            if has_other_tables || !self.meet(&next.writes) {
                 return None;
             }
             last = next;

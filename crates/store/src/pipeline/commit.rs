@@ -23,8 +23,9 @@ impl Pipeline {
     pub(crate) fn wait_for(&self, node: &Node) -> Result<(), Error> {
         if let Some(group) = self.group() {
             // What was published before there was a group has waited for the log.
-            if self.committed.load(Ordering::Acquire) < node.position {
-                group.wait(node);
+            if self.committed.load(Ordering::Acquire) < node.position && !group.wait(node) {
+                let database = self.database.clone();
+                return Err(Error::Undecided { database });
             }
         } else if let Some((log, _)) = &self.log {
             let waited = log.wait(node, &|| self.publish());
@@ -146,7 +147,7 @@ impl Pipeline {
             }
             self.send_checkpoint(&mut state);
             if let Some(group) = self.group() {
-                group.tell();
+                group.note_undone();
             } else if let Some((log, stream)) = &self.log {
                 log.resume(*stream);
             }

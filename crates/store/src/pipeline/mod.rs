@@ -320,18 +320,20 @@ impl Pipeline {
     }
 
     /// Freezes the active memtable unless one is frozen already or it is empty. Waits for what is
-    /// queued. Returns whether one is frozen now.
-    pub(crate) fn freeze(&self) -> bool {
+    /// queued. Returns whether one is frozen now. Refuses if what is queued was abandoned.
+    pub(crate) fn freeze(&self) -> Result<bool, Error> {
         let cut = {
             let mut state = lock(&self.state);
             state.freeze();
             state.cut.clone()
         };
-        if let Some(cut) = cut {
-            // What fails is reported to the thread that commits it.
-            let _ = self.wait_for(&cut);
+        // Other failures are reported to the thread that commits.
+        if let Some(cut) = cut
+            && let Err(Error::Undecided { database }) = self.wait_for(&cut)
+        {
+            return Err(Error::NotLeading { database });
         }
-        lock(&self.state).published.frozen.is_some()
+        Ok(lock(&self.state).published.frozen.is_some())
     }
 
     /// Freezes the active memtable as soon as what is queued is committed.
@@ -400,7 +402,8 @@ impl Pipeline {
     /// Waits for a checkpoint, or for anything else that makes it worth looking again.
     pub(crate) fn wait_for_room(&self) {
         let state = lock(&self.state);
-        if self.is_full_state(&state) && !self.is_stalled() {
+        // A cut waits for commits, not for a checkpoint.
+        if self.is_full_state(&state) && state.cut.is_none() && !self.is_stalled() {
             drop(self.wait(state));
         }
     }

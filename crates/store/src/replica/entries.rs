@@ -6,9 +6,12 @@
 //! 2. Each record has the number after the last, whatever it holds.
 //! 3. A proposal is taken behind the one that it was planned on, or as the first of its lead in its very place. Anything else would
 //!    rest on writes that are not there, and becomes an empty entry.
-//! 4. The last state of the group is behind all entries that were given up, so the log keeps it.
+//! 4. Memory *gives up* entries, the log *releases* them: given up ≤ released ≤ in the file of the database ≤ durable.
+//! 5. The log keeps the last durable state of the group, and all entries that this state has not released.
+//! 6. A full disk takes no record back. Records stay queued in their order, since other nodes may have committed the entries.
 
 use std::collections::VecDeque;
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, OnceLock};
 
 use super::entry::{Content, Entry, EntryId};
@@ -21,6 +24,13 @@ use crate::log::{
 };
 use crate::sync::lock;
 
+/// How often a sync is tried on a full disk. What did not fit may have been a write set of another database, which is undone then.
+const SYNC_ATTEMPTS: usize = 3;
+
+/// How much was appended and saved at some moment.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct SyncPoint(u64);
+
 /// The entries of a replicated database; see [`Replica`](super::Replica).
 pub struct Entries {
     database: String,
@@ -28,6 +38,8 @@ pub struct Entries {
     stream: Stream,
     keys: OnceLock<MasterKeys>,
     kept: Mutex<Kept>,
+    /// Whether a copy of the database is being received.
+    pub(super) is_receiving: AtomicBool,
 }
 
 /// What there is of a group in the log.
@@ -37,6 +49,12 @@ pub(crate) struct Kept {
     entries: VecDeque<(u64, Entry)>,
     /// Up to here, entries were given up.
     given_up: EntryId,
+    /// Up to here, the log need not keep entries.
+    released: EntryId,
+    /// The same as the last state in the log says it.
+    saved_released: EntryId,
+    /// Where the last record is in the queue of the log.
+    handed_in: SyncPoint,
     /// What the group wants to have remembered.
     state: Arc<Vec<u8>>,
     /// The number of the record that has it.
@@ -47,8 +65,8 @@ pub(crate) struct Kept {
     last_record: u64,
     /// The lead and the index of the last proposal that was taken, unless something else came behind it.
     last_taken: Option<(u64, LogIndex)>,
-    /// Why the last entries are not in the log, and no others are taken.
-    refused: Option<Arc<Error>>,
+    /// Whether a copy has replaced the database.
+    has_ended: bool,
 }
 
 /// What is appended.
@@ -79,34 +97,33 @@ impl Kept {
             state: Arc::new(state),
             ..Self::default()
         };
-        for record in records {
-            let content = record.writes(files)?.into_owned();
-            kept.last_record = record.progress.records;
-            if record.kind == GROUP_STATE {
-                kept.state = Arc::new(content);
-                kept.state_record = kept.last_record;
-                let (term, index) = (record.term, record.progress.index);
-                kept.go_on_behind(EntryId { term, index });
-                kept.give_up(EntryId { term, index });
-            } else if let Some(entry) = Entry::of(record, content) {
-                let index = entry.id.index.as_u64().saturating_sub(1);
-                if kept.last().index.as_u64() < index {
-                    // Those before are in a part of the log that is gone. A state behind this one says which was the last.
-                    kept.entries.clear();
-                    kept.given_up.index = LogIndex::from(index);
-                }
+        kept.last_record = records.last().map_or(0, |last| last.progress.records);
+        if let Some(record) = records.iter().rfind(|record| record.kind == GROUP_STATE) {
+            kept.state = Arc::new(record.writes(files)?.into_owned());
+            kept.state_record = record.progress.records;
+            let (term, index) = (record.term, record.progress.index);
+            kept.give_up(EntryId { term, index });
+            kept.saved_released = kept.released;
+        }
+        for record in records.iter().filter(|record| record.kind != GROUP_STATE) {
+            let index = record.progress.index;
+            // An entry behind a gap was replaced later. Otherwise the log would have kept those before it.
+            let is_behind_gap = index > kept.last().index.plus(1);
+            if index <= kept.given_up.index {
+                kept.entries.clear();
+            } else if !is_behind_gap
+                && let Some(entry) = Entry::of(record, record.writes(files)?.into_owned())
+            {
                 kept.push(record.progress.records, entry);
             }
         }
         Ok(kept)
     }
 
-    /// Has a group whose entries end before this one go on behind it. So it is where a group begins, and where other nodes had
-    /// agreed before this one had the entries on its disk.
+    /// Has a group whose entries end before this one go on behind it. So it is where a group begins, and after a copy.
     pub(crate) fn go_on_behind(&mut self, id: EntryId) {
         if self.last().index < id.index {
-            self.entries.clear();
-            self.given_up = id;
+            self.give_up(id);
             self.has_jumped = true;
         }
     }
@@ -117,8 +134,8 @@ impl Kept {
 
     /// The number of the last record that is not needed any more.
     fn unneeded(&self) -> u64 {
-        let first = self.entries.front().map(|(record, _)| *record);
-        let first = first.unwrap_or(u64::MAX);
+        let first = self.entries.get(self.count_up_to(self.released.index));
+        let first = first.map_or(u64::MAX, |(record, _)| *record);
         let first = match self.state_record {
             0 => first,
             state => first.min(state),
@@ -148,7 +165,7 @@ impl Kept {
     fn push(&mut self, record: u64, entry: Entry) {
         let index = entry.id.index;
         if index <= self.given_up.index {
-            return; // It was read from the log, and is not needed any more.
+            return; // The file of the database has it.
         }
         self.truncate(LogIndex::from(index.as_u64().saturating_sub(1)));
         debug_assert_eq!(self.last().index.plus(1), index, "1: an entry is missing");
@@ -174,16 +191,29 @@ impl Kept {
         if self.given_up.index <= last.index {
             self.given_up = last;
         }
+        self.released = self.released.max(last);
+    }
+
+    /// How many of the entries have this index or an earlier one.
+    fn count_up_to(&self, index: LogIndex) -> usize {
+        let count = index.as_u64().saturating_sub(self.given_up.index.as_u64());
+        usize::try_from(count)
+            .unwrap_or(usize::MAX)
+            .min(self.entries.len())
+    }
+
+    /// The last entry with this index or an earlier one, in this record or an earlier one.
+    fn last_up_to(&self, index: LogIndex, record: u64) -> EntryId {
+        let count = self
+            .entries
+            .partition_point(|(number, _)| *number <= record);
+        let last = count.min(self.count_up_to(index)).checked_sub(1);
+        last.map_or(self.given_up, |last| self.entries[last].1.id)
     }
 
     /// Entries of `indexes`, as far as they are there.
     fn range(&self, after: LogIndex, up_to: LogIndex) -> impl Iterator<Item = &Entry> {
-        let first = self.given_up.index.as_u64();
-        let place = |index: LogIndex| {
-            let place = index.as_u64().saturating_sub(first);
-            usize::try_from(place).map_or(usize::MAX, |place| place.min(self.entries.len()))
-        };
-        let (start, end) = (place(after), place(up_to));
+        let (start, end) = (self.count_up_to(after), self.count_up_to(up_to));
         self.entries
             .range(start..end.max(start))
             .map(|(_, entry)| entry)
@@ -208,6 +238,7 @@ impl Entries {
             stream,
             keys: OnceLock::new(),
             kept: Mutex::new(kept),
+            is_receiving: AtomicBool::new(false),
         }
     }
 
@@ -224,6 +255,16 @@ impl Entries {
     /// Up to here, entries were given up.
     pub fn given_up(&self) -> EntryId {
         lock(&self.kept).given_up
+    }
+
+    /// Up to here, the log has released entries. Those that were not given up are still in memory.
+    pub fn released(&self) -> EntryId {
+        lock(&self.kept).released
+    }
+
+    /// Whether this entry is kept.
+    pub fn contains(&self, id: EntryId) -> bool {
+        lock(&self.kept).last_up_to(id.index, u64::MAX) == id
     }
 
     /// Returns an entry behind which the others have about so many bytes together.
@@ -272,8 +313,7 @@ impl Entries {
                 index: id.index,
                 sequence: entry.sequence(),
             };
-            self.hand_in(progress, (kind, id.term), &content, kept.refused.as_ref())?;
-            kept.last_record += 1;
+            self.hand_in(&mut kept, progress, (kind, id.term), &content)?;
             kept.last_taken = taken;
             let record = kept.last_record;
             kept.push(record, entry);
@@ -283,22 +323,23 @@ impl Entries {
 
     fn hand_in(
         &self,
+        kept: &mut Kept,
         progress: Progress,
         kind: (u8, u64),
         content: &Arc<Vec<u8>>,
-        refused: Option<&Arc<Error>>,
     ) -> Result<(), Error> {
-        if let Some(cause) = refused {
-            return Err(self.failed(cause));
+        if kept.has_ended {
+            return Err(Error::Closed);
         }
         let mut record = encode_entry(self.stream, progress, kind, content);
         if let Some(keys) = self.keys.get() {
             record.encrypt(keys);
         }
-        let handed_in = self
+        let number = self
             .log
-            .hand_in(self.stream, progress.records, record, true);
-        handed_in.map_err(|failure| self.failed(&failure.cause))?;
+            .hand_in_later(self.stream, progress.records, record);
+        kept.handed_in = SyncPoint(number.map_err(|failure| self.failed(&failure.cause))?);
+        kept.last_record += 1;
         Ok(())
     }
 
@@ -313,19 +354,32 @@ impl Entries {
     ///
     /// # Errors
     ///
-    /// [`Error::CommitFailed`]. Also if [the disk was full](Error::is_disk_full), nothing is taken until the database is opened again.
+    /// [`Error::CommitFailed`]. If [the disk was full](Error::is_disk_full), everything stays queued: try again.
     pub fn sync(&self) -> Result<(), Error> {
-        loop {
-            let synced = self.log.sync(&|| ());
-            if let Some(cause) = &lock(&self.kept).refused {
-                return Err(self.failed(cause));
-            }
-            match synced {
-                // Something of another database was refused.
-                Err(failure) if !failure.is_final => {}
-                synced => return synced.map_err(|failure| self.failed(&failure.cause)),
+        self.sync_up_to(self.sync_point())
+    }
+
+    /// Stands for all that was appended and saved so far.
+    pub fn sync_point(&self) -> SyncPoint {
+        lock(&self.kept).handed_in
+    }
+
+    /// Like [`sync`](Self::sync), but costs nothing if everything up to `point` is durable.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`sync`](Self::sync).
+    pub fn sync_up_to(&self, point: SyncPoint) -> Result<(), Error> {
+        let mut attempts = 0;
+        while self.log.durable() < point.0 {
+            attempts += 1;
+            if let Err(failure) = self.log.sync(&|| ())
+                && (failure.is_final || attempts >= SYNC_ATTEMPTS)
+            {
+                return Err(self.failed(&failure.cause));
             }
         }
+        Ok(())
     }
 
     /// Forgets entries behind `index`, for which others come.
@@ -354,14 +408,14 @@ impl Entries {
     fn save_state(&self, kept: &mut Kept) -> Result<(), Error> {
         let progress = Progress {
             records: kept.last_record + 1,
-            index: kept.given_up.index,
+            index: kept.released.index,
             ..Progress::default()
         };
         let state = Arc::clone(&kept.state);
-        let kind = (GROUP_STATE, kept.given_up.term);
-        self.hand_in(progress, kind, &state, kept.refused.as_ref())?;
-        kept.last_record += 1;
+        let kind = (GROUP_STATE, kept.released.term);
+        self.hand_in(kept, progress, kind, &state)?;
         kept.state_record = kept.last_record;
+        kept.saved_released = kept.released;
         Ok(())
     }
 
@@ -378,11 +432,9 @@ impl Entries {
         Ok(())
     }
 
-    /// Takes nothing any more, since the database is replaced. Returns what was saved last.
-    pub(crate) fn end(&self) -> Vec<u8> {
-        let mut kept = lock(&self.kept);
-        kept.refused = Some(Arc::new(Error::Closed));
-        kept.state.to_vec()
+    /// Takes nothing any more, since the database is replaced.
+    pub(crate) fn end(&self) {
+        lock(&self.kept).has_ended = true;
     }
 
     /// Has the log forget about the group.
@@ -390,26 +442,42 @@ impl Entries {
         self.log.forget(self.stream);
     }
 
-    /// Gives up entries up to `last`, which the file of the database has, so that the log can let go of them.
-    pub(crate) fn give_up(&self, last: EntryId) -> Result<(), Error> {
+    /// Gives up entries up to an index that the file of the database has.
+    pub(super) fn give_up(&self, index: LogIndex) {
         let mut kept = lock(&self.kept);
+        let last = kept.last_up_to(index, u64::MAX);
         kept.give_up(last);
-        self.save_state(&mut kept)?;
-        let unneeded = kept.unneeded();
+    }
+
+    /// Returns the last record in the segments that should be gone by now, and the index of the last entry in them.
+    pub(super) fn overdue(&self) -> (u64, LogIndex) {
+        let record = self.log.overdue(self.stream);
+        let last = lock(&self.kept).last_up_to(LogIndex::from(u64::MAX), record);
+        (record, last.index)
+    }
+
+    /// Has the log release what was given up, and the records up to `record` as far as the file has their entries: up to `stored`.
+    pub(crate) fn release(&self, stored: LogIndex, record: u64) -> Result<(), Error> {
+        let mut kept = lock(&self.kept);
+        kept.released = kept.released.max(kept.last_up_to(stored, record));
+        if kept.released != kept.saved_released || (1..=record).contains(&kept.state_record) {
+            self.save_state(&mut kept)?;
+        }
+        let (unneeded, point) = (kept.unneeded(), kept.handed_in);
         drop(kept);
+        // The only durable copy of the vote may be in a segment that goes.
+        self.sync_up_to(point)?;
         self.log.advance(self.stream, unneeded);
         Ok(())
     }
 }
 
 impl Client for Entries {
-    /// The caller decides when entries are given up.
+    /// [`Replica::trim_log`](super::Replica::trim_log) does it, because it takes a sync.
     fn request_checkpoint(&self) {}
 
-    fn undo(&self, _: u64, cause: &Arc<Error>) {
-        // The log takes nothing else of the stream.
-        lock(&self.kept).refused = Some(Arc::clone(cause));
-    }
+    /// The log refuses no entries (invariant 6).
+    fn undo(&self, _: u64, _: &Arc<Error>) {}
 }
 
 impl std::fmt::Debug for Entries {

@@ -22,6 +22,8 @@ type Propose = Box<dyn Fn(Proposal) + Send + Sync>;
 pub(crate) struct Group {
     /// Up to this index, the group has agreed, and this node knows it.
     committed: AtomicU64,
+    /// Up to this index, no thread waits for the proposals of this node any more.
+    abandoned: AtomicU64,
     /// How many write sets of other nodes were applied.
     of_others: AtomicU64,
     lead: Mutex<Lead>,
@@ -43,6 +45,8 @@ struct Lead {
     count: u64,
     /// Whether something was proposed since it does.
     has_proposed: bool,
+    /// The index of the last proposal, unless it was undone.
+    proposed: u64,
     propose: Option<Propose>,
 }
 
@@ -74,8 +78,10 @@ impl Group {
 
     /// Says whether this node may lead soon, so that transactions wait for it.
     pub(crate) fn expect_lead(&self, is_awaited: bool) {
-        lock(&self.lead).is_awaited = is_awaited;
-        self.tell();
+        let was_awaited = std::mem::replace(&mut lock(&self.lead).is_awaited, is_awaited);
+        if was_awaited && !is_awaited {
+            self.tell();
+        }
     }
 
     /// Waits until this node leads, unless another does. Returns whether it leads.
@@ -97,6 +103,26 @@ impl Group {
 
     pub(crate) fn follow(&self) {
         lock(&self.lead).is_leading = false;
+    }
+
+    /// Admits nothing more, and ends all waits for what was proposed.
+    pub(super) fn abandon(&self) {
+        let mut lead = lock(&self.lead);
+        lead.is_leading = false;
+        let is_new = self.abandoned.swap(lead.proposed, Ordering::AcqRel) != lead.proposed;
+        drop(lead);
+        if is_new {
+            self.tell();
+        }
+    }
+
+    /// Takes note that all proposals were undone. Other entries get their indexes.
+    pub(crate) fn note_undone(&self) {
+        let mut lead = lock(&self.lead);
+        lead.proposed = 0;
+        self.abandoned.store(0, Ordering::Release);
+        drop(lead);
+        self.tell();
     }
 
     pub(crate) fn is_leading(&self) -> bool {
@@ -131,6 +157,7 @@ impl Group {
             lead: lead.count,
             is_first: !lead.has_proposed,
         });
+        lead.proposed = progress.index.as_u64();
         lead.has_proposed = true;
         true
     }
@@ -144,29 +171,34 @@ impl Group {
         self.of_others.load(Ordering::Acquire)
     }
 
-    /// Takes note that the group has agreed on everything up to an index.
+    /// Takes note that the group has agreed on everything up to an index. Waiters see it after [`tell`](Self::tell).
     pub(super) fn commit(&self, index: LogIndex) {
         self.committed.store(index.as_u64(), Ordering::Release);
-        self.tell();
     }
 
     /// Has all who wait look again.
-    pub(crate) fn tell(&self) {
+    pub(super) fn tell(&self) {
         drop(lock(&self.waiting));
         self.changed.notify_all();
     }
 
     /// Whether it is known what has become of a node.
-    pub(crate) fn has_decided(&self, node: &Node) -> bool {
+    fn has_decided(&self, node: &Node) -> bool {
         node.awaited <= self.committed() || node.undone().is_some()
     }
 
-    /// Waits until the group has agreed on a node, or on something else.
-    pub(crate) fn wait(&self, node: &Node) {
+    /// Whether [`wait`](Self::wait) returns at once.
+    pub(crate) fn is_ready(&self, node: &Node) -> bool {
+        node.awaited <= self.abandoned.load(Ordering::Acquire) || self.has_decided(node)
+    }
+
+    /// Waits until the group has agreed on a node, or on something else. Returns false if the node was abandoned before.
+    pub(crate) fn wait(&self, node: &Node) -> bool {
         let mut waiting = lock(&self.waiting);
-        while !self.has_decided(node) {
+        while !self.is_ready(node) {
             let told = self.changed.wait(waiting);
             waiting = told.unwrap_or_else(PoisonError::into_inner);
         }
+        self.has_decided(node)
     }
 }

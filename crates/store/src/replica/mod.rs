@@ -23,15 +23,18 @@ use std::sync::Arc;
 
 pub use self::copy::{CopiedState, Copy};
 pub(crate) use self::entries::Kept;
-pub use self::entries::{Entries, Proposal, Step};
+pub use self::entries::{Entries, Proposal, Step, SyncPoint};
 pub use self::entry::{Content, Entry, EntryId, WriteSet};
 use self::entry::{MEMBERS_KEY, TERM_KEY};
 pub(crate) use self::entry::{is_catalog, set_members};
 pub(crate) use self::group::Group;
 pub use self::opening::ReceivedCopy;
+use crate::checkpoint;
 use crate::database::Inner;
 use crate::error::Error;
 use crate::ids::{LogIndex, TableId};
+use crate::log::Client;
+use crate::pending::{Awaited, Pending};
 use crate::pipeline::Kind;
 use crate::plan::Plan;
 use crate::published::Published;
@@ -123,7 +126,7 @@ impl Replica {
         is_current
     }
 
-    /// Says whether this node may lead soon, as long as no other is known to. Transactions wait for it then, for a few seconds.
+    /// Says whether this node is about to admit transactions. They wait for it then, for 3 seconds at most.
     pub fn expect_lead(&self, is_awaited: bool) {
         self.group().expect_lead(is_awaited);
     }
@@ -134,6 +137,26 @@ impl Replica {
         self.group().follow();
     }
 
+    /// Admits no transactions any more, and answers all that wait with [`Error::Undecided`]. Their writes stay queued until the group has
+    /// decided.
+    pub fn abandon(&self) {
+        self.group().abandon();
+    }
+
+    /// Writes what a full disk has held up. When it succeeds, all entries are durable, and more can be applied.
+    ///
+    /// # Errors
+    ///
+    /// Those of writing.
+    pub fn resume(&self) -> Result<(), Error> {
+        self.inner.pipeline.check_usable()?;
+        self.entries.sync()?;
+        if self.inner.pipeline.is_stalled() {
+            checkpoint::step(&self.inner)?;
+        }
+        Ok(())
+    }
+
     /// Applies the entries up to an index, on which the group has agreed. `own` adds what this node has to say to those that it has not
     /// planned itself.
     ///
@@ -142,16 +165,22 @@ impl Replica {
     /// Those of [`transact`](crate::Database::transact), and of `own`. What was applied before stays so.
     pub fn apply(&self, up_to: LogIndex, own: Own<'_>) -> Result<(), Error> {
         let after = LogIndex::from(self.group().committed());
-        for entry in self.entries.read(after, up_to) {
-            if self.has_planned(&entry) {
+        let applied = self
+            .entries
+            .read(after, up_to)
+            .iter()
+            .try_for_each(|entry| {
+                if !self.has_planned(entry) {
+                    return self.take_in(entry, own);
+                }
                 self.group().commit(entry.id.index);
-            } else {
-                self.take_in(&entry, own)?;
-            }
-        }
+                Ok(())
+            });
+        // Waiters wake once, and find their writes published.
         self.inner.pipeline.publish();
+        self.group().tell();
         self.inner.start_due_checkpoint();
-        Ok(())
+        applied
     }
 
     /// Whether an entry is what is queued in its place.
@@ -164,9 +193,12 @@ impl Replica {
     /// Applies what another node has planned.
     fn take_in(&self, entry: &Entry, own: Own<'_>) -> Result<(), Error> {
         let pipeline = &self.inner.pipeline;
+        // A transaction that is admitted meanwhile would take the index of this entry.
+        self.follow();
+        // Making room may wait for a thread that waits for the entries before.
+        self.group().tell();
         if pipeline.last_index().as_u64() > self.group().committed() {
             // Something else was to be here.
-            self.follow();
             let cause = Arc::new(Error::Displaced {
                 database: self.inner.name.clone(),
             });
@@ -176,30 +208,48 @@ impl Replica {
             plan.follow(entry)?;
             own(plan, entry)
         });
-        // It is known to be committed.
-        drop(taken_in?);
+        // It is known to be committed, so there is nothing to wait for.
+        let Pending {
+            answer, awaited, ..
+        } = taken_in?;
+        answer?;
         if matches!(entry.content, Content::Writes(_)) {
             self.group().note_other();
         }
         self.group().commit(entry.id.index);
         pipeline.publish();
+        if matches!(awaited, Awaited::Writes(ticket) if ticket.changes_tables) {
+            self.inner.start_sweep();
+        }
         Ok(())
     }
 
-    /// Lets the log give up entries up to `index`, as far as the file of the database has them. Whoever lacks them needs a copy of the
+    /// Gives up entries up to `index`, as far as the file of the database has them. A node that lacks them needs a copy of the
     /// database from then on.
+    pub fn give_up(&self, index: LogIndex) {
+        self.entries.give_up(index.min(self.inner.stored_index()));
+    }
+
+    /// Lets the log remove entries that were given up, and applied ones that hold back its oldest segments. The latter stay in memory.
+    /// Call it regularly, also for an idle database. One sync at most.
     ///
     /// # Errors
     ///
-    /// Those of reading, and of the log.
-    pub fn give_up(&self, index: LogIndex) -> Result<(), Error> {
-        let stored = self.inner.published()?.stored.progress.index;
-        let last = index.min(stored);
-        let before = LogIndex::from(last.as_u64().saturating_sub(1));
-        match self.entries.read(before, last).first() {
-            Some(entry) => self.entries.give_up(entry.id),
-            None => Ok(()),
+    /// Those of [`Entries::sync`].
+    pub fn trim_log(&self) -> Result<(), Error> {
+        let stored = self.inner.stored_index();
+        let (record, index) = self.entries.overdue();
+        if stored < index {
+            self.inner.request_checkpoint();
         }
+        self.entries.release(stored, record)
+    }
+}
+
+impl Inner {
+    /// The last entry that the file has.
+    pub(crate) fn stored_index(&self) -> LogIndex {
+        self.pipeline.last_published().stored.progress.index
     }
 }
 

@@ -1,0 +1,163 @@
+//! When the store admits writes, and how they reach the library.
+//!
+//! Invariants:
+//! 1. Proposals reach the library in the order in which the store has admitted them.
+//! 2. When a proposal is refused, the store stops admitting, since later ones rest on it.
+//! 3. The store begins to admit behind a *barrier*: an empty entry that follows all earlier proposals. Applying it undoes the refused ones.
+//! 4. Writers wait for a decision only while this node has a quorum, and for [`QUORUM_LOST`] longer.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use bonsaidb_store::Replica;
+use futures_util::StreamExt;
+use openraft::ServerState;
+use openraft::async_runtime::WatchReceiver;
+use tokio::sync::{Notify, mpsc};
+use tokio::time::{Instant, sleep};
+
+use crate::raft::{Current, Data, Raft};
+
+/// After this time without an answer from a quorum, writers are told that their writes are undecided.
+const QUORUM_LOST: Duration = Duration::from_secs(2);
+/// How often that is checked, and a refused barrier is proposed again.
+const CHECK: Duration = Duration::from_millis(100);
+/// How many write sets go to the library at once.
+const BATCH: usize = 1_024;
+
+/// Has the store admit writes while this node leads.
+pub(super) struct Lead {
+    pub raft: Raft,
+    pub current: Current,
+    /// The queue that the store proposes to.
+    pub proposals: mpsc::UnboundedSender<Data>,
+    /// Told when the store has stopped admitting.
+    pub interrupted: Arc<Notify>,
+    pub first_term: u64,
+    /// Whether a barrier was proposed and is not decided yet.
+    pub has_barrier: AtomicBool,
+    /// Whether the group has failed or was stopped.
+    pub is_over: AtomicBool,
+}
+
+/// Whether a replica has an entry of the first term in which its node may lead, or of a later one.
+pub(super) fn may_campaign(current: &Current, first_term: u64) -> bool {
+    current.with(|replica| replica.entries().last().term >= first_term)
+}
+
+impl Lead {
+    /// Hands proposals to the library, and watches for refusals.
+    pub async fn propose(self: Arc<Self>, mut proposals: mpsc::UnboundedReceiver<Data>) {
+        let (sender, mut sent) = mpsc::unbounded_channel();
+        let send = async {
+            let mut batch = Vec::new();
+            while proposals.recv_many(&mut batch, BATCH).await > 0 {
+                // Nothing is admitted behind a barrier until it is decided.
+                let has_barrier = matches!(batch.last(), Some(Data::Barrier));
+                let Ok(results) = self.raft.client_write_many(batch.drain(..)).await else {
+                    return;
+                };
+                let _ = sender.send((results, has_barrier));
+            }
+        };
+        let check = async {
+            while let Some((mut results, has_barrier)) = sent.recv().await {
+                let mut term = None;
+                while let Some(result) = StreamExt::next(&mut results).await {
+                    term = match result {
+                        Ok(Ok(applied)) => Some(applied.log_id.leader_id.term),
+                        _ => None,
+                    };
+                    if term.is_none() && self.current.with(Replica::is_leading) {
+                        self.current.with(Replica::follow);
+                        self.interrupted.notify_one();
+                    }
+                }
+                if has_barrier {
+                    self.pass_barrier(term);
+                }
+            }
+        };
+        tokio::join!(send, check);
+    }
+
+    /// Begins to admit writes if the barrier was committed, in this term.
+    fn pass_barrier(&self, term: Option<u64>) {
+        if let Some(term) = term {
+            self.current.with(|replica| replica.lead(term));
+        }
+        if self.is_over.load(Ordering::Acquire) {
+            self.end();
+        }
+        self.has_barrier.store(false, Ordering::Release);
+        if term.is_some() {
+            // Another entry may have come behind it, or another leader.
+            self.interrupted.notify_one();
+        }
+    }
+
+    /// Follows the state of the library, until that fails.
+    pub async fn watch(self: Arc<Self>) {
+        let mut server = self.raft.server_metrics();
+        let data = self.raft.data_metrics();
+        let (mut acknowledged, mut heard) = (None, Instant::now());
+        loop {
+            // The library tells when a message was sent. A slow quorum counts from when it answers.
+            let latest = data.borrow_watched().last_quorum_acked;
+            let is_answered = latest.is_some() && latest != acknowledged;
+            acknowledged = latest;
+            if is_answered || self.is_sole_voter() {
+                heard = Instant::now();
+            }
+            self.update(heard.elapsed() < QUORUM_LOST);
+            tokio::select! {
+                biased;
+                changed = server.changed() => if changed.is_err() {
+                    return self.end();
+                },
+                () = self.interrupted.notified() => {}
+                () = sleep(CHECK) => {}
+            }
+        }
+    }
+
+    fn is_sole_voter(&self) -> bool {
+        let server = self.raft.server_metrics();
+        let server = server.borrow_watched();
+        server.membership_config.voter_ids().eq([server.id])
+    }
+
+    /// Tells the store whether to admit writes, and whether to let writers wait.
+    pub fn update(&self, has_quorum: bool) {
+        let (state, leader) = {
+            let server = self.raft.server_metrics();
+            let server = server.borrow_watched();
+            (server.state, server.current_leader)
+        };
+        let is_leader = state == ServerState::Leader;
+        let may_campaign = may_campaign(&self.current, self.first_term);
+        self.raft.runtime_config().elect(may_campaign);
+        let replica = self.current.get();
+        let is_founder = state != ServerState::Learner && replica.entries().last().term == 0;
+        let will_win = may_campaign && leader.is_none() && (is_founder || self.is_sole_voter());
+        replica.expect_lead(will_win || (is_leader && has_quorum));
+        if !has_quorum {
+            replica.abandon();
+        } else if !is_leader {
+            replica.follow();
+        }
+        if is_leader && !self.has_barrier.load(Ordering::Acquire) && !replica.is_leading() {
+            self.has_barrier.store(true, Ordering::Release);
+            let _ = self.proposals.send(Data::Barrier);
+        }
+    }
+
+    /// Lets no writer wait for this group any more.
+    pub fn end(&self) {
+        self.is_over.store(true, Ordering::Release);
+        let replica = self.current.get();
+        replica.expect_lead(false);
+        replica.abandon();
+    }
+}

@@ -1,0 +1,95 @@
+//! Which entries a node keeps in memory for followers. A follower that lacks earlier ones gets a copy.
+//!
+//! The log on disk does not wait for followers; see [`Replica::trim_log`](bonsaidb_store::Replica::trim_log). What it has released stays in
+//! memory only for followers that answer. So idle groups and dead followers take no more memory together than the log is long.
+
+use std::io;
+use std::time::Duration;
+
+use openraft::async_runtime::WatchReceiver;
+
+use super::Group;
+use crate::raft::{blocking, entry_id};
+
+/// For how long the library may take to note what is applied. It purges no further.
+const NOTED: Duration = Duration::from_millis(100);
+
+/// How many bytes of entries a group keeps at most.
+#[derive(Clone, Copy)]
+pub(crate) struct Retention {
+    /// Those that no follower is known to lack.
+    pub spare_bytes: usize,
+    /// For a silent follower.
+    pub silent_bytes: usize,
+    /// For a follower that answers. It needs all that is written while it receives a copy, or it would need the next copy.
+    pub answering_bytes: usize,
+    /// After this time without an answer, a follower is silent.
+    pub silence: Duration,
+}
+
+const RETENTION: Retention = Retention {
+    spare_bytes: 16 << 20,
+    silent_bytes: 64 << 20,
+    answering_bytes: 1 << 30,
+    silence: Duration::from_secs(10),
+};
+
+impl Group {
+    /// Frees memory and segments of the log. Call it about once a second, on every node, also for an idle group.
+    pub async fn give_up(&self) -> io::Result<()> {
+        self.retain(RETENTION).await
+    }
+
+    /// The same with other limits.
+    pub async fn retain(&self, retention: Retention) -> io::Result<()> {
+        let replica = self.current.get();
+        let given_up = replica.entries().given_up().index.as_u64();
+        let purged = self.raft.data_metrics().borrow_watched().purged;
+        // The file may not have had them when the library purged them.
+        let purged = entry_id(purged.as_ref()).index;
+        blocking(move || {
+            replica.give_up(purged);
+            replica.trim_log()
+        })
+        .await?;
+        let last = self.last_unneeded(retention);
+        if last <= given_up.max(purged.as_u64()) {
+            return Ok(());
+        }
+        let trigger = self.raft.trigger();
+        trigger.snapshot().await.map_err(io::Error::other)?;
+        let wait = self.raft.wait(Some(NOTED));
+        let noted = wait.metrics(
+            |now| entry_id(now.snapshot.as_ref()).index.as_u64() >= last,
+            "snapshot",
+        );
+        let _ = noted.await; // The next call purges the rest.
+        trigger.purge_log(last - 1).await.map_err(io::Error::other)
+    }
+
+    fn last_unneeded(&self, retention: Retention) -> u64 {
+        let replica = self.current.get();
+        let entries = replica.entries();
+        let released = entries.released().index;
+        let mut last = entries
+            .before_last(retention.spare_bytes)
+            .max(released)
+            .as_u64();
+        let silent = self.silent();
+        for (node, has) in self.replicated() {
+            if has >= last {
+                continue;
+            }
+            let limit = if silent
+                .get(&node)
+                .is_some_and(|time| *time > retention.silence)
+            {
+                entries.before_last(retention.silent_bytes).max(released)
+            } else {
+                entries.before_last(retention.answering_bytes)
+            };
+            last = last.min(has.max(limit.as_u64()));
+        }
+        last
+    }
+}
