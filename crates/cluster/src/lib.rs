@@ -10,6 +10,8 @@ mod member;
 mod mesh;
 mod node;
 mod raft;
+#[cfg(test)]
+mod simulation;
 
 pub use error::Error;
 pub use member::{Invitation, Member, NodeId};

@@ -18,8 +18,8 @@ use std::collections::{BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex};
 
 use bonsaidb_store::{
-    Content, Database, Direction, Entry, EntryId, Error, LogIndex, Pending, Plan, Proposal, Read,
-    Replica, ReplicaEntries, Scope, Step, Store,
+    Content, Database, Direction, Entry, EntryId, Error, Import, LogIndex, Pending, Plan, Proposal,
+    Read, Replica, ReplicaEntries, Scope, Step, Store,
 };
 use bonsaidb_testkit::disk::{Faults, FaultyFolder, Random};
 
@@ -688,4 +688,126 @@ fn a_copy_is_taken_in_as_a_whole_or_not_at_all_and_votes_stay() {
         }
     }
     assert!(found.iter().all(|count| *count > 0), "{found:?}");
+}
+
+fn append_empty(entries: &ReplicaEntries, term: u64, index: u64) -> LogIndex {
+    let index = LogIndex::from(index);
+    entries
+        .append([(EntryId { term, index }, Step::Known(Content::Empty))])
+        .unwrap();
+    index
+}
+
+#[test]
+fn abandoned_writers_return_and_their_writes_can_still_be_committed() {
+    let up = alone(&Arc::new(FaultyFolder::new(1)), 1);
+    let pending = up.database.submit(|plan| transact(plan, 1)).unwrap();
+    // These fill both memtables, so that the next writer waits for room.
+    let table = up.database.table("things").unwrap();
+    let large = |plan: &mut Plan<'_>| {
+        plan.put(table, Vec::new(), vec![0; 40_000]);
+        Ok::<_, Error>(())
+    };
+    for _ in 0..2 {
+        drop(up.database.submit(large).unwrap());
+        up.replica.apply(LogIndex::from(2), &own).unwrap();
+    }
+    std::thread::scope(|scope| {
+        let waiter = scope.spawn(|| pending.wait());
+        let writer = scope.spawn(|| up.database.transact(large));
+        up.replica.abandon();
+        assert!(matches!(
+            waiter.join().unwrap(),
+            Err(Error::Undecided { .. })
+        ));
+        assert!(matches!(
+            writer.join().unwrap(),
+            Err(Error::NotLeading { .. })
+        ));
+    });
+    let proposal = up.proposals.lock().unwrap().pop_front().unwrap();
+    let index = LogIndex::from(3);
+    up.replica
+        .entries()
+        .append([(EntryId { term: 1, index }, Step::Proposed(proposal))])
+        .unwrap();
+    up.replica.apply(index, &own).unwrap();
+    assert_eq!(marks(&up.database, "marks"), [0, 1]);
+}
+
+#[test]
+fn an_entry_is_planned_again_when_the_node_creates_a_table_meanwhile() {
+    let up = alone(&Arc::new(FaultyFolder::new(1)), 0);
+    let seen = Mutex::new(Vec::new());
+    let own = |plan: &mut Plan<'_>, _: &Entry| {
+        seen.lock()
+            .unwrap()
+            .push(plan.find_table("new", Scope::Node).is_some());
+        let create = || up.database.derive(|plan| plan.table("new", Scope::Node));
+        std::thread::scope(|scope| scope.spawn(create).join().unwrap()).map(drop)
+    };
+    up.replica
+        .apply(append_empty(up.replica.entries(), 2, 2), &own)
+        .unwrap();
+    assert_eq!(*seen.lock().unwrap(), [false, true]);
+}
+
+/// A leader admitted a transaction while it applied an entry of the protocol, and both had the same index. Also, the entry counted as
+/// applied when the node failed to add its own part.
+#[test]
+fn nothing_is_admitted_while_another_entry_is_applied_and_a_failure_leaves_it_unapplied() {
+    let up = alone(&Arc::new(FaultyFolder::new(1)), 0);
+    let index = append_empty(up.replica.entries(), 1, 2);
+    let failed = up.replica.apply(index, &|_, _| {
+        assert!(!up.database.takes_writes());
+        Err(Error::Cancelled)
+    });
+    assert!(matches!(failed, Err(Error::Cancelled)));
+    up.replica.apply(index, &own).unwrap();
+    assert_eq!(up.replica.applied().unwrap().index, index);
+}
+
+#[test]
+fn imports_go_only_into_tables_of_the_node() {
+    let up = alone(&Arc::new(FaultyFolder::new(1)), 1);
+    let import = |name, scope| {
+        let table = up
+            .database
+            .snapshot()
+            .unwrap()
+            .find_table(name, scope)
+            .unwrap();
+        let mut rows = Import::default();
+        rows.put(table, |key| key.push(9), |_| ());
+        up.database.import(&mut rows)
+    };
+    assert!(matches!(
+        import("marks", Scope::Replicated),
+        Err(Error::ReplicatedInImport { .. })
+    ));
+    assert_eq!(import("noted", Scope::Node).unwrap(), None);
+}
+
+/// The oldest segment began with entries that were replaced later. Replay took all earlier indexes for given up, and lost their entries.
+#[test]
+fn entries_that_replaced_others_survive_the_removal_of_segments() {
+    let options = || common::small().log_segment_bytes(1_024);
+    let folder = Arc::new(FaultyFolder::new(1));
+    let (store, _) = open_with(&folder, options()).unwrap();
+    store.replicate("test", None).unwrap();
+    let replica = store.replica("test").unwrap();
+    for (term, count) in [(1, 50), (2, 3)] {
+        for index in 1..=count {
+            append_empty(replica.entries(), term, index);
+            replica.entries().sync().unwrap();
+        }
+    }
+    let files = folder.files().len();
+    replica.trim_log().unwrap();
+    assert!(folder.files().len() < files);
+    let (store, _) = open_with(&Arc::new(folder.fork()), options()).unwrap();
+    assert_eq!(
+        store.replica("test").unwrap().entries().last(),
+        replica.entries().last()
+    );
 }

@@ -23,6 +23,9 @@ use crate::raft::{Current, Data, Raft};
 const QUORUM_LOST: Duration = Duration::from_secs(2);
 /// How often that is checked, and a refused barrier is proposed again.
 const CHECK: Duration = Duration::from_millis(100);
+/// After so many refused barriers in a row, the group of a sole voter fails, so that it is started again. The library refuses all writes after
+/// a transfer of the lead until the next election, and there is no other voter to begin one.
+const REFUSALS_MAX: usize = 10;
 /// How many write sets go to the library at once.
 const BATCH: usize = 1_024;
 
@@ -62,6 +65,7 @@ impl Lead {
             }
         };
         let check = async {
+            let mut refusals = 0;
             while let Some((mut results, has_barrier)) = sent.recv().await {
                 let mut term = None;
                 while let Some(result) = StreamExt::next(&mut results).await {
@@ -75,6 +79,11 @@ impl Lead {
                     }
                 }
                 if has_barrier {
+                    let is_stuck = term.is_none() && self.is_sole_voter();
+                    refusals = if is_stuck { refusals + 1 } else { 0 };
+                    if refusals == REFUSALS_MAX {
+                        self.end();
+                    }
                     self.pass_barrier(term);
                 }
             }
@@ -102,7 +111,7 @@ impl Lead {
         let mut server = self.raft.server_metrics();
         let data = self.raft.data_metrics();
         let (mut acknowledged, mut heard) = (None, Instant::now());
-        loop {
+        while !self.is_over.load(Ordering::Acquire) {
             // The library tells when a message was sent. A slow quorum counts from when it answers.
             let latest = data.borrow_watched().last_quorum_acked;
             let is_answered = latest.is_some() && latest != acknowledged;

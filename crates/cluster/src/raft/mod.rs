@@ -16,12 +16,15 @@ use bonsaidb_store::{Content, Entry, EntryId, LogIndex, Proposal, Step, WriteSet
 use openraft::EntryPayload;
 use openraft::vote::RaftLeaderId;
 use serde::{Deserialize, Serialize};
-use tokio::task::spawn_blocking;
+#[cfg(not(test))]
+use {openraft::TokioRuntime as Runtime, tokio::task::spawn_blocking};
 
 pub(crate) use self::log::{LogStore, Writer, claim, found_anew, group_of};
 pub(crate) use self::machine::{Current, Machine, Own};
 pub(crate) use self::network::{Network, answer, receive};
 use crate::mesh::{decode, encode};
+#[cfg(test)]
+use crate::simulation::runtime::{Runtime, spawn_blocking};
 use crate::{Member, NodeId};
 
 openraft::declare_raft_types!(
@@ -34,7 +37,7 @@ openraft::declare_raft_types!(
         Term = u64,
         LeaderId = openraft::impls::leader_id_std::LeaderId<u64, NodeId>,
         Entry = openraft::Entry<<Self::LeaderId as RaftLeaderId>::Committed, Self::Payload>,
-        AsyncRuntime = openraft::TokioRuntime,
+        AsyncRuntime = Runtime,
 );
 
 pub(crate) type Raft = openraft::Raft<Types, Machine>;

@@ -312,6 +312,17 @@ pub(crate) async fn receive(
         },
         snapshot: Copied::Received(copy),
     };
+    // The library's progress would go backwards with a copy that ends before the entries of this node. If the node has the last entry of
+    // the copy, this commits it, and the library ignores the copy.
+    let commit = AppendEntriesRequest {
+        vote: begin.leader.into(),
+        prev_log_id: last,
+        entries: Vec::new(),
+        leader_commit: last,
+    };
+    raft.append_entries(commit)
+        .await
+        .map_err(io::Error::other)?;
     let installed = raft.install_full_snapshot(begin.leader.into(), snapshot);
     let vote = installed.await.map_err(io::Error::other)?.vote;
     stream.write(&encode(&StoredVote::from(&vote))?).await

@@ -1,0 +1,128 @@
+//! A network in memory. Each stream keeps its order, and streams overtake each other. A lost message breaks its stream some time later.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{DefaultHasher, Hash};
+use std::io;
+use std::sync::{Arc, Mutex, MutexGuard, Weak};
+use std::time::Duration;
+
+use tokio::sync::mpsc;
+use tokio::time::{Instant, sleep, sleep_until};
+
+use super::runtime::{chance, up_to_ms};
+use crate::NodeId;
+use crate::group::Group;
+use crate::mesh::Purpose;
+use crate::raft::transport::{Io, Messages, Transport};
+
+/// For how long a broken stream stays unnoticed at most.
+const UNNOTICED_MS: u64 = 1_000;
+
+#[derive(Clone, Default)]
+pub(super) struct Network(Arc<Mutex<Links>>);
+
+#[derive(Default)]
+pub(super) struct Links {
+    /// By node and group.
+    pub groups: BTreeMap<(NodeId, u64), Weak<Group>>,
+    /// Nothing gets from the first node to the second.
+    pub cuts: BTreeSet<(NodeId, NodeId)>,
+    /// So many messages are lost, and as many are late by up to two seconds.
+    pub loss_percent: usize,
+    pub delay_ms_max: u64,
+    /// How much longer the messages of a copy take.
+    pub copy_delay: Duration,
+    /// How many copies were answered.
+    pub copies: usize,
+    /// Of all messages, in their order.
+    pub digest: DefaultHasher,
+}
+
+impl Network {
+    pub fn links(&self) -> MutexGuard<'_, Links> {
+        self.0.lock().unwrap()
+    }
+
+    pub fn heal(&self) {
+        let mut links = self.links();
+        links.cuts.clear();
+        links.loss_percent = 0;
+        links.delay_ms_max = 2;
+    }
+}
+
+/// The network as one node sees it.
+pub(super) struct Port(pub Network, pub NodeId);
+
+impl Transport for Port {
+    fn open(&self, to: NodeId, purpose: Purpose) -> Io<'_, Box<dyn Messages>> {
+        let (Purpose::Group(group) | Purpose::Copy(group)) = purpose else {
+            unreachable!("groups open no other streams");
+        };
+        let [there, back] = [(); 2].map(|()| mpsc::unbounded_channel());
+        let end = |link, sender, receiver| End {
+            network: self.0.clone(),
+            link,
+            is_copy: matches!(purpose, Purpose::Copy(_)),
+            is_answering: link.0 == to,
+            sender,
+            receiver,
+        };
+        let (near, far) = (
+            end((self.1, to), there.0, back.1),
+            end((to, self.1), back.0, there.1),
+        );
+        let group = self
+            .0
+            .links()
+            .groups
+            .get(&(to, group))
+            .and_then(Weak::upgrade);
+        if let Some(group) = group {
+            tokio::spawn(async move { group.answer(purpose, far).await });
+        }
+        Box::pin(async { Ok(Box::new(near) as _) })
+    }
+}
+
+/// A message and when it arrives, unless it is lost.
+type Sent = Option<(Instant, Vec<u8>)>;
+
+/// One end of a stream.
+struct End {
+    network: Network,
+    link: (NodeId, NodeId),
+    is_copy: bool,
+    is_answering: bool,
+    sender: mpsc::UnboundedSender<Sent>,
+    receiver: mpsc::UnboundedReceiver<Sent>,
+}
+
+impl Messages for End {
+    fn write<'a>(&'a mut self, message: &'a [u8]) -> Io<'a, ()> {
+        let mut links = self.network.links();
+        let is_lost = links.cuts.contains(&self.link) || chance(links.loss_percent);
+        let is_late = chance(links.loss_percent);
+        let mut delay = up_to_ms(if is_late { 2_000 } else { links.delay_ms_max });
+        if self.is_copy {
+            delay += links.copy_delay;
+            links.copies += usize::from(self.is_answering);
+        }
+        (self.link, delay, message).hash(&mut links.digest);
+        let _ = self
+            .sender
+            .send((!is_lost).then(|| (Instant::now() + delay, message.to_vec())));
+        Box::pin(async { Ok(()) })
+    }
+
+    fn read(&mut self) -> Io<'_, Option<Vec<u8>>> {
+        Box::pin(async {
+            let Some((arrival, message)) = self.receiver.recv().await.flatten() else {
+                sleep(up_to_ms(UNNOTICED_MS)).await;
+                return Err(io::ErrorKind::ConnectionReset.into());
+            };
+            sleep_until(arrival).await;
+            Ok(Some(message))
+        })
+    }
+}

@@ -1,0 +1,178 @@
+//! The runtime of groups in unit tests. In a thread that simulates, a seed decides on all that is random, and no other thread is used.
+
+use std::cell::{Cell, RefCell};
+use std::hash::{BuildHasher, RandomState};
+use std::panic;
+use std::sync::Once;
+use std::time::Duration;
+use std::{env, thread};
+
+use bonsaidb_testkit::disk::Random;
+use futures_util::FutureExt;
+use openraft::rt::deterministic_rng::DeterministicRng;
+use openraft::{AsyncRuntime, OptionalSend, TokioRuntime as Tokio};
+use tokio::task::{JoinError, JoinHandle, yield_now};
+use tokio::time::{sleep, timeout};
+
+use super::watch::OrderedWatch;
+
+thread_local! {
+    /// Set while this thread simulates.
+    static RANDOM: RefCell<Option<Random>> = const { RefCell::new(None) };
+    /// Tokio catches the panics of tasks, so a hook notes them.
+    static HAS_PANICKED: Cell<bool> = const { Cell::new(false) };
+}
+
+/// Runs one history.
+pub(super) fn simulate<T>(seed: u64, history: impl Future<Output = T>) -> T {
+    static HOOK: Once = Once::new();
+    HOOK.call_once(|| {
+        let print = panic::take_hook();
+        panic::set_hook(Box::new(move |panic| {
+            HAS_PANICKED.set(true);
+            print(panic);
+        }));
+    });
+    HAS_PANICKED.set(false);
+    RANDOM.set(Some(Random::new(seed)));
+    let mut runtime = tokio::runtime::Builder::new_current_thread();
+    let runtime = runtime.enable_time().start_paused(true).build().unwrap();
+    let outcome = runtime.block_on(async { timeout(Duration::from_secs(500), history).await });
+    drop(runtime);
+    RANDOM.set(None);
+    assert!(!HAS_PANICKED.get(), "5: a task has panicked");
+    outcome.expect("4: the history does not end")
+}
+
+/// Runs `test` on all cores with many seeds, or with the one in `BONSAIDB_SEED`, and names those that fail. `BONSAIDB_SEEDS` multiplies
+/// `count`, and `BONSAIDB_FIRST_SEED` is the first seed.
+pub(super) fn with_seeds<T: Send>(count: u64, test: impl Fn(u64) -> T + Sync) -> Vec<T> {
+    let number = |name| Some(env::var(name).ok()?.parse::<u64>().expect("a number"));
+    let first = number("BONSAIDB_FIRST_SEED").unwrap_or(0);
+    let seeds = first..first + count * number("BONSAIDB_SEEDS").unwrap_or(1);
+    let seeds = std::sync::Mutex::new(number("BONSAIDB_SEED").map_or(seeds, |seed| seed..seed + 1));
+    let run = |seed| {
+        panic::catch_unwind(panic::AssertUnwindSafe(|| test(seed))).unwrap_or_else(|_| {
+            *seeds.lock().unwrap() = 0..0;
+            panic!("failed with seed {seed}; replay with BONSAIDB_SEED={seed}")
+        })
+    };
+    let work = || {
+        std::iter::from_fn(|| seeds.lock().unwrap().next())
+            .map(run)
+            .collect::<Vec<_>>()
+    };
+    thread::scope(|scope| {
+        let cores = thread::available_parallelism().map_or(1, usize::from);
+        let threads = (0..cores).map(|_| scope.spawn(work)).collect::<Vec<_>>();
+        threads
+            .into_iter()
+            .flat_map(|thread| thread.join().unwrap())
+            .collect()
+    })
+}
+
+fn with_random<T>(draw: impl FnOnce(&mut Random) -> T) -> Option<T> {
+    RANDOM.with_borrow_mut(|random| random.as_mut().map(draw))
+}
+
+pub(super) fn number() -> u64 {
+    with_random(Random::number).unwrap_or_else(|| RandomState::new().hash_one(0))
+}
+
+pub(super) fn below(end: usize) -> usize {
+    with_random(|random| random.below(end)).expect("this thread simulates")
+}
+
+pub(super) fn chance(percent: usize) -> bool {
+    below(100) < percent
+}
+
+pub(super) fn pick<T: Copy>(choices: &[T]) -> T {
+    choices[below(choices.len())]
+}
+
+pub(super) fn up_to_ms(most: u64) -> Duration {
+    Duration::from_millis(number() % (most + 1))
+}
+
+/// Does blocking work. In a simulation, other tasks run before and after it.
+pub(crate) async fn spawn_blocking<T: Send + 'static>(
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, JoinError> {
+    match with_random(|random| random.chance(10)) {
+        None => return tokio::task::spawn_blocking(work).await,
+        Some(true) => sleep(up_to_ms(20)).await,
+        Some(false) => {}
+    }
+    let done = work();
+    yield_now().await;
+    Ok(done)
+}
+
+/// Tokio, with seeded election timeouts and an ordered watch channel.
+#[derive(Debug)]
+pub(crate) struct Runtime(Tokio);
+
+type Seeded = DeterministicRng<Tokio>;
+
+impl AsyncRuntime for Runtime {
+    type JoinError = JoinError;
+    type JoinHandle<T: OptionalSend + 'static> = JoinHandle<T>;
+    type Sleep = <Tokio as AsyncRuntime>::Sleep;
+    type Instant = <Tokio as AsyncRuntime>::Instant;
+    type TimeoutError = <Tokio as AsyncRuntime>::TimeoutError;
+    type Timeout<R, T: Future<Output = R> + OptionalSend> = <Tokio as AsyncRuntime>::Timeout<R, T>;
+    type ThreadLocalRng = <Seeded as AsyncRuntime>::ThreadLocalRng;
+    type Mpsc = <Tokio as AsyncRuntime>::Mpsc;
+    type Watch = OrderedWatch;
+    type Oneshot = <Tokio as AsyncRuntime>::Oneshot;
+    type Mutex<T: OptionalSend + 'static> = <Tokio as AsyncRuntime>::Mutex<T>;
+
+    fn spawn<T>(future: T) -> JoinHandle<T::Output>
+    where
+        T: Future + OptionalSend + 'static,
+        T::Output: OptionalSend + 'static,
+    {
+        Tokio::spawn(future)
+    }
+
+    fn sleep(duration: Duration) -> Self::Sleep {
+        Tokio::sleep(duration)
+    }
+
+    fn sleep_until(deadline: Self::Instant) -> Self::Sleep {
+        Tokio::sleep_until(deadline)
+    }
+
+    fn timeout<R, F: Future<Output = R> + OptionalSend>(
+        duration: Duration,
+        future: F,
+    ) -> Self::Timeout<R, F> {
+        Tokio::timeout(duration, future)
+    }
+
+    fn timeout_at<R, F: Future<Output = R> + OptionalSend>(
+        deadline: Self::Instant,
+        future: F,
+    ) -> Self::Timeout<R, F> {
+        Tokio::timeout_at(deadline, future)
+    }
+
+    fn is_panic(error: &JoinError) -> bool {
+        error.is_panic()
+    }
+
+    fn thread_rng() -> Self::ThreadLocalRng {
+        let seeded = Seeded::scope(number(), async { Seeded::thread_rng() });
+        seeded.now_or_never().expect("it waits for nothing")
+    }
+
+    fn new(threads: usize) -> Self {
+        Self(Tokio::new(threads))
+    }
+
+    fn block_on<F: Future<Output = T>, T>(&mut self, future: F) -> T {
+        self.0.block_on(future)
+    }
+}

@@ -1,0 +1,215 @@
+//! Random histories, and scenarios for single promises. All times are simulated.
+
+use std::collections::BTreeSet;
+use std::hash::Hasher;
+use std::time::Duration;
+
+use bonsaidb_testkit::disk::Faults;
+use tokio::time::Instant;
+
+use super::cluster::Cluster;
+use super::faults;
+use super::node::DATABASES;
+use super::runtime::{simulate, up_to_ms, with_seeds};
+
+#[test]
+fn replicas_agree_and_keep_acknowledged_writes_through_all_faults() {
+    let counts = with_seeds(1_000, |seed| {
+        // Long histories have more checkpoints and copies.
+        let faults = if seed % 10 == 0 { 15 } else { 2 };
+        let Cluster {
+            history, network, ..
+        } = simulate(seed, faults::run(faults));
+        let copies = network.links().copies;
+        [
+            history.acknowledged.len(),
+            history.refused.len(),
+            history.undecided.len(),
+            copies,
+        ]
+    });
+    let sums = [0, 1, 2, 3].map(|place| counts.iter().map(|counts| counts[place]).sum::<usize>());
+    eprintln!("acknowledged, refused, undecided, copies: {sums:?}");
+    assert!(counts.len() == 1 || !sums.contains(&0));
+}
+
+#[test]
+fn one_seed_gives_one_history() {
+    with_seeds(5, |seed| {
+        let [first, second] = [(); 2].map(|()| {
+            let cluster = simulate(seed, faults::run(10));
+            let digest = cluster.network.links().digest.finish();
+            (digest, cluster.history)
+        });
+        assert_eq!(first, second);
+    });
+}
+
+#[test]
+fn a_new_leader_admits_writes_within_two_seconds_of_a_crash() {
+    let mut times = with_seeds(100, |seed| {
+        simulate(seed, async {
+            let mut cluster = Cluster::start(|_| ()).await;
+            cluster.load(1, 1).await;
+            cluster.write(1);
+            cluster.pass(up_to_ms(5)).await;
+            let leader = cluster.wait_for_leader().await;
+            let begin = Instant::now();
+            cluster.crash(leader).await;
+            cluster.wait_for_leader().await;
+            begin.elapsed()
+        })
+    });
+    times.sort_unstable();
+    let [least, median, p90, p99, most] =
+        [0, 50, 90, 99, 100].map(|percent| times[(times.len() - 1) * percent / 100]);
+    eprintln!("least {least:?}, median {median:?}, 90 % {p90:?}, 99 % {p99:?}, most {most:?}");
+    // Votes can split any number of times, so there is no limit for all.
+    assert!(p99 < Duration::from_secs(2));
+}
+
+#[test]
+fn writers_on_a_leader_that_is_cut_off_are_told_together_that_it_is_undecided() {
+    simulate(0, async {
+        let mut cluster = Cluster::start(|_| ()).await;
+        let leader = cluster.wait_for_leader().await;
+        cluster.isolate(leader);
+        cluster.load(4, 1).await;
+        cluster.load(13, 0).await;
+        assert!(cluster.history.undecided.is_empty());
+        cluster.load(6, 0).await;
+        assert_eq!(cluster.history.undecided.len(), 4);
+        assert!(!cluster.nodes[leader].is_leading());
+        cluster.finish().await;
+    });
+}
+
+#[test]
+fn a_slow_quorum_leaves_no_write_undecided() {
+    simulate(0, async {
+        let mut cluster = Cluster::start(|_| ()).await;
+        let leader = cluster.wait_for_leader().await;
+        for place in (0..3).filter(|place| *place != leader) {
+            let node = &mut cluster.nodes[place];
+            node.stop(&mut cluster.history).await;
+            node.sync_time = Duration::from_millis(400);
+            node.start(&cluster.network).await;
+            cluster.load(10, 0).await;
+        }
+        cluster.load(60, 1).await;
+        cluster.finish().await;
+        assert!(cluster.history.undecided.is_empty());
+        assert!(
+            cluster.history.acknowledged.len() > 10,
+            "{:?}",
+            cluster.history
+        );
+    });
+}
+
+#[test]
+fn a_node_does_not_lead_before_it_has_an_entry_of_its_first_term() {
+    simulate(0, async {
+        let mut cluster = Cluster::start(|node| {
+            node.first_term = [0, 1, 1 << 32][usize::try_from(node.id).unwrap() - 1]
+        })
+        .await;
+        assert_eq!(cluster.leader(), Some(0));
+        cluster.load(2, 1).await;
+        let _ = cluster.nodes[0].group().unwrap().hand_over(3).await;
+        cluster.load(2, 0).await;
+        cluster.crash(0).await;
+        assert_eq!(cluster.wait_for_leader().await, 1);
+        // Not as the only voter either.
+        cluster.change_members(BTreeSet::from([2]));
+        cluster.load(5, 0).await;
+        cluster.crash(1).await;
+        cluster.nodes[1].first_term = 1 << 32;
+        cluster.nodes[1].start(&cluster.network).await;
+        cluster.load(30, 0).await;
+        assert_eq!(cluster.nodes[1].group().unwrap().members().1.len(), 1);
+        assert_eq!(cluster.leader(), None);
+    });
+}
+
+/// An idle group kept its last entries and its vote in the first segment, so no segment was ever removed.
+#[test]
+fn log_and_memory_stay_bounded_with_an_idle_group_and_a_dead_follower() {
+    simulate(0, async {
+        let mut cluster = Cluster::start(|node| node.databases = 2).await;
+        cluster.load(10, 0).await;
+        cluster
+            .crash((cluster.wait_for_leader().await + 1) % 3)
+            .await;
+        for _ in 0..10 {
+            cluster.load(20, 2).await;
+            for node in cluster.nodes.iter().filter(|node| node.up.is_some()) {
+                let files = node.folder.files();
+                assert!(files.len() < 12, "{files:?}");
+                let replica = node.replica();
+                let entries = replica.entries();
+                let kept = entries.last().index.as_u64() - entries.given_up().index.as_u64();
+                assert!(kept < 70, "{entries:?}");
+            }
+        }
+        assert_eq!(cluster.history.acknowledged.len(), 400);
+        // The vote of the idle group has moved along with the log.
+        let leader = cluster.wait_for_leader().await;
+        let vote = |cluster: &Cluster| {
+            cluster.nodes[leader]
+                .store()
+                .replica(DATABASES[1])
+                .unwrap()
+                .entries()
+                .saved()
+        };
+        let before = vote(&cluster);
+        cluster.crash(leader).await;
+        cluster.nodes[leader].start(&cluster.network).await;
+        assert!(!before.is_empty() && vote(&cluster) == before);
+        cluster.finish().await;
+    });
+}
+
+#[test]
+fn one_slow_copy_is_enough_under_steady_load() {
+    simulate(0, async {
+        let mut cluster = Cluster::start(|_| ()).await;
+        let follower = (cluster.wait_for_leader().await + 1) % 3;
+        cluster.crash(follower).await;
+        cluster.load(30, 2).await;
+        cluster.network.links().copy_delay = Duration::from_secs(2);
+        cluster.heal().await;
+        cluster.load(70, 2).await;
+        assert!(cluster.nodes[follower].group().unwrap().applied().unwrap() > 190);
+        cluster.finish().await;
+        assert_eq!(cluster.network.links().copies, 1);
+    });
+}
+
+#[test]
+fn a_full_disk_stops_one_group_until_there_is_room() {
+    let full_disk = Faults {
+        room_bytes: Some(0),
+        ..Faults::default()
+    };
+    simulate(0, async {
+        let mut cluster = Cluster::start(|node| node.databases = 2).await;
+        cluster.load(10, 1).await;
+        let full = cluster.wait_for_leader().await;
+        let database = cluster.nodes[full].store().database(DATABASES[0]).unwrap();
+        cluster.nodes[full].set_faults(full_disk);
+        cluster.load(30, 1).await;
+        let groups = &cluster.nodes[full].up.as_ref().unwrap().groups;
+        assert!(groups[0].is_over() && !groups[1].is_over());
+        assert!(!database.takes_writes() && cluster.leader().is_some());
+        cluster
+            .history
+            .observe(&database, &cluster.nodes[full].replica())
+            .unwrap();
+        cluster.finish().await;
+        // The log has no gap.
+        cluster.crash(full).await;
+        cluster.finish().await;
+    });
+}
