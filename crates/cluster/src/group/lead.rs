@@ -23,6 +23,8 @@ use crate::raft::{Current, Data, Raft};
 const QUORUM_LOST: Duration = Duration::from_secs(2);
 /// How often that is checked, and a refused barrier is proposed again.
 const CHECK: Duration = Duration::from_millis(100);
+/// The same right after an election: the library refuses the barrier until a quorum has answered the new leader.
+const FIRST_CHECKS: Duration = Duration::from_millis(5);
 /// After so many refused barriers in a row, the group of a sole voter fails, so that it is started again. The library refuses all writes after
 /// a transfer of the lead until the next election, and there is no other voter to begin one.
 const REFUSALS_MAX: usize = 10;
@@ -52,7 +54,7 @@ pub(super) fn may_campaign(current: &Current, first_term: u64) -> bool {
 impl Lead {
     /// Hands proposals to the library, and watches for refusals.
     pub async fn propose(self: Arc<Self>, mut proposals: mpsc::UnboundedReceiver<Data>) {
-        let (sender, mut sent) = mpsc::unbounded_channel();
+        let (sender, mut outcomes) = mpsc::unbounded_channel();
         let send = async {
             let mut batch = Vec::new();
             while proposals.recv_many(&mut batch, BATCH).await > 0 {
@@ -66,7 +68,7 @@ impl Lead {
         };
         let check = async {
             let mut refusals = 0;
-            while let Some((mut results, has_barrier)) = sent.recv().await {
+            while let Some((mut results, has_barrier)) = outcomes.recv().await {
                 let mut term = None;
                 while let Some(result) = StreamExt::next(&mut results).await {
                     term = match result {
@@ -111,12 +113,16 @@ impl Lead {
         let mut server = self.raft.server_metrics();
         let data = self.raft.data_metrics();
         let (mut acknowledged, mut heard) = (None, Instant::now());
+        let mut elected = None;
         while !self.is_over.load(Ordering::Acquire) {
+            let is_leader = server.borrow_watched().state == ServerState::Leader;
+            elected = is_leader.then(|| elected.unwrap_or_else(Instant::now));
+            let is_new = elected.is_some_and(|elected| elected.elapsed() < CHECK);
             // The library tells when a message was sent. A slow quorum counts from when it answers.
             let latest = data.borrow_watched().last_quorum_acked;
             let is_answered = latest.is_some() && latest != acknowledged;
             acknowledged = latest;
-            if is_answered || self.is_sole_voter() {
+            if is_answered || is_new || self.is_sole_voter() {
                 heard = Instant::now();
             }
             self.update(heard.elapsed() < QUORUM_LOST);
@@ -126,7 +132,7 @@ impl Lead {
                     return self.end();
                 },
                 () = self.interrupted.notified() => {}
-                () = sleep(CHECK) => {}
+                () = sleep(if is_new { FIRST_CHECKS } else { CHECK }) => {}
             }
         }
     }

@@ -111,7 +111,7 @@ fn a_slow_quorum_leaves_no_write_undecided() {
 fn a_node_does_not_lead_before_it_has_an_entry_of_its_first_term() {
     simulate(0, async {
         let mut cluster = Cluster::start(|node| {
-            node.first_term = [0, 1, 1 << 32][usize::try_from(node.id).unwrap() - 1]
+            node.first_term = [0, 1, 1 << 32][usize::try_from(node.id).unwrap() - 1];
         })
         .await;
         assert_eq!(cluster.leader(), Some(0));
