@@ -1,0 +1,152 @@
+//! One server process. Its log and its control files lie beside its folder.
+
+use std::fs::{self, File};
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+
+use anyhow::{Context, Result, bail};
+use bonsaidb::client::url::Url;
+
+use super::command::{PATIENCE, output, retry};
+
+/// A server, running or not. Dropping it kills the process.
+pub struct Server {
+    pub folder: PathBuf,
+    /// Where clients reach it.
+    pub address: SocketAddr,
+    /// Where other nodes reach it.
+    pub peer_address: SocketAddr,
+    pub program: PathBuf,
+    pub release: u8,
+    pub is_faulty: bool,
+    /// The path of libfaketime, if its wall clock can jump.
+    pub faketime: Option<PathBuf>,
+    pub(super) namespace: Option<String>,
+    pub(super) process: Option<Child>,
+}
+
+impl Server {
+    pub fn url(&self, scheme: &str) -> Result<Url> {
+        Ok(format!("{scheme}://{}", self.address).parse()?)
+    }
+
+    /// Runs a command on its folder, and returns what that prints.
+    pub fn run(&self, arguments: &str) -> Result<String> {
+        let mut command = Command::new("timeout");
+        command.args(["--signal=KILL", &PATIENCE.as_secs().to_string()]);
+        self.enter_namespace(&mut command);
+        self.name_program(&mut command);
+        output(command.arg(&self.folder).args(arguments.split_whitespace()))
+    }
+
+    pub fn start(&mut self) -> Result<()> {
+        // In a session of its own, Ctrl-C does not reach it. Each of these programs replaces itself with the next.
+        let mut command = Command::new("setsid");
+        self.enter_namespace(&mut command);
+        if let Some(library) = &self.faketime {
+            self.preload_faketime(&mut command, library);
+        }
+        self.name_program(&mut command);
+        let address = self.address.to_string();
+        let log = File::options().create(true).append(true).open(self.log())?;
+        command
+            .args(self.is_faulty.then_some("--faulty"))
+            .arg("--supervised")
+            .arg(&self.folder)
+            .args(["serve", "--listen-on", &address, "--http", &address])
+            .stdin(Stdio::piped())
+            .stdout(log.try_clone()?)
+            .stderr(log);
+        self.process = Some(command.spawn()?);
+        Ok(())
+    }
+
+    pub fn log(&self) -> PathBuf {
+        self.folder.with_extension("log")
+    }
+
+    /// Sends a signal, such as `STOP`.
+    pub fn signal(&self, signal: &str) -> Result<()> {
+        let process = self.process.as_ref().context("the server is stopped")?;
+        let kill = format!("kill -{signal} {}", process.id());
+        output(Command::new("sh").args(["-c", &kill])).map(drop)
+    }
+
+    pub fn kill(&mut self) -> Result<()> {
+        if let Some(mut process) = self.process.take() {
+            process.kill()?;
+            process.wait()?;
+            if self.faketime.is_some() {
+                // libfaketime removes these only when a process exits by itself.
+                for name in ["faketime_shm", "sem.faketime_sem"] {
+                    let _ = fs::remove_file(format!("/dev/shm/{name}_{}", process.id()));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Waits for the process to exit after `SIGTERM`.
+    pub fn wait(&mut self) -> Result<()> {
+        let process = self.process.as_mut().context("the server is stopped")?;
+        retry(|| process.try_wait()?.context("a server ignores SIGTERM"))?;
+        self.kill()
+    }
+
+    /// Fails if the process has exited by itself.
+    pub fn check_alive(&mut self) -> Result<()> {
+        if let Some(process) = &mut self.process
+            && let Some(status) = process.try_wait()?
+        {
+            bail!("a server has ended, {status}: see {}", self.log().display());
+        }
+        Ok(())
+    }
+
+    pub fn delay_syncs(&self, delay_ms: u64) -> Result<()> {
+        self.control("delay", &delay_ms.to_string())
+    }
+
+    /// Moves the wall clock, within a second.
+    pub fn offset_clock(&self, offset_seconds: i64) -> Result<()> {
+        self.control("clock", &format!("{offset_seconds:+}\n"))
+    }
+
+    /// Replaces a control file in one step, since the server reads it at any time.
+    fn control(&self, extension: &str, text: &str) -> Result<()> {
+        let new = self.folder.with_extension("new");
+        fs::write(&new, text)?;
+        Ok(fs::rename(new, self.folder.with_extension(extension))?)
+    }
+
+    fn enter_namespace(&self, command: &mut Command) {
+        if let Some(namespace) = &self.namespace {
+            command.args(["ip", "netns", "exec", namespace]);
+        }
+    }
+
+    fn preload_faketime(&self, command: &mut Command, library: &Path) {
+        command
+            .arg("env")
+            .arg(format!("LD_PRELOAD={}", library.display()))
+            .env(
+                "FAKETIME_TIMESTAMP_FILE",
+                self.folder.with_extension("clock"),
+            )
+            .env("FAKETIME_CACHE_DURATION", "1")
+            .env("FAKETIME_DONT_FAKE_MONOTONIC", "1")
+            .env("NO_FAKE_STAT", "1");
+    }
+
+    fn name_program(&self, command: &mut Command) {
+        command.arg(&self.program);
+        command.args(["node", "--release", &self.release.to_string()]);
+    }
+}
+
+impl Drop for Server {
+    fn drop(&mut self) {
+        let _ = self.kill();
+    }
+}

@@ -1,0 +1,31 @@
+//! Runs clusters of real processes, to test them under faults and to measure them. This program is also their server.
+
+mod bench;
+mod cluster;
+mod node;
+mod run;
+mod schema;
+
+use clap::Parser;
+
+/// Runs clusters of real processes, on Linux.
+#[derive(Parser)]
+enum Command {
+    /// Inject faults under load, then check the history and compare the replicas
+    Run(run::Options),
+    /// Measure one node, three nodes and etcd
+    Bench(bench::Options),
+    /// Run a command of one server, such as `serve` or `cluster status`
+    Node(node::Options),
+}
+
+fn main() -> anyhow::Result<()> {
+    let command = Command::parse();
+    let runtime = tokio::runtime::Runtime::new()?;
+    let _context = runtime.enter();
+    match command {
+        Command::Run(options) => run::run(&options, &runtime),
+        Command::Bench(options) => bench::run(&options, &runtime),
+        Command::Node(options) => runtime.block_on(node::run(options)),
+    }
+}

@@ -1,0 +1,133 @@
+//! The load: one client pinned to each node, and two with all addresses.
+//!
+//! 1. Clients send new requests while earlier ones wait. A leader whose lease has lapsed therefore meets new writes.
+//! 2. Reads do not wait for writes, so a node that is cut off is still asked to read.
+//! 3. An object takes few writes before the next one replaces it. That keeps each history short enough to check.
+
+use std::fs;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::Duration;
+
+use anyhow::Result;
+use bonsaidb::client::fabruic::Certificate;
+use bonsaidb::client::{AsyncClient, AsyncRemoteDatabase};
+use bonsaidb::core::connection::AsyncStorageConnection;
+use fastrand::Rng;
+use tokio::task::JoinSet;
+use tokio::time::sleep;
+
+use super::client::Client;
+use super::history::{History, Kind, Object};
+use crate::cluster::{PATIENCE, Server};
+use crate::schema::{DATABASE, Release};
+
+/// How many objects of each kind are in use at a time.
+const OBJECTS: u64 = 4;
+const WRITES_PER_OBJECT: u64 = 16;
+/// Longer than a pause, so that a node answers requests from before it.
+const PINNED_TIMEOUT: Duration = Duration::from_secs(5);
+
+pub struct Load {
+    progress: Arc<Progress>,
+    tasks: JoinSet<()>,
+}
+
+#[derive(Default)]
+struct Progress {
+    /// How many writes of each kind have begun.
+    writes: [AtomicU64; Kind::ALL.len()],
+    is_stopped: AtomicBool,
+}
+
+impl Load {
+    pub async fn start(
+        servers: &[Server],
+        history: &Arc<History>,
+        mut random: Rng,
+    ) -> Result<Self> {
+        let client = build(servers, "ws", PATIENCE)?;
+        client.create_database::<Release<2>>(DATABASE, true).await?;
+        let mut load = Self {
+            progress: Arc::default(),
+            tasks: JoinSet::new(),
+        };
+        let pinned = (0..servers.len()).map(|node| (Some(node), "ws"));
+        for (pinned, scheme) in pinned.chain([(None, "ws"), (None, "bonsaidb")]) {
+            let database = match pinned {
+                Some(node) => connect(&servers[node..=node], scheme, PINNED_TIMEOUT).await?,
+                None => connect(servers, scheme, PATIENCE).await?,
+            };
+            let client = Client {
+                pinned,
+                database,
+                history: Arc::clone(history),
+            };
+            for is_writer in [false, true] {
+                let progress = Arc::clone(&load.progress);
+                load.tasks
+                    .spawn(send(client.clone(), is_writer, progress, random.fork()));
+            }
+        }
+        Ok(load)
+    }
+
+    /// Sends no more requests, and waits for those under way.
+    pub async fn stop(self) {
+        self.progress.is_stopped.store(true, Ordering::Relaxed);
+        self.tasks.join_all().await;
+    }
+}
+
+/// Opens the database with a new client that knows these servers.
+pub async fn connect(
+    servers: &[Server],
+    scheme: &str,
+    timeout: Duration,
+) -> Result<AsyncRemoteDatabase> {
+    let client = build(servers, scheme, timeout)?;
+    Ok(client.database::<Release<2>>(DATABASE).await?)
+}
+
+fn build(servers: &[Server], scheme: &str, timeout: Duration) -> Result<AsyncClient> {
+    let mut client = AsyncClient::build(servers[0].url(scheme)?).with_request_timeout(timeout);
+    for server in &servers[1..] {
+        client = client.with_url(server.url(scheme)?);
+    }
+    if scheme == "bonsaidb" {
+        let certificate = fs::read(servers[0].folder.join("pinned-certificate.der"))?;
+        client = client.with_certificate(Certificate::from_der(certificate)?);
+    }
+    Ok(client.build()?)
+}
+
+async fn send(client: Client, is_writer: bool, progress: Arc<Progress>, mut random: Rng) {
+    let mut waiting = JoinSet::new();
+    while !progress.is_stopped.load(Ordering::Relaxed) {
+        while let Some(ended) = waiting.try_join_next() {
+            ended.expect("no request panics");
+        }
+        let pause_ms = random.u64(..50) + 50 * waiting.len() as u64;
+        let kind = random.usize(..Kind::ALL.len());
+        let (writes, kind) = (&progress.writes[kind], Kind::ALL[kind]);
+        let client = client.clone();
+        if is_writer {
+            let (key, slot) = place(writes.fetch_add(1, Ordering::Relaxed));
+            waiting.spawn(async move { client.write(Object { kind, key }, slot).await });
+        } else {
+            let age = random.u64(1..=OBJECTS);
+            let (key, _) = place(writes.load(Ordering::Relaxed).saturating_sub(age));
+            waiting.spawn(async move { client.read(Object { kind, key }).await });
+        }
+        sleep(Duration::from_millis(pause_ms)).await;
+    }
+    waiting.join_all().await;
+}
+
+/// The key that a write goes to, and its number among the writes to that key. Writes come in pairs, so that some conflict.
+fn place(write: u64) -> (u64, u64) {
+    let pair = write / 2;
+    let number = pair / OBJECTS * 2 + write % 2;
+    let key = number / WRITES_PER_OBJECT * OBJECTS + pair % OBJECTS;
+    (key, number % WRITES_PER_OBJECT)
+}

@@ -1,0 +1,176 @@
+//! One test run: form a cluster, inject faults under load, then check the history and the replicas.
+
+mod answers;
+mod client;
+mod contents;
+mod history;
+mod linearizability;
+mod load;
+mod nemesis;
+mod replicas;
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use clap::ValueEnum;
+use fastrand::Rng;
+use tokio::runtime::Runtime;
+
+use self::history::History;
+use self::load::Load;
+use self::nemesis::{Fault, Nemesis, Timeline};
+use crate::cluster::{Cluster, Network};
+
+#[derive(clap::Args)]
+pub struct Options {
+    /// For how long to inject faults. Ctrl-C goes on to the checks earlier
+    #[arg(long, default_value_t = 120)]
+    seconds: u64,
+    /// Repeats the faults of an earlier run, but not the timing of its processes
+    #[arg(long)]
+    seed: Option<u64>,
+    /// The number of servers
+    #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(3..=5))]
+    nodes: u8,
+    /// The faults to inject; all that this machine supports unless set
+    #[arg(long, value_delimiter = ',')]
+    faults: Vec<Fault>,
+    /// Upgrade to another build of this program, instead of to a schema with more views
+    #[arg(long, value_name = "PROGRAM")]
+    upgrade_to: Option<PathBuf>,
+}
+
+pub fn run(options: &Options, runtime: &Runtime) -> Result<()> {
+    let seed = options.seed.unwrap_or_else(|| fastrand::u64(..1_000_000));
+    let folder = tempfile::TempDir::with_prefix("bonsaidb-chaos-")?.keep();
+    println!(
+        "seed {seed}, {} nodes in {}",
+        options.nodes,
+        folder.display()
+    );
+    test(options, runtime, &folder, Rng::with_seed(seed)).with_context(|| {
+        format!(
+            "seed {seed} failed: data, logs and history are in {}",
+            folder.display()
+        )
+    })?;
+    Ok(std::fs::remove_dir_all(folder)?)
+}
+
+fn test(options: &Options, runtime: &Runtime, folder: &Path, mut random: Rng) -> Result<()> {
+    let interrupt = runtime.spawn(tokio::signal::ctrl_c());
+    let (mut cluster, mut faults) = prepare(options, folder)?;
+    cluster.form()?;
+    let history = Arc::new(History::new());
+    let load = runtime.block_on(Load::start(&cluster.servers, &history, random.fork()))?;
+    let mut timeline = Timeline::default();
+    let mut nemesis = Nemesis {
+        cluster: &mut cluster,
+        history: &history,
+        timeline: &mut timeline,
+        upgrade_to: options.upgrade_to.as_deref(),
+        random: random.fork(),
+    };
+    // Every fault comes once before any comes again.
+    let rounds = std::iter::repeat_with(|| {
+        random.shuffle(&mut faults);
+        faults.clone()
+    });
+    let injected = rounds
+        .flatten()
+        .take_while(|_| history.now().as_secs() < options.seconds && !interrupt.is_finished())
+        .try_for_each(|fault| nemesis.inject(fault));
+    history.announce("stop the load");
+    runtime.block_on(load.stop());
+
+    let mut is_sound = report(injected.map(|()| summarize(&mut timeline)));
+    if is_sound {
+        is_sound &= check_data(&mut cluster, &history, runtime);
+    }
+    is_sound &= report(replicas::check_logs(&cluster.servers));
+    drop(cluster);
+    history.save(&folder.join("history.txt"))?;
+    let events = history.events();
+    is_sound &= report(answers::check_coverage(&events, options.nodes.into()));
+    is_sound &= report(answers::check_available(&events, &timeline));
+    is_sound &= report(answers::check_linearizable(&events, &timeline));
+    ensure!(is_sound, "a check has failed");
+    Ok(())
+}
+
+/// Returns the cluster, and the faults that this machine supports. A fault that was asked for by name is never skipped.
+fn prepare(options: &Options, folder: &Path) -> Result<(Cluster, Vec<Fault>)> {
+    let mut faults = options.faults.clone();
+    if faults.is_empty() {
+        faults.extend(Fault::value_variants());
+    }
+    let (mut network, mut faketime) = (None, None);
+    if faults.iter().any(|fault| fault.is_cut()) {
+        match Network::create(options.nodes) {
+            Err(error) if options.faults.is_empty() => {
+                println!("skipped: cuts, since network namespaces cannot be made: {error:#}");
+                faults.retain(|fault| !fault.is_cut());
+            }
+            created => network = Some(created?),
+        }
+    }
+    if faults.contains(&Fault::Clock) {
+        faketime = find_faketime();
+        if faketime.is_none() {
+            ensure!(options.faults.is_empty(), "clock jumps need libfaketime");
+            println!("skipped: clock jumps, since libfaketime is missing");
+            faults.retain(|fault| *fault != Fault::Clock);
+        }
+    }
+    let mut cluster = Cluster::new(folder, options.nodes, network)?;
+    for server in &mut cluster.servers {
+        server.is_faulty = true;
+        server.faketime.clone_from(&faketime);
+        server.offset_clock(0)?;
+    }
+    Ok((cluster, faults))
+}
+
+fn find_faketime() -> Option<PathBuf> {
+    let debian = format!("/usr/lib/{}-linux-gnu", std::env::consts::ARCH);
+    [&debian, "/usr/lib64", "/usr/lib", "/usr/local/lib"]
+        .into_iter()
+        .map(|folder| Path::new(folder).join("faketime/libfaketimeMT.so.1"))
+        .find(|path| path.exists())
+}
+
+/// Checks the data through clients, stops the servers, and checks their files.
+fn check_data(cluster: &mut Cluster, history: &Arc<History>, runtime: &Runtime) -> bool {
+    let servers = &cluster.servers;
+    let mut is_sound = report(runtime.block_on(contents::read_all(servers, history)));
+    is_sound &= report(runtime.block_on(contents::check_inserts(servers, history)));
+    is_sound &= report(runtime.block_on(contents::check_views(servers)));
+    // Followers learn of the last commit with the next heartbeat.
+    std::thread::sleep(Duration::from_secs(1));
+    is_sound &= report(
+        cluster
+            .stop()
+            .and_then(|()| replicas::compare(&cluster.servers)),
+    );
+    is_sound & report(replicas::verify(&cluster.servers))
+}
+
+fn summarize(timeline: &mut Timeline) -> String {
+    let (faults, times) = (timeline.faults.len(), &mut timeline.failovers);
+    times.sort_unstable();
+    let Some(longest) = times.last() else {
+        return format!("{faults} faults");
+    };
+    let (kills, median) = (times.len(), times[times.len() / 2]);
+    format!("{faults} faults, {kills} failovers: median {median:.2?}, longest {longest:.2?}")
+}
+
+/// Prints the result of a check, and returns whether it passed.
+fn report(result: Result<String>) -> bool {
+    result
+        .map(|summary| println!("ok      {summary}"))
+        .map_err(|error| println!("FAILED  {error:#}"))
+        .is_ok()
+}

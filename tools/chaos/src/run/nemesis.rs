@@ -1,0 +1,235 @@
+//! Injects one fault at a time and repairs it. After each, the cluster must become healthy and take writes.
+
+use std::ops::Range;
+use std::path::Path;
+use std::thread::sleep;
+use std::time::Duration;
+
+use anyhow::{Context, Result};
+use clap::ValueEnum;
+use fastrand::Rng;
+
+use super::history::History;
+use crate::cluster::{Cluster, Server, retry};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum Fault {
+    /// Cut a minority off from the other nodes
+    Cut,
+    /// Cut the link between the leader and one follower
+    PartialCut,
+    /// Drop what one node sends to the others, or what it receives from them
+    OneWayCut,
+    /// Pause a minority with SIGSTOP
+    Pause,
+    /// Pause all followers, so that the lease of the leader lapses
+    PauseFollowers,
+    /// Kill a minority with SIGKILL
+    Kill,
+    /// Kill all nodes
+    KillAll,
+    /// Delay the syncs of some nodes
+    SlowDisk,
+    /// Move all wall clocks by up to a day, then kill the leader
+    Clock,
+    /// Hand the lead to a follower
+    Promote,
+    /// Switch to one leader, and back to a quorum
+    Mode,
+    /// Restart one node after the other with a new release
+    Upgrade,
+}
+
+impl Fault {
+    pub fn is_cut(self) -> bool {
+        matches!(self, Self::Cut | Self::PartialCut | Self::OneWayCut)
+    }
+}
+
+/// What the checks need to know about the faults.
+#[derive(Default)]
+pub struct Timeline {
+    pub faults: Vec<(Fault, Range<Duration>)>,
+    /// The time from each kill of the leader to the first acknowledged write.
+    pub failovers: Vec<Duration>,
+}
+
+pub struct Nemesis<'a> {
+    pub cluster: &'a mut Cluster,
+    pub history: &'a History,
+    pub timeline: &'a mut Timeline,
+    pub upgrade_to: Option<&'a Path>,
+    pub random: Rng,
+}
+
+impl Nemesis<'_> {
+    pub fn inject(&mut self, fault: Fault) -> Result<()> {
+        self.hold(500..1500);
+        let leader = self.cluster.wait_until_healthy()?;
+        let begin = self.history.now();
+        self.history
+            .announce(format!("{fault:?}, while node {leader} leads"));
+        let result = self.apply(fault, leader).and_then(|()| {
+            self.cluster.wait_until_healthy()?;
+            self.wait_for_write(self.history.now())
+        });
+        self.timeline
+            .faults
+            .push((fault, begin..self.history.now()));
+        result
+            .map(drop)
+            .with_context(|| format!("{fault:?} at {begin:.2?}"))
+    }
+
+    fn apply(&mut self, fault: Fault, leader: usize) -> Result<()> {
+        let count = self.cluster.servers.len();
+        let mut followers = (0..count)
+            .filter(|node| *node != leader)
+            .collect::<Vec<_>>();
+        self.random.shuffle(&mut followers);
+        // Faults hit the first of these nodes. Three times in four, that is the leader.
+        let mut nodes = followers.clone();
+        nodes.insert(
+            if self.random.u8(..4) == 0 {
+                count - 1
+            } else {
+                0
+            },
+            leader,
+        );
+        let (minority, majority) = nodes.split_at(self.random.usize(1..=(count - 1) / 2));
+        match fault {
+            Fault::Cut => self.cut(minority, majority, true),
+            Fault::PartialCut => self.cut(&[leader], &followers[..1], true),
+            Fault::OneWayCut if self.random.bool() => self.cut(&nodes[..1], &nodes[1..], false),
+            Fault::OneWayCut => self.cut(&nodes[1..], &nodes[..1], false),
+            Fault::Pause => self.pause(minority, 2500..4500),
+            Fault::PauseFollowers => self.pause(&followers, 2000..3000),
+            Fault::Kill => self.kill(minority, minority.contains(&leader)),
+            Fault::KillAll => self.kill(&nodes, false),
+            Fault::SlowDisk => self.slow_disks(&nodes),
+            Fault::Clock => self.move_clocks(leader),
+            Fault::Promote => {
+                let id = self.cluster.id(followers[0])?;
+                self.command(nodes[0], &format!("cluster promote {id}"))
+            }
+            Fault::Mode => {
+                self.command(leader, "cluster mode leader --force")?;
+                self.hold(1000..2000);
+                let leader = self.cluster.wait_until_healthy()?;
+                self.command(leader, "cluster mode quorum")
+            }
+            Fault::Upgrade => nodes.iter().rev().try_for_each(|node| self.upgrade(*node)),
+        }
+    }
+
+    fn cut(&mut self, senders: &[usize], receivers: &[usize], both_ways: bool) -> Result<()> {
+        let network = self.cluster.network.as_ref().context("no namespaces")?;
+        for &from in senders {
+            for &to in receivers {
+                network.cut(from, to)?;
+                if both_ways {
+                    network.cut(to, from)?;
+                }
+            }
+        }
+        let arrow = if both_ways { "<->" } else { "->" };
+        self.note(&format!("cut {senders:?} {arrow} {receivers:?}"));
+        sleep(Duration::from_millis(self.random.u64(3000..6000)));
+        self.note("heal the network");
+        network.heal()
+    }
+
+    fn pause(&mut self, nodes: &[usize], time_ms: Range<u64>) -> Result<()> {
+        self.each("pause", nodes, |server| server.signal("STOP"))?;
+        self.hold(time_ms);
+        self.each("resume", nodes, |server| server.signal("CONT"))
+    }
+
+    fn kill(&mut self, nodes: &[usize], is_failover: bool) -> Result<()> {
+        self.each("kill", nodes, Server::kill)?;
+        if is_failover {
+            let time = self.wait_for_write(self.history.now())?;
+            self.note(&format!("first acknowledged write after {time:.2?}"));
+            self.timeline.failovers.push(time);
+        }
+        self.hold(0..1500);
+        self.each("start", nodes, Server::start)
+    }
+
+    fn slow_disks(&mut self, nodes: &[usize]) -> Result<()> {
+        let nodes = &nodes[..self.random.usize(1..=nodes.len())];
+        let delay_ms = 50 << self.random.u8(..6);
+        let action = format!("delay syncs by {delay_ms} ms on");
+        self.each(&action, nodes, |server| server.delay_syncs(delay_ms))?;
+        self.hold(2000..4000);
+        self.each("end the delay on", nodes, |server| server.delay_syncs(0))
+    }
+
+    fn move_clocks(&mut self, leader: usize) -> Result<()> {
+        let nodes = (0..self.cluster.servers.len()).collect::<Vec<_>>();
+        for &node in &nodes {
+            let limit = [10, 3600, 86_400][self.random.usize(..3)];
+            let offset = self.random.i64(-limit..=limit);
+            let action = format!("move the clock by {offset:+} s on");
+            self.each(&action, &[node], |server| server.offset_clock(offset))?;
+        }
+        self.hold(2000..3000);
+        self.kill(&[leader], true)?;
+        self.each("reset the clock on", &nodes, |server| {
+            server.offset_clock(0)
+        })
+    }
+
+    fn upgrade(&mut self, node: usize) -> Result<()> {
+        let program = self.upgrade_to;
+        self.each("upgrade", &[node], |server| {
+            server.signal("TERM")?;
+            server.wait()?;
+            match program {
+                Some(program) => program.clone_into(&mut server.program),
+                None => server.release = 2,
+            }
+            server.start()
+        })?;
+        self.cluster.wait_until_healthy()?;
+        self.hold(500..1000);
+        Ok(())
+    }
+
+    fn command(&mut self, node: usize, command: &str) -> Result<()> {
+        self.each(&format!("run `{command}` on"), &[node], |server| {
+            server.run(command).map(drop)
+        })
+    }
+
+    fn each(
+        &mut self,
+        action: &str,
+        nodes: &[usize],
+        apply: impl Fn(&mut Server) -> Result<()>,
+    ) -> Result<()> {
+        self.note(&format!("{action} {nodes:?}"));
+        nodes
+            .iter()
+            .try_for_each(|node| apply(&mut self.cluster.servers[*node]))
+    }
+
+    /// Returns how long after `time` a new write was acknowledged.
+    fn wait_for_write(&self, time: Duration) -> Result<Duration> {
+        let end = retry(|| {
+            self.history
+                .first_write_after(time)
+                .context("no write is acknowledged")
+        })?;
+        Ok(end.saturating_sub(time))
+    }
+
+    fn hold(&mut self, time_ms: Range<u64>) {
+        sleep(Duration::from_millis(self.random.u64(time_ms)));
+    }
+
+    fn note(&self, text: &str) {
+        self.history.announce(format!("  {text}"));
+    }
+}
