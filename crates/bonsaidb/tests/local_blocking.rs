@@ -1,4 +1,4 @@
-//! Blocking connections to a storage on this machine, in memory and on disk.
+//! Blocking connections to a storage on this machine, in memory, on disk, and as a replica in a cluster.
 
 use bonsaidb::core::permissions::Permissions;
 use bonsaidb::core::schema::Schema;
@@ -9,6 +9,8 @@ use bonsaidb_testkit::suite::{Registry, Schemas, World};
 use tempfile::TempDir;
 
 struct Local {
+    #[cfg(feature = "cluster")]
+    cluster: Option<replica::Cluster>,
     folder: TempDir,
     is_in_memory: bool,
 }
@@ -16,9 +18,24 @@ struct Local {
 impl Local {
     fn in_memory() -> Self {
         Self {
+            #[cfg(feature = "cluster")]
+            cluster: None,
             folder: tempfile::tempdir().unwrap(),
             is_in_memory: true,
         }
+    }
+
+    fn open_in(&self, folder: &str, schemas: Schemas) -> Storage {
+        let mut configuration = StorageConfiguration::new(self.folder.path().join(folder));
+        // As little work as there can be.
+        let mut params = ParamsBuilder::new();
+        params.m_cost(8).t_cost(1).p_cost(1);
+        configuration.argon.params = ArgonParams::Params(params);
+        if self.is_in_memory {
+            configuration = configuration.memory_only();
+        }
+        let Configuration(configuration) = schemas.register(Configuration(configuration));
+        Storage::open(configuration).unwrap()
     }
 
     fn on_disk() -> Self {
@@ -34,16 +51,12 @@ impl World for Local {
     type Database = Database;
 
     fn open(&self, schemas: Schemas) -> Storage {
-        let mut configuration = StorageConfiguration::new(self.folder.path());
-        // As little work as there can be.
-        let mut params = ParamsBuilder::new();
-        params.m_cost(8).t_cost(1).p_cost(1);
-        configuration.argon.params = ArgonParams::Params(params);
-        if self.is_in_memory {
-            configuration = configuration.memory_only();
+        let storage = self.open_in("storage", schemas);
+        #[cfg(feature = "cluster")]
+        if let Some(cluster) = &self.cluster {
+            cluster.start(&self.open_in("leader", schemas), &storage);
         }
-        let Configuration(configuration) = schemas.register(Configuration(configuration));
-        Storage::open(configuration).unwrap()
+        storage
     }
 
     fn restricted(&self, storage: &Storage, permissions: Permissions) -> Storage {
@@ -66,4 +79,47 @@ mod memory {
 mod disk {
     bonsaidb_testkit::conformance!(blocking, crate::Local::on_disk());
     bonsaidb_testkit::durability!(blocking, crate::Local::on_disk());
+}
+
+/// Every write is forwarded, and every read is answered from what was replicated.
+#[cfg(feature = "cluster")]
+mod replica {
+    use std::net::UdpSocket;
+    use std::sync::OnceLock;
+
+    use bonsaidb::local::Storage;
+    use bonsaidb::server::cluster::Node;
+
+    #[derive(Default)]
+    pub struct Cluster(OnceLock<[Node; 2]>);
+
+    impl Cluster {
+        #[tokio::main(flavor = "current_thread")]
+        pub async fn start(&self, leader: &Storage, replica: &Storage) {
+            let free = || {
+                UdpSocket::bind("127.0.0.1:0")
+                    .unwrap()
+                    .local_addr()
+                    .unwrap()
+                    .to_string()
+            };
+            let leader = Node::found(leader, &free()).await.unwrap();
+            let replica = Node::join(
+                replica,
+                &free(),
+                &leader.address(),
+                &leader.invite().unwrap(),
+            )
+            .await;
+            self.0.set([leader, replica.unwrap()]).unwrap();
+        }
+    }
+
+    bonsaidb_testkit::conformance!(
+        blocking,
+        crate::Local {
+            cluster: Some(crate::replica::Cluster::default()),
+            ..crate::Local::on_disk()
+        }
+    );
 }

@@ -110,6 +110,11 @@ impl BlockingClient {
         self.0.set_request_timeout(timeout);
     }
 
+    /// Returns a handle whose databases read at this level where the server is a node of a cluster.
+    pub fn with_read_level(&self, level: connection::ReadLevel) -> Self {
+        Self(self.0.with_read_level(level))
+    }
+
     /// Sends a request of a custom API, and returns its answer.
     ///
     /// # Errors
@@ -150,6 +155,14 @@ impl From<AsyncClient> for BlockingClient {
 impl HasSession for BlockingClient {
     fn session(&self) -> Option<&Session> {
         self.0.session()
+    }
+}
+
+impl BlockingRemoteDatabase {
+    /// Returns a handle that reads at this level where the server is a node of a cluster.
+    #[must_use]
+    pub fn with_read_level(&self, level: connection::ReadLevel) -> Self {
+        Self(self.0.with_read_level(level))
     }
 }
 

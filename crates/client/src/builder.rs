@@ -68,7 +68,8 @@ impl<Mode> Builder<Mode> {
         Self::at(Vec::new(), vec![way])
     }
 
-    /// Adds another address of the server. When one of them does not answer, the next one is tried.
+    /// Adds another address of the server, or that of another node of its cluster. When one of them does not answer, requests and
+    /// subscribers go on with the next one.
     pub fn with_url(mut self, url: Url) -> Self {
         self.urls.push(url);
         self

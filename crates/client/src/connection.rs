@@ -181,6 +181,17 @@ impl Connection {
         }
     }
 
+    /// Takes no new requests, and ends all subscribers.
+    pub fn stop_listening(&self) {
+        let mut asked = self.lock();
+        asked.is_over = true;
+        let listening = std::mem::take(&mut asked.listening);
+        drop(asked);
+        for id in listening.into_keys() {
+            self.driver.with(|connection| connection.cancel(id));
+        }
+    }
+
     fn why_over(&self) -> Error {
         let refused = self.lock().refused.clone();
         refused.unwrap_or_else(disconnected)

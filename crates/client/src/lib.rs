@@ -18,6 +18,7 @@
 mod api;
 #[cfg(not(target_family = "wasm"))]
 mod blocking;
+mod bookmarks;
 mod builder;
 mod connect;
 mod connection;

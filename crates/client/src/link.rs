@@ -2,22 +2,23 @@
 
 use std::fmt::{self, Debug};
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use bonsaidb_core as core;
+use bonsaidb_core::connection::{Bookmark, ReadLevel};
 use bonsaidb_core::networking;
-use bonsaidb_wire::handles::{ApiMessage, CreateSubscriber, ListenToApis};
+use bonsaidb_wire::cluster::{Envelope, is_recorded, is_repeatable_on_any_node};
+use bonsaidb_wire::handles::{ApiMessage, ListenToApis};
 use bonsaidb_wire::runtime::{Handle, Instant, sleep};
-use bonsaidb_wire::{
-    Identity, Limits, Operation, Request, Side, WriteNumber, decode, encode, tables,
-};
+use bonsaidb_wire::{Identity, Limits, Operation, Request, Side, WriteNumber, decode, encode};
 use tokio::sync::{mpsc, watch};
 
 use crate::Error;
 use crate::api::Callbacks;
+use crate::bookmarks::Bookmarks;
 use crate::connect::{Connect, race};
-use crate::connection::{Answer, Connection, Failure, InUse, OnMessage, Reading, disconnected};
+use crate::connection::{Answer, Connection, Failure, InUse, Reading, disconnected};
 use crate::deadline::{pause, within};
 use crate::session::RemoteSession;
 use crate::writes::{Write, Writes};
@@ -41,6 +42,7 @@ pub(crate) struct Link {
     /// The address that worked last.
     first: AtomicUsize,
     writes: Writes,
+    bookmarks: Bookmarks,
 }
 
 #[derive(Debug)]
@@ -72,6 +74,7 @@ pub(crate) struct Asked<'a> {
     pub arguments: &'a [u8],
     pub is_repeatable: bool,
     pub timeout: Duration,
+    pub level: Option<ReadLevel>,
 }
 
 impl Link {
@@ -86,6 +89,7 @@ impl Link {
             current: Mutex::new(Current::None),
             first: AtomicUsize::new(0),
             writes: Writes::default(),
+            bookmarks: Bookmarks::default(),
         }))
     }
 
@@ -198,7 +202,13 @@ impl Link {
     /// unless it could be done twice.
     pub async fn ask(self: &Arc<Self>, asked: &Asked<'_>) -> Result<Answer, Error> {
         let ask = |connection: Arc<InUse>, request| async move { connection.ask(request).await };
-        self.ask_by(asked, ask).await
+        let mut answer = self.ask_by(asked, ask).await?;
+        if self.has_envelope(asked) && !asked.is_repeatable {
+            let (bookmark, inner) = decode::<(Bookmark, &[u8])>(&answer.last)?;
+            self.bookmarks.note(asked.database, bookmark);
+            answer.last = inner.to_vec();
+        }
+        Ok(answer)
     }
 
     /// Asks for an answer that is taken page by page, and waits for the first one. Until then, what was asked is repeated
@@ -210,7 +220,8 @@ impl Link {
         self.ask_by(asked, Reading::begin).await
     }
 
-    async fn ask_by<A, F>(
+    /// Has `ask` send a request, again where [`ask`](Self::ask) would.
+    pub async fn ask_by<A, F>(
         self: &Arc<Self>,
         asked: &Asked<'_>,
         ask: impl Fn(Arc<InUse>, Vec<u8>) -> F,
@@ -249,75 +260,140 @@ impl Link {
                     _ => return Err(error),
                 },
             };
-            if let Some(lost) = &lost
-                && !asked.is_repeatable
-                && !is_recorded(asked.tag)
-                && connection.server().await? != lost.server
+            let first_server = lost.as_ref().map(|lost| lost.server);
+            let number = write.as_ref().map(Write::number);
+            let failure = match self
+                .request(asked, &connection, number, first_server, deadline)
+                .await
             {
-                // The server was started anew, and does not know what became of the request.
-                return Err(disconnected());
-            }
-            let session = match asked.session {
-                Some(session) => session.number_on(self, &connection).await?,
-                None => 0,
+                Ok(request) => match ask(Arc::clone(&connection), request).await {
+                    Ok(answer) => return Ok(answer),
+                    Err(failure) => failure,
+                },
+                Err(failure) => failure,
             };
-            if session == 0 && asked.session.is_some() && lost.is_some() && write.is_some() {
-                // Without its session, the client may not ask what became of it, nor do it again.
-                return Err(disconnected());
-            }
-            let left = deadline.saturating_duration_since(Instant::now());
-            let request = encode(&Request {
-                session,
-                milliseconds: u32::try_from(left.as_millis()).unwrap_or(u32::MAX),
-                write: write.as_ref().map(Write::number),
-                database: asked.database,
-                subscriber: 0,
-                tag: asked.tag,
-                arguments: asked.arguments,
-            })?;
-            match ask(Arc::clone(&connection), request).await {
-                Ok(answer) => return Ok(answer),
-                Err(Failure::Final(error)) => return Err(error),
-                Err(Failure::Unsent) => {}
-                Err(Failure::Lost) => {
-                    let server = connection.server().await?;
-                    let lost = lost.get_or_insert_with(|| Lost::new(server));
-                    lost.server = server;
-                    lost.times += 1;
-                    if lost.times > REPEATED_MAX {
-                        return Err(disconnected()); // Perhaps this request brings the server down.
-                    }
+            let unavailable = match failure {
+                Failure::Unsent => continue,
+                Failure::Lost => None,
+                Failure::Final(Error::Core(error))
+                    if error.is_unavailable() && self.has_others() =>
+                {
+                    Some(error)
                 }
+                Failure::Final(error) => return Err(error),
+            };
+            let server = connection.server().await?;
+            let lost = lost.get_or_insert_with(|| Lost::new(server));
+            let is_safe =
+                asked.is_repeatable || is_repeatable_on_any_node(asked.tag, asked.arguments);
+            // Only the same server knows what became of other writes, so it is tried first.
+            if is_safe || unavailable.is_some() {
+                self.leave(&connection);
+            }
+            match unavailable {
+                Some(_) if is_safe && lost.may_wait() => {
+                    pause(&self.runtime, lost.next_pause()).await;
+                }
+                Some(error) => return Err(error.into()),
+                None if lost.times < REPEATED_MAX * self.options.ways.len() => lost.times += 1,
+                None => return Err(disconnected()), // Perhaps this request brings servers down.
             }
         }
     }
 
-    /// Begins a subscriber of a database. Returns the connection that it lives on, and its id.
-    pub async fn listen(
-        self: &Arc<Self>,
-        session: Option<&RemoteSession>,
-        database: &str,
-        on_message: OnMessage,
-        timeout: Duration,
-    ) -> Result<(Weak<Connection>, u32), Error> {
-        let begun = self.begin_listening(session, database, on_message);
-        within(&self.runtime, timeout, begun).await
+    /// Whether there are other addresses to go on with.
+    pub fn has_others(&self) -> bool {
+        self.options.ways.len() > 1
     }
 
-    async fn begin_listening(
-        self: &Arc<Self>,
-        session: Option<&RemoteSession>,
-        database: &str,
-        on_message: OnMessage,
-    ) -> Result<(Weak<Connection>, u32), Error> {
-        let connection = self.connection().await?;
-        let session = match session {
-            Some(session) => session.number_on(self, &connection).await?,
+    fn has_envelope(&self, asked: &Asked<'_>) -> bool {
+        self.has_others() || asked.level.is_some()
+    }
+
+    /// Has requests and subscribers go to the next address, if there is one. What is open is answered still.
+    fn leave(&self, connection: &Connection) {
+        let mut current = self.lock();
+        if self.has_others()
+            && matches!(&*current, Current::Connected(one) if one.number == connection.number)
+        {
+            let next = (self.first.load(Ordering::Relaxed) + 1) % self.options.ways.len();
+            self.first.store(next, Ordering::Relaxed);
+            *current = Current::None;
+            drop(current);
+            connection.stop_listening();
+        }
+    }
+
+    /// Returns the bytes of one attempt. `first_server` has got an earlier one.
+    async fn request(
+        &self,
+        asked: &Asked<'_>,
+        connection: &Connection,
+        write: Option<WriteNumber>,
+        first_server: Option<Identity>,
+        deadline: Instant,
+    ) -> Result<Vec<u8>, Failure> {
+        let has_envelope = self.has_envelope(asked);
+        if let Some(first) = first_server
+            && !(asked.is_repeatable || has_envelope || is_recorded(asked.tag))
+            && connection.server().await.map_err(Failure::Final)? != first
+        {
+            // The server was started anew, and does not know what became of the request.
+            return Err(Failure::Final(disconnected()));
+        }
+        let session = match asked.session {
+            Some(session) => session
+                .number_on(self, connection)
+                .await
+                .map_err(Failure::Final)?,
             None => 0,
         };
-        let request = on_connection(session, Some(database), 0, &CreateSubscriber {})?;
-        let id = connection.listen(request, on_message).await?;
-        Ok((Arc::downgrade(&connection), id))
+        if session == 0 && asked.session.is_some() && first_server.is_some() && write.is_some() {
+            // Without its session, the client may not ask what became of it, nor do it again.
+            return Err(if connection.is_over() {
+                Failure::Lost
+            } else {
+                Failure::Final(disconnected())
+            });
+        }
+        let left = deadline.saturating_duration_since(Instant::now());
+        let Asked {
+            database,
+            tag,
+            arguments,
+            level,
+            ..
+        } = *asked;
+        let milliseconds = u32::try_from(left.as_millis()).unwrap_or(u32::MAX);
+        let request = Request {
+            session,
+            milliseconds,
+            write,
+            database,
+            subscriber: 0,
+            tag,
+            arguments,
+        };
+        let encoded = if has_envelope {
+            let bookmark = self.bookmarks.of(database);
+            encode(&Envelope {
+                level,
+                bookmark,
+                first_server,
+                tag,
+                arguments,
+            })
+            .and_then(|arguments| {
+                encode(&Request {
+                    tag: Envelope::TAG,
+                    arguments: &arguments,
+                    ..request
+                })
+            })
+        } else {
+            encode(&request)
+        };
+        encoded.map_err(|error| Failure::Final(error.into()))
     }
 }
 
@@ -349,7 +425,7 @@ fn runtime_ended() -> Error {
 
 /// A request whose connection was lost.
 struct Lost {
-    /// Who the server was.
+    /// The server that got the first attempt.
     server: Identity,
     since: Instant,
     pause: Duration,
@@ -375,14 +451,6 @@ impl Lost {
         self.pause = PAUSE.1.min(pause * 2);
         pause
     }
-}
-
-/// Whether databases keep the outcome of this write, so that it can be repeated after the server was started anew.
-const fn is_recorded(tag: u32) -> bool {
-    matches!(
-        tag,
-        tables::low_level::ApplyTransaction::TAG | tables::key_value::ApplyTransactionWithKeys::TAG
-    )
 }
 
 /// A request that makes sense on one connection alone.

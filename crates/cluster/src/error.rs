@@ -16,7 +16,9 @@ pub enum Error {
     #[error("{0}")]
     Io(#[from] io::Error),
     /// The storage is part of a cluster already.
-    #[error("this storage is part of a cluster already")]
+    #[error(
+        "this storage is part of a cluster already: `serve` starts it, and finishes a join. A node that was removed joins with a new folder"
+    )]
     IsMember,
     /// The storage has data of its own, which joining would replace.
     #[error(
@@ -27,28 +29,46 @@ pub enum Error {
     #[error("this is no invitation: it is what `add` prints, and nothing else")]
     InvalidInvitation,
     /// The invitation was used, or is too old.
-    #[error("the invitation was used already, or is too old: ask for another one")]
+    #[error("the invitation is mistyped, used already, or too old: ask for another one")]
     UsedInvitation,
     /// The node that leads has refused something.
     #[error("{0}")]
     Refused(String),
-    /// A database cannot be written, for example because the disk is full.
+    /// A member has the address that a new node wants.
     #[error(
-        "a database cannot be written any more, perhaps because the disk is full: open the storage again"
+        "node {node:016x} has the address {address}: `cluster remove` it first, or name another address by `--reached-at`"
     )]
-    Failed,
-    /// Others have removed this node, or taken over for good.
+    AddressTaken {
+        /// The address.
+        address: String,
+        /// The member.
+        node: crate::NodeId,
+    },
+    /// The node has stopped.
+    #[error("this node has stopped")]
+    Stopped,
+    /// Others have removed this node.
     #[error(
-        "this node is not part of its cluster any more: it was removed, or another one has taken over for good. Its data is still here; join with a new folder"
+        "this node was removed from its cluster. Its data is still here; join with a new folder"
     )]
     Removed,
     /// The node that leads is there.
     #[error("the node that leads is there: promote another one without `--leader-is-off`")]
     LeaderIsThere,
-    /// There is no such node, or it cannot be the one that is asked.
-    #[error("there is no other node {0:016x}: `status` lists them")]
+    /// There is no such node.
+    #[error("there is no node {0:016x}: `status` lists them")]
     UnknownNode(crate::NodeId),
     /// No node leads, or none that can be reached.
-    #[error("no node leads the cluster at the moment: are more than half of the voters there?")]
+    #[error("this node reaches no leader: `cluster status` shows which nodes are missing")]
     NoLeader,
+}
+
+impl From<tokio::task::JoinError> for Error {
+    fn from(error: tokio::task::JoinError) -> Self {
+        if error.is_cancelled() {
+            Self::Stopped
+        } else {
+            io::Error::other(error).into()
+        }
+    }
 }

@@ -1,9 +1,11 @@
 //! One replicated database on this node.
 
 mod lead;
+mod members;
+mod reads;
 pub(crate) mod retention;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -11,24 +13,16 @@ use std::time::Duration;
 
 use bonsaidb_store::{Replica, Store};
 use openraft::async_runtime::WatchReceiver;
-use openraft::{ChangeMembers, Config, Instant, SnapshotPolicy};
+use openraft::{Config, Instant, SnapshotPolicy};
 use tokio::sync::{Mutex, Notify, mpsc};
 use tokio::task::JoinSet;
-use tokio::time::sleep;
 
 use self::lead::{Lead, may_campaign};
-use crate::member::{MemberList, Membership};
+use crate::NodeId;
+use crate::member::Membership;
 use crate::mesh::{Mesh, Purpose};
 use crate::raft::transport::{Messages, Transport};
 use crate::raft::{self, Current, Data, LogStore, Machine, Network, Own, Raft, Writer};
-use crate::{Member, NodeId};
-
-/// How often it is looked whether a node that is to lead can do so.
-const LOOK: Duration = Duration::from_millis(1);
-/// How many entries a node may lack when it gets a vote.
-const CLOSE: u64 = 100;
-/// When a change of members is tried again.
-const CHANGE_AGAIN: Duration = Duration::from_millis(500);
 
 /// A group that this node is in.
 pub(crate) struct Group {
@@ -36,8 +30,6 @@ pub(crate) struct Group {
     current: Current,
     lead: Arc<Lead>,
     tasks: Mutex<JoinSet<()>>,
-    /// Whether members are being changed.
-    is_changing: AtomicBool,
     /// Ends the streams that are being answered.
     stopped: Notify,
     /// Ends the transfer of a copy when another one begins.
@@ -63,13 +55,6 @@ impl<T> Clone for Shared<T> {
             own: Arc::clone(&self.own),
         }
     }
-}
-
-/// Why members cannot be changed at the moment. What the library says is about its own terms.
-#[allow(clippy::needless_pass_by_value)] // as errors are mapped
-fn refused(error: impl std::fmt::Display) -> io::Error {
-    tracing::debug!(%error, "members cannot be changed");
-    io::Error::other("another change is under way, or another node leads by now: try again")
 }
 
 /// The greater election timeout is also for how long a leader that was cut off may believe that it leads. Followers wait for that
@@ -130,7 +115,9 @@ impl Group {
             current: current.clone(),
             writer: shared.writer.clone(),
         };
+        let pacing = Arc::default();
         let network = Network {
+            pacing: Arc::clone(&pacing),
             mesh: Arc::clone(&shared.mesh) as _,
             group: id,
         };
@@ -147,6 +134,7 @@ impl Group {
             proposals,
             interrupted,
             first_term,
+            pacing,
             has_barrier: AtomicBool::new(false),
             is_over: AtomicBool::new(false),
         });
@@ -159,7 +147,6 @@ impl Group {
             current,
             lead,
             tasks: Mutex::new(tasks),
-            is_changing: AtomicBool::new(false),
             stopped: Notify::new(),
             superseded: Notify::new(),
         })
@@ -229,14 +216,6 @@ impl Group {
             .collect()
     }
 
-    /// Whether most voters have answered this node lately.
-    pub fn hears_most(&self, within: Duration) -> bool {
-        let (_, voters) = self.members();
-        let silent = self.silent();
-        let is_heard = |node: &&NodeId| silent.get(node).is_none_or(|silent| *silent < within);
-        2 * voters.iter().filter(is_heard).count() > voters.len()
-    }
-
     /// Who is in the group, and who votes.
     pub fn members(&self) -> Membership {
         let metrics = self.raft.server_metrics();
@@ -246,77 +225,9 @@ impl Group {
         (nodes.collect(), members.voter_ids().collect())
     }
 
-    /// The same as it is stored.
-    pub fn encoded_members(&self) -> io::Result<Vec<u8>> {
-        let metrics = self.raft.server_metrics();
-        let members = metrics.borrow_watched().membership_config.clone();
-        raft::encode_members(members.membership())
-    }
-
-    /// Adds a node, which gets everything and has no vote yet. Returns who is in the group then.
-    pub async fn add_node(&self, node: NodeId, member: Member) -> io::Result<MemberList> {
-        let added = self.raft.add_learner(node, member, false).await;
-        added.map_err(refused)?;
-        Ok(self.members().0)
-    }
-
-    /// Begins to change who is in the group and who votes, if nothing is being changed.
-    pub fn change(self: &Arc<Self>, members: MemberList, voters: BTreeSet<NodeId>) {
-        if self.is_changing.swap(true, Ordering::AcqRel) {
-            return;
-        }
-        let group = Arc::clone(self);
-        tokio::spawn(async move {
-            if let Err(error) = group.set_members(members, voters).await {
-                tracing::debug!(%error, "the members of a group stay as they were");
-                sleep(CHANGE_AGAIN).await;
-            }
-            group.is_changing.store(false, Ordering::Release);
-        });
-    }
-
-    /// Changes who is in the group, from the node that leads. New voters get everything first.
-    pub async fn set_members(
-        &self,
-        members: MemberList,
-        voters: BTreeSet<NodeId>,
-    ) -> io::Result<()> {
-        let (known, present) = self.members();
-        for (node, member) in &members {
-            if !known.contains_key(node) {
-                self.add_node(*node, member.clone()).await?;
-            }
-        }
-        for node in voters.difference(&present) {
-            while self.is_far_behind(*node) {
-                sleep(LOOK * 10).await;
-            }
-        }
-        if voters != present {
-            let change = ChangeMembers::ReplaceAllVoters(voters);
-            let changed = self.raft.change_membership(change, true).await;
-            changed.map_err(refused)?;
-        }
-        let gone = known.into_keys().filter(|node| !members.contains_key(node));
-        let gone = gone.collect::<BTreeSet<_>>();
-        if !gone.is_empty() {
-            let change = ChangeMembers::RemoveNodes(gone);
-            let changed = self.raft.change_membership(change, true).await;
-            changed.map_err(refused)?;
-        }
-        Ok(())
-    }
-
-    /// Whether writes would have to wait for a node if it had a vote.
-    fn is_far_behind(&self, node: NodeId) -> bool {
-        let has = self.replicated().get(&node).copied().unwrap_or_default();
-        self.is_leading() && self.applied().is_ok_and(|applied| has + CLOSE < applied)
-    }
-
-    /// Has another voter take the lead.
-    pub async fn hand_over(&self, to: NodeId) -> io::Result<()> {
-        let handed = self.raft.trigger().transfer_leader(to).await;
-        handed.map_err(io::Error::other)
+    /// Takes no more writes, and releases those that wait. For a node that is dropped without being stopped.
+    pub fn abandon(&self) {
+        self.lead.end();
     }
 
     /// Takes part no more. What is on its way is decided by the others.
@@ -332,6 +243,3 @@ impl Group {
         self.current.stop().await;
     }
 }
-
-#[cfg(test)]
-mod tests;

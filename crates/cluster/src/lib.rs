@@ -3,16 +3,30 @@
 //! A [`Node`] replicates all databases of a [`Storage`](bonsaidb_local::Storage). Each database has a *Raft group*: one node leads it and plans
 //! all writes; the others get what has changed, and a write is answered when a majority of the voters has it on their disks. The members of all
 //! groups are those of `_admin`.
+//!
+//! The handles of the storage work on every node: writes go to the leader, and reads wait until the node has what their
+//! [level](bonsaidb_core::connection::ReadLevel) asks for.
 
+mod epoch;
 mod error;
 mod group;
 mod member;
 mod mesh;
 mod node;
+mod outbox;
 mod raft;
 #[cfg(test)]
 mod simulation;
+mod status;
 
 pub use error::Error;
-pub use member::{Invitation, Member, NodeId};
-pub use node::{Node, ReplicaStatus, Status, is_node};
+pub use member::{Invitation, Member, Mode, NodeId};
+pub use node::{Node, is_node};
+pub use status::{NodeStatus, ReplicaStatus, Status};
+
+/// Locks. A panic does not spoil a lock: each holder leaves what it guards whole.
+fn lock<T>(mutex: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {
+    mutex
+        .lock()
+        .unwrap_or_else(std::sync::PoisonError::into_inner)
+}

@@ -31,27 +31,44 @@ pub(crate) type MemberList = BTreeMap<NodeId, Member>;
 /// The members of a group, and which of them vote.
 pub(crate) type Membership = (MemberList, BTreeSet<NodeId>);
 
-/// Who votes. Two nodes are no majority without each other, so one leads them and the other has a copy; of three and more, an odd number votes.
-/// The one that leads, and those who vote already, stay.
-pub(crate) fn voters(
-    members: &MemberList,
-    present: &BTreeSet<NodeId>,
-    leader: NodeId,
-) -> BTreeSet<NodeId> {
-    let count = match members.len() {
-        0..=2 => 1,
-        count => (count - 1 + count % 2).min(VOTERS_MAX),
-    };
-    let first = members.keys().filter(|node| **node == leader);
-    let stay = present.iter().filter(|node| members.contains_key(node));
-    let others = members.keys().filter(|node| !present.contains(node));
-    let mut voters = BTreeSet::new();
-    for node in first.chain(stay).chain(others) {
-        if voters.len() < count {
-            voters.insert(*node);
-        }
+/// When a write is answered, and what happens when the leader fails.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Mode {
+    /// One node votes, and its disk alone commits. The others are read replicas, and take over when they are told to.
+    Leader,
+    /// Three or five nodes vote, and the disks of most of them commit. They elect the next leader.
+    Quorum,
+}
+
+impl fmt::Display for Mode {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Leader => "leader",
+            Self::Quorum => "quorum",
+        })
     }
-    voters
+}
+
+/// Who is to vote: the leader, then those who do already, then those that are `ready`. Unless one leader is wished for, that is an odd
+/// number as soon as there are three. A quorum that is down to two stays one: a single disk commits only when the operator says so.
+pub(crate) fn voters(
+    wish: Option<Mode>,
+    leader: NodeId,
+    present: &BTreeSet<NodeId>,
+    ready: &BTreeSet<NodeId>,
+) -> BTreeSet<NodeId> {
+    let others = present
+        .intersection(ready)
+        .chain(present.difference(ready))
+        .chain(ready.difference(present));
+    let others = others.copied().filter(|node| *node != leader);
+    let candidates = std::iter::once(leader).chain(others).collect::<Vec<_>>();
+    let count = match (wish, candidates.len()) {
+        (Some(Mode::Leader), _) | (None, ..3) => 1,
+        (Some(Mode::Quorum), ..3) => present.len().max(1),
+        (_, count) => (count - 1 + count % 2).min(VOTERS_MAX),
+    };
+    candidates.into_iter().take(count).collect()
 }
 
 /// Lets one node join a cluster, once. It is written as text.
@@ -97,23 +114,18 @@ mod tests {
 
     #[test]
     fn an_odd_number_votes_and_those_who_do_stay() {
-        let members = |ids: &[NodeId]| {
-            let members = ids.iter().map(|id| (*id, Member::default()));
-            members.collect::<MemberList>()
+        let voters = |wish, ready: &[NodeId], present: &[NodeId]| {
+            let set = |nodes: &[NodeId]| nodes.iter().copied().collect();
+            Vec::from_iter(super::voters(wish, present[0], &set(present), &set(ready)))
         };
-        let voters = |all: &[NodeId], present: &[NodeId]| {
-            let leader = present[0];
-            let present = present.iter().copied().collect();
-            let voters = super::voters(&members(all), &present, leader);
-            voters.into_iter().collect::<Vec<_>>()
-        };
-        assert_eq!(voters(&[1], &[1]), [1]);
-        assert_eq!(voters(&[1, 2], &[2]), [2]);
-        assert_eq!(voters(&[1, 2, 3], &[2]), [1, 2, 3]);
-        assert_eq!(voters(&[1, 2, 3, 4], &[2, 3, 4]), [2, 3, 4]);
-        assert_eq!(voters(&[1, 2, 3, 4, 5, 6, 7], &[7, 6]).len(), 5);
-        assert_eq!(voters(&[1, 2], &[2, 1, 3]), [2]);
-        assert_eq!(voters(&[1, 2, 3, 4], &[4, 1, 2, 3]), [1, 2, 4]);
+        assert_eq!(voters(None, &[1], &[1]), [1]);
+        assert_eq!(voters(None, &[1, 2], &[2, 1]), [2]);
+        assert_eq!(voters(None, &[1, 2, 3], &[2]), [1, 2, 3]);
+        assert_eq!(voters(None, &[1, 2, 3], &[2, 3, 4]), [2, 3, 4]);
+        assert_eq!(voters(None, &[1, 2, 3, 4, 5, 6, 7], &[7, 6]).len(), 5);
+        assert_eq!(voters(None, &[2, 3, 4], &[4, 1, 2, 3]), [2, 3, 4]);
+        assert_eq!(voters(Some(Mode::Quorum), &[1, 2], &[2, 1]), [1, 2]);
+        assert_eq!(voters(Some(Mode::Leader), &[1, 2, 3], &[2, 1, 3]), [2]);
     }
 
     #[test]

@@ -26,6 +26,8 @@ pub mod keyvalue;
 pub mod limits;
 pub mod networking;
 #[doc(hidden)]
+pub mod opaque;
+#[doc(hidden)]
 pub mod operations;
 pub mod permissions;
 pub mod pubsub;

@@ -81,6 +81,7 @@ impl From<Error> for Problem {
             | Error::SchemaMismatch { .. } => 409,
             Error::DiskFull(_) => 507,
             Error::Networking(_) => 504,
+            error if error.is_unavailable() => 503,
             Error::Other { origin, .. } => match &**origin {
                 "json" => 422,
                 "login" => 429,

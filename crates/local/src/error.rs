@@ -276,9 +276,23 @@ impl Error {
         }
     }
 
-    /// Whether a transaction did not happen because the group of the database had something else in its place, so that it is tried again.
+    /// Whether files of the storage are missing.
+    #[doc(hidden)]
+    pub const fn is_about_lost_files(&self) -> bool {
+        matches!(
+            self,
+            Self::MissingList { .. }
+                | Self::MissingDatabase { .. }
+                | Self::Store(store::Error::MissingLog { .. })
+        )
+    }
+
+    /// Whether a transaction did not happen because this node does not lead its database, or did not for a moment.
     pub(crate) fn is_displaced(&self) -> bool {
-        matches!(self, Self::Store(store::Error::Displaced { .. }))
+        matches!(
+            self,
+            Self::Store(store::Error::Displaced { .. } | store::Error::NotLeading { .. })
+        )
     }
 
     /// A file or folder that cannot be used.
@@ -421,6 +435,11 @@ fn to_core(error: &Error) -> core::Error {
             core::Error::InvalidDatabaseName(name.clone())
         }
         Error::Store(full) if full.is_disk_full() => core::Error::DiskFull(with_sources(full)),
+        Error::Store(
+            store::Error::NotLeading { .. }
+            | store::Error::Displaced { .. }
+            | store::Error::Undecided { .. },
+        ) => core::Error::unavailable(error),
         Error::Job(shared) => to_core(shared),
         Error::TooManyLogins => core::Error::other("login", error),
         Error::NotANumber => core::Error::other("key-value", error),

@@ -34,7 +34,8 @@ mod pages;
 mod passwords;
 mod protection;
 mod recovery;
-mod replication;
+#[doc(hidden)]
+pub mod replication;
 pub mod statistics;
 mod storage;
 mod sync;
@@ -59,8 +60,6 @@ pub use database::{Database, DatabaseNonBlocking, Subscriber};
 pub use error::Error;
 pub use pages::Pages;
 pub use recovery::{RecoveredCollection, RecoveredDatabase};
-#[doc(hidden)]
-pub use replication::note_entry;
 pub use storage::{Storage, StorageId, StorageNonBlocking};
 pub use verify::Problem;
 pub use watch::{Position, Watch};

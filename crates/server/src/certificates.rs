@@ -77,9 +77,7 @@ impl Certificates {
             present: RwLock::default(),
             installed: Notify::new(),
         };
-        if let Some(stored) = certificates.stored().await? {
-            certificates.present(&stored.into_pair())?;
-        }
+        certificates.load().await?;
         Ok(certificates)
     }
 
@@ -95,11 +93,16 @@ impl Certificates {
             let text = format!("this server is `{}` already", self.host());
             return Err(Error::configuration(text));
         }
-        self.set(None);
+        self.load().await
+    }
+
+    /// Uses the certificate that is stored.
+    pub async fn load(&self) -> Result<(), Error> {
         match self.stored().await? {
-            Some(stored) => self.present(&stored.into_pair()),
-            None => Ok(()),
+            Some(stored) => self.present(&stored.into_pair())?,
+            None => self.set(None),
         }
+        Ok(())
     }
 
     pub fn pinned_path(&self) -> &Path {

@@ -1,44 +1,79 @@
-//! A server that is one of several. It serves clients while its node leads, and stands by otherwise: what it has in memory is as new when it
-//! takes over, like that of one that was started again.
+//! A server that is one of several. Each serves clients: its storage sends writes to the leader.
+//!
+//! The commands `cluster init`, `add` and `join` make a cluster. A program without them calls [`CustomServer::init_cluster`] and
+//! [`Node::invite`] on the first server, and on each other machine [`Node::join`] and [`Node::stop`] with a new storage, before it opens its
+//! server on that folder.
 
-use std::sync::{Arc, OnceLock};
+use std::path::Path;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
 
-use bonsaidb_cluster::Node;
+pub use bonsaidb_cluster::{
+    Error as NodeError, Invitation, Mode, Node, NodeId, NodeStatus, ReplicaStatus, Status, is_node,
+};
 use bonsaidb_core as core;
-use bonsaidb_local::{AsyncStorage, StorageNonBlocking};
+use bonsaidb_core::connection::{AsyncConnection, AsyncStorageConnection, HasSession};
+use bonsaidb_core::permissions::Permissions;
+use bonsaidb_core::permissions::bonsai::{BonsaiAction, ServerAction, bonsaidb_resource_name};
+use bonsaidb_core::pubsub::{PubSub, Subscriber as _};
+use bonsaidb_local::{AsyncStorage, Subscriber};
+use tokio::sync::SetOnce;
+use tokio::time::sleep;
 
-use crate::Error;
+use crate::certificates::{HOSTED, Hosted};
+use crate::server::Shared;
+use crate::{Backend, CustomServer, Error};
+
+/// The topic of [`CustomServer::broadcast`], in the database of the servers.
+const BROADCASTS: &[u8] = b"broadcasts";
+/// How often a server looks whether another one has installed a certificate, and after how many looks it ends old sessions.
+const LOOK: Duration = Duration::from_secs(2);
+const LOOKS_PER_SWEEP: usize = 30;
 
 /// The node of a server, if it is one of several.
 #[derive(Debug, Default)]
 pub(crate) struct Cluster {
-    node: Arc<OnceLock<Node>>,
+    node: Arc<SetOnce<Node>>,
     #[cfg(all(feature = "cli", unix))]
     commands: crate::cli::cluster::Listening,
 }
 
 impl Cluster {
-    /// Starts the node of a storage that is part of a cluster, and waits until it leads.
-    pub async fn stand_by(storage: &AsyncStorage) -> Result<Self, Error> {
+    /// Starts the node of a storage that is part of a cluster, and waits until it can be read.
+    pub async fn open(storage: &AsyncStorage) -> Result<Self, Error> {
         let cluster = Self::default();
-        let Some(node) = Node::open(storage.as_blocking()).await.map_err(failed)? else {
+        let Some(node) = Node::open(storage.as_blocking()).await? else {
             return Ok(cluster);
         };
-        let node = cluster.node.get_or_init(|| node);
-        let id = format!("{:016x}", node.id());
-        tracing::info!(node = id, path = %storage.path().display(), "standing by");
+        tracing::info!(
+            node = format!("{:016x}", node.id()),
+            address = node.address(),
+            "taking part in a cluster"
+        );
+        let _ = cluster.node.set(node);
         cluster.listen(storage);
-        if let Err(error) = node.wait_for_lead().await {
-            node.stop().await;
-            return Err(match error {
-                bonsaidb_cluster::Error::Failed => {
-                    tracing::error!(node = id, %error, "the node has failed");
-                    Error::LostLead
+        let read = || async {
+            storage
+                .create_database::<Hosted>(HOSTED, true)
+                .await?
+                .last_transaction_id()
+                .await
+        };
+        let readable = async {
+            let mut told = None;
+            while let Err(error) = read().await
+                && error.is_unavailable()
+            {
+                if told.replace(error.to_string()) != told {
+                    tracing::warn!(%error, "waiting for the other nodes");
                 }
-                error => failed(error),
-            });
+                sleep(Duration::from_millis(20)).await;
+            }
+        };
+        tokio::select! {
+            () = readable => {}
+            removed = cluster.removed() => return Err(removed),
         }
-        tracing::info!(node = id, "leading");
         Ok(cluster)
     }
 
@@ -51,30 +86,133 @@ impl Cluster {
         let _ = storage;
     }
 
-    /// Whether the server is one of several.
-    #[cfg_attr(not(feature = "cli"), allow(dead_code))]
-    pub fn is_any(&self) -> bool {
-        self.node.get().is_some()
+    pub fn node(&self) -> Option<&Node> {
+        self.node.get()
     }
 
     /// Stops taking part.
     pub async fn stop(&self) {
-        if let Some(node) = self.node.get() {
+        if let Some(node) = self.node() {
             node.stop().await;
         }
     }
 
-    /// Waits until another node leads.
-    pub async fn lost_lead(&self) {
-        loop {
-            if let Some(node) = self.node.get() {
-                return node.wait_for_loss().await;
+    /// Waits until the other nodes have removed this one.
+    pub async fn removed(&self) -> Error {
+        self.node.wait().await.removed().await;
+        NodeError::Removed.into()
+    }
+}
+
+impl<B: Backend> CustomServer<B> {
+    /// Returns the node of this server if it is one of a cluster, unless the handle acts for a session.
+    pub fn node(&self) -> Option<&Node> {
+        self.shared
+            .cluster
+            .node()
+            .filter(|_| self.session().is_none())
+    }
+
+    /// Makes a cluster of this server, while it serves. Other nodes reach it at `address`, a host and a UDP port.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`Node::found`]. No session may do it.
+    pub async fn init_cluster(&self, address: &str) -> Result<&Node, Error> {
+        if self.session().is_some() {
+            let action = BonsaiAction::Server(ServerAction::CreateDatabase);
+            Permissions::default()
+                .check(bonsaidb_resource_name(), &action)
+                .map_err(core::Error::from)?;
+        }
+        let node = &self.shared.cluster.node;
+        let _ = node.set(Node::found(self.as_blocking(), address).await?);
+        Ok(node.wait().await)
+    }
+
+    /// Takes in what the other servers do, from when there are any.
+    pub(crate) fn follow_cluster(&self) -> Result<(), Error> {
+        let subscriber = self.shared.hosted.as_blocking().create_subscriber()?;
+        subscriber.subscribe_to_bytes(BROADCASTS.to_vec())?;
+        let shared = Arc::downgrade(&self.shared);
+        tokio::spawn(async move {
+            tokio::select! {
+                _ = pass_on_broadcasts(&shared, subscriber) => {}
+                _ = look_after(&shared) => {}
             }
-            tokio::time::sleep(std::time::Duration::from_millis(200)).await;
+        });
+        Ok(())
+    }
+
+    /// Has the other servers send a message to their clients.
+    pub(crate) fn broadcast_elsewhere(&self, message: &[u8]) {
+        if self.shared.cluster.node().is_some() {
+            let message = [&self.shared.identity, message].concat();
+            // This handle may do everything.
+            let _ = self
+                .shared
+                .hosted
+                .as_blocking()
+                .publish_bytes(BROADCASTS.to_vec(), message);
         }
     }
 }
 
-pub(crate) fn failed(error: bonsaidb_cluster::Error) -> Error {
-    core::Error::other("cluster", error).into()
+async fn pass_on_broadcasts<B: Backend>(
+    shared: &Weak<Shared<B>>,
+    subscriber: Subscriber,
+) -> Option<()> {
+    loop {
+        let message = subscriber.receiver().receive_async().await.ok()?;
+        let shared = shared.upgrade()?;
+        if let Some((server, message)) = message.payload.split_first_chunk()
+            && *server != shared.identity
+        {
+            shared.send_to_all(message);
+        }
+    }
+}
+
+async fn look_after<B: Backend>(shared: &Weak<Shared<B>>) -> Option<()> {
+    for look in (1..=LOOKS_PER_SWEEP).cycle() {
+        sleep(LOOK).await;
+        let shared = shared.upgrade()?;
+        let Some(status) = shared
+            .cluster
+            .node()
+            .map(Node::last_status)
+            .filter(|status| status.leader.is_some())
+        else {
+            continue;
+        };
+        if let Err(error) = shared.certificates.load().await {
+            tracing::debug!(%error, "the certificate stays as it is");
+        }
+        if look == LOOKS_PER_SWEEP {
+            // Sessions from before the cluster, and those of lost nodes, end by the leader.
+            let is_up = |node| status.nodes.get(&node).is_some_and(|node| node.is_up);
+            let is_orphan = |node| status.leader == Some(status.node) && !is_up(node);
+            if let Err(error) = shared.resuming.sweep(status.node, is_orphan).await {
+                tracing::debug!(%error, "sessions that have ended stay");
+            }
+        }
+    }
+    None
+}
+
+/// What helps a single server whose files are lost would harm a node: it must not forget what it has voted for.
+pub(crate) fn advise(folder: Option<&Path>, error: bonsaidb_local::Error) -> Error {
+    if !(folder.is_some_and(is_node) && error.is_about_lost_files()) {
+        return error.into();
+    }
+    let text = format!(
+        "{error}\nBut this is a node of a cluster: put no older files back. `cluster remove` it on another node, and join with a new folder"
+    );
+    NodeError::Refused(text).into()
+}
+
+impl From<NodeError> for Error {
+    fn from(error: NodeError) -> Self {
+        core::Error::other("cluster", error).into()
+    }
 }

@@ -37,6 +37,12 @@ impl<B: Backend> ServerDatabase<B> {
         let server = self.server.acting_as(database.storage());
         Some(Self { server, database })
     }
+
+    /// Returns a handle whose reads have this level where the server is a node of a cluster.
+    #[must_use]
+    pub fn with_read_level(&self, level: connection::ReadLevel) -> Self {
+        Self::new(self.server.clone(), self.database.with_read_level(level))
+    }
 }
 
 impl<B: Backend> Clone for ServerDatabase<B> {

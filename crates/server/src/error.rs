@@ -50,9 +50,6 @@ pub enum Error {
     #[cfg(feature = "acme")]
     #[error("the certificate authority gives no certificate: {0}")]
     AcmeOrder(String),
-    /// The server is one of several, and another one serves clients by now.
-    #[error("another node of the cluster has taken over: open the server again, and it stands by")]
-    LostLead,
     /// The private key cannot sign, or is that of another certificate.
     #[error("the private key cannot sign for the certificate")]
     TlsSigningError,

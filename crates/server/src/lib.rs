@@ -18,7 +18,7 @@ mod certificates;
 pub mod cli;
 mod client;
 #[cfg(feature = "cluster")]
-mod cluster;
+pub mod cluster;
 mod configuration;
 mod connection;
 mod database;
@@ -46,9 +46,6 @@ pub use acme::{
     AcmeConfiguration, LETS_ENCRYPT_PRODUCTION_DIRECTORY, LETS_ENCRYPT_STAGING_DIRECTORY,
 };
 pub use backend::{Backend, ConnectionHandling, NoBackend};
-#[cfg(feature = "cluster")]
-#[doc(hidden)]
-pub use bonsaidb_cluster::is_node;
 pub use bonsaidb_core as core;
 pub use bonsaidb_local as local;
 /// Certificates and keys.

@@ -1,4 +1,6 @@
 //! Sessions that go on when their client has connected again, to this server or to one that was started anew.
+//!
+//! In a cluster they go on with any node. What is stored decides there, and says which node has the session and ends it.
 
 use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -6,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use aws_lc_rs::digest;
 use bonsaidb_core::Error;
-use bonsaidb_core::connection::{AsyncConnection, Identity, IdentityReference, Session};
+use bonsaidb_core::connection::{Identity, IdentityReference, ReadLevel, Session};
 use bonsaidb_core::schema::{Collection, NamedReference, SerializedCollection};
 use bonsaidb_local::AsyncDatabase;
 use bonsaidb_wire::handles::Secret;
@@ -30,6 +32,28 @@ struct Kept {
     /// The connection that has the session now.
     connection: u64,
     ended: Option<Instant>,
+    /// It is kept until it is not stored any more.
+    is_logged_out: bool,
+    /// The node that is stored with it. When that is another one, the session has moved on.
+    node: Option<u64>,
+}
+
+impl Kept {
+    fn is_over(&self) -> bool {
+        self.is_logged_out || self.ended.is_some_and(|ended| ended.elapsed() >= KEPT_FOR)
+    }
+}
+
+impl From<StoredSession> for Kept {
+    fn from(StoredSession { identity, node, .. }: StoredSession) -> Self {
+        Self {
+            identity,
+            is_logged_out: false,
+            connection: 0,
+            ended: Some(Instant::now()),
+            node,
+        }
+    }
 }
 
 /// A session as the next server finds it. The secret itself is not stored.
@@ -39,6 +63,8 @@ pub(crate) struct StoredSession {
     #[natural_id]
     secret: u128,
     identity: IdentityReference<'static>,
+    #[serde(default)]
+    node: Option<u64>,
 }
 
 /// What stands for a secret, and does not tell it.
@@ -50,19 +76,10 @@ pub(crate) fn fingerprint(secret: &[u8]) -> u128 {
 
 impl Resuming {
     /// Takes over the sessions of the last server.
-    pub async fn open(database: AsyncDatabase) -> Result<Self, Error> {
-        let stored = StoredSession::all_async(&database).await?;
-        let ended = Some(Instant::now());
-        let kept = stored.into_iter().map(|session| {
-            let StoredSession { secret, identity } = session.contents;
-            let connection = 0;
-            let kept = Kept {
-                identity,
-                connection,
-                ended,
-            };
-            (secret, kept)
-        });
+    pub async fn open(database: AsyncDatabase, node: Option<u64>) -> Result<Self, Error> {
+        let stored = StoredSession::all_async(&database).await?.into_iter();
+        let own = stored.filter(|session| node.is_none() || session.contents.node == node);
+        let kept = own.map(|session| (session.contents.secret, session.contents.into()));
         Ok(Self {
             kept: Mutex::new(kept.collect()),
             database,
@@ -74,7 +91,12 @@ impl Resuming {
     }
 
     /// Keeps a session that has begun on a connection. Returns its secret, or zeros if it cannot go on.
-    pub async fn keep(&self, connection: u64, session: &Session) -> Result<Secret, Error> {
+    pub async fn keep(
+        &self,
+        node: Option<u64>,
+        connection: u64,
+        session: &Session,
+    ) -> Result<Secret, Error> {
         let Some(identity) = session.identity().and_then(reference) else {
             return Ok(Secret::default());
         };
@@ -83,13 +105,13 @@ impl Resuming {
         let stored = StoredSession {
             secret: fingerprint(&secret),
             identity: identity.clone(),
+            node,
         };
         let expired = {
             let mut kept = self.lock();
-            let is_over = |one: &Kept| one.ended.is_some_and(|ended| ended.elapsed() >= KEPT_FOR);
             let mut expired = Vec::new();
             if kept.len().is_power_of_two() || kept.len() >= KEPT_MAX {
-                expired = kept.extract_if(|_, one| is_over(one)).collect();
+                expired = kept.extract_if(|_, one| one.is_over()).collect();
             }
             if kept.len() >= KEPT_MAX {
                 return Ok(Secret::default());
@@ -101,12 +123,14 @@ impl Resuming {
                     identity,
                     connection,
                     ended,
+                    is_logged_out: false,
+                    node,
                 },
             );
             expired
         };
-        for (secret, _) in expired {
-            self.remove(secret).await;
+        for (secret, kept) in expired {
+            self.remove(secret, kept).await;
         }
         if let Err(error) = stored.push_into_async(&self.database).await {
             tracing::warn!(error = %error.error, "a session will not go on after a restart");
@@ -114,21 +138,73 @@ impl Resuming {
         Ok(secret)
     }
 
-    async fn remove(&self, secret: u128) {
-        let sessions = self.database.collection::<StoredSession>();
-        let found = sessions.get(&secret).await;
-        if let Ok(Some(found)) = found
-            && let Err(error) = sessions.delete(&found).await
-        {
+    /// Removes what is stored of a session that is over, unless it goes on with another node.
+    async fn remove(&self, secret: u128, kept: Kept) {
+        let removed = match StoredSession::get_async(&secret, &self.database).await {
+            Ok(Some(found)) if kept.is_logged_out || found.contents.node == kept.node => {
+                found.delete_async(&self.database).await
+            }
+            found => found.map(drop),
+        };
+        if let Err(error) = removed {
             tracing::warn!(%error, "a session that has ended is stored still");
+            self.lock().entry(secret).or_insert(kept);
         }
+    }
+
+    /// Takes a session over from the node that has it, or forgets one that has ended there.
+    pub async fn fetch(&self, node: u64, secret: &Secret) -> Result<(), Error> {
+        let (secret, database) = (fingerprint(secret), self.database.clone());
+        let current = database.with_read_level(ReadLevel::Current);
+        let found = match StoredSession::get_async(&secret, &current).await {
+            // A replica of a single leader goes on without it.
+            Err(error) if error.is_unavailable() => {
+                StoredSession::get_async(&secret, &database).await?
+            }
+            found => found?,
+        };
+        match found {
+            None => drop(self.lock().remove(&secret)),
+            Some(found) if found.contents.node == Some(node) => {}
+            Some(mut found) => {
+                found.contents.node = Some(node);
+                self.lock().insert(secret, found.contents.clone().into());
+                // The client does not wait for the next leader. If this fails, the session does not move once more.
+                tokio::spawn(async move { found.update_async(&database).await });
+            }
+        }
+        Ok(())
+    }
+
+    /// Removes the sessions that are over, so that no other node goes on with them. Those of nodes that are gone begin to end.
+    #[cfg(feature = "cluster")]
+    pub async fn sweep(&self, own: u64, is_orphan: impl Fn(u64) -> bool) -> Result<(), Error> {
+        for session in StoredSession::all_async(&self.database).await? {
+            let (session, mut kept) = (session.contents, self.lock());
+            if session.node == Some(own) || is_orphan(session.node.unwrap_or_default()) {
+                kept.entry(session.secret).or_insert_with(|| session.into());
+            } else if kept
+                .get(&session.secret)
+                .is_some_and(|one| one.ended.is_some())
+            {
+                kept.remove(&session.secret);
+            }
+        }
+        let over = self
+            .lock()
+            .extract_if(|_, one| one.is_over())
+            .collect::<Vec<_>>();
+        for (secret, kept) in over {
+            self.remove(secret, kept).await;
+        }
+        Ok(())
     }
 
     /// Returns who has the session, which goes on on another connection.
     pub fn resume(&self, secret: &Secret, connection: u64) -> Option<IdentityReference<'static>> {
         let mut sessions = self.lock();
         let kept = sessions.get_mut(&fingerprint(secret))?;
-        if kept.ended.is_some_and(|ended| ended.elapsed() >= KEPT_FOR) {
+        if kept.is_over() {
             return None;
         }
         (kept.connection, kept.ended) = (connection, None);
@@ -139,8 +215,15 @@ impl Resuming {
     pub async fn forget(&self, secret: &Secret) {
         let secret = fingerprint(secret);
         let forgotten = self.lock().remove(&secret);
-        if forgotten.is_some() {
-            self.remove(secret).await;
+        if let Some(kept) = forgotten {
+            self.remove(
+                secret,
+                Kept {
+                    is_logged_out: true,
+                    ..kept
+                },
+            )
+            .await;
         }
     }
 
@@ -183,7 +266,7 @@ mod tests {
         let database = AsyncDatabase::open::<StoredSession>(configuration)
             .await
             .unwrap();
-        let resuming = Resuming::open(database.clone()).await.unwrap();
+        let resuming = Resuming::open(database.clone(), None).await.unwrap();
         let identity = Identity::User {
             id: 7,
             username: "mate".to_owned(),
@@ -192,7 +275,7 @@ mod tests {
             authentication: SessionAuthentication::Identity(Arc::new(identity)),
             ..Session::default()
         };
-        let secret = resuming.keep(1, &session).await.unwrap();
+        let secret = resuming.keep(None, 1, &session).await.unwrap();
         assert!(resuming.resume(&[1; 16], 2).is_none());
         let who = resuming.resume(&secret, 2);
         assert!(matches!(
@@ -205,13 +288,13 @@ mod tests {
         resuming.disconnected(2, [secret].into_iter());
         assert!(resuming.lock()[&fingerprint(&secret)].ended.is_some());
         // The next server has it, too, until it is logged out.
-        let next = Resuming::open(database.clone()).await.unwrap();
+        let next = Resuming::open(database.clone(), None).await.unwrap();
         assert!(next.resume(&secret, 1).is_some());
         next.forget(&secret).await;
         assert!(next.resume(&secret, 3).is_none());
-        let next = Resuming::open(database).await.unwrap();
+        let next = Resuming::open(database, None).await.unwrap();
         assert!(next.resume(&secret, 3).is_none());
-        let secret = next.keep(1, &Session::default()).await.unwrap();
+        let secret = next.keep(None, 1, &Session::default()).await.unwrap();
         assert_eq!(secret, [0; 16]);
     }
 }

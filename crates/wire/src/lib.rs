@@ -5,6 +5,7 @@
 //! has it done over any stream of bytes.
 
 mod body;
+pub mod cluster;
 mod connection;
 mod driver;
 mod fault;

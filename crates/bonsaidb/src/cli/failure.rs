@@ -62,7 +62,7 @@ const fn of_status(status: u16) -> u8 {
         404 => NOT_FOUND,
         409 | 412 => CONFLICT,
         401 | 403 => NOT_ALLOWED,
-        504 => UNREACHABLE,
+        503 | 504 => UNREACHABLE,
         _ => 1,
     }
 }

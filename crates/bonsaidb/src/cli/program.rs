@@ -166,7 +166,7 @@ async fn on_folder<Cli: CommandLine + OnFolder>(
             command => only_reads || is_about_cluster(command),
         };
         if arguments.url.is_none() && !is_for_nodes && is_node(&program.folder()) {
-            return Err(stands_by(&program.folder()).into());
+            return Err(is_not_served(&program.folder()).into());
         }
         if only_reads && arguments.url.is_none() && !has_storage(&program.folder()) {
             let folder = program.folder();
@@ -199,9 +199,9 @@ const fn is_about_cluster<Cli: CommandLine>(command: &Command<Cli>) -> bool {
     false
 }
 
-fn stands_by(folder: &Path) -> Failure {
+fn is_not_served(folder: &Path) -> Failure {
     let text = format!(
-        "the storage {} is part of a cluster, and its server is off or stands by: `cluster status` says which one takes commands",
+        "the storage {} is part of a cluster, and its server is off or waits for the others: start it by `serve`, or see `cluster status`",
         folder.display()
     );
     Failure::new(UNREACHABLE, text)
@@ -210,7 +210,7 @@ fn stands_by(folder: &Path) -> Failure {
 /// Whether a storage is part of a cluster, so that it is not for commands to open.
 fn is_node(folder: &Path) -> bool {
     #[cfg(feature = "cluster")]
-    return bonsaidb_server::is_node(folder);
+    return bonsaidb_server::cluster::is_node(folder);
     #[cfg(not(feature = "cluster"))]
     folder.join("cluster-node").exists()
 }
@@ -266,7 +266,7 @@ impl<S: Schema> CommandLine for Program<S> {
         let configuration = StorageConfiguration::new(&self.folder).with_schema::<S>()?;
         let opened = AsyncStorage::open(configuration.read_only()).await;
         opened.map_err(|error| match error.folder_in_use() {
-            Some(_) => stands_by(&self.folder).into(),
+            Some(_) => is_not_served(&self.folder).into(),
             None => inner::<std::convert::Infallible>(error.into()),
         })
     }

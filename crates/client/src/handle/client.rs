@@ -7,7 +7,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use bonsaidb_core::admin::{ADMIN_DATABASE_NAME, Admin};
 use bonsaidb_core::connection::{
-    AsyncStorageConnection, Authentication, HasSession, IdentityReference, Session,
+    AsyncStorageConnection, Authentication, HasSession, IdentityReference, ReadLevel, Session,
 };
 #[allow(clippy::wildcard_imports)] // the names in the tables' rows
 use bonsaidb_core::operations::*;
@@ -49,8 +49,9 @@ static ANONYMOUS: LazyLock<Session> = LazyLock::new(Session::default);
 #[must_use]
 pub struct AsyncClient {
     pub(crate) link: Arc<Link>,
-    session: Option<Arc<RemoteSession>>,
+    pub(super) session: Option<Arc<RemoteSession>>,
     timeout: Duration,
+    level: Option<ReadLevel>,
 }
 
 impl AsyncClient {
@@ -73,6 +74,7 @@ impl AsyncClient {
             link,
             session: None,
             timeout,
+            level: None,
         }
     }
 
@@ -88,8 +90,12 @@ impl AsyncClient {
         Some(session.session.permissions.clone())
     }
 
-    pub(super) fn session_handle(&self) -> Option<&RemoteSession> {
-        self.session.as_deref()
+    /// Returns a handle whose databases read at this level where the server is a node of a cluster.
+    pub fn with_read_level(&self, level: ReadLevel) -> Self {
+        Self {
+            level: Some(level),
+            ..self.clone()
+        }
     }
 
     pub(super) const fn timeout(&self) -> Duration {
@@ -116,7 +122,7 @@ impl AsyncClient {
         self.link.read(&self.asked::<O>(database, &arguments)).await
     }
 
-    fn asked<'a, O: Operation>(
+    pub(super) fn asked<'a, O: Operation>(
         &'a self,
         database: Option<&'a str>,
         arguments: &'a [u8],
@@ -128,6 +134,7 @@ impl AsyncClient {
             arguments,
             is_repeatable: O::IS_REPEATABLE,
             timeout: self.timeout,
+            level: self.level,
         }
     }
 

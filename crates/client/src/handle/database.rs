@@ -43,6 +43,15 @@ impl AsyncRemoteDatabase {
         &self.name
     }
 
+    /// Returns a handle that reads at this level where the server is a node of a cluster.
+    #[must_use]
+    pub fn with_read_level(&self, level: connection::ReadLevel) -> Self {
+        Self {
+            client: self.client.with_read_level(level),
+            ..self.clone()
+        }
+    }
+
     async fn ask<O: Operation>(&self, operation: &O) -> Result<O::Output, crate::Error> {
         self.client.ask(Some(&self.name), operation).await
     }

@@ -1,6 +1,7 @@
-//! A subscriber at the other side of a network.
+//! A subscriber at the other side of a network. With several addresses, it moves to the next server when its connection ends.
 
-use std::sync::Weak;
+use std::collections::BTreeSet;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -8,62 +9,100 @@ use bonsaidb_core::circulate::Queue;
 #[allow(clippy::wildcard_imports)] // the names in the tables' rows
 use bonsaidb_core::operations::*;
 use bonsaidb_core::pubsub::{AsyncSubscriber, Receiver};
-use bonsaidb_wire::handles::{Delivery, EndSubscriber};
+use bonsaidb_wire::handles::{CreateSubscriber, Delivery, EndSubscriber};
+use bonsaidb_wire::tables::subscriber::SubscribeToBytes;
 use bonsaidb_wire::{Operation, decode, tables};
+use tokio::sync::{Mutex, oneshot};
 
 use super::{AsyncClient, own, remote};
-use crate::connection::{Connection, disconnected};
-use crate::link::on_connection;
+use crate::connection::{Connection, InUse, disconnected};
+use crate::deadline::pause;
+use crate::link::{Link, on_connection};
+use crate::session::RemoteSession;
 
 /// How much memory the messages may take that wait for a subscriber. Then the oldest ones are dropped.
 const WAITING_BYTES: usize = 16 << 20;
+/// How often a subscriber tries to move, and how long it waits in between.
+const MOVES_MAX: usize = 20;
+const MOVE_AGAIN: Duration = Duration::from_millis(500);
 
 /// Receives messages from a database at the other side of a network. When it is dropped, it is subscribed to nothing any
 /// more. Its [`Receiver`] hears that nothing more comes when the connection is lost.
+///
+/// That of a client with several addresses goes on with the next server instead. It misses what is published in between, which
+/// [`Receiver::lost`] counts as one message.
 #[derive(Debug)]
 pub struct AsyncRemoteSubscriber {
-    /// A subscriber keeps neither the connection nor the session from ending.
+    subscription: Arc<Mutex<Subscription>>,
+    receiver: Receiver,
+}
+
+/// It keeps neither the client nor the session from ending.
+#[derive(Debug)]
+struct Subscription {
+    link: Weak<Link>,
+    session: Option<Weak<RemoteSession>>,
+    timeout: Duration,
+    database: String,
+    queue: Weak<Queue>,
+    topics: BTreeSet<Vec<u8>>,
+    place: Place,
+}
+
+/// A subscriber of one server.
+#[derive(Debug)]
+struct Place {
     connection: Weak<Connection>,
     id: u32,
-    receiver: Receiver,
-    timeout: Duration,
+    /// Told when no more messages come from there.
+    ended: Option<oneshot::Receiver<()>>,
 }
 
-impl AsyncRemoteSubscriber {
-    pub(super) async fn create(client: &AsyncClient, database: &str) -> Result<Self, crate::Error> {
-        let queue = Queue::new(WAITING_BYTES);
-        let receiver = Receiver::of_queue(&queue);
-        let mut lost_before = 0;
-        let on_message = move |message: Vec<u8>| match decode::<Delivery>(&message) {
-            Ok(Delivery { lost, message }) => {
-                queue.add_lost(lost.saturating_sub(lost_before));
-                lost_before = lost;
-                queue.push(message);
-            }
-            Err(error) => tracing::warn!(%error, "a message cannot be read"),
+impl Place {
+    async fn create(
+        client: &AsyncClient,
+        database: &str,
+        queue: &Arc<Queue>,
+    ) -> Result<Self, crate::Error> {
+        let listen = |connection: Arc<InUse>, request| async move {
+            let (queue, mut lost_before) = (Arc::clone(queue), 0);
+            let (alive, ended) = oneshot::channel();
+            let on_message = move |message: Vec<u8>| {
+                let _ = &alive;
+                match decode::<Delivery>(&message) {
+                    Ok(Delivery { lost, message }) => {
+                        queue.add_lost(lost.saturating_sub(lost_before));
+                        lost_before = lost;
+                        queue.push(message);
+                    }
+                    Err(error) => tracing::warn!(%error, "a message cannot be read"),
+                }
+            };
+            let id = connection.listen(request, Box::new(on_message)).await?;
+            Ok(Self {
+                connection: Arc::downgrade(&connection),
+                id,
+                ended: Some(ended),
+            })
         };
-        let (session, timeout) = (client.session_handle(), client.timeout());
-        let listening = client
-            .link
-            .listen(session, database, Box::new(on_message), timeout);
-        let (connection, id) = listening.await?;
-        Ok(Self {
-            connection,
-            id,
-            receiver,
-            timeout,
-        })
+        let asked = client.asked::<CreateSubscriber>(Some(database), &[]);
+        client.link.ask_by(&asked, listen).await
     }
 
-    async fn ask<O: Operation>(&self, operation: &O) -> Result<O::Output, crate::Error> {
+    fn is_lost(&self) -> bool {
+        self.connection
+            .upgrade()
+            .is_none_or(|connection| connection.is_over())
+    }
+
+    async fn ask(&self, operation: &impl Operation, timeout: Duration) -> Result<(), crate::Error> {
         let connection = self.connection.upgrade().ok_or_else(disconnected)?;
         let request = on_connection(0, None, self.id, operation)?;
-        let answer = connection.ask_within(request, self.timeout).await?;
-        Ok(decode(&answer.last)?)
+        connection.ask_within(request, timeout).await.map(drop)
     }
 }
 
-impl Drop for AsyncRemoteSubscriber {
+impl Drop for Place {
     fn drop(&mut self) {
         // What was published before comes still.
         if let Some(connection) = self.connection.upgrade()
@@ -74,10 +113,112 @@ impl Drop for AsyncRemoteSubscriber {
     }
 }
 
+impl Subscription {
+    /// The client, if it is still there and has another server to go on with.
+    fn client(&self) -> Option<AsyncClient> {
+        let link = self.link.upgrade().filter(|link| link.has_others())?;
+        let mut client = AsyncClient::over(link, self.timeout);
+        if let Some(session) = &self.session {
+            client.session = Some(session.upgrade()?);
+        }
+        Some(client)
+    }
+
+    /// Subscribes to the same topics on another connection. Returns whether that has worked.
+    async fn relocate(&mut self) -> bool {
+        for _ in 0..MOVES_MAX {
+            let (Some(client), Some(queue)) = (self.client(), self.queue.upgrade()) else {
+                break;
+            };
+            if let Ok(place) = self.subscribe_again(&client, &queue).await {
+                queue.add_lost(1);
+                self.place = place;
+                return true;
+            }
+            pause(&client.link.runtime, MOVE_AGAIN).await;
+        }
+        false
+    }
+
+    async fn subscribe_again(
+        &self,
+        client: &AsyncClient,
+        queue: &Arc<Queue>,
+    ) -> Result<Place, crate::Error> {
+        let place = Place::create(client, &self.database, queue).await?;
+        for topic in self.topics.iter().cloned() {
+            match place.ask(&SubscribeToBytes { topic }, self.timeout).await {
+                Err(crate::Error::Core(Error::PermissionDenied(_))) => {} // It was revoked since.
+                subscribed => subscribed?,
+            }
+        }
+        Ok(place)
+    }
+}
+
+/// Moves a subscriber whenever its connection is lost. The queue stays open meanwhile.
+async fn follow(subscription: Weak<Mutex<Subscription>>, _queue: Arc<Queue>) -> Option<()> {
+    loop {
+        let ended = {
+            let mut subscription = subscription.upgrade()?.lock_owned().await;
+            if subscription.place.is_lost() {
+                subscription.relocate().await;
+            }
+            subscription.place.ended.take()?
+        };
+        let _ = ended.await; // Its sender is dropped.
+    }
+}
+
+impl AsyncRemoteSubscriber {
+    pub(super) async fn create(client: &AsyncClient, database: &str) -> Result<Self, crate::Error> {
+        let queue = Arc::new(Queue::new(WAITING_BYTES));
+        let receiver = Receiver::of_queue(&queue);
+        let subscription = Arc::new(Mutex::new(Subscription {
+            place: Place::create(client, database, &queue).await?,
+            link: Arc::downgrade(&client.link),
+            session: client.session.as_ref().map(Arc::downgrade),
+            timeout: client.timeout(),
+            database: database.to_owned(),
+            queue: Arc::downgrade(&queue),
+            topics: BTreeSet::new(),
+        }));
+        if client.link.has_others() {
+            client
+                .link
+                .runtime
+                .spawn(follow(Arc::downgrade(&subscription), queue));
+        }
+        Ok(Self {
+            subscription,
+            receiver,
+        })
+    }
+
+    /// Subscribes to a topic, or unsubscribes from it.
+    async fn ask<O: Operation>(&self, operation: &O, topic: &[u8]) -> Result<(), crate::Error> {
+        let mut subscription = self.subscription.lock().await;
+        let timeout = subscription.timeout;
+        if let Err(error) = subscription.place.ask(operation, timeout).await {
+            if !(subscription.place.is_lost() && subscription.relocate().await) {
+                return Err(error);
+            }
+            subscription.place.ask(operation, timeout).await?;
+        }
+        if O::TAG == SubscribeToBytes::TAG {
+            subscription.topics.insert(topic.to_vec());
+        } else {
+            subscription.topics.remove(topic);
+        }
+        Ok(())
+    }
+}
+
 macro_rules! ask {
-    ($name:ident, $subscriber:expr, $operation:expr) => {
-        $subscriber.ask($operation).await
-    };
+    ($name:ident, $subscriber:expr, $operation:expr) => {{
+        let operation = $operation;
+        $subscriber.ask(operation, &operation.topic).await
+    }};
 }
 
 macro_rules! subscriber {

@@ -17,7 +17,7 @@ use openraft::async_runtime::WatchReceiver;
 use tokio::sync::{Notify, mpsc};
 use tokio::time::{Instant, sleep};
 
-use crate::raft::{Current, Data, Raft};
+use crate::raft::{Current, Data, Pacing, Raft};
 
 /// After this time without an answer from a quorum, writers are told that their writes are undecided.
 const QUORUM_LOST: Duration = Duration::from_secs(2);
@@ -40,6 +40,7 @@ pub(super) struct Lead {
     /// Told when the store has stopped admitting.
     pub interrupted: Arc<Notify>,
     pub first_term: u64,
+    pub pacing: Arc<Pacing>,
     /// Whether a barrier was proposed and is not decided yet.
     pub has_barrier: AtomicBool,
     /// Whether the group has failed or was stopped.
@@ -122,6 +123,7 @@ impl Lead {
             let latest = data.borrow_watched().last_quorum_acked;
             let is_answered = latest.is_some() && latest != acknowledged;
             acknowledged = latest;
+            self.pacing.set_sole_voter(self.is_sole_voter());
             if is_answered || is_new || self.is_sole_voter() {
                 heard = Instant::now();
             }

@@ -10,17 +10,19 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::io;
 use std::net::{Ipv6Addr, SocketAddr, UdpSocket};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use quinn::{Connection, ConnectionError, Endpoint, VarInt};
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::net::lookup_host;
 use tokio::time::{sleep, timeout};
 
 pub(crate) use self::stream::Stream;
 pub(crate) use self::tls::Identity;
-use crate::{Member, NodeId};
+use crate::epoch::EpochId;
+use crate::{Member, NodeId, lock};
 
 /// For how long a node may take to answer a new connection.
 const CONNECT: Duration = Duration::from_secs(2);
@@ -41,14 +43,18 @@ pub(crate) enum Purpose {
     Copy(u64),
     /// A new node has an invitation. All else is for members.
     Join,
-    /// Something that only the leader can do.
+    /// A request to a node of the same epoch.
     Ask,
+    /// A greeting, which nodes of different epochs exchange as well.
+    Greet,
 }
 
 /// The connections of a node to all others.
 #[derive(Debug)]
 pub(crate) struct Mesh {
     endpoint: Endpoint,
+    /// Each stream says it first.
+    epoch: Mutex<EpochId>,
     members: Mutex<BTreeMap<NodeId, Member>>,
     /// The certificates of nodes that were members once.
     removed: Mutex<BTreeSet<[u8; 32]>>,
@@ -62,41 +68,41 @@ impl Mesh {
     /// Listens to other nodes.
     pub fn listen(identity: &Identity, address: SocketAddr) -> io::Result<Self> {
         let (server, client) = identity.configurations()?;
-        Ok(Self::over(Endpoint::server(server, address)?, client))
-    }
-
-    /// Connects to others, and listens to none.
-    pub fn connect_only(identity: &Identity) -> io::Result<Self> {
-        let endpoint = Endpoint::client((Ipv6Addr::UNSPECIFIED, 0).into())?;
-        Ok(Self::over(endpoint, identity.configurations()?.1))
-    }
-
-    fn over(mut endpoint: Endpoint, client: quinn::ClientConfig) -> Self {
+        let mut endpoint = Endpoint::server(server, address)?;
         endpoint.set_default_client_config(client);
-        Self {
+        Ok(Self {
             endpoint,
+            epoch: Mutex::default(),
             members: Mutex::default(),
             removed: Mutex::default(),
             is_removed: Arc::default(),
             connections: Mutex::default(),
-        }
+        })
     }
 
     /// Says who is in the cluster. Others are not listened to.
     pub fn set_members(&self, members: BTreeMap<NodeId, Member>) {
         let known = std::mem::replace(&mut *lock(&self.members), members);
         for (node, member) in known {
-            let is_the_same = lock(&self.members).get(&node) == Some(&member);
-            let Some(place) = lock(&self.connections).get(&node).cloned() else {
-                continue;
-            };
-            if !is_the_same
-                && let Ok(mut connection) = place.try_lock()
-                && let Some(connection) = connection.take()
-            {
-                connection.close(NOT_A_MEMBER, b"not a member any more");
+            if lock(&self.members).get(&node) != Some(&member) {
+                self.disconnect(node);
             }
         }
+    }
+
+    /// Ends the connection to a node. The next stream makes another one.
+    pub fn disconnect(&self, node: NodeId) {
+        if let Some(place) = lock(&self.connections).remove(&node)
+            && let Ok(mut connection) = place.try_lock()
+            && let Some(connection) = connection.take()
+        {
+            connection.close(NOT_A_MEMBER, b"not needed any more");
+        }
+    }
+
+    /// Refuses new streams of other epochs.
+    pub fn set_epoch(&self, epoch: EpochId) {
+        *lock(&self.epoch) = epoch;
     }
 
     /// Says who was a member once, and is told so.
@@ -111,6 +117,8 @@ impl Mesh {
 
     /// Opens a stream to a node.
     pub async fn open(&self, node: NodeId, purpose: Purpose) -> io::Result<Stream> {
+        // Before anything is waited for: what began in one epoch must not arrive in the next.
+        let epoch = *lock(&self.epoch);
         let place = Arc::clone(lock(&self.connections).entry(node).or_default());
         let mut place = place.lock().await;
         let present = place.as_ref();
@@ -125,8 +133,21 @@ impl Mesh {
         drop(place);
         let (send, receive) = connection.open_bi().await?;
         let mut stream = Stream { send, receive };
-        stream.write(&encode(&purpose)?).await?;
+        stream.write(&encode(&(epoch, purpose))?).await?;
         Ok(stream)
+    }
+
+    /// Sends one message, and returns the answer.
+    pub async fn call<A: DeserializeOwned>(
+        &self,
+        node: NodeId,
+        purpose: Purpose,
+        message: &[u8],
+    ) -> io::Result<A> {
+        let mut stream = self.open(node, purpose).await?;
+        stream.write(message).await?;
+        let _ = stream.send.finish(); // In the same packet.
+        stream.read_last().await
     }
 
     async fn connect(&self, node: NodeId) -> io::Result<Connection> {
@@ -168,6 +189,14 @@ impl Mesh {
         }
     }
 
+    fn admits(&self, certificate: [u8; 32], epoch: EpochId, purpose: Purpose) -> bool {
+        match purpose {
+            Purpose::Join => true,
+            Purpose::Greet => self.is_member(certificate),
+            _ => self.is_member(certificate) && epoch == *lock(&self.epoch),
+        }
+    }
+
     fn is_member(&self, certificate: [u8; 32]) -> bool {
         let members = lock(&self.members);
         members.values().any(|one| one.certificate == certificate)
@@ -181,10 +210,6 @@ impl Mesh {
         let connection = incoming.await?;
         let certificate =
             tls::certificate_of(&connection).ok_or(io::ErrorKind::PermissionDenied)?;
-        if lock(&self.removed).contains(&certificate) {
-            connection.close(REMOVED, b"this node was removed from the cluster");
-            return Ok(());
-        }
         if !self.is_member(certificate) {
             // It may have an invitation, for which it needs one stream and some time.
             connection.set_max_concurrent_bi_streams(VarInt::from_u32(1));
@@ -202,11 +227,16 @@ impl Mesh {
         }
         loop {
             let (send, receive) = connection.accept_bi().await?;
-            let take = Arc::clone(&take);
+            if lock(&self.removed).contains(&certificate) {
+                connection.close(REMOVED, b"this node was removed from the cluster");
+                return Ok(());
+            }
+            let (mesh, take) = (Arc::clone(self), Arc::clone(&take));
             tokio::spawn(async move {
                 let mut stream = Stream { send, receive };
                 if let Ok(Some(purpose)) = stream.read_short().await
-                    && let Ok(purpose) = decode(&purpose)
+                    && let Ok((epoch, purpose)) = decode(&purpose)
+                    && mesh.admits(certificate, epoch, purpose)
                 {
                     take(certificate, purpose, stream);
                 }
@@ -237,8 +267,4 @@ pub(crate) fn encode(value: &impl Serialize) -> io::Result<Vec<u8>> {
 
 pub(crate) fn decode<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> io::Result<T> {
     postcard::from_bytes(bytes).map_err(io::Error::other)
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -20,15 +20,10 @@ pub(crate) struct Stream {
 impl Stream {
     pub async fn write(&mut self, message: &[u8]) -> io::Result<()> {
         let length = u32::try_from(message.len()).map_err(io::Error::other)?;
-        self.send.write_all(&length.to_le_bytes()).await?;
-        self.send.write_all(message).await?;
+        // In one piece, so that the length does not leave in a packet of its own.
+        let framed = [&length.to_le_bytes(), message].concat();
+        self.send.write_chunk(framed.into()).await?;
         Ok(())
-    }
-
-    /// Sends nothing more, and waits until the other node has everything.
-    pub async fn finish(mut self) {
-        let _ = self.send.finish();
-        let _ = self.send.stopped().await;
     }
 
     /// Returns the next message, or `None` when the other node has ended the stream.
@@ -36,7 +31,14 @@ impl Stream {
         self.read_up_to(usize::MAX).await
     }
 
-    /// The same from a node that may not be a member.
+    /// Returns the only message that the other node sends.
+    pub async fn read_last<T: serde::de::DeserializeOwned>(&mut self) -> io::Result<T> {
+        let message = self.read().await?.ok_or(io::ErrorKind::UnexpectedEof)?;
+        self.read().await?; // A stream that is dropped before its end costs two more frames.
+        super::decode(&message)
+    }
+
+    /// Returns the next message from a node that may not be a member.
     pub async fn read_short(&mut self) -> io::Result<Option<Vec<u8>>> {
         self.read_up_to(SHORT_BYTES).await
     }

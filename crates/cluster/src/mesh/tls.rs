@@ -18,11 +18,11 @@ use crate::NodeId;
 
 /// The name in all certificates. Nodes are told apart by their hashes.
 pub(super) const NAME: &str = "bonsaidb-node";
-const PROTOCOL: &[u8] = b"bonsaidb-cluster/1";
+const PROTOCOL: &[u8] = b"bonsaidb-cluster/2";
 /// After this time without a sound, a connection has ended.
 const SILENCE: Duration = Duration::from_secs(4);
 /// How many streams a node may open.
-pub(super) const STREAMS: u32 = 100_000;
+pub(super) const STREAMS: u32 = 10_000;
 
 /// The certificate of a node, with its key.
 #[derive(Debug)]
@@ -96,6 +96,8 @@ impl Identity {
         transport
             .max_concurrent_bidi_streams(VarInt::from_u32(STREAMS))
             .max_concurrent_uni_streams(VarInt::from_u32(0))
+            // A node that is back is found soon.
+            .initial_rtt(Duration::from_millis(20))
             .max_idle_timeout(IdleTimeout::try_from(SILENCE).ok())
             .keep_alive_interval(Some(SILENCE / 4));
         let transport = Arc::new(transport);

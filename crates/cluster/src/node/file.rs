@@ -4,9 +4,14 @@ use std::collections::BTreeSet;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
 use std::path::Path;
+use std::sync::Arc;
 
+use aws_lc_rs::digest::{SHA256, SHA256_OUTPUT_LEN, digest};
+use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
+use bonsaidb_local::{Storage, StorageNonBlocking};
 use serde::{Deserialize, Serialize};
 
+use crate::epoch::{EpochId, Lineage};
 use crate::member::MemberList;
 use crate::mesh::{Identity, decode, encode};
 use crate::{Error, Member};
@@ -14,25 +19,46 @@ use crate::{Error, Member};
 /// The file in the folder of the storage.
 const NAME: &str = "cluster-node";
 /// What it begins with.
-const FORMAT: &[u8] = b"bonsaidb-node/1\n";
+const FORMAT: &[u8] = b"bonsaidb-node/2\n";
+/// All that it has in a folder with data that was set aside.
+const SET_ASIDE: &[u8] = b"set aside\n";
 
+#[derive(Clone)]
 pub(super) struct NodeFile {
-    pub identity: Identity,
-    /// Where others reach this node.
-    pub address: String,
-    /// The members that it has known last.
-    pub known: MemberList,
-    /// The certificates of nodes that were members once.
-    pub removed: BTreeSet<[u8; 32]>,
+    pub identity: Arc<Identity>,
+    pub state: State,
 }
 
-#[derive(Serialize, Deserialize)]
-struct Stored {
-    certificate: Vec<u8>,
-    key: Vec<u8>,
-    address: String,
-    known: MemberList,
-    removed: BTreeSet<[u8; 32]>,
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub(super) struct State {
+    /// Where others reach this node.
+    pub address: String,
+    pub members: Members,
+    /// The certificates of nodes that were members once.
+    pub removed: BTreeSet<[u8; 32]>,
+    pub lineage: Lineage,
+    /// What has to be done before a group runs. It is done again after a crash.
+    pub transition: Option<Transition>,
+    /// The groups that this node has taken part in. One whose files are lost has forgotten its votes.
+    pub groups: BTreeSet<u64>,
+}
+
+/// The members that `_admin` has agreed on, the newest that this node has heard of.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(super) struct Members {
+    /// The epoch, and the index of the entry that says so.
+    pub version: (EpochId, u64),
+    pub list: MemberList,
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+pub(super) enum Transition {
+    /// The `_admin` of a new storage gives way to that of the cluster.
+    Join,
+    /// This node founds the last epoch of the lineage.
+    Found,
+    /// The data is of this other lineage.
+    Adopt(Lineage),
 }
 
 /// Whether a storage is part of a cluster.
@@ -41,129 +67,170 @@ pub fn is_node(folder: &Path) -> bool {
     folder.join(NAME).exists()
 }
 
+impl State {
+    /// Takes note of members, unless newer ones are known.
+    pub fn note_members(&mut self, members: Members) {
+        if members.version > self.members.version {
+            self.removed
+                .extend(self.members.list.values().map(|one| one.certificate));
+            for member in members.list.values() {
+                self.removed.remove(&member.certificate);
+            }
+            self.members = members;
+        }
+    }
+}
+
 impl NodeFile {
-    /// Makes a new node of a storage.
-    pub fn create(folder: &Path, address: &str, known: MemberList) -> Result<Self, Error> {
-        let file = Self {
-            identity: Identity::make()?,
-            address: address.to_owned(),
-            known,
-            removed: BTreeSet::new(),
-        };
-        if folder.join(NAME).exists() {
+    /// Makes a new node for a storage. Nothing is written.
+    pub async fn new(storage: &Storage, address: &str) -> Result<Self, Error> {
+        if Self::read(storage)?.is_some() {
             return Err(Error::IsMember);
         }
-        file.write(folder)?;
-        Ok(file)
+        check_address(address).await?;
+        let address = address.to_owned();
+        Ok(Self {
+            identity: Identity::make()?.into(),
+            state: State {
+                address,
+                ..State::default()
+            },
+        })
     }
 
-    /// Writes the file as a whole, for its owner alone: it has the key.
+    pub fn port(&self) -> io::Result<u16> {
+        let port = self
+            .state
+            .address
+            .rsplit_once(':')
+            .and_then(|(_, port)| port.parse().ok());
+        port.ok_or_else(|| io::Error::other("the address of this node has no port"))
+    }
+
     pub fn write(&self, folder: &Path) -> io::Result<()> {
-        let (certificate, key) = self.identity.to_bytes();
-        let stored = encode(&Stored {
-            certificate,
-            key,
-            address: self.address.clone(),
-            known: self.known.clone(),
-            removed: self.removed.clone(),
-        })?;
-        let path = folder.join(NAME);
-        let new = path.with_extension("new");
-        let mut options = OpenOptions::new();
-        options.write(true).create(true).truncate(true);
-        #[cfg(unix)]
-        std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
-        let mut file = options.open(&new)?;
-        file.write_all(FORMAT)?;
-        file.write_all(&stored)?;
-        file.sync_all()?;
-        fs::rename(&new, &path)?;
-        if cfg!(unix) {
-            File::open(folder)?.sync_all()?;
-        }
-        Ok(())
+        let stored = encode(&(self.identity.to_bytes(), &self.state))?;
+        let bytes = [FORMAT, digest(&SHA256, &stored).as_ref(), &stored].concat();
+        write_whole(&folder.join(NAME), |file| file.write_all(&bytes))
     }
 
-    /// Takes note of who is a member now. Returns whether that has changed.
-    ///
-    /// A list without this node is from before it joined, or from after it was removed. It does not tell who else was removed.
-    pub fn note_members(&mut self, members: &MemberList) -> bool {
-        if *members == self.known || !members.contains_key(&self.identity.node_id()) {
-            return false;
-        }
-        let before = std::mem::replace(&mut self.known, members.clone());
-        let gone = before
-            .values()
-            .filter(|one| !members.values().any(|now| now == *one));
-        self.removed.extend(gone.map(|one| one.certificate));
-        // A removal that was not agreed on is taken back.
-        let is_member = |one: &[u8; 32]| members.values().any(|now| now.certificate == *one);
-        self.removed.retain(|one| !is_member(one));
-        true
-    }
-
-    /// Forgets a node that was not taken in.
-    pub fn remove(folder: &Path) -> io::Result<()> {
-        fs::remove_file(folder.join(NAME))
-    }
-
-    pub fn read(folder: &Path) -> io::Result<Option<Self>> {
-        let path = folder.join(NAME);
-        let bytes = match fs::read(&path) {
-            Ok(bytes) => bytes,
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-            Err(error) => return Err(error),
+    pub fn read(storage: &Storage) -> io::Result<Option<Self>> {
+        let path = storage.path().join(NAME);
+        let unusable = |what| {
+            let text = format!(
+                "{} {what}: `cluster remove` this node, and join with a new folder",
+                path.display()
+            );
+            io::Error::new(io::ErrorKind::InvalidData, text)
         };
-        let stored = bytes.strip_prefix(FORMAT).map(decode::<Stored>);
-        let Some(Ok(stored)) = stored else {
-            let text = format!("{} is damaged, or of a later version", path.display());
-            return Err(io::Error::new(io::ErrorKind::InvalidData, text));
+        let bytes = match fs::read(&path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                let is_replicated = storage.store().replica(ADMIN_DATABASE_NAME).is_ok();
+                return if is_replicated {
+                    Err(unusable("is missing"))
+                } else {
+                    Ok(None)
+                };
+            }
+            Ok(bytes) if bytes == SET_ASIDE => {
+                return Err(io::Error::other(
+                    "this data was set aside by a node: `list`, `export` and `backup` read it",
+                ));
+            }
+            read => read?,
+        };
+        let stored = bytes
+            .strip_prefix(FORMAT)
+            .and_then(|rest| rest.split_at_checked(SHA256_OUTPUT_LEN));
+        let stored = stored.filter(|(hash, stored)| digest(&SHA256, stored).as_ref() == *hash);
+        let Some(Ok(((certificate, key), state))) = stored.map(|(_, stored)| decode(stored)) else {
+            return Err(unusable("is damaged, or of another version"));
         };
         Ok(Some(Self {
-            identity: Identity::from_bytes(stored.certificate, stored.key),
-            address: stored.address,
-            known: stored.known,
-            removed: stored.removed,
+            identity: Identity::from_bytes(certificate, key).into(),
+            state,
         }))
     }
 
     /// What others have to know of this node.
     pub fn member(&self) -> Member {
         Member {
-            address: self.address.clone(),
+            address: self.state.address.clone(),
             certificate: self.identity.certificate(),
         }
     }
+}
+
+pub(super) async fn check_address(address: &str) -> Result<(), Error> {
+    let unusable = |why: &dyn std::fmt::Display| {
+        Error::Refused(format!(
+            "other nodes cannot reach this one at `{address}`: {why}"
+        ))
+    };
+    let mut found = tokio::net::lookup_host(address)
+        .await
+        .map_err(|error| unusable(&error))?;
+    if found.any(|one| one.ip().is_unspecified() || one.port() == 0) {
+        return Err(unusable(&"name one address of this machine, and a port"));
+    }
+    Ok(())
+}
+
+/// Has commands read a folder as that of a stopped node, and no server run on it.
+pub(super) fn mark_as_set_aside(folder: &Path) -> io::Result<()> {
+    write_whole(&folder.join(NAME), |file| file.write_all(SET_ASIDE))
+}
+
+/// Writes a file durably, as a whole or not at all, for its owner alone.
+pub(super) fn write_whole<E: From<io::Error>>(
+    path: &Path,
+    write: impl FnOnce(&mut File) -> Result<(), E>,
+) -> Result<(), E> {
+    let new = path.with_extension("new");
+    let mut options = OpenOptions::new();
+    options.write(true).create(true).truncate(true);
+    #[cfg(unix)]
+    std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
+    let mut file = options.open(&new)?;
+    write(&mut file)?;
+    file.sync_all()?;
+    fs::rename(&new, path)?;
+    Ok(path.parent().map_or(Ok(()), sync_folder)?)
+}
+
+pub(super) fn sync_folder(folder: &Path) -> io::Result<()> {
+    if cfg!(unix) {
+        File::open(folder)?.sync_all()?;
+    }
+    Ok(())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn list(of: &[&NodeFile]) -> MemberList {
-        let members = of.iter().map(|one| (one.identity.node_id(), one.member()));
-        members.collect()
+    fn members(index: u64, nodes: &[u8]) -> Members {
+        let member = |node: &u8| {
+            (
+                u64::from(*node),
+                Member {
+                    address: String::new(),
+                    certificate: [*node; 32],
+                },
+            )
+        };
+        Members {
+            version: (EpochId::default(), index),
+            list: nodes.iter().map(member).collect(),
+        }
     }
 
     #[test]
-    fn only_a_list_with_this_node_tells_who_was_removed() {
-        let folders = [(); 3].map(|()| tempfile::tempdir().unwrap());
-        let [mut own, second, third] = folders
-            .each_ref()
-            .map(|folder| NodeFile::create(folder.path(), "", MemberList::new()).unwrap());
-        let all = list(&[&own, &second, &third]);
-        assert!(own.note_members(&all));
-
-        // From before this node joined.
-        assert!(!own.note_members(&list(&[&second])));
-        assert!(own.removed.is_empty());
-
-        let without_third = list(&[&own, &second]);
-        assert!(own.note_members(&without_third));
-        assert!(own.removed.contains(&third.identity.certificate()));
-
-        // The removal was not agreed on.
-        assert!(own.note_members(&all));
-        assert!(own.removed.is_empty());
+    fn only_a_newer_list_tells_who_was_removed() {
+        let mut state = State::default();
+        state.note_members(members(5, &[1, 2, 3]));
+        state.note_members(members(4, &[1]));
+        assert!(state.removed.is_empty());
+        state.note_members(members(6, &[1, 2]));
+        assert_eq!(state.removed, [[3; 32]].into());
     }
 }

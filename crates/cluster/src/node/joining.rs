@@ -1,36 +1,35 @@
 //! How a node joins a cluster.
 //!
 //! ```text
-//! new node -- invitation, who it is --> any node -- who it is --> leader: a member of `_admin`
-//!          <-- who all others are ----
+//! new node -- invitation, its address --> any node -- who it is --> leader: a member of `_admin`
+//!          <-- members and epoch --------
 //! ```
 
 use std::io;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aws_lc_rs::constant_time::verify_slices_are_equal;
-use bonsaidb_core::admin::{ADMIN_DATABASE_NAME, User};
+use bonsaidb_core::admin::User;
 use bonsaidb_core::connection::StorageConnection;
 use bonsaidb_core::schema::SerializedCollection;
-use bonsaidb_local::{Storage, StorageNonBlocking};
-use bonsaidb_store::CopiedState;
+use bonsaidb_local::Storage;
 use serde::{Deserialize, Serialize};
-use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 
-use super::asking::{Question, Reply};
-use super::file::NodeFile;
-use super::{LOOK, Node, Shared};
-use crate::member::MemberList;
-use crate::mesh::{Mesh, Purpose, Stream, decode, encode};
-use crate::{Error, Invitation, Member, NodeId};
+use super::file::{Members, NodeFile, Transition};
+use super::members::Change;
+use super::{LOOK, Node, Shared, random};
+use crate::epoch::Lineage;
+use crate::mesh::{Purpose, Stream, decode, encode};
+use crate::{Error, Invitation, Member, NodeId, lock};
 
 /// For how long an invitation holds.
 const INVITED: Duration = Duration::from_secs(60 * 60);
 /// How many are kept.
 const INVITATIONS_MAX: usize = 100;
-/// For how long joining may take until the first data is there.
-const JOINED: Duration = Duration::from_secs(60);
+/// For how long the leader may take to reach a new node.
+const REACHED: Duration = Duration::from_secs(30);
 
 #[derive(Serialize, Deserialize)]
 struct Application {
@@ -39,169 +38,205 @@ struct Application {
     address: String,
 }
 
+#[derive(Serialize, Deserialize)]
+enum Admission {
+    Admitted(Members, Lineage),
+    NotInvited,
+    AddressTaken(NodeId),
+    Refused(String),
+}
+
 impl Node {
-    /// Invites a node, which [joins](Self::join) within an hour.
+    /// Invites a node, which [joins](Self::join) within an hour, while this one runs.
     ///
     /// # Errors
     ///
     /// [`Error::Io`] without random numbers.
     pub fn invite(&self) -> Result<Invitation, Error> {
-        let mut secret = [0; 16];
-        aws_lc_rs::rand::fill(&mut secret).map_err(|_| io::Error::other("no random numbers"))?;
-        let mut invitations = self.shared.invitations();
+        let (secret, certificate) = (random()?, lock(&self.shared.file).identity.certificate());
+        let mut invitations = lock(&self.shared.invitations);
         if invitations.len() >= INVITATIONS_MAX {
             invitations.remove(0);
         }
         invitations.push((secret, Instant::now()));
         Ok(Invitation {
-            certificate: self.shared.file().identity.certificate(),
+            certificate,
             secret,
         })
     }
 
     /// Joins the cluster of the node at `address` with a new storage. Others reach this node at `own_address`. Returns when the users and the
-    /// list of databases are here; what is in the databases follows.
+    /// list of databases are here; what is in the databases follows. After a crash from there on, [`open`](Self::open) goes on.
     ///
     /// # Errors
     ///
-    /// [`Error::NotEmpty`] if the storage is not new, [`Error::IsMember`], [`Error::UsedInvitation`], and [`Error::Io`] if the node cannot be
-    /// reached.
+    /// [`Error::NotEmpty`] if the storage is not new, [`Error::IsMember`], [`Error::UsedInvitation`], [`Error::Refused`], and [`Error::Io`] if
+    /// the node cannot be reached.
     pub async fn join(
         storage: &Storage,
         own_address: &str,
         address: &str,
         invitation: &Invitation,
     ) -> Result<Self, Error> {
-        let of = storage.clone();
-        let is_new = spawn_blocking(move || is_new(&of));
-        if !is_new.await.map_err(io::Error::other)?? {
-            return Err(Error::NotEmpty);
-        }
-        let mut file = NodeFile::create(storage.path(), own_address, MemberList::new())?;
-        let joined = apply(&mut file, address, invitation).await;
-        if let Err(error) = joined {
-            NodeFile::remove(storage.path())?;
+        let node = Self::listen(storage, NodeFile::new(storage, own_address).await?)?;
+        let host = Member {
+            address: address.to_owned(),
+            certificate: invitation.certificate,
+        };
+        if let Err(error) = node
+            .run(|shared| shared.join(host, invitation.secret))
+            .await
+        {
+            node.stop().await; // The port is free for the next attempt.
             return Err(error);
         }
-        file.write(storage.path())?;
-        // What a new storage has in `_admin` gives way to what the cluster has there.
-        let store = storage.store().clone();
-        let emptied = spawn_blocking(move || {
-            store.replicate(ADMIN_DATABASE_NAME, None)?;
-            let empty = store.receive(ADMIN_DATABASE_NAME, CopiedState::default())?;
-            store.install(empty)
-        });
-        emptied.await.map_err(io::Error::other)??;
-        let node = Self::start(storage, file).await?;
-        let begin = Instant::now();
-        while !node.shared.is_admitted() {
-            if begin.elapsed() > JOINED {
+        Ok(node)
+    }
+
+    /// Waits until this node has a copy of every database.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::NoLeader`] if no leader is reached for long, [`Error::Refused`] if a database cannot be written.
+    pub async fn wait_for_data(&self) -> Result<(), Error> {
+        let (shared, mut heard) = (&self.shared, Instant::now());
+        loop {
+            if let Some(name) = lock(&shared.failed).first() {
+                return Err(Error::Refused(format!(
+                    "this node cannot write database `{name}`"
+                )));
+            }
+            for running in shared.running() {
+                if let Some(error) = &*lock(&running.copy_error) {
+                    let name = &running.database;
+                    return Err(Error::Refused(format!(
+                        "the copy of database `{name}` cannot be written: {error}. `serve` tries again"
+                    )));
+                }
+            }
+            if shared.holds_lease() {
+                if shared
+                    .running()
+                    .iter()
+                    .all(|running| running.has_copy(shared.id))
+                {
+                    return Ok(());
+                }
+                heard = Instant::now();
+            } else if heard.elapsed() > REACHED {
                 return Err(Error::NoLeader);
             }
             sleep(LOOK).await;
         }
-        Ok(node)
     }
-}
-
-/// The other node has said nothing more.
-fn ended() -> io::Error {
-    io::ErrorKind::UnexpectedEof.into()
-}
-
-/// Whether a storage has nothing that would be replaced.
-fn is_new(storage: &Storage) -> Result<bool, Error> {
-    let databases = storage.list_databases();
-    let databases = databases.map_err(bonsaidb_local::Error::from)?.len();
-    let users = User::all(&storage.admin()).count();
-    let users = users.map_err(bonsaidb_local::Error::from)?;
-    Ok(databases == 1 && users == 0)
-}
-
-/// Asks a node to be taken in, and notes who the others are.
-async fn apply(file: &mut NodeFile, address: &str, invitation: &Invitation) -> Result<(), Error> {
-    let mesh = Mesh::connect_only(&file.identity)?;
-    let host = Member {
-        address: address.to_owned(),
-        certificate: invitation.certificate,
-    };
-    mesh.set_members(MemberList::from([(0, host)]));
-    let asked = async {
-        let mut stream = mesh.open(0, Purpose::Join).await?;
-        let application = Application {
-            secret: invitation.secret,
-            node: file.identity.node_id(),
-            address: file.address.clone(),
-        };
-        stream.write(&encode(&application)?).await?;
-        stream.read().await
-    };
-    let answer = timeout(JOINED, asked).await.map_err(io::Error::from);
-    let answer = answer.and_then(|answer| answer).map_err(|error| {
-        let text = format!("no node of the cluster answers at {address}: {error}");
-        io::Error::new(error.kind(), text)
-    })?;
-    let answer = answer.ok_or(Error::UsedInvitation)?;
-    file.known = decode::<Option<MemberList>>(&answer)?.ok_or(Error::NoLeader)?;
-    Ok(())
 }
 
 impl Shared {
-    fn invitations(&self) -> std::sync::MutexGuard<'_, Vec<([u8; 16], Instant)>> {
-        let invitations = self.invitations.lock();
-        invitations.unwrap_or_else(std::sync::PoisonError::into_inner)
+    async fn join(self: Arc<Self>, host: Member, secret: [u8; 16]) -> Result<(), Error> {
+        self.blocking(Self::check_is_new).await?;
+        let address = lock(&self.file).state.address.clone();
+        let application = encode(&Application {
+            secret,
+            node: self.id,
+            address: address.clone(),
+        })?;
+        self.common.mesh.set_members([(0, host.clone())].into());
+        let answer = self
+            .common
+            .mesh
+            .call(0, Purpose::Join, &application)
+            .await
+            .map_err(|error| {
+                let text = format!(
+                    "the node that made the invitation does not answer at {} (UDP): {error}. Give address and token as `cluster add` has printed them",
+                    host.address
+                );
+                io::Error::new(error.kind(), text)
+            })?;
+        let (members, lineage) = match answer {
+            Admission::Admitted(members, lineage) => (members, lineage),
+            Admission::NotInvited => return Err(Error::UsedInvitation),
+            Admission::AddressTaken(node) => return Err(Error::AddressTaken { address, node }),
+            Admission::Refused(text) => return Err(Error::Refused(text)),
+        };
+        self.update_file(|state| {
+            (state.members, state.lineage) = (members, lineage);
+            state.transition = Some(Transition::Join);
+        })?;
+        Arc::clone(&self).start().await?;
+        let admin = self.admin()?;
+        timeout(REACHED, self.confirm(&admin, Instant::now())).await.map_err(|_| {
+            Error::Refused(format!(
+                "the leader does not reach this node at {address} (UDP): open that port and `serve`, or `cluster remove {:016x}` and join with a new folder",
+                self.id
+            ))
+        })?
     }
 
-    /// Whether this node is a member, by what it has of `_admin`.
-    fn is_admitted(&self) -> bool {
-        let admin = self.admin();
-        admin.is_some_and(|admin| {
-            let has_data = admin.applied().is_ok_and(|applied| applied > 0);
-            has_data && admin.members().0.contains_key(&self.common.node)
-        })
+    /// Fails if the storage has something that would be replaced.
+    fn check_is_new(&self) -> Result<(), Error> {
+        let users = User::all(&self.storage.admin())
+            .count()
+            .map_err(bonsaidb_local::Error::from)?;
+        if users > 0 || !self.storage.listed()?.is_empty() {
+            return Err(Error::NotEmpty);
+        }
+        Ok(())
     }
 
-    /// Takes in a node that has an invitation. One without hears nothing.
+    /// Takes in a node that has an invitation.
     pub(super) async fn take_in(
         &self,
         certificate: [u8; 32],
         mut stream: Stream,
     ) -> Result<(), Error> {
-        let application = stream.read_short().await?.ok_or_else(ended)?;
-        let application = decode::<Application>(&application)?;
-        let is_invited = {
-            let mut invitations = self.invitations();
-            invitations.retain(|(_, made)| made.elapsed() < INVITED);
-            let is_the_one =
-                |secret: &[u8; 16]| verify_slices_are_equal(secret, &application.secret).is_ok();
-            let place = invitations
-                .iter()
-                .position(|(secret, _)| is_the_one(secret));
-            place.map(|place| invitations.remove(place)).is_some()
-        };
-        if !is_invited {
-            return Ok(());
-        }
-        let member = Member {
-            address: application.address,
-            certificate,
-        };
-        let admitted = self.have_admitted(application.node, member).await;
-        stream.write(&encode(&admitted.ok())?).await?;
-        stream.finish().await;
-        Ok(())
+        let application = decode::<Application>(&stream.read_short().await?.unwrap_or_default())?;
+        let admission = self.admit(certificate, application).await;
+        Ok(stream.write(&encode(&admission)?).await?)
     }
 
-    /// Has the leader admit a node. Returns who is a member then.
-    async fn have_admitted(&self, node: NodeId, member: Member) -> Result<MemberList, Error> {
-        let begin = Instant::now();
-        let question = Question::Admit(node, member);
-        loop {
-            match self.ask_leader(&question).await {
-                Ok(Reply::Members(members)) => return Ok(members),
-                _ if begin.elapsed() > JOINED / 2 => return Err(Error::NoLeader),
-                _ => sleep(LOOK).await,
-            }
+    async fn admit(&self, certificate: [u8; 32], application: Application) -> Admission {
+        let Application {
+            secret,
+            node,
+            address,
+        } = application;
+        let Some(invitation) = self.take_invitation(&secret) else {
+            return Admission::NotInvited;
+        };
+        if let Some((other, _)) = self
+            .members()
+            .into_iter()
+            .find(|(_, one)| one.address == address)
+        {
+            lock(&self.invitations).push(invitation);
+            return Admission::AddressTaken(other);
         }
+        if let Err(error) = self
+            .request(&Change::Admit(
+                node,
+                Member {
+                    address,
+                    certificate,
+                },
+            ))
+            .await
+        {
+            lock(&self.invitations).push(invitation);
+            return Admission::Refused(error.to_string());
+        }
+        self.renew_lease().await;
+        self.note_members().await;
+        let state = lock(&self.file).state.clone();
+        Admission::Admitted(state.members, state.lineage)
+    }
+
+    fn take_invitation(&self, secret: &[u8; 16]) -> Option<([u8; 16], Instant)> {
+        let mut invitations = lock(&self.invitations);
+        invitations.retain(|(_, made)| made.elapsed() < INVITED);
+        let place = invitations
+            .iter()
+            .position(|(one, _)| verify_slices_are_equal(one, secret).is_ok())?;
+        Some(invitations.remove(place))
     }
 }

@@ -1,123 +1,143 @@
-//! What a node does all the time: it runs the groups of the databases that are listed, and leads them where it should.
+//! What a node does all the time. Each chore has a task, so that one that waits holds up no other.
 
-use std::io;
-use std::sync::atomic::Ordering;
-use std::sync::{Arc, Weak};
-use std::time::{Duration, Instant};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
 
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
-use tokio::task::spawn_blocking;
-use tokio::time::sleep;
+use futures_util::future::join_all;
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
 
-use super::{ADMIN_GROUP, LOOK, Running, Shared, delete_replica};
-use crate::Error;
-use crate::member::voters;
+use super::lease::LEASE;
+use super::{LOOK, Shared};
+use crate::{Error, lock};
 
-/// How often it is looked for entries that are not needed any more.
-const GIVE_UP: Duration = Duration::from_secs(1);
-
-/// Keeps the groups as they should be, until the node is gone.
-pub(super) async fn keep(shared: Weak<Shared>) {
-    // The list was looked at when `_admin` had this state.
-    let mut seen = None;
-    let mut given_up = Instant::now();
-    loop {
-        let Some(shared) = shared.upgrade() else {
-            return;
-        };
-        shared.keep_members();
-        let admin = shared.admin();
-        let applied = admin.and_then(|admin| admin.applied().ok());
-        if applied != seen {
-            match shared.follow_list().await {
-                Ok(()) => seen = applied,
-                Err(error) => tracing::debug!(%error, "the list of databases"),
-            }
-        }
-        shared.change_members().await;
-        if given_up.elapsed() > GIVE_UP {
-            given_up = Instant::now();
-            let running = shared.groups().clone();
-            for Running { group, .. } in running.into_values() {
-                if let Err(error) = group.give_up().await {
-                    tracing::debug!(%error, "entries stay");
-                }
-            }
-        }
-        drop(shared);
-        sleep(LOOK).await;
-    }
-}
+const GREET: Duration = Duration::from_millis(500);
+const SECOND: Duration = Duration::from_secs(1);
 
 impl Shared {
-    /// Starts the groups of new databases, and stops those of databases that were deleted.
-    async fn follow_list(self: &Arc<Self>) -> Result<(), Error> {
-        let shared = Arc::clone(self);
-        let listed = spawn_blocking(move || shared.listed());
-        let listed = listed.await.map_err(io::Error::other)??;
-        let running = self.groups().clone();
-        for (id, Running { database, group }) in running {
-            if id == ADMIN_GROUP || listed.contains_key(&id) {
-                continue;
+    pub(super) fn keep(self: &Arc<Self>) {
+        self.every(LEASE / 4, "renewing the lease", |shared| async move {
+            shared.renew_lease().await;
+            Ok(())
+        });
+        self.every(LOOK, "changing members", |shared| async move {
+            // A step waits for its quorum, which may be gone.
+            timeout(SECOND * 5, shared.take_steps())
+                .await
+                .unwrap_or(Ok(()))
+        });
+        self.every(LOOK, "adopting an epoch", |shared| async move {
+            shared.adopt_epoch(&mut *shared.listing.lock().await).await
+        });
+        self.every(SECOND, "starting groups", |shared| async move {
+            shared.start_groups(&mut *shared.listing.lock().await).await;
+            Ok(())
+        });
+        // Before a reader needs it: the leader may be gone by then.
+        self.every(LEASE / 4, "catching up", |shared| async move {
+            let groups = shared.running();
+            let first = groups
+                .iter()
+                .map(|running| shared.confirm(running, shared.started));
+            let _ = timeout(SECOND, join_all(first)).await;
+            Ok(())
+        });
+        self.every(SECOND, "giving up entries", |shared| async move {
+            let mut result = Ok(());
+            for running in shared.running() {
+                result = result.and(running.group.give_up().await);
             }
-            self.groups().remove(&id);
-            group.stop().await;
-            let storage = self.storage.clone();
-            let deleted = spawn_blocking(move || {
-                // There may be another one of the name already.
-                delete_replica(&storage, &database, |group| group == id)
-            });
-            deleted.await.map_err(io::Error::other)??;
-        }
-        for (id, name) in listed {
-            if self.groups().contains_key(&id) || name == ADMIN_DATABASE_NAME {
-                continue;
-            }
-            let store = self.common.store.clone();
-            let database = name.clone();
-            // The one who creates a database founds its group before it answers. So this node has it as a replica, or nothing of it yet.
-            let is_founding = spawn_blocking(move || {
-                let is_here = store.database_exists(&database)?;
-                if is_here && store.replica(&database).is_err() {
-                    return Ok(true);
-                }
-                store.replicate(&database, None).map(|()| false)
-            });
-            if !is_founding.await.map_err(io::Error::other)?? {
-                self.start_group(id, &name).await?;
-            }
-        }
-        Ok(())
+            Ok(result?)
+        });
+        self.every(SECOND / 4, "tending databases", |shared| async move {
+            shared.blocking(Self::tend).await
+        });
+        let mut tasks = lock(&self.tasks);
+        tasks.spawn(Arc::clone(self).keep_peers());
+        tasks.spawn(Arc::clone(self).watch_leader());
     }
 
-    /// Has the groups that this node leads have the right members, and hands over those that another one is to lead.
-    async fn change_members(&self) {
-        let Some(admin) = self.admin() else {
-            return;
-        };
-        let (members, present) = admin.members();
-        let leads = admin.is_leading();
-        self.leads.store(leads, Ordering::Release);
-        if leads {
-            let wanted = voters(&members, &present, self.common.node);
-            if wanted != present {
-                admin.change(members.clone(), wanted);
+    fn every<F>(
+        self: &Arc<Self>,
+        pause: Duration,
+        chore: &'static str,
+        work: impl Fn(Arc<Self>) -> F + Send + 'static,
+    ) where
+        F: Future<Output = Result<(), Error>> + Send,
+    {
+        let shared = Arc::clone(self);
+        lock(&self.tasks).spawn(async move {
+            loop {
+                if let Err(error) = work(Arc::clone(&shared)).await {
+                    tracing::debug!(%error, chore, "a chore is tried again");
+                }
+                sleep(pause).await;
             }
+        });
+    }
+
+    fn tend(&self) -> Result<(), Error> {
+        // How far each group has applied goes to the disk with the next write, which may never come.
+        let mut result = self
+            .common
+            .store
+            .database(ADMIN_DATABASE_NAME)?
+            .settle()
+            .map_err(Into::into);
+        for running in self
+            .running()
+            .iter()
+            .filter(|running| running.has_copy(self.id))
+        {
+            result = result.and(self.storage.tend(&running.database));
         }
-        let leader = admin.leader();
-        let running = self.groups().clone();
-        for (id, Running { group, .. }) in running {
-            if id == ADMIN_GROUP || !group.is_leading() {
-                continue;
+        Ok(result?)
+    }
+
+    /// Greets each member and sends it messages, for as long as it is one.
+    async fn keep_peers(self: Arc<Self>) {
+        let mut peers = BTreeMap::new();
+        loop {
+            self.note_members().await;
+            let members = self.members();
+            peers.retain(|node, _| members.contains_key(node));
+            for node in self.others() {
+                peers.entry(node).or_insert_with(|| {
+                    let (mut tasks, sender, greeter) =
+                        (JoinSet::new(), Arc::clone(&self), Arc::clone(&self));
+                    tasks.spawn(async move { sender.send_messages(node).await });
+                    tasks.spawn(async move {
+                        loop {
+                            greeter.greet(node).await;
+                            sleep(GREET).await;
+                        }
+                    });
+                    tasks
+                });
             }
-            let (has, votes) = group.members();
-            if (&has, &votes) != (&members, &present) {
-                group.change(members.clone(), present.clone());
-            } else if let Some(leader) = leader
-                && leader != self.common.node
-                && votes.contains(&leader)
-            {
-                let _ = group.hand_over(leader).await; // It is tried again.
+            sleep(LOOK).await;
+        }
+    }
+
+    /// Logs each new leader, and then removes what the cluster has deleted while this node was away.
+    async fn watch_leader(self: Arc<Self>) {
+        let mut known = None;
+        loop {
+            sleep(LOOK).await;
+            let _listing = self.listing.lock().await;
+            let leader = self.admin().ok().and_then(|admin| admin.group.leader());
+            if let Some(node) = leader.filter(|_| leader != known && self.holds_lease()) {
+                known = leader;
+                tracing::info!(
+                    node = format!("{node:016x}"),
+                    is_this_one = node == self.id,
+                    "a node leads"
+                );
+                if let Err(error) = self.blocking(Self::remove_deleted).await {
+                    tracing::warn!(%error, "the files of deleted databases may stay");
+                }
             }
         }
     }

@@ -1,101 +1,90 @@
 //! A node: the databases of a storage, replicated.
 //!
-//! Invariants:
-//! 1. The groups that run are those of the databases on the list in `_admin`, and of `_admin` itself.
-//! 2. The members of each group become those of `_admin`, one step at a time, and its leader the one of `_admin`.
+//! It has a runtime of its own. So a busy program does not delay heartbeats, and any thread may wait for another node.
 
-mod asking;
+mod aside;
+mod databases;
+mod failover;
 mod file;
+mod greeting;
+mod hook;
 mod joining;
 mod keeping;
-mod taking_over;
+mod lease;
+mod members;
+mod messages;
+mod reads;
+mod requests;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io;
 use std::net::{Ipv6Addr, SocketAddr};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, Weak};
 use std::time::{Duration, Instant};
+use std::{fmt, io};
 
-use bonsaidb_core::admin::{self, ADMIN_DATABASE_NAME};
-use bonsaidb_core::connection::StorageConnection;
-use bonsaidb_core::schema::SerializedCollection;
-use bonsaidb_local::{Storage, StorageNonBlocking, note_entry};
-use serde::{Deserialize, Serialize};
-use tokio::runtime::Handle;
-use tokio::task::{JoinHandle, spawn_blocking};
+use bonsaidb_core::opaque::Opaque;
+use bonsaidb_local::replication::{Cluster, note_entry};
+use bonsaidb_local::{Storage, StorageNonBlocking};
+use futures_util::future::BoxFuture;
+use tokio::runtime::{Builder, Handle, Runtime};
+use tokio::sync::Semaphore;
+use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::{sleep, timeout};
 
+use self::databases::Running;
 use self::file::NodeFile;
 pub use self::file::is_node;
-use crate::group::{self, Group};
+use self::members::Change;
+use crate::epoch::EpochId;
 use crate::member::MemberList;
-use crate::mesh::{Mesh, Purpose, Stream};
-use crate::raft::{Members, Writer, claim, encode_members, group_of};
-use crate::{Error, Member, NodeId};
+use crate::mesh::Mesh;
+use crate::raft::Writer;
+use crate::{Error, Mode, NodeId, Status, group, lock};
 
-/// The group of `_admin`. The others have the ids of their databases on the list, which begin behind it.
+/// The group of `_admin`. The others have the ids of their databases on the list.
 const ADMIN_GROUP: u64 = u64::MAX;
+/// How often a node looks whether there is something to do.
+const LOOK: Duration = Duration::from_millis(50);
+/// When a request is sent again that has found no leader.
+const RETRY: Duration = Duration::from_millis(10);
+/// How many forwarded writes run at once. Each waits in one of the 512 blocking threads, for work that needs some of the others.
+const FORWARDED_MAX: usize = 256;
 
-/// A node of a cluster, which replicates all databases of a storage. It stops when it is dropped; [`stop`](Self::stop) waits for that.
-#[derive(Debug)]
+/// A node of a cluster, which replicates all databases of a storage. Dropping it is a crash to the others; [`stop`](Self::stop) is not.
 pub struct Node {
-    shared: Arc<Shared>,
-    tasks: [JoinHandle<()>; 2],
+    shared: Opaque<Arc<Shared>>,
+    runtime: Option<Runtime>,
 }
 
 struct Shared {
+    this: Weak<Self>,
+    id: NodeId,
+    /// Tells this start of the node from others.
+    run: u64,
+    started: Instant,
     storage: Storage,
-    /// Where others reach this node.
-    address: String,
     file: Mutex<NodeFile>,
     common: group::Shared,
-    groups: Mutex<BTreeMap<u64, Running>>,
-    /// Whether this node leads `_admin`, and so is to lead all groups.
-    leads: AtomicBool,
-    /// Held while a group is started.
-    starting: tokio::sync::Mutex<()>,
+    groups: Mutex<BTreeMap<u64, Arc<Running>>>,
+    /// The databases whose groups cannot be started.
+    failed: Mutex<BTreeSet<String>>,
+    /// Held while groups are started and stopped. It has the index of `_admin` whose list they follow.
+    listing: tokio::sync::Mutex<Option<u64>>,
+    /// Held while members are changed.
+    changing: tokio::sync::Mutex<()>,
+    /// Held while the file is written. Readers do not wait for that.
+    writing_file: Mutex<()>,
+    /// Turns for forwarded writes.
+    forwarded: Semaphore,
+    lease: lease::Lease,
+    peers: greeting::Peers,
+    messages: messages::Messages,
     /// The secrets of invitations, and when each was made.
     invitations: Mutex<Vec<([u8; 16], Instant)>>,
+    tasks: Mutex<JoinSet<()>>,
+    is_stopped: AtomicBool,
     runtime: Handle,
-}
-
-#[derive(Clone)]
-struct Running {
-    database: String,
-    group: Arc<Group>,
-}
-
-/// How a node sees the cluster.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct Status {
-    /// The node that was asked.
-    pub node: NodeId,
-    /// The node that takes all writes, if one is known.
-    pub leader: Option<NodeId>,
-    /// All nodes.
-    pub members: BTreeMap<NodeId, Member>,
-    /// Those that vote: writes are on the disks of most of them when they are answered.
-    pub voters: BTreeSet<NodeId>,
-    /// For how long nothing was heard of each other node, if this one leads.
-    pub silent: BTreeMap<NodeId, Duration>,
-    /// What this node has of each database.
-    pub replicas: Vec<ReplicaStatus>,
-}
-
-/// What a node has of a database.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct ReplicaStatus {
-    /// The database.
-    pub database: String,
-    /// The node that takes its writes.
-    pub leader: Option<NodeId>,
-    /// The last write that is applied here.
-    pub applied: u64,
-    /// How far each node has its entries on disk, if this node leads.
-    pub replicated: BTreeMap<NodeId, u64>,
 }
 
 impl Node {
@@ -104,393 +93,293 @@ impl Node {
     ///
     /// # Errors
     ///
-    /// [`Error::IsMember`], and those of writing.
+    /// [`Error::IsMember`], [`Error::Io`] if the host is unknown or the port is taken, and those of writing.
     pub async fn found(storage: &Storage, address: &str) -> Result<Self, Error> {
-        let file = NodeFile::create(storage.path(), address, MemberList::new())?;
-        let me = (file.identity.node_id(), file.member());
-        let founders = Members::new(vec![[me.0].into()], BTreeMap::from([me]));
-        let founders = encode_members(&founders.map_err(io::Error::other)?)?;
-        let of = storage.clone();
-        let founded = spawn_blocking(move || {
-            for database in of.list_databases().map_err(bonsaidb_local::Error::from)? {
-                of.store().replicate(&database.name, Some(&founders))?;
-            }
-            Ok::<_, Error>(())
-        });
-        founded.await.map_err(io::Error::other)??;
-        Self::start(storage, file).await
+        let mut file = NodeFile::new(storage, address).await?;
+        let id = file.identity.node_id();
+        file.state.lineage = file.state.lineage.next(id);
+        file.state.members.list.insert(id, file.member());
+        let node = Self::listen(storage, file)?;
+        lock(&node.shared.file).write(storage.path())?;
+        node.run(Shared::start).await?;
+        // The storage needs its node from here on, also if one database cannot be replicated.
+        if let Err(error) = node.run(Shared::settle).await {
+            tracing::warn!(%error, "the cluster is founded");
+        }
+        Ok(node)
     }
 
-    /// Goes on with a storage that is part of a cluster. Returns `None` if it is not.
+    /// Goes on with a storage that is part of a cluster. Returns `None` if it is not. It does not wait for a leader.
     ///
     /// # Errors
     ///
-    /// Those of reading, and [`Error::Io`] if the port is taken.
+    /// Those of reading, [`Error::Removed`], and [`Error::Io`] if the port is taken.
     pub async fn open(storage: &Storage) -> Result<Option<Self>, Error> {
-        match NodeFile::read(storage.path())? {
-            Some(file) => Self::start(storage, file).await.map(Some),
-            None => Ok(None),
+        let Some(file) = NodeFile::read(storage)? else {
+            return Ok(None);
+        };
+        let node = Self::listen(storage, file)?;
+        node.run(Shared::start).await?;
+        Ok(Some(node))
+    }
+
+    /// Takes the port. Nothing is written yet.
+    fn listen(storage: &Storage, file: NodeFile) -> Result<Self, Error> {
+        let mut runtime = Builder::new_multi_thread();
+        let runtime = runtime.thread_name("bonsaidb-node").enable_all().build()?;
+        match Shared::new(storage, file, runtime.handle()) {
+            Ok(shared) => Ok(Self {
+                shared: Opaque::new(shared),
+                runtime: Some(runtime),
+            }),
+            Err(error) => {
+                runtime.shutdown_background();
+                Err(error)
+            }
         }
     }
 
-    async fn start(storage: &Storage, file: NodeFile) -> Result<Self, Error> {
-        let port = file.address.rsplit_once(':');
-        let port = port.and_then(|(_, port)| port.parse::<u16>().ok());
-        let port = port.ok_or_else(|| io::Error::other("the address has no port"))?;
-        let listen = SocketAddr::from((Ipv6Addr::UNSPECIFIED, port));
-        let mesh = Arc::new(Mesh::listen(&file.identity, listen)?);
-        mesh.set_members(file.known.clone());
-        mesh.set_removed(file.removed.clone());
-        if is_removed(&mesh, &file).await {
-            return Err(Error::Removed);
-        }
-        let common = group::Shared {
-            node: file.identity.node_id(),
-            store: storage.store().clone(),
-            mesh: Arc::clone(&mesh),
-            writer: Writer::start()?,
-            own: Arc::new(note_entry),
-        };
-        let shared = Arc::new(Shared {
-            storage: storage.clone(),
-            address: file.address.clone(),
-            file: Mutex::new(file),
-            common,
-            groups: Mutex::default(),
-            leads: AtomicBool::new(false),
-            starting: tokio::sync::Mutex::default(),
-            invitations: Mutex::default(),
-            runtime: Handle::current(),
-        });
-        shared.start_group(ADMIN_GROUP, ADMIN_DATABASE_NAME).await?;
-        shared.keep_members();
-        let finishing = Arc::clone(&shared);
-        let finished = spawn_blocking(move || finishing.finish_founding());
-        finished.await.map_err(io::Error::other)??;
-        let weak = Arc::downgrade(&shared);
-        storage.on_listed(move |name, id| match weak.upgrade() {
-            Some(shared) => shared.found_group(name, id),
-            None => Ok(()),
-        });
-        let answering = Arc::downgrade(&shared);
-        let serve = mesh.serve(move |certificate, purpose, stream| {
-            if let Some(shared) = answering.upgrade() {
-                tokio::spawn(async move {
-                    let answered = shared.answer(certificate, purpose, stream).await;
-                    if let Err(error) = answered {
-                        tracing::debug!(%error, ?purpose, "another node got no answer");
-                    }
-                });
-            }
-        });
-        let keep = keeping::keep(Arc::downgrade(&shared));
-        Ok(Self {
-            shared,
-            tasks: [tokio::spawn(serve), tokio::spawn(keep)],
-        })
+    /// Has the runtime of the node do something, to its end.
+    fn run<T: Send + 'static, F>(
+        &self,
+        work: impl FnOnce(Arc<Shared>) -> F,
+    ) -> BoxFuture<'static, Result<T, Error>>
+    where
+        F: Future<Output = Result<T, Error>> + Send + 'static,
+    {
+        let task = self.shared.runtime.spawn(work(Arc::clone(&self.shared)));
+        Box::pin(async { task.await? })
     }
 
     /// Where others reach this node.
-    pub fn address(&self) -> &str {
-        &self.shared.address
+    pub fn address(&self) -> String {
+        lock(&self.shared.file).state.address.clone()
+    }
+
+    /// Changes the host of that address. The port stays.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Refused`] if there are other nodes, or the host is unknown.
+    pub async fn set_host(&self, host: &str) -> Result<(), Error> {
+        self.run(|shared| shared.set_host(host.to_owned())).await
     }
 
     /// The id of this node.
     pub fn id(&self) -> NodeId {
-        self.shared.common.node
+        self.shared.id
     }
 
-    /// Whether this node takes writes.
+    /// Whether this node leads, as far as it knows. For work that one node is to do, and that two may do for a moment.
     pub fn is_leading(&self) -> bool {
-        let admin = self.shared.admin();
-        let leads = self.shared.leads.load(Ordering::Acquire);
-        leads && admin.is_some_and(|admin| admin.is_leading())
+        self.shared
+            .admin()
+            .is_ok_and(|admin| admin.group.is_leading())
     }
 
-    /// Waits until this node takes writes.
+    /// Asks all nodes how they are.
     ///
     /// # Errors
     ///
-    /// [`Error::Failed`] if a database cannot be written any more: open the storage again. [`Error::Removed`].
-    pub async fn wait_for_lead(&self) -> Result<(), Error> {
-        while !self.is_leading() {
-            if self.shared.common.mesh.is_removed() {
-                return Err(Error::Removed);
-            }
-            if self.has_failed() {
-                return Err(Error::Failed);
-            }
-            sleep(LOOK).await;
-        }
-        Ok(())
+    /// [`Error::Stopped`].
+    pub async fn status(&self) -> Result<Status, Error> {
+        self.run(|shared| async move { Ok(shared.survey().await) })
+            .await
     }
 
-    /// Waits until another node is to take writes, or this one cannot: a database cannot be written, or most voters have not been heard for
-    /// a while.
-    pub async fn wait_for_loss(&self) {
-        let mut sure = Instant::now();
-        while sure.elapsed() < LOOK * 4 && !self.has_failed() {
-            let admin = self.shared.admin();
-            let is_sure = admin.is_some_and(|admin| {
-                admin.leader() == Some(self.id()) && admin.hears_most(CUT_OFF)
-            });
-            if is_sure {
-                sure = Instant::now();
-            }
-            sleep(LOOK).await;
-        }
+    /// Returns what the nodes have last said, which they do twice a second. It does not wait.
+    pub fn last_status(&self) -> Status {
+        self.shared.status()
     }
 
-    fn has_failed(&self) -> bool {
-        let groups = self.shared.groups();
-        self.shared.common.mesh.is_removed()
-            || groups.values().any(|running| running.group.is_over())
-    }
-
-    /// Waits until this node has something of all databases on the list.
+    /// Has another node take over, without losing a write.
     ///
     /// # Errors
     ///
-    /// Those of reading the list.
-    pub async fn wait_for_data(&self) -> Result<(), Error> {
-        loop {
-            let shared = Arc::clone(&self.shared);
-            let listed = spawn_blocking(move || shared.listed());
-            let listed = listed.await.map_err(io::Error::other)??;
-            let groups = self.shared.groups().clone();
-            let has_data = |id: &u64| {
-                let group = groups.get(id).map(|running| &running.group);
-                group.is_some_and(|group| !group.members().0.is_empty())
-            };
-            if listed.keys().all(has_data) {
-                return Ok(());
-            }
-            sleep(LOOK).await;
+    /// [`Error::NoLeader`], and [`Error::Refused`] if the node is unknown, missing or far behind.
+    pub async fn promote(&self, node: NodeId) -> Result<(), Error> {
+        self.run(|shared| shared.command(Change::Promote(node)))
+            .await
+    }
+
+    /// Removes a node for good. What it has on its disk stays there.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::NoLeader`], and [`Error::Refused`] if the node is unknown or leads, or if the others would have no quorum.
+    pub async fn remove(&self, node: NodeId) -> Result<(), Error> {
+        self.run(|shared| shared.command(Change::Remove(node)))
+            .await
+    }
+
+    /// Changes the mode of all databases, while writes go on. Until this is called, a cluster has a quorum from its third node on.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::NoLeader`], and [`Error::Refused`] if a quorum lacks nodes.
+    pub async fn set_mode(&self, mode: Mode) -> Result<(), Error> {
+        self.run(|shared| shared.command(Change::Mode(mode))).await
+    }
+
+    /// Waits until another node says that this one was removed.
+    pub async fn removed(&self) {
+        while !self.shared.common.mesh.is_removed() {
+            sleep(LOOK * 4).await;
         }
     }
 
-    /// Stops taking part. The storage stays open, and takes no writes.
+    /// Hands over the lead if another voter can take it, and stops taking part. The storage stays open, and takes no writes.
     pub async fn stop(&self) {
-        self.end_tasks();
-        let groups = std::mem::take(&mut *self.shared.groups());
-        for running in groups.into_values() {
-            running.group.stop().await;
-        }
-        self.shared.common.mesh.close();
-        self.shared.common.mesh.wait_closed().await;
-    }
-
-    fn end_tasks(&self) {
-        for task in &self.tasks {
-            task.abort();
-        }
+        let _ = self.run(Shared::stop).await; // It cannot fail.
     }
 }
 
 impl Drop for Node {
     fn drop(&mut self) {
-        self.end_tasks();
+        self.shared.is_stopped.store(true, Ordering::Release);
+        for running in self.shared.running() {
+            running.group.abandon();
+        }
         self.shared.common.mesh.close();
+        if let Some(runtime) = self.runtime.take() {
+            runtime.shutdown_background();
+        }
     }
 }
 
 impl Shared {
-    fn groups(&self) -> MutexGuard<'_, BTreeMap<u64, Running>> {
-        self.groups.lock().unwrap_or_else(PoisonError::into_inner)
+    fn new(storage: &Storage, file: NodeFile, runtime: &Handle) -> Result<Arc<Self>, Error> {
+        let _runtime = runtime.enter();
+        let port = file.port()?;
+        let mesh = Mesh::listen(
+            &file.identity,
+            SocketAddr::from((Ipv6Addr::UNSPECIFIED, port)),
+        );
+        let mesh = mesh.map_err(|error| {
+            io::Error::new(
+                error.kind(),
+                format!("cannot listen to other nodes on UDP port {port}: {error}"),
+            )
+        })?;
+        let (id, run) = (file.identity.node_id(), u64::from_le_bytes(random()?));
+        let common = group::Shared {
+            node: id,
+            store: storage.store().clone(),
+            mesh: Arc::new(mesh),
+            writer: Writer::start()?,
+            own: Arc::new(note_entry),
+        };
+        Ok(Arc::new_cyclic(|this| Self {
+            this: this.clone(),
+            id,
+            run,
+            started: Instant::now(),
+            storage: storage.clone(),
+            file: Mutex::new(file),
+            common,
+            groups: Mutex::default(),
+            failed: Mutex::default(),
+            listing: tokio::sync::Mutex::default(),
+            changing: tokio::sync::Mutex::default(),
+            writing_file: Mutex::default(),
+            forwarded: Semaphore::new(FORWARDED_MAX),
+            lease: lease::Lease::default(),
+            peers: greeting::Peers::default(),
+            messages: messages::Messages::default(),
+            invitations: Mutex::default(),
+            tasks: Mutex::default(),
+            is_stopped: AtomicBool::new(false),
+            runtime: runtime.clone(),
+        }))
     }
 
-    fn admin(&self) -> Option<Arc<Group>> {
-        let groups = self.groups();
-        groups
-            .get(&ADMIN_GROUP)
-            .map(|admin| Arc::clone(&admin.group))
+    async fn start(self: Arc<Self>) -> Result<(), Error> {
+        self.tell_mesh();
+        let mut listing = self.listing.lock().await;
+        self.storage
+            .set_cluster(self.this.clone() as Weak<dyn Cluster>);
+        self.blocking(Self::finish_transition).await?;
+        lock(&self.tasks).spawn(Arc::clone(&self).serve());
+        // Before any write is taken: there may have been a failover while this node was off.
+        self.greet_all().await;
+        if self.common.mesh.is_removed() {
+            return Err(Error::Removed);
+        }
+        self.adopt_epoch(&mut listing).await?;
+        self.start_groups(&mut listing).await;
+        self.keep();
+        Ok(())
     }
 
-    /// How this node sees the cluster.
-    fn status(&self) -> Result<Status, Error> {
-        let groups = self.groups().clone();
-        let admin = groups.get(&ADMIN_GROUP);
-        let members = self.members();
-        let replicas = groups.values().map(|running| {
-            let mut replicated = running.group.replicated();
-            replicated.retain(|node, _| members.contains_key(node));
-            Ok(ReplicaStatus {
-                database: running.database.clone(),
-                leader: running.group.leader(),
-                applied: running.group.applied()?,
-                replicated,
-            })
-        });
-        Ok(Status {
-            node: self.common.node,
-            leader: admin.and_then(|admin| admin.group.leader()),
-            members: members.clone(),
-            voters: admin.map_or_else(BTreeSet::new, |admin| admin.group.members().1),
-            silent: admin.map_or_else(BTreeMap::new, |admin| admin.group.silent()),
-            replicas: replicas.collect::<Result<_, Error>>()?,
-        })
+    async fn stop(self: Arc<Self>) -> Result<(), Error> {
+        let _ = timeout(Duration::from_secs(2), self.resign()).await; // Otherwise there is an election.
+        self.is_stopped.store(true, Ordering::Release);
+        let mut listing = self.listing.lock().await;
+        let mut tasks = std::mem::take(&mut *lock(&self.tasks));
+        tasks.shutdown().await;
+        self.stop_groups(&mut listing).await;
+        self.common.mesh.close();
+        self.common.mesh.wait_closed().await;
+        Ok(())
+    }
+
+    /// Does what waits for the disk.
+    async fn blocking<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Self) -> Result<T, Error> + Send + 'static,
+    ) -> Result<T, Error> {
+        let this = self.this.upgrade().ok_or(Error::Stopped)?;
+        spawn_blocking(move || work(&this)).await?
+    }
+
+    fn is_stopped(&self) -> bool {
+        self.is_stopped.load(Ordering::Acquire)
+    }
+
+    fn epoch(&self) -> EpochId {
+        lock(&self.file).state.lineage.id()
     }
 
     /// The members of the cluster, as far as this node knows.
     fn members(&self) -> MemberList {
-        let members = self.admin().map(|admin| admin.members().0);
-        members
-            .filter(|members| !members.is_empty())
-            .unwrap_or_else(|| self.file().known.clone())
+        lock(&self.file).state.members.list.clone()
     }
 
-    fn file(&self) -> MutexGuard<'_, NodeFile> {
-        self.file.lock().unwrap_or_else(PoisonError::into_inner)
+    fn others(&self) -> impl Iterator<Item = NodeId> {
+        self.members().into_keys().filter(|node| *node != self.id)
     }
 
-    /// Takes note of who is a member.
-    fn keep_members(&self) {
-        let members = self.members();
-        let mut file = self.file();
-        if file.note_members(&members) {
-            if let Err(error) = file.write(self.storage.path()) {
-                tracing::warn!(%error, "the members of the cluster are not noted");
-            }
-            self.common.mesh.set_removed(file.removed.clone());
-        }
-        self.common.mesh.set_members(members);
-    }
-
-    async fn start_group(&self, id: u64, database: &str) -> Result<(), Error> {
-        let _starting = self.starting.lock().await;
-        if self.groups().contains_key(&id) {
-            return Ok(());
-        }
-        let (storage, name) = (self.storage.clone(), database.to_owned());
-        let claimed = spawn_blocking(move || {
-            let store = storage.store();
-            if !claim(&store.replica(&name)?, id)? {
-                // The cluster has deleted it, and another one has the name by now.
-                delete_replica(&storage, &name, |group| group != id)?;
-                store.replicate(&name, None)?;
-                claim(&store.replica(&name)?, id)?;
-            }
-            Ok::<_, Error>(())
-        });
-        claimed.await.map_err(io::Error::other)??;
-        let group = Group::start(&self.common, id, database, 0).await?;
-        let running = Running {
-            database: database.to_owned(),
-            group: Arc::new(group),
-        };
-        self.groups().insert(id, running);
+    /// Changes the file of the node, durably or not at all.
+    fn update_file(&self, change: impl FnOnce(&mut file::State)) -> Result<(), Error> {
+        let _writing = lock(&self.writing_file);
+        let mut file = lock(&self.file).clone();
+        change(&mut file.state);
+        file.write(self.storage.path())?;
+        *lock(&self.file) = file;
+        self.tell_mesh();
         Ok(())
     }
 
-    /// Has a new database replicated that was created here. Returns when it takes writes.
-    fn found_group(self: &Arc<Self>, name: &str, id: u64) -> Result<(), bonsaidb_local::Error> {
-        let failed = |error: Error| bonsaidb_core::Error::other("cluster", error.to_string());
-        let founders = self.admin().map(|admin| admin.encoded_members());
-        let founders = founders.transpose().map_err(|error| failed(error.into()))?;
-        self.common.store.replicate(name, founders.as_deref())?;
-        let (shared, name) = (Arc::clone(self), name.to_owned());
-        let (sender, started) = std::sync::mpsc::channel();
-        // This thread may belong to a runtime, and may not wait by one.
-        self.runtime.spawn(async move {
-            let _ = sender.send(shared.start_group(id, &name).await);
-        });
-        let started = started.recv().unwrap_or(Err(Error::NoLeader));
-        started.map_err(|error| failed(error).into())
-    }
-
-    /// Has databases replicated that were listed when the process ended, and had no group yet.
-    fn finish_founding(&self) -> Result<(), Error> {
-        let Some(admin) = self.admin().filter(|admin| !admin.members().0.is_empty()) else {
-            return Ok(());
-        };
-        let store = &self.common.store;
-        for name in self.listed()?.into_values() {
-            if store.database_exists(&name)? {
-                store.replicate(&name, Some(&admin.encoded_members()?))?;
-            }
-        }
-        Ok(())
-    }
-
-    /// Answers another node.
-    async fn answer(
-        &self,
-        certificate: [u8; 32],
-        purpose: Purpose,
-        stream: Stream,
-    ) -> Result<(), Error> {
-        let members = self.members();
-        let is_member = members.values().any(|one| one.certificate == certificate);
-        match purpose {
-            Purpose::Join => self.take_in(certificate, stream).await,
-            _ if !is_member => Err(io::Error::from(io::ErrorKind::PermissionDenied).into()),
-            Purpose::Ask => self.answer_question(stream).await,
-            Purpose::Group(id) | Purpose::Copy(id) => {
-                let group = self
-                    .groups()
-                    .get(&id)
-                    .map(|running| Arc::clone(&running.group));
-                match group {
-                    Some(group) => Ok(group.answer(purpose, stream).await?),
-                    None => Ok(()), // It will be there soon, or was deleted.
-                }
-            }
-        }
-    }
-
-    /// The databases on the list, with their ids.
-    fn listed(&self) -> Result<BTreeMap<u64, String>, Error> {
-        let listed = admin::Database::all(&self.storage.admin()).query();
-        let listed = listed.map_err(bonsaidb_local::Error::from)?;
-        let listed = listed.into_iter();
-        Ok(listed
-            .map(|database| (database.header.id, database.contents.name))
-            .collect())
+    fn tell_mesh(&self) {
+        let (file, mesh) = (lock(&self.file), &self.common.mesh);
+        mesh.set_epoch(file.state.lineage.id());
+        mesh.set_members(file.state.members.list.clone());
+        mesh.set_removed(file.state.removed.clone());
+        self.messages.set_peers(self.id, &file.state.members.list);
     }
 }
 
-/// Asks the others whether this node is still a member: one may have taken over because this one was gone. It does not wait long for them.
-async fn is_removed(mesh: &Mesh, file: &NodeFile) -> bool {
-    let own = file.identity.node_id();
-    for node in file.known.keys().filter(|node| **node != own) {
-        let asked = async {
-            let mut stream = mesh.open(*node, Purpose::Ask).await?;
-            stream
-                .write(&crate::mesh::encode(&asking::Question::Status)?)
-                .await?;
-            stream.read().await
-        };
-        let _ = timeout(ASKED, asked).await; // How the connection ends says it.
-    }
-    mesh.is_removed()
+fn random<const N: usize>() -> io::Result<[u8; N]> {
+    let mut bytes = [0; N];
+    aws_lc_rs::rand::fill(&mut bytes).map_err(|_| io::Error::other("no random numbers"))?;
+    Ok(bytes)
 }
 
-/// Deletes what this node has of a database, if it belongs to such a group.
-fn delete_replica(
-    storage: &Storage,
-    name: &str,
-    is_of: impl FnOnce(u64) -> bool,
-) -> Result<(), Error> {
-    let is_the_one = || {
-        let replica = storage.store().replica(name).ok();
-        let group = replica.and_then(|replica| group_of(&replica));
-        Ok(group.is_some_and(is_of))
-    };
-    Ok(storage.delete_replica(name, is_the_one)?)
-}
-
-impl std::fmt::Debug for Shared {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+impl fmt::Debug for Node {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Node")
-            .field("id", &self.common.node)
-            .field("address", &self.address)
+            .field("id", &self.id())
+            .field("address", &self.address())
             .finish_non_exhaustive()
     }
 }
-
-/// For how long another node may take to say whether this one is a member.
-const ASKED: Duration = Duration::from_millis(500);
-/// For how long a node may lead that hears nothing from most others.
-const CUT_OFF: Duration = Duration::from_secs(3);
-/// How often a node looks whether there is something to do.
-const LOOK: Duration = Duration::from_millis(50);

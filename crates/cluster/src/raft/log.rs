@@ -11,7 +11,11 @@ use openraft::{OptionalSend, RaftLogReader};
 use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
 
-use super::{Current, LogId, Own, RaftEntry, Types, Vote, entry_id, log_id, raft_entry, step};
+use super::{
+    Current, LogId, Members, Own, RaftEntry, Types, Vote, encode_members, entry_id, log_id,
+    raft_entry, step,
+};
+use crate::member::Membership;
 use crate::mesh::{decode, encode};
 
 /// How many bytes of entries are sent at once, unless one alone is longer.
@@ -93,36 +97,37 @@ pub(crate) fn claim(replica: &Replica, group: u64) -> io::Result<bool> {
     Ok(true)
 }
 
-/// Has a group go on with this node alone, which has applied all entries that it has. Those who were in it before are not any more.
-pub(crate) fn found_anew(
+/// Has a replica begin without a vote. Only a new epoch allows that.
+pub(crate) fn forget_vote(replica: &Replica, group: u64) -> io::Result<()> {
+    Saved { group, vote: None }.save(replica)?;
+    replica.entries().sync().map_err(io::Error::other)
+}
+
+/// Has a group go on from the log of this node with these members, by an entry of this term that counts at once. It can be repeated.
+pub(crate) fn found(
     replica: &Replica,
     group: u64,
-    node: u64,
-    founders: Vec<u8>,
+    term: u64,
+    (nodes, voters): &Membership,
     own: &Own,
-) -> Result<(), bonsaidb_store::Error> {
+) -> Result<(), crate::Error> {
     let entries = replica.entries();
-    let voted = Saved::of(replica)
-        .ok()
-        .flatten()
-        .and_then(|saved| saved.vote);
-    let last = entries.last();
-    let term = last.term.max(voted.map_or(0, |vote| vote.term)) + 1;
-    let index = LogIndex::from(last.index.as_u64() + 1);
-    let members = Step::Known(Content::Members(founders.into()));
-    entries.append([(EntryId { term, index }, members)])?;
-    let saved = Saved {
-        group,
-        vote: Some(StoredVote {
-            term,
-            node,
-            is_committed: false,
-        }),
-    };
-    let saved = encode(&saved).map_err(|_| bonsaidb_store::Error::Cancelled)?;
-    entries.save(saved)?;
+    if entries.last().term < term {
+        let members =
+            Members::new(vec![voters.clone()], nodes.clone()).map_err(io::Error::other)?;
+        let members = Step::Known(Content::Members(encode_members(&members)?.into()));
+        let index = LogIndex::from(entries.last().index.as_u64() + 1);
+        entries.append([(EntryId { term, index }, members)])?;
+    }
+    // For no node, so that this term has no leader.
+    let vote = Some(StoredVote {
+        term,
+        node: 0,
+        is_committed: false,
+    });
+    Saved { group, vote }.save(replica)?;
     entries.sync()?;
-    replica.apply(index, &**own)
+    Ok(replica.apply(entries.last().index, &**own)?)
 }
 
 /// A vote for a leader.

@@ -6,6 +6,7 @@ mod log;
 mod machine;
 mod message;
 mod network;
+mod pacing;
 pub(crate) mod transport;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,9 +20,10 @@ use serde::{Deserialize, Serialize};
 #[cfg(not(test))]
 use {openraft::TokioRuntime as Runtime, tokio::task::spawn_blocking};
 
-pub(crate) use self::log::{LogStore, Writer, claim, found_anew, group_of};
+pub(crate) use self::log::{LogStore, Writer, claim, forget_vote, found, group_of};
 pub(crate) use self::machine::{Current, Machine, Own};
 pub(crate) use self::network::{Network, answer, receive};
+pub(crate) use self::pacing::Pacing;
 use crate::mesh::{decode, encode};
 #[cfg(test)]
 use crate::simulation::runtime::{Runtime, spawn_blocking};

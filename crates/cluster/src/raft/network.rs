@@ -6,12 +6,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bonsaidb_store::{CopiedState, EntryId, LogIndex, Sequence};
+use futures_util::Stream;
 use openraft::async_runtime::WatchReceiver;
+use openraft::base::{BoxFuture, BoxStream};
 use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
-use openraft::network::RPCOption;
+use openraft::network::{RPCOption, stream_append_sequential};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderError,
-    TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult,
+    TransferLeaderError, TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::{RaftNetworkFactory, RaftNetworkV2};
 use serde::{Deserialize, Serialize};
@@ -22,11 +24,14 @@ use super::log::StoredVote;
 use super::machine::Copied;
 use super::message::{Appended, Request, Voted, id_at, place};
 use super::transport::{Messages, Transport};
-use super::{Current, Raft, Types, Vote, blocking, encode_members, entry_id, stored_members};
+use super::{
+    Current, Pacing, Raft, Types, Vote, blocking, encode_members, entry_id, stored_members,
+};
 use crate::mesh::{Purpose, decode, encode};
 use crate::{Member, NodeId};
 
 type Snapshot = openraft::alias::SnapshotOf<Types, Copied>;
+type Sent<T> = Result<T, RPCError<Types>>;
 type Meta = openraft::alias::SnapshotMetaOf<Types>;
 
 /// For how long an answer may take that needs no disk.
@@ -40,6 +45,7 @@ const PART: Duration = Duration::from_secs(30);
 pub(crate) struct Network {
     pub mesh: Arc<dyn Transport>,
     pub group: u64,
+    pub pacing: Arc<Pacing>,
 }
 
 /// The way to one of them.
@@ -47,6 +53,7 @@ pub(crate) struct Peer {
     mesh: Arc<dyn Transport>,
     group: u64,
     node: NodeId,
+    pacing: Arc<Pacing>,
     stream: Option<Box<dyn Messages>>,
 }
 
@@ -58,6 +65,7 @@ impl RaftNetworkFactory<Types> for Network {
             mesh: Arc::clone(&self.mesh),
             group: self.group,
             node,
+            pacing: Arc::clone(&self.pacing),
             stream: None,
         }
     }
@@ -107,6 +115,18 @@ impl RaftNetworkV2<Types> for Peer {
         };
         let appended = self.ask::<Appended>(Request::Append(request), time).await?;
         Ok(appended.into())
+    }
+
+    fn stream_append<S>(
+        &mut self,
+        requests: S,
+        option: RPCOption,
+    ) -> BoxFuture<'_, Sent<BoxStream<'_, Sent<StreamAppendResult<Types>>>>>
+    where
+        S: Stream<Item = AppendEntriesRequest<Types>> + Send + Unpin + 'static,
+    {
+        let requests = Box::pin(Arc::clone(&self.pacing).pace(requests));
+        stream_append_sequential(self, requests, option)
     }
 
     async fn vote(

@@ -157,6 +157,16 @@ impl Relay {
         }
     }
 
+    /// Tells the subscribers of a topic, or all subscribers, that messages were lost on their way here.
+    #[doc(hidden)]
+    pub fn add_lost(&self, topic: Option<&[u8]>, count: u64) {
+        for (queue, topics) in self.read().connected.values() {
+            if topic.is_none_or(|topic| topics.contains(topic)) {
+                queue.add_lost(count);
+            }
+        }
+    }
+
     /// Disconnects a subscriber: its receivers get what was published until now, and then hear that nothing more comes.
     pub fn disconnect(&self, id: u64) {
         let mut subscribers = self.write();

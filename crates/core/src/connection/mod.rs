@@ -17,6 +17,7 @@ mod list;
 mod low_level;
 mod query_key;
 mod range;
+mod read_level;
 mod sensitive;
 mod session;
 mod storage;
@@ -40,6 +41,7 @@ pub use low_level::{AsyncLowLevelConnection, GroupedReductions, LowLevelConnecti
 pub(crate) use query_key::key_error;
 pub use query_key::{QueryKey, SerializedQueryKey};
 pub use range::{Bound, BoundRef, MaybeOwned, Range, RangeRef};
+pub use read_level::{Bookmark, ReadLevel};
 pub use sensitive::{SensitiveBytes, SensitiveString};
 pub use session::{Session, SessionAuthentication, SessionId};
 pub use storage::{AsyncStorageConnection, StorageConnection};

@@ -154,7 +154,23 @@ pub enum Error {
     },
 }
 
+/// The origin of errors that another node of a cluster, or a later attempt, may not have.
+const UNAVAILABLE: &str = "unavailable";
+
 impl Error {
+    /// Returns the error of a node that cannot answer now.
+    #[doc(hidden)]
+    pub fn unavailable(reason: impl std::fmt::Display) -> Self {
+        Self::other(UNAVAILABLE, reason)
+    }
+
+    /// Whether a node of a cluster could not answer, for example because it reaches no leader. Another node, or a later attempt, may. A
+    /// write that fails like this may have happened or may still happen.
+    #[must_use]
+    pub fn is_unavailable(&self) -> bool {
+        matches!(self, Self::Other { origin, .. } if origin == UNAVAILABLE)
+    }
+
     /// Returns the number of the variant in the protocol between clients and servers. A variant keeps it for ever.
     #[must_use]
     pub const fn code(&self) -> u16 {

@@ -300,7 +300,17 @@ impl AsyncDatabase {
     #[doc(hidden)]
     #[must_use]
     pub fn next_key_change(&self) -> Receiver<()> {
-        self.database.data.key_value.next_change()
+        self.database
+            .data
+            .key_value
+            .next_change(&self.database.data)
+    }
+
+    /// Returns a handle whose reads have this level where the database is replicated.
+    #[must_use]
+    pub fn with_read_level(&self, level: core::connection::ReadLevel) -> Self {
+        let database = self.database.with_read_level(level);
+        database.into_async_with_runtime(self.runtime.clone())
     }
 
     /// Returns a handle limited to `effective_permissions`, or `None` if this one already acts

@@ -58,9 +58,12 @@ macro_rules! run {
         }
     };
     (get_from_collection, $this:ident, $handle:ident, $arguments:tt, $work:expr) => {
-        match $this.database.data.pace.try_read(move || $work) {
-            Ok(read) => read,
-            Err(work) => cross(&$this.runtime, work).await,
+        match $this.database.data.store.is_replicated() {
+            true => cross(&$this.runtime, move || $work).await, // It may wait for other nodes.
+            false => match $this.database.data.pace.try_read(move || $work) {
+                Ok(read) => read,
+                Err(work) => cross(&$this.runtime, work).await,
+            },
         }
     };
     ($other:ident, $this:ident, $handle:ident, $arguments:tt, $work:expr) => {

@@ -76,29 +76,63 @@ impl AsyncDatabase {
             !views.is_empty()
         };
         let is_long = !is_small(operations) || database.data.pace.take_closed();
-        if operations.is_empty() || is_long || operations.iter().any(has_strict_views) {
+        let is_short =
+            !(operations.is_empty() || is_long || operations.iter().any(has_strict_views));
+        let (leading, is_routed) = match database.routed() {
+            Some(routed) => (routed.leading(), true),
+            None => (None, false),
+        };
+        if !is_short || is_routed && leading.is_none() {
             return cross(&self.runtime, move || {
-                database.apply(&transaction, token.as_ref())
+                database.apply(transaction, token.as_ref())
             })
             .await;
         }
+        let slot = is_routed
+            .then(|| database.storage.tokens().take(token))
+            .transpose()?;
+        let token = slot.as_ref().map(|slot| slot.token).or(token);
+        let (transaction, error) = match self
+            .submit(leading.unwrap_or(database), transaction, token)
+            .await?
+        {
+            Ok(results) => return Ok(results),
+            Err(failed) => *failed,
+        };
+        if !is_routed && !error.is_displaced() {
+            return Err(error.into());
+        }
+        // In a cluster, a refusal has to be confirmed, and what is undecided is repeated.
+        let database = self.database.clone();
+        cross(&self.runtime, move || {
+            let _slot = slot;
+            let is_refusal = matches!(error, crate::Error::Core(_));
+            let routed = database.routed().ok_or(error)?;
+            let routed = routed.with_token(token.as_ref()).repeated(!is_refusal);
+            database.apply_routed(&routed, transaction)
+        })
+        .await
+    }
+
+    /// Has a committer apply a transaction. One that fails comes back.
+    async fn submit(
+        &self,
+        database: Database,
+        transaction: Transaction,
+        token: Option<WriteToken>,
+    ) -> Result<Result<Vec<OperationResult>, Box<(Transaction, crate::Error)>>, Error> {
         let (answer, answered) = oneshot::channel();
-        let storage = self.database.storage();
-        storage.committers().submit(move || {
+        self.database.storage.committers().submit(move || {
             let pending = database.submit(&transaction, token.as_ref());
             Box::new(move || {
-                let result = match pending.map(Pending::wait) {
-                    Ok(Err(error)) if error.is_displaced() => {
-                        database.apply(&transaction, token.as_ref())
-                    }
-                    result => result.and_then(|result| result.map_err(Error::from)),
-                };
+                let result = pending.and_then(Pending::wait);
                 drop(database);
-                let _ = answer.send(result); // The caller may have gone.
+                // The caller may have gone.
+                let _ = answer.send(result.map_err(|error| Box::new((transaction, error))));
             })
         });
         let lost = |_| Error::from(crate::Error::InternalCommunication);
-        answered.await.map_err(lost)?
+        answered.await.map_err(lost)
     }
 
     /// Lists the transactions after one. No thread waits until there are some.

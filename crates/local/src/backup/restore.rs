@@ -23,7 +23,6 @@ use super::loading::load_all;
 use super::location::{Container, Objects};
 use super::published::{self, KEYS};
 use crate::config::{BackupProgress, ProgressReporter};
-use crate::database::Data;
 use crate::keyvalue::{Entry, split_row_key};
 use crate::storage::expect_schema;
 use crate::{Database, Error, Storage, documents};
@@ -136,7 +135,7 @@ pub(super) fn restore_all<T>(
         let mut copied = 0;
         let mut fill = |database: &Database, is_new: bool| {
             let mut filling = Filling {
-                data: &database.data,
+                database,
                 reporter: &mut reporter,
                 is_new,
                 documents: Transaction::new(),
@@ -217,7 +216,7 @@ fn check(storage: &Storage, schematic: &Schematic, name: &str) -> Result<(), Err
 
 /// A database that is being restored.
 pub(super) struct Filling<'a> {
-    data: &'a Arc<Data>,
+    database: &'a Database,
     reporter: &'a mut ProgressReporter<BackupProgress>,
     /// Whether nothing else is in it, and is seen before all is there.
     is_new: bool,
@@ -230,7 +229,7 @@ pub(super) struct Filling<'a> {
 
 impl Filling<'_> {
     pub fn schematic(&self) -> Arc<Schematic> {
-        Arc::clone(&self.data.schematic)
+        Arc::clone(&self.database.data.schematic)
     }
 
     pub fn add(
@@ -275,7 +274,7 @@ impl Filling<'_> {
         if self.is_new && self.bytes >= BATCH_BYTES {
             self.insert()
         } else if self.bytes > TRANSACTION_BYTES_MAX {
-            let database = self.data.name.clone();
+            let database = self.database.data.name.clone();
             Err(Error::TooMuchToRestore { database })
         } else {
             Ok(())
@@ -289,9 +288,12 @@ impl Filling<'_> {
         self.bytes = 0;
         let count = documents.operations.len() + keys.operations.len();
         if count > 0 {
-            documents::apply_with_keys(self.data, &documents, &keys, None)?;
+            match self.database.routed().filter(|_| !self.is_new) {
+                Some(routed) => routed.apply_transaction_with_keys(documents, keys)?,
+                None => documents::apply_with_keys(&self.database.data, &documents, &keys, None)?,
+            };
             self.copied += count as u64;
-            tell(self.reporter, &self.data.name, self.copied, false);
+            tell(self.reporter, &self.database.data.name, self.copied, false);
         }
         Ok(())
     }

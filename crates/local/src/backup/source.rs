@@ -78,6 +78,10 @@ impl Source {
     }
 
     fn take(database: Database) -> Result<Self, Error> {
+        let database = match database.routed_read() {
+            Some(routed) => routed.read(|here| Ok(here.clone()))?,
+            None => database,
+        };
         let data = &database.data;
         Ok(Self {
             moment: data.key_value.whole_moment(data)?,

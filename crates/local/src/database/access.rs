@@ -16,7 +16,7 @@ use bonsaidb_core::schema::view::map::{
     MappedSerializedDocuments, MappedSerializedValue, Serialized,
 };
 use bonsaidb_core::schema::{CollectionName, ViewName};
-use bonsaidb_core::transaction::{Executed, OperationResult, Transaction, WriteToken};
+use bonsaidb_core::transaction::{Executed, Operation, OperationResult, Transaction, WriteToken};
 use bonsaidb_store::{Pending, Snapshot};
 
 use crate::Error;
@@ -27,23 +27,16 @@ use crate::transactions;
 use crate::views::{Query, Reads, ViewIndex, ViewSnapshot};
 
 /// How often documents of a view are looked up again because they changed meanwhile.
-const DELETE_ATTEMPTS_MAX: usize = 64;
+pub(crate) const DELETE_ATTEMPTS_MAX: usize = 64;
 
 /// A database and the session it is used by.
-pub(super) struct Access<'a> {
+pub(crate) struct Access<'a> {
     pub data: &'a Arc<Data>,
     pub session: Option<&'a Session>,
 }
 
 #[allow(clippy::needless_pass_by_value)] // the table of operations says how arguments are passed
 impl Access<'_> {
-    pub fn apply_transaction(
-        &self,
-        transaction: Transaction,
-    ) -> Result<Vec<OperationResult>, Error> {
-        self.apply(&transaction, None)
-    }
-
     /// Applies a transaction: with a token once, however often it comes.
     pub fn apply(
         &self,
@@ -53,12 +46,7 @@ impl Access<'_> {
         if transaction.operations.is_empty() {
             return Ok(Vec::new());
         }
-        loop {
-            match self.submit(transaction, token)?.wait() {
-                Err(error) if error.is_displaced() => {}
-                applied => return applied,
-            }
-        }
+        self.submit(transaction, token)?.wait()
     }
 
     /// Like [`apply`](Self::apply), without waiting for the disk.
@@ -100,22 +88,6 @@ impl Access<'_> {
 
     pub fn list_keys_in(&self, range: KeyRange) -> Result<Vec<String>, Error> {
         self.data.key_value.list(self.data, &range)
-    }
-
-    #[allow(clippy::unnecessary_wraps)] // as the others
-    pub fn publish_bytes(&self, topic: Vec<u8>, payload: Vec<u8>) -> Result<(), Error> {
-        self.data.relay.publish_raw(topic, payload);
-        Ok(())
-    }
-
-    #[allow(clippy::unnecessary_wraps)] // as the others
-    pub fn publish_bytes_to_all(
-        &self,
-        topics: Vec<Vec<u8>>,
-        payload: Vec<u8>,
-    ) -> Result<(), Error> {
-        self.data.relay.publish_raw_to_all(topics, payload);
-        Ok(())
     }
 
     pub fn get_from_collection(
@@ -277,23 +249,10 @@ impl Access<'_> {
         key: Option<SerializedQueryKey>,
         access_policy: AccessPolicy,
     ) -> Result<u64, Error> {
-        let view = self.data.view(view)?;
-        let collection = &view.name.collection;
+        let collection = &view.collection;
         let mut attempts = 0;
         loop {
-            let (ids, snapshot) =
-                view.with_snapshot(self.data, access_policy, Reads::Mappings, |snapshot| {
-                    let mut ids = Vec::new();
-                    let index = &snapshot.index;
-                    let mut query = view.select(index, key.as_ref(), Sort::Ascending, None)?;
-                    view.visit(index, &mut query, |mapping| {
-                        ids.push(mapping.source.id);
-                        Ok(ControlFlow::Continue(()))
-                    })?;
-                    Ok((distinct(ids), snapshot.documents.clone()))
-                })?;
-            Needs::Documents(DocumentAction::Delete, collection, &ids)
-                .check(self.session, &self.data.name)?;
+            let (ids, snapshot) = self.to_delete(view, key.as_ref(), access_policy)?;
             attempts += 1;
             match documents::delete_all(self.data, collection, &ids, &snapshot) {
                 // One of them was changed since: what matches now?
@@ -303,6 +262,47 @@ impl Access<'_> {
                 result => return result,
             }
         }
+    }
+
+    /// The same as a transaction that another node can apply.
+    pub fn deletions(
+        &self,
+        view: &ViewName,
+        key: Option<&SerializedQueryKey>,
+        policy: AccessPolicy,
+    ) -> Result<Transaction, Error> {
+        let (ids, snapshot) = self.to_delete(view, key, policy)?;
+        let documents = self.documents(&snapshot, &view.collection)?;
+        let mut transaction = Transaction::new();
+        for id in ids {
+            if let Some((header, _)) = documents.outline(&id)? {
+                transaction.push(Operation::delete(view.collection.clone(), header));
+            }
+        }
+        Ok(transaction)
+    }
+
+    /// The documents that a view has under a key, if the session may delete them, and the snapshot that has them.
+    fn to_delete(
+        &self,
+        view: &ViewName,
+        key: Option<&SerializedQueryKey>,
+        policy: AccessPolicy,
+    ) -> Result<(Vec<DocumentId>, Snapshot), Error> {
+        let view = self.data.view(view)?;
+        view.with_snapshot(self.data, policy, Reads::Mappings, |snapshot| {
+            let mut ids = Vec::new();
+            let index = &snapshot.index;
+            let mut query = view.select(index, key, Sort::Ascending, None)?;
+            view.visit(index, &mut query, |mapping| {
+                ids.push(mapping.source.id);
+                Ok(ControlFlow::Continue(()))
+            })?;
+            let ids = distinct(ids);
+            Needs::Documents(DocumentAction::Delete, &view.name.collection, &ids)
+                .check(self.session, &self.data.name)?;
+            Ok((ids, snapshot.documents.clone()))
+        })
     }
 
     pub fn list_executed_transactions(
@@ -389,7 +389,6 @@ mod tests {
     use bonsaidb_core::schema::{
         Collection, CollectionMapReduce, SerializedCollection, View, ViewMapResult, ViewSchema,
     };
-    use bonsaidb_core::transaction::Operation;
     use serde::{Deserialize, Serialize};
 
     use super::*;

@@ -10,11 +10,12 @@ use bonsaidb_core::transaction::WriteToken;
 use bonsaidb_store::Pending;
 
 use crate::database::access::Access;
-use crate::guard::guarded;
+use crate::guard::seen;
+use crate::replication::Routed;
 use crate::{Database, Storage};
 
 impl Database {
-    pub(super) fn access(&self) -> Access<'_> {
+    pub(crate) fn access(&self) -> Access<'_> {
         Access {
             data: &self.data,
             session: self.session(),
@@ -42,7 +43,7 @@ impl Database {
         token: WriteToken,
         transaction: Transaction,
     ) -> Result<Vec<OperationResult>, Error> {
-        self.apply(&transaction, Some(&token))
+        self.apply(transaction, Some(&token))
     }
 
     /// Applies changes of documents and of keys, both or neither, as
@@ -59,7 +60,14 @@ impl Database {
         transaction: Transaction,
         keys: KeyTransaction,
     ) -> Result<Option<AppliedWithKeys>, Error> {
+        let routed = self.routed();
+        routed.iter().try_for_each(Routed::await_lease)?;
         Needs::TransactionWithKeys(&transaction, &keys).check(self.session(), &self.data.name)?;
+        if let Some(routed) = routed {
+            return routed
+                .with_token(Some(&token))
+                .apply_transaction_with_keys(transaction, keys);
+        }
         let access = self.access();
         Ok(access.apply_transaction_with_keys_once(&token, &transaction, &keys)?)
     }
@@ -67,11 +75,30 @@ impl Database {
     /// Applies a transaction: with a token once, however often it comes.
     pub(crate) fn apply(
         &self,
-        transaction: &Transaction,
+        transaction: Transaction,
         token: Option<&WriteToken>,
     ) -> Result<Vec<OperationResult>, Error> {
-        Needs::Transaction(transaction).check(self.session(), &self.data.name)?;
-        Ok(self.access().apply(transaction, token)?)
+        if let Some(routed) = self.routed() {
+            return self.apply_routed(&routed.with_token(token), transaction);
+        }
+        Needs::Transaction(&transaction).check(self.session(), &self.data.name)?;
+        match self.access().apply(&transaction, token) {
+            // The storage has become a cluster meanwhile.
+            Err(error) if error.is_displaced() && self.routed().is_some() => {
+                self.apply(transaction, token)
+            }
+            applied => Ok(applied?),
+        }
+    }
+
+    pub(crate) fn apply_routed(
+        &self,
+        routed: &Routed<'_>,
+        transaction: Transaction,
+    ) -> Result<Vec<OperationResult>, Error> {
+        routed.await_lease()?;
+        Needs::Transaction(&transaction).check(self.session(), &self.data.name)?;
+        routed.apply_transaction(transaction)
     }
 }
 
@@ -82,10 +109,63 @@ impl Database {
         &self,
         transaction: &Transaction,
         token: Option<&WriteToken>,
-    ) -> Result<Pending<Vec<OperationResult>, crate::Error>, Error> {
+    ) -> Result<Pending<Vec<OperationResult>, crate::Error>, crate::Error> {
         Needs::Transaction(transaction).check(self.session(), &self.data.name)?;
-        Ok(self.access().submit(transaction, token)?)
+        self.access().submit(transaction, token)
     }
+}
+
+/// Where an operation runs. `$check` is its guard; in a cluster, that is asked when the node has the permissions of now.
+macro_rules! route {
+    (apply_transaction, $name:ident, $this:ident, $check:expr, $pass:ident $transaction:ident) => {
+        $this.apply($transaction, None)
+    };
+    (apply_transaction_with_keys, $($rest:tt)*) => { route!(@write $($rest)*) };
+    (execute_key_transaction, $($rest:tt)*) => { route!(@write $($rest)*) };
+    (delete_docs_by_name, $($rest:tt)*) => { route!(@write $($rest)*) };
+    (execute_key_operation, $($rest:tt)*) => { route!(@key $($rest)*) };
+    (list_keys_in, $($rest:tt)*) => { route!(@key $($rest)*) };
+    // Reads, and compaction, which each node does for itself.
+    ($other:ident, $name:ident, $this:ident, $check:expr, $($pass:ident $argument:ident)*) => {{
+        if let Some(routed) = $this.routed_read() {
+            return routed.read(|here| here.$name($(Clone::clone(&$argument)),*));
+        }
+        $check?;
+        Ok($this.access().$name($($argument),*)?)
+    }};
+    (@write $name:ident, $this:ident, $check:expr, $($pass:ident $argument:ident)*) => {{
+        let routed = $this.routed();
+        routed.iter().try_for_each(Routed::await_lease)?;
+        $check?;
+        match routed {
+            Some(routed) => routed.$name($($argument),*),
+            None => Ok($this.access().$name($($argument),*)?),
+        }
+    }};
+    (@key $name:ident, $this:ident, $check:expr, $pass:ident $argument:ident) => {{
+        if let Some(routed) = $this.routed() {
+            return routed.$name(&$argument, || $check);
+        }
+        $check?;
+        Ok($this.access().$name($argument)?)
+    }};
+}
+
+/// The methods of one table, each with the guard of its row.
+macro_rules! routed {
+    ($({
+        $(#[$cfg:meta])* $name:ident $operation:ident [] (
+            $($argument:ident: $param:ty => $pass:ident $owned:ty as $seen:ty),*
+        ) -> $output:ty; $($needs:tt)*
+    })*) => {
+        $($(#[$cfg])* fn $name(&self, $($argument: $param),*) -> Result<$output, Error> {
+            route!($name, $name, self, {
+                $(#[allow(unused_variables)] let $argument: $seen = seen!($pass $argument);)*
+                let needs: Needs<'_> = $($needs)*;
+                needs.check(self.session(), &self.data.name)
+            }, $($pass $argument)*)
+        })*
+    };
 }
 
 /// Hands the rows of a table on; a macro cannot be called for the methods alone.
@@ -96,10 +176,7 @@ macro_rules! low_level {
                 Ok(Box::new(self.select_in_pages(selection)?))
             }
 
-            guarded! {
-                |this, needs| needs.check(this.session(), &this.data.name), this.access();
-                $($rows)*
-            }
+            routed! { $($rows)* }
         }
     };
 }
@@ -114,10 +191,7 @@ macro_rules! connection {
                 self.storage.clone()
             }
 
-            guarded! {
-                |this, needs| needs.check(this.session(), &this.data.name), this.access();
-                $($rows)*
-            }
+            routed! { $($rows)* }
         }
     };
 }
@@ -126,10 +200,7 @@ bonsaidb_core::__connection_operations!(connection);
 macro_rules! key_value {
     ($($rows:tt)*) => {
         impl KeyValue for Database {
-            guarded! {
-                |this, needs| needs.check(this.session(), &this.data.name), this.access();
-                $($rows)*
-            }
+            routed! { $($rows)* }
         }
     };
 }

@@ -6,7 +6,6 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, TryLockError, Weak};
 
 use bonsaidb_core as core;
-use bonsaidb_core::circulate::Relay;
 use bonsaidb_core::schema::{CollectionName, Schematic, ViewName};
 use bonsaidb_store::{self as store, Scope, TableId};
 
@@ -15,6 +14,8 @@ use crate::config::{
     CompactionProgress, Compression, IndexingProgress, KeyValuePersistence, ProgressListener,
     VerificationProgress,
 };
+use crate::database::relays::OpenRelay;
+use crate::database::replica::Observed;
 use crate::database::schema;
 use crate::description;
 #[cfg(feature = "async")]
@@ -75,12 +76,9 @@ pub(crate) struct Data {
     /// This, or what took its place.
     pub in_use: Arc<Mutex<Weak<Self>>>,
     /// Messages between programs.
-    pub relay: Relay,
+    pub relay: Arc<OpenRelay>,
     pub is_read_only: bool,
-    /// Whether another node led the database when it was opened.
-    is_following: bool,
-    /// How many writes of others there were then.
-    writes_of_others: u64,
+    pub(super) observed: Observed,
     changed_documents: AtomicU64,
     /// How reads of single documents go.
     #[cfg(feature = "async")]
@@ -89,19 +87,10 @@ pub(crate) struct Data {
     change_count: AtomicU64,
 }
 
-impl Drop for Data {
-    fn drop(&mut self) {
-        // Nothing can be published any more.
-        self.relay.close();
-    }
-}
-
 /// What an open database takes from its storage.
 pub(crate) struct DataOptions {
     pub key_writer: Arc<Jobs>,
-    pub subscriber_bytes: usize,
-    /// Where it is counted how many messages subscribers did not take.
-    pub messages_lost: Arc<AtomicU64>,
+    pub relay: Arc<OpenRelay>,
     pub key_value_persistence: KeyValuePersistence,
     pub jobs: Arc<Jobs>,
     pub parallelization: usize,
@@ -112,8 +101,6 @@ pub(crate) struct DataOptions {
     pub compaction: ProgressListener<CompactionProgress>,
     pub read_only: bool,
     pub compression: Option<Compression>,
-    pub commits: Arc<Commits>,
-    pub in_use: Arc<Mutex<Weak<Data>>>,
 }
 
 impl Data {
@@ -122,17 +109,20 @@ impl Data {
         schematic: Arc<Schematic>,
         store: store::Database,
         options: DataOptions,
+        outdated: Option<&Self>,
     ) -> Result<Self, Error> {
         recovery::refuse_unfinished(name, &store.snapshot()?)?;
         description::check_keys(name, &store.snapshot()?, &schematic)?;
-        let writes_of_others = store.writes_of_others();
-        let is_following = !options.read_only && !store.takes_writes();
-        if is_following {
-            // The node that leads has the tables made that all have in common.
-            update_own_tables(&store, &schematic)?;
-        } else if !options.read_only {
+        let is_replica = store.is_replicated() && !options.read_only;
+        if !is_replica && !options.read_only {
             update_tables(&store, &schematic)?;
             history::update(&store, options.keeps_history)?;
+        }
+        let observed = Observed::new(&store.snapshot()?, options.keeps_history);
+        if is_replica {
+            // Changes are noted before a view begins to rely on that: entries of the leader come meanwhile.
+            store.derive(|plan| documents::update(plan, &schematic, Scope::Node))?;
+            update_own_tables(&store, &schematic)?;
         }
         let snapshot = store.snapshot()?;
         let table = |name, scope| snapshot.find_table(name, scope).unwrap_or(ABSENT);
@@ -158,7 +148,10 @@ impl Data {
                 ))
             })
             .collect::<Result<BTreeMap<_, _>, Error>>()?;
-        let views = views::open_all(&snapshot, &schematic, &collections, view_states)?;
+        let mut views = views::open_all(&snapshot, &schematic, &collections, view_states)?;
+        if let Some(outdated) = outdated {
+            outdated.hand_over(&mut views);
+        }
         let strict = schematic
             .collections()
             .map(|name| {
@@ -189,12 +182,15 @@ impl Data {
             trimming: Mutex::default(),
             key_value,
             key_writer: options.key_writer,
-            commits: options.commits,
-            in_use: options.in_use,
-            relay: Relay::with_queue_bytes_max(options.subscriber_bytes, options.messages_lost),
+            commits: outdated
+                .map(|data| Arc::clone(&data.commits))
+                .unwrap_or_default(),
+            in_use: outdated
+                .map(|data| Arc::clone(&data.in_use))
+                .unwrap_or_default(),
+            relay: options.relay,
             is_read_only: options.read_only,
-            is_following,
-            writes_of_others,
+            observed,
             collections,
             views,
             strict,
@@ -204,15 +200,6 @@ impl Data {
             #[cfg(feature = "async")]
             pace: Pace::default(),
         })
-    }
-
-    /// Whether the database has to be opened anew: this node leads it by now, and may need other tables, or has keys in memory that others
-    /// have changed; or a copy took the place of its files.
-    pub fn is_outdated(&self) -> bool {
-        let has_others = || self.store.writes_of_others() != self.writes_of_others;
-        let is_leading = || self.store.takes_writes();
-        self.store.is_replicated()
-            && ((self.is_following || has_others()) && is_leading() || self.store.is_replaced())
     }
 
     pub fn collection(&self, name: &CollectionName) -> Result<&Collection, Error> {
@@ -230,6 +217,12 @@ impl Data {
             .get(name)
             .ok_or(Error::Core(core::Error::ViewNotFound))?;
         protection::check(&view.encryption_key)?;
+        if self.store.is_replicated() && !self.is_read_only && view.tables().is_err() {
+            let text = format!(
+                "the program of the leader lacks view `{name}`, or has another version of it"
+            );
+            return Err(core::Error::unavailable(text).into());
+        }
         Ok(view)
     }
 
@@ -307,6 +300,14 @@ impl Data {
 /// Creates the tables that a schema needs, and brings those of its views in line: first what is
 /// replicated, then what belongs to this node. Writes nothing where there is nothing to do.
 pub(crate) fn update_tables(store: &store::Database, schematic: &Schematic) -> Result<(), Error> {
+    update_replicated_tables(store, schematic)?;
+    update_own_tables(store, schematic)
+}
+
+pub(super) fn update_replicated_tables(
+    store: &store::Database,
+    schematic: &Schematic,
+) -> Result<(), Error> {
     let wanted = views::Wanted::all(schematic);
     store.transact(|plan| {
         let meta = plan.table(META_TABLE, Scope::Replicated)?;
@@ -323,7 +324,7 @@ pub(crate) fn update_tables(store: &store::Database, schematic: &Schematic) -> R
         description::update(plan, meta, schematic)?;
         views::update(plan, &wanted, Scope::Replicated)
     })?;
-    update_own_tables(store, schematic)
+    Ok(())
 }
 
 /// The same for the tables that belong to this node.

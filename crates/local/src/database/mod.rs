@@ -6,20 +6,26 @@ mod data;
 pub(crate) mod described;
 mod pages;
 mod pubsub;
+mod relays;
+mod replica;
 mod schema;
 mod trim;
 
 use std::fmt::{self, Debug};
 use std::sync::Arc;
 
+pub(crate) use access::DELETE_ATTEMPTS_MAX;
 use bonsaidb_core::connection::{HasSchema, HasSession, Session, StorageConnection};
+use bonsaidb_core::opaque::Opaque;
 use bonsaidb_core::permissions::Permissions;
 use bonsaidb_core::schema::{Schema, Schematic};
 pub(crate) use data::{Data, DataOptions, update_tables};
 pub use pubsub::Subscriber;
+pub(crate) use relays::{OpenRelay, Relays};
 pub(crate) use schema::stored_schema;
 
 use crate::config::{Builder, StorageConfiguration};
+use crate::replication::Routing;
 use crate::{Error, Storage};
 
 /// A connection to one database on this machine. Clones are handles to the same database.
@@ -52,8 +58,9 @@ use crate::{Error, Storage};
 /// ```
 #[derive(Clone)]
 pub struct Database {
-    pub(crate) data: Arc<Data>,
+    pub(crate) data: Opaque<Arc<Data>>,
     pub(crate) storage: Storage,
+    pub(crate) routing: Routing,
 }
 
 /// What every kind of database handle knows without waiting.
@@ -77,8 +84,12 @@ impl Database {
         Ok(storage.create_database::<DB>("default", true)?)
     }
 
-    pub(crate) const fn new(data: Arc<Data>, storage: Storage) -> Self {
-        Self { data, storage }
+    pub(crate) fn new(data: Arc<Data>, storage: Storage) -> Self {
+        Self {
+            data: Opaque::new(data),
+            storage,
+            routing: Routing::Usual,
+        }
     }
 
     /// Returns the definition of the database's schema.
@@ -94,8 +105,9 @@ impl Database {
             .storage
             .with_effective_permissions(effective_permissions)?;
         Some(Self {
-            data: Arc::clone(&self.data),
+            data: self.data.clone(),
             storage,
+            routing: self.routing.clone(),
         })
     }
 }

@@ -52,6 +52,10 @@ impl Database {
         limit: Option<u32>,
         collection: &CollectionName,
     ) -> Result<Pages<Vec<Header>>, core::Error> {
+        if let Some(routed) = self.routed_read() {
+            return routed
+                .read(|here| here.list_headers_in_pages(ids.clone(), order, limit, collection));
+        }
         let snapshot = self.begin_list(DocumentAction::ListHeaders, collection)?;
         let (mut list, collection) = (List::new(ids, order, limit), collection.clone());
         Ok(Pages::new(self.clone(), move |database, room| {
@@ -121,6 +125,9 @@ impl Database {
     ///
     /// Those of [`list_in_pages`](Self::list_in_pages) and [`query_in_pages`](Self::query_in_pages).
     pub fn select_in_pages(&self, selection: Selection) -> Result<Pages<Page>, core::Error> {
+        if let Some(routed) = self.routed_read() {
+            return routed.read(|here| here.select_in_pages(selection.clone()));
+        }
         match selection {
             Selection::Documents {
                 collection,

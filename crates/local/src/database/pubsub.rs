@@ -70,6 +70,28 @@ macro_rules! subscriber {
 }
 bonsaidb_core::__subscriber_operations!(subscriber);
 
+/// What publishers do once it is allowed.
+struct PublisherAccess<'a>(&'a Database);
+
+#[allow(clippy::unnecessary_wraps)] // as the table of operations says
+impl PublisherAccess<'_> {
+    fn publish_bytes(&self, topic: Vec<u8>, payload: Vec<u8>) -> Result<(), Error> {
+        match self.0.routed() {
+            Some(routed) => routed.publish(vec![topic], payload),
+            None => self.0.data.relay.publish_raw(topic, payload),
+        }
+        Ok(())
+    }
+
+    fn publish_bytes_to_all(&self, topics: Vec<Vec<u8>>, payload: Vec<u8>) -> Result<(), Error> {
+        match self.0.routed() {
+            Some(routed) => routed.publish(topics, payload),
+            None => self.0.data.relay.publish_raw_to_all(topics, payload),
+        }
+        Ok(())
+    }
+}
+
 macro_rules! publisher {
     ($($rows:tt)*) => {
         impl PubSub for Database {
@@ -89,7 +111,7 @@ macro_rules! publisher {
             }
 
             guarded! {
-                |this, needs| needs.check(this.session(), &this.data.name), this.access();
+                |this, needs| needs.check(this.session(), &this.data.name), PublisherAccess(this);
                 $($rows)*
             }
         }

@@ -38,8 +38,16 @@ impl Data {
             }
             self.trim_range(collection.changes, &[], &needed.row())?;
         }
-        for view in self.views.values() {
+        let is_replicated = self.store.is_replicated();
+        // The leader may not have all views of this program.
+        for view in self
+            .views()
+            .filter(|view| !is_replicated || view.tables().is_ok())
+        {
             view.trim_summary(self)?;
+        }
+        if is_replicated && !self.store.takes_writes() {
+            return Ok(()); // The leader trims what is replicated.
         }
         self.trim_transactions()?;
         self.trim_outcomes(kept::now_ms())?;
@@ -104,7 +112,8 @@ impl Data {
 
     /// Removes the history up to a transaction: a backup has it.
     pub fn trim_history(&self, last: u64) -> Result<(), Error> {
-        let Some(history) = self.history else {
+        let is_follower = self.store.is_replicated() && !self.store.takes_writes();
+        let Some(history) = self.history.filter(|_| !is_follower) else {
             return Ok(());
         };
         self.history_told_bytes.store(0, Ordering::Relaxed);

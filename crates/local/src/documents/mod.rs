@@ -15,7 +15,7 @@ mod writes;
 
 pub(crate) use packed::{push_revision, split_revision};
 pub(crate) use packing::Packing;
-pub(crate) use plan::{apply_with_keys, delete_all, submit};
+pub(crate) use plan::{apply_replicated, apply_with_keys, delete_all, refuse, submit};
 pub(crate) use read::{Documents, List, direction, lost};
 pub(crate) use tables::{
     ABSENT, Collection, META_TABLE, changes_name, collection_of, contents_name, greatest_id_key,

@@ -8,7 +8,9 @@
 //! inserted without one (length, varint ‖ id), and the revision counter of one that was updated or overwritten (varint).
 //! What operations on keys answered follows, in Pot.
 //!
-//! 1. The row is written by the transaction that it is about. So it is there exactly if that was applied.
+//! In a cluster, a repeated write that is refused has a row as well: all bits of the checksum are inverted, and the outcome is the error, in Pot.
+//!
+//! 1. The row is written by the transaction that it is about. So it is there exactly if that was decided.
 //! 2. A plan guards the row. Of two attempts at once one is planned again, and finds what the other has come to.
 
 use std::borrow::Cow;
@@ -82,7 +84,7 @@ impl<'t> Once<'t> {
                 let last = last.number;
                 return Err(Error::OutdatedWrite { slot, number, last });
             }
-            Ordering::Equal if self.checksum != last.checksum => {
+            Ordering::Equal if ![self.checksum, !self.checksum].contains(&last.checksum) => {
                 return Err(Error::ReusedWriteToken { slot, number });
             }
             Ordering::Equal => {}
@@ -92,6 +94,9 @@ impl<'t> Once<'t> {
             length => contents::read(plan, self.outcomes, &self.key, length)?.map(Cow::Owned),
         };
         let outcome = outcome.ok_or_else(damaged)?;
+        if last.checksum != self.checksum {
+            return Err(Error::Core(POT.deserialize(&outcome)?));
+        }
         let mut rest = &outcome[..];
         let documents = decode(self.operations, &mut rest).ok_or_else(damaged)?;
         let keys = match self.keys {
@@ -112,22 +117,36 @@ impl<'t> Once<'t> {
         if self.keys.is_some() {
             POT.serialize_into(&outputs, &mut outcome)?;
         }
+        self.put(plan, self.checksum, &outcome);
+        Ok(())
+    }
+
+    /// Has all attempts that come later fail with this error.
+    pub fn keep_refusal(
+        &self,
+        plan: &mut Plan<'_>,
+        error: &bonsaidb_core::Error,
+    ) -> Result<(), Error> {
+        self.put(plan, !self.checksum, &POT.serialize(error)?);
+        Ok(())
+    }
+
+    fn put(&self, plan: &mut Plan<'_>, checksum: u32, outcome: &[u8]) {
         let (here, apart) = if outcome.len() > contents::HERE_BYTES_MAX {
-            (&[][..], &outcome[..])
+            (&[][..], outcome)
         } else {
-            (&outcome[..], &[][..])
+            (outcome, &[][..])
         };
         let last = Last {
             number: self.token.number,
             planned_at_ms: kept::now_ms(),
-            checksum: self.checksum,
+            checksum,
             length: outcome.len(),
             here,
         };
         plan.put(self.outcomes, self.key.to_vec(), last.encode());
         let pieces = contents::split(apart);
         contents::replace(plan, self.outcomes, &self.key, self.apart_before, pieces);
-        Ok(())
     }
 }
 

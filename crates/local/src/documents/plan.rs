@@ -15,6 +15,7 @@ use crate::Error;
 use crate::database::Data;
 use crate::documents::once::Once;
 use crate::documents::writes::CollectionWrites;
+use crate::replication::Write;
 use crate::transactions::{COLLECTIONS_MAX, Record, history};
 use crate::views::Run;
 
@@ -92,20 +93,93 @@ pub(crate) fn apply_with_keys(
     token: Option<&WriteToken>,
 ) -> Result<Option<AppliedWithKeys>, Error> {
     let operations = &transaction.operations;
-    loop {
-        let applied = match token {
-            None => apply_operations_with_keys(data, operations, keys, None),
-            Some(token) => {
-                let mut once = Once::new(data.outcomes, token, operations, Some(keys));
-                apply_operations_with_keys(data, operations, keys, Some(&mut once))
-                    .or_else(|error| find_applied(data, &mut once, error)?.wait().map(Some))
-            }
-        };
-        match applied {
-            Err(error) if error.is_displaced() => {}
-            applied => return applied,
-        }
+    if data.store.is_replicated() {
+        return apply_with_planned_keys(data, operations, keys, token);
     }
+    let Some(token) = token else {
+        return apply_operations_with_keys(data, operations, keys, None);
+    };
+    let mut once = Once::new(data.outcomes, token, operations, Some(keys));
+    apply_operations_with_keys(data, operations, keys, Some(&mut once))
+        .or_else(|error| find_applied(data, &mut once, error)?.wait().map(Some))
+}
+
+/// Applies a write on the leader of a replicated database.
+pub(crate) fn apply_replicated(
+    data: &Arc<Data>,
+    write: &Write,
+) -> Result<Option<AppliedWithKeys>, Error> {
+    if let Some(keys) = &write.keys {
+        return apply_with_keys(data, &write.documents, keys, Some(&write.token));
+    }
+    let documents = submit(data, &write.documents, Some(&write.token))?.wait()?;
+    Ok(Some(AppliedWithKeys {
+        documents,
+        keys: Vec::new(),
+    }))
+}
+
+/// Records that a write is refused, with an error or because a condition does not hold, unless another attempt has decided it. Returns
+/// what counts.
+pub(crate) fn refuse(
+    data: &Data,
+    write: &Write,
+    error: Option<core::Error>,
+) -> Result<Option<AppliedWithKeys>, Error> {
+    let error = error.unwrap_or_else(unmet);
+    let mut once = Once::new(
+        data.outcomes,
+        &write.token,
+        &write.documents.operations,
+        write.keys.as_ref(),
+    );
+    let decided = data.store.transact(|plan| match once.find(plan)? {
+        Some(applied) => Ok(Some(applied)),
+        None => once.keep_refusal(plan, &error).map(|()| None),
+    });
+    unless_unmet(decided.and_then(|(applied, _)| applied.ok_or(error.into())))
+}
+
+const UNMET: &str = "a condition does not hold";
+
+/// Ends a plan whose keys do not have the values that it asks for.
+fn unmet() -> core::Error {
+    core::Error::other("key-value", UNMET)
+}
+
+fn unless_unmet<T>(applied: Result<T, Error>) -> Result<Option<T>, Error> {
+    match applied {
+        Err(Error::Core(core::Error::Other { error, .. })) if error == UNMET => Ok(None),
+        applied => applied.map(Some),
+    }
+}
+
+/// Where keys are not kept in memory, they are planned like documents.
+fn apply_with_planned_keys(
+    data: &Arc<Data>,
+    operations: &[Operation],
+    keys: &KeyTransaction,
+    token: Option<&WriteToken>,
+) -> Result<Option<AppliedWithKeys>, Error> {
+    let mut once = token.map(|token| Once::new(data.outcomes, token, operations, Some(keys)));
+    let mut writes = Writes::new(data);
+    let steps = writes.prepare(operations)?;
+    let pending = writes.submit(mends(operations), |writes, plan| {
+        if let Some(Some(applied)) = once.as_mut().map(|once| once.find(plan)).transpose()? {
+            return Ok(applied);
+        }
+        let documents = writes.plan(plan, &steps, operations)?;
+        if !operations.is_empty() {
+            writes.finish(plan);
+        }
+        let keys = data.key_value.plan(plan, data, keys)?.ok_or_else(unmet)?;
+        writes.changed += keys.len() as u64;
+        if let Some(once) = &once {
+            once.keep(plan, &documents, &keys)?;
+        }
+        Ok(AppliedWithKeys { documents, keys })
+    })?;
+    unless_unmet(pending.wait())
 }
 
 fn apply_operations_with_keys(
@@ -133,7 +207,7 @@ fn apply_operations_with_keys(
         let executed = claims.execute(data, keys)?;
         holds = executed.is_some();
         let Some((keys, changes)) = executed else {
-            return Err(core::Error::other("key-value", "a condition does not hold").into());
+            return Err(unmet().into());
         };
         if let Some(once) = &once {
             once.keep(plan, &documents, &keys)?;

@@ -82,7 +82,7 @@ impl Database {
         let inspection = Inspection {
             storage: self.storage.clone(),
             name: self.name().to_owned(),
-            snapshot: self.data.store.snapshot()?,
+            snapshot: self.here()?.data.store.snapshot()?,
         };
         inspection.unreadable_documents()
     }

@@ -25,6 +25,11 @@ impl Database {
         };
         let action = DatabaseAction::KeyValue(KeyValueAction::ExecuteOperation);
         Needs::action(action, Resource::Key(&operation)).check(self.session(), self.name())?;
+        if self.data.store.is_replicated() {
+            let data = self.here()?.data;
+            let entry = data.key_value.committed(&data, &operation)?;
+            return Ok(entry.and_then(|entry| entry.expiration));
+        }
         let key = row_key(&operation)?;
         let (mut memory, slot) = self.data.key_value.with_entry(&self.data, &key)?;
         Ok(memory.get(slot).and_then(|entry| entry.expiration))

@@ -7,6 +7,7 @@ mod command;
 mod entry;
 mod expiring;
 mod memory;
+mod replicated;
 mod store;
 mod together;
 mod verify;

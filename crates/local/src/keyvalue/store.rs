@@ -27,6 +27,12 @@ pub(crate) const KEYS_TABLE: &str = "keys";
 /// big-endian ‖ key of the entry -> nothing.
 pub(crate) const EXPIRATIONS_TABLE: &str = "expirations";
 
+/// Stands for an entry that cannot be read, where a command does not look at it.
+pub(super) const DAMAGED: Entry = Entry {
+    value: Value::Numeric(Numeric::UnsignedInteger(0)),
+    expiration: None,
+};
+
 /// The key-value store of one database.
 #[derive(Debug)]
 pub(crate) struct KeyValueStore {
@@ -89,11 +95,6 @@ impl KeyValueStore {
         };
         if !matches!(operation.command, Command::Get { delete: false }) {
             self.make_way(data)?;
-        } else if data.store.is_replicated() && !data.store.takes_writes() {
-            // What is in memory may have been changed by the node that leads.
-            let stored = self.read(data, key)?;
-            let stored = stored.filter(|stored| !stored.has_expired(now()));
-            return Ok(command::execute(stored.as_ref(), operation.command)?.0);
         }
         let (mut memory, slot) = match self.with_entry(data, key) {
             Err(error)
@@ -123,17 +124,12 @@ impl KeyValueStore {
         }
         memory.change(slot, after);
         self.changed(data, memory);
-        self.wait_for_others(data)?;
         Ok(output)
     }
 
     /// Executes an unconditional command on a key whose entry is damaged.
     fn replace(&self, data: &Arc<Data>, key: &[u8], command: Command) -> Result<Output, Error> {
-        let damaged = Entry {
-            value: Value::Numeric(Numeric::UnsignedInteger(0)),
-            expiration: None,
-        };
-        let (output, change) = command::execute(Some(&damaged), command)?;
+        let (output, change) = command::execute(Some(&DAMAGED), command)?;
         if !self.is_writable(data) {
             return Err(store::Error::ReadOnly.into());
         }
@@ -145,19 +141,7 @@ impl KeyValueStore {
         };
         memory.change(slot, after);
         self.changed(data, memory);
-        self.wait_for_others(data)?;
         Ok(output)
-    }
-
-    /// What is answered in a cluster is on the disks of others as well, whatever the configuration says.
-    fn wait_for_others(&self, data: &Arc<Data>) -> Result<(), Error> {
-        while data.store.is_replicated() {
-            match self.write_all(data) {
-                Err(error) if error.is_displaced() => {}
-                written => return written,
-            }
-        }
-        Ok(())
     }
 
     pub(super) fn is_writable(&self, data: &Data) -> bool {
@@ -167,6 +151,11 @@ impl KeyValueStore {
     /// Writes what has changed if that takes too much memory, or if the last write has failed. When it fails, nothing
     /// more can be changed: what is answered should not be lost for a reason that is known.
     pub(super) fn make_way(&self, data: &Arc<Data>) -> Result<(), Error> {
+        if data.store.is_replicated() && !data.is_read_only {
+            // Its node does not run. A change in memory would never be written.
+            let database = data.name.clone();
+            return Err(store::Error::NotLeading { database }.into());
+        }
         if self.memory.lock().has_to_be_written() {
             self.write_all(data)?;
         }
@@ -183,7 +172,10 @@ impl KeyValueStore {
     /// Returns what receives something when entries have changed, or the database is gone. What is read after this call
     /// has all changes that it does not tell of.
     #[cfg(feature = "async")]
-    pub fn next_change(&self) -> flume::Receiver<()> {
+    pub fn next_change(&self, data: &Data) -> flume::Receiver<()> {
+        if data.store.is_replicated() {
+            return data.commits.next();
+        }
         let next = self.changes.next();
         if self.memory.lock().is_closed {
             self.changes.notify();
@@ -278,7 +270,7 @@ impl KeyValueStore {
         }
     }
 
-    fn read(&self, data: &Data, key: &[u8]) -> Result<Option<Entry>, Error> {
+    pub(super) fn read(&self, data: &Data, key: &[u8]) -> Result<Option<Entry>, Error> {
         if self.keys == ABSENT {
             return Ok(None);
         }
@@ -288,6 +280,16 @@ impl KeyValueStore {
 
     /// Lists keys in the order of their bytes.
     pub fn list(&self, data: &Data, range: &KeyRange) -> Result<Vec<String>, Error> {
+        self.list_at(data, range, now())
+    }
+
+    /// Lists the keys that have not expired at some time.
+    pub fn list_at(
+        &self,
+        data: &Data,
+        range: &KeyRange,
+        now: Timestamp,
+    ) -> Result<Vec<String>, Error> {
         let row = |key| row_key_of(range.namespace.as_deref(), key);
         let (prefix, after) = (row(&range.prefix)?, range.after.as_deref().map(row));
         let after = after.transpose()?.filter(|after| *after >= prefix);
@@ -299,7 +301,6 @@ impl KeyValueStore {
         if limit == 0 {
             return Ok(keys);
         }
-        let now = now();
         let is_present = |entry: &Entry| (!entry.has_expired(now)).then_some(());
         let moment = self.moment(data, is_listed, is_present)?;
         let is_stored = |_: &[u8], value: &[u8]| {

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use bonsaidb_core::keyvalue::{KeyTransaction, Output, Value};
+use bonsaidb_core::keyvalue::{KeyTransaction, Output, Timestamp, Value};
 use bonsaidb_store as store;
 
 use super::command::{self, Change};
@@ -60,12 +60,7 @@ impl KeyValueStore {
 
     /// Claims all keys of a transaction.
     pub fn claim(&self, data: &Data, transaction: &KeyTransaction) -> Result<Claims<'_>, Error> {
-        let conditions = transaction.conditions.iter();
-        let conditions = conditions.map(|one| row_key_of(one.namespace.as_deref(), &one.key));
-        let keys = conditions.chain(transaction.operations.iter().map(row_key));
-        let mut keys = keys.collect::<Result<Vec<_>, _>>()?;
-        keys.sort_unstable();
-        keys.dedup();
+        let keys = row_keys(transaction)?;
         let mut claims = Claims {
             store: self,
             entries: Changes::new(),
@@ -87,39 +82,61 @@ impl Claims<'_> {
         data: &Data,
         transaction: &KeyTransaction,
     ) -> Result<Option<(Vec<Output>, Changes)>, Error> {
-        let now = now();
-        let mut changes = Changes::new();
-        let current = |changes: &Changes, key: &[u8]| -> Option<Entry> {
-            let entry = changes.get(key).or_else(|| self.entries.get(key));
-            let entry = entry.and_then(Option::as_ref);
-            entry.filter(|entry| !entry.has_expired(now)).cloned()
+        let Some((outputs, changes)) = evaluate(&self.entries, transaction, now())? else {
+            return Ok(None);
         };
-        for condition in &transaction.conditions {
-            let key = row_key_of(condition.namespace.as_deref(), &condition.key)?;
-            let value: Option<Value> = current(&changes, &key).map(|entry| entry.value);
-            if value != condition.value {
-                return Ok(None);
-            }
-        }
-        let mut outputs = Vec::with_capacity(transaction.operations.len());
-        for operation in &transaction.operations {
-            let key = row_key(operation)?;
-            let before = current(&changes, &key);
-            let (output, change) = command::execute(before.as_ref(), operation.command.clone())?;
-            outputs.push(output);
-            match change {
-                Change::None => {}
-                Change::Remove => _ = changes.insert(Key::from(key), None),
-                Change::Put(entry) => _ = changes.insert(Key::from(key), Some(entry)),
-            }
-        }
-        let bytes = changes.values().flatten().map(Entry::bytes).sum::<usize>();
-        if bytes > VALUE_BYTES_MAX {
-            return Err(Error::ValueTooLong { bytes });
-        }
         if !changes.is_empty() && !self.store.is_writable(data) {
             return Err(store::Error::ReadOnly.into());
         }
         Ok(Some((outputs, changes)))
     }
+}
+
+/// The rows of all keys of a transaction, in their order.
+pub(super) fn row_keys(transaction: &KeyTransaction) -> Result<Vec<Vec<u8>>, Error> {
+    let conditions = transaction.conditions.iter();
+    let conditions = conditions.map(|one| row_key_of(one.namespace.as_deref(), &one.key));
+    let keys = conditions.chain(transaction.operations.iter().map(row_key));
+    let mut keys = keys.collect::<Result<Vec<_>, _>>()?;
+    keys.sort_unstable();
+    keys.dedup();
+    Ok(keys)
+}
+
+/// Finds what a transaction answers and changes, given the entries of its keys. `None` if a condition does not hold.
+pub(super) fn evaluate(
+    entries: &Changes,
+    transaction: &KeyTransaction,
+    now: Timestamp,
+) -> Result<Option<(Vec<Output>, Changes)>, Error> {
+    let mut changes = Changes::new();
+    let current = |changes: &Changes, key: &[u8]| -> Option<Entry> {
+        let entry = changes.get(key).or_else(|| entries.get(key));
+        let entry = entry.and_then(Option::as_ref);
+        entry.filter(|entry| !entry.has_expired(now)).cloned()
+    };
+    for condition in &transaction.conditions {
+        let key = row_key_of(condition.namespace.as_deref(), &condition.key)?;
+        let value: Option<Value> = current(&changes, &key).map(|entry| entry.value);
+        if value != condition.value {
+            return Ok(None);
+        }
+    }
+    let mut outputs = Vec::with_capacity(transaction.operations.len());
+    for operation in &transaction.operations {
+        let key = row_key(operation)?;
+        let before = current(&changes, &key);
+        let (output, change) = command::execute(before.as_ref(), operation.command.clone())?;
+        outputs.push(output);
+        match change {
+            Change::None => {}
+            Change::Remove => _ = changes.insert(Key::from(key), None),
+            Change::Put(entry) => _ = changes.insert(Key::from(key), Some(entry)),
+        }
+    }
+    let bytes = changes.values().flatten().map(Entry::bytes).sum::<usize>();
+    if bytes > VALUE_BYTES_MAX {
+        return Err(Error::ValueTooLong { bytes });
+    }
+    Ok(Some((outputs, changes)))
 }

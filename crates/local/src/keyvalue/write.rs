@@ -5,10 +5,10 @@ use std::sync::{Arc, MutexGuard};
 use std::time::{Duration, Instant};
 
 use bonsaidb_core::keyvalue::Timestamp;
-use bonsaidb_store::{Direction, Plan, Read};
+use bonsaidb_store::{Direction, Plan, Read, Snapshot};
 
 use super::entry::{Entry, decode_time, encode_time};
-use super::memory::{Batch, BatchEntry, CLEAN_BYTES_MAX, Changes, STEP};
+use super::memory::{Batch, CLEAN_BYTES_MAX, Changes, STEP};
 use super::store::{KeyValueStore, damaged, now};
 use crate::Error;
 use crate::changeset::{Changeset, KEYS, key_of};
@@ -25,6 +25,14 @@ const CLOCK_INTERVAL: Duration = Duration::from_secs(600);
 
 /// When an entry expires as it is stored, and its key.
 type ExpirationRow = (Timestamp, Vec<u8>);
+
+/// What is to be stored under a key.
+pub(super) struct Row<'r> {
+    pub key: &'r [u8],
+    pub entry: Option<&'r Entry>,
+    /// When the entry expires that is stored until then.
+    pub stored_expiration: Option<Timestamp>,
+}
 
 /// Entries that are part of a plan. Operations go on meanwhile, but no other write begins.
 pub(crate) struct PlannedBatch<'a> {
@@ -111,25 +119,32 @@ impl KeyValueStore {
             _planning: planning,
         };
         if let Some(taken) = &planned.taken {
-            self.plan_entries(plan, data, &taken.batch.entries)?;
+            let rows = taken.batch.entries.iter().map(|one| Row {
+                key: &one.key,
+                entry: one.entry.as_ref(),
+                stored_expiration: one.stored_expiration,
+            });
+            self.plan_entries(plan, data, rows)?;
         }
         Ok(planned)
     }
 
-    fn plan_entries(
+    pub(super) fn plan_entries<'r>(
         &self,
         plan: &mut Plan<'_>,
         data: &Data,
-        entries: &[BatchEntry],
+        rows: impl Iterator<Item = Row<'r>>,
     ) -> Result<(), Error> {
         let mut record = KeyRecord::default();
         let mut former = Changeset::default();
-        for written in entries {
+        let mut is_any = false;
+        for written in rows {
+            is_any = true;
             if data.history.is_some() {
-                self.note_former(plan, &written.key, &mut former)?;
+                self.note_former(plan, written.key, &mut former)?;
             }
-            let row = |time| expiration_row(time, &written.key);
-            let expiration = written.entry.as_ref().and_then(|entry| entry.expiration);
+            let row = |time| expiration_row(time, written.key);
+            let expiration = written.entry.and_then(|entry| entry.expiration);
             if written.stored_expiration != expiration {
                 if let Some(before) = written.stored_expiration {
                     plan.delete(self.expirations, row(before));
@@ -138,7 +153,7 @@ impl KeyValueStore {
                     plan.put(self.expirations, row(after), Vec::new());
                 }
             }
-            match &written.entry {
+            match written.entry {
                 Some(entry) => {
                     plan.put(
                         self.keys,
@@ -148,9 +163,9 @@ impl KeyValueStore {
                 }
                 None => plan.delete(self.keys, written.key.to_vec()),
             }
-            record.push(&written.key, written.entry.is_none());
+            record.push(written.key, written.entry.is_none());
         }
-        if !entries.is_empty() {
+        if is_any {
             record.append_to(plan, data.transactions);
             if let Some(history) = data.history {
                 history::append(plan, history, &former.bytes);
@@ -233,12 +248,12 @@ impl KeyValueStore {
 
     /// Removes entries that have expired. Returns when the next one does.
     fn expire(&self, data: &Arc<Data>) -> Result<Option<Instant>, Error> {
-        if !self.is_writable(data) {
+        if !self.is_writable(data) || data.store.is_replicated() {
             return Ok(None);
         }
         loop {
             let now = now();
-            let (rows, next) = self.expired(data, now)?;
+            let (rows, next) = self.expired(&data.store.snapshot()?, now)?;
             let is_last = rows.len() < EXPIRED_ROWS;
             let mut orphans = Vec::new();
             for (time, key) in rows {
@@ -261,12 +276,11 @@ impl KeyValueStore {
     }
 
     /// The first rows of the expirations that are over, and the time of the row after them.
-    fn expired(
+    pub(super) fn expired(
         &self,
-        data: &Data,
+        snapshot: &Snapshot,
         now: Timestamp,
     ) -> Result<(Vec<ExpirationRow>, Option<Timestamp>), Error> {
-        let snapshot = data.store.snapshot()?;
         let all = (Bound::Unbounded, Bound::Unbounded);
         let mut rows = snapshot.range(self.expirations, all, Direction::Ascending)?;
         let (mut expired, mut next) = (Vec::new(), None);

@@ -26,13 +26,19 @@ impl Access<'_> {
         self.storage.check_database_name(name)?;
         let shared = &self.storage.shared;
         let schematic = shared.schema(&schema)?;
-        let created = name != ADMIN_DATABASE_NAME
-            && shared.create(
-                name,
-                &schematic,
-                || self.storage.is_listed(name),
-                || self.storage.list(name, schema),
-            )?;
+        let is_listed = || self.storage.is_listed(name);
+        let created = match self.storage.cluster() {
+            _ if name == ADMIN_DATABASE_NAME => false,
+            Some(_) if is_listed()? => false,
+            Some(cluster) => {
+                shared.store.database_exists(name)?; // Fails for a name that no folder can have.
+                let origin = cluster.origin(false, shared.protection.is_for(&schematic))?;
+                self.storage.list_in_cluster(name, schema, origin)?
+            }
+            None => shared.create(name, &schematic, is_listed, || {
+                self.storage.list(name, schema)
+            })?,
+        };
         if created || only_if_needed {
             Ok(())
         } else {
@@ -45,6 +51,9 @@ impl Access<'_> {
             return Err(core::Error::InvalidDatabaseName(name.to_owned()).into());
         }
         let storage = self.storage;
+        if storage.cluster().is_some() {
+            return storage.unlist_in_cluster(name);
+        }
         let is_listed = || storage.is_listed(name);
         storage
             .shared
@@ -131,7 +140,9 @@ impl Storage {
 }
 
 /// What else is, or is going to be, in the folder of a storage.
-const RESERVED_NAMES: [&str; 8] = [
+const RESERVED_NAMES: [&str; 10] = [
+    "_cluster",
+    "_lost",
     "cluster-node",
     "storage-id",
     "server-id",

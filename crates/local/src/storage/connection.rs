@@ -30,6 +30,7 @@ macro_rules! storage {
                 &self,
                 identity: IdentityReference<'_>,
             ) -> Result<Self::Authenticated, Error> {
+                self.try_lease()?;
                 self.session_of(&identity)
             }
 
@@ -42,7 +43,7 @@ macro_rules! storage {
                 Ok(self.finish_login(step.wait()?)?)
             }
 
-            guarded! { |this, needs| this.check_needs(needs), Access { storage: this }; $($rows)* }
+            guarded! { |this, needs| this.await_lease_for(&needs).and_then(|()| this.check_needs(needs)), Access { storage: this }; $($rows)* }
         }
     };
 }
@@ -51,6 +52,7 @@ bonsaidb_core::__storage_operations!(storage);
 impl Storage {
     /// The database `name`, which must have the schema `wanted`.
     pub(crate) fn opened(&self, name: &str, wanted: &SchemaName) -> Result<Database, Error> {
+        self.try_lease()?;
         if name == ADMIN_DATABASE_NAME {
             expect_schema(name, wanted, &self.shared.admin().schematic.name)?;
             return Ok(self.admin());
@@ -77,6 +79,12 @@ impl Storage {
 
     /// The database `name`, whatever its schema.
     pub(crate) fn named(&self, name: &str) -> Result<Database, crate::Error> {
+        self.try_lease()?;
+        self.named_here(name)
+    }
+
+    /// The same by the list that this node has.
+    pub(crate) fn named_here(&self, name: &str) -> Result<Database, crate::Error> {
         if name == ADMIN_DATABASE_NAME {
             return Ok(self.admin());
         }

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use bonsaidb_core::schema::SchemaName;
 
 use crate::database::{Data, update_tables};
+use crate::replication::{Call, deadline};
 use crate::storage::found;
 use crate::storage::shared::Place;
 use crate::sync::lock;
@@ -72,13 +73,29 @@ impl<'a> Filled<'a> {
     }
 
     fn finish(mut self) -> Result<(), Error> {
-        let _slot = lock(&self.place.slot);
+        let slot = lock(&self.place.slot);
         self.data.key_value.close(&self.data)?;
         // A crash after this leaves a whole database, which `Storage::recover` puts on the list.
         found::note_unfinished(&self.data.store, false)?;
         let schema = self.data.schematic.name.clone();
-        let id = self.storage.list(&self.data.name, schema)?;
-        self.storage.shared.listed(&self.data.name, id)?;
+        let name = &self.data.name;
+        if let Some(cluster) = self.storage.cluster() {
+            let origin = cluster.origin(true, self.data.store.is_encrypted())?;
+            // It may get on the list even if that fails. The node takes it from here, or sets it aside.
+            self.is_finished = true;
+            drop(slot);
+            if !self.storage.list_in_cluster(name, schema, origin)? {
+                return Err(bonsaidb_core::Error::DatabaseNameAlreadyTaken(name.clone()).into());
+            }
+            // Until a quorum has a copy, however long that takes.
+            loop {
+                match cluster.catch_up(name, &Call::current(), deadline()) {
+                    Err(error) if error.is_unavailable() && cluster.has_lease() => {}
+                    copied => return Ok(copied?),
+                }
+            }
+        }
+        self.storage.list(name, schema)?;
         self.is_finished = true;
         Ok(())
     }
@@ -88,7 +105,8 @@ impl Drop for Filled<'_> {
     fn drop(&mut self) {
         let shared = &self.storage.shared;
         let _slot = lock(&self.place.slot);
-        if !self.is_finished {
+        // In a cluster, another node may have created a database of the name meanwhile, whose replica is in this place.
+        if !self.is_finished && !self.data.store.is_replicated() {
             if let Err(error) = shared.store.delete_database(&self.data.name) {
                 tracing::warn!(db.namespace = %self.data.name, %error, "an unfinished database stays");
             }

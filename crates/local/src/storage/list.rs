@@ -34,11 +34,11 @@ impl Storage {
         (self.shared.schema(schema).ok(), &self.shared.verification)
     }
 
-    /// Puts a database on the list. Returns its id there, which no other database ever had.
-    pub(super) fn list(&self, name: &str, schema: SchemaName) -> Result<u64, Error> {
+    /// Puts a database on the list.
+    pub(super) fn list(&self, name: &str, schema: SchemaName) -> Result<(), Error> {
         let name = name.to_owned();
-        let listed = admin::Database { name, schema }.push_into(&self.internal_admin())?;
-        Ok(listed.header.id)
+        admin::Database { name, schema }.push_into(&self.internal_admin())?;
+        Ok(())
     }
 
     /// Takes a database off the list.

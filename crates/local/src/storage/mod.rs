@@ -26,6 +26,7 @@ pub(crate) use access::is_database_name;
 use bonsaidb_core as core;
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_core::connection::{HasSession, Session, SessionAuthentication};
+use bonsaidb_core::opaque::Opaque;
 use bonsaidb_core::permissions::Permissions;
 use bonsaidb_core::schema::{Schema, SchemaName, Schematic};
 use bonsaidb_store::Store;
@@ -34,14 +35,14 @@ pub use id::StorageId;
 
 use crate::backup::{Turn, resolved};
 use crate::config::{BackupProgress, ProgressReporter, StorageConfiguration};
-use crate::database::Data;
+use crate::database::{Data, Relays};
 #[cfg(feature = "async")]
 use crate::dispatch::Committers;
+use crate::replication::{Cluster, Routing, Tokens};
 use crate::statistics::Counters;
 pub(crate) use crate::storage::opening::Opening;
 pub(crate) use crate::storage::sessions::Acting;
 use crate::storage::sessions::SessionHandle;
-pub(crate) use crate::storage::shared::OnListed;
 use crate::storage::shared::Shared;
 use crate::{Database, Error};
 
@@ -82,8 +83,8 @@ use crate::{Database, Error};
 #[derive(Clone)]
 #[must_use]
 pub struct Storage {
-    shared: Arc<Shared>,
-    session: Option<Arc<SessionHandle>>,
+    shared: Opaque<Arc<Shared>>,
+    session: Option<Opaque<SessionHandle>>,
 }
 
 /// What every kind of storage handle can do without waiting.
@@ -133,7 +134,7 @@ impl Storage {
 
     fn open_with(configuration: StorageConfiguration, may_lack_list: bool) -> Result<Self, Error> {
         let storage = Self {
-            shared: Shared::open(configuration, may_lack_list)?,
+            shared: Opaque::new(Shared::open(configuration, may_lack_list)?),
             session: None,
         };
         if !storage.is_read_only() {
@@ -191,8 +192,8 @@ impl Storage {
 
     fn for_session(&self, session: SessionHandle) -> Self {
         Self {
-            shared: Arc::clone(&self.shared),
-            session: Some(Arc::new(session)),
+            shared: self.shared.clone(),
+            session: Some(Opaque::new(session)),
         }
     }
 
@@ -203,7 +204,7 @@ impl Storage {
 
     fn of(shared: &Arc<Shared>) -> Self {
         Self {
-            shared: Arc::clone(shared),
+            shared: Opaque::new(Arc::clone(shared)),
             session: None,
         }
     }
@@ -249,16 +250,32 @@ impl Storage {
         &self.shared.counters
     }
 
-    pub(crate) fn delete_replica_of(
-        &self,
-        name: &str,
-        is_the_one: impl FnOnce() -> Result<bool, bonsaidb_store::Error>,
-    ) -> Result<(), Error> {
-        self.shared.delete_replica(name, is_the_one)
+    /// Deletes what this node has of a database, whatever the list says.
+    ///
+    /// # Errors
+    ///
+    /// Those of writing.
+    #[doc(hidden)]
+    pub fn delete_replica(&self, name: &str) -> Result<(), Error> {
+        self.shared.delete(name, || Ok(true), || Ok(()))
     }
 
-    pub(crate) fn set_on_listed(&self, on_listed: OnListed) {
-        let _ = self.shared.on_listed.set(on_listed);
+    /// Makes this storage a node of a cluster, for as long as that is there.
+    #[doc(hidden)]
+    pub fn set_cluster(&self, cluster: std::sync::Weak<dyn Cluster>) {
+        *crate::sync::lock(&self.shared.cluster) = Some(cluster);
+    }
+
+    pub(crate) fn cluster(&self) -> Option<Arc<dyn Cluster>> {
+        self.shared.cluster()
+    }
+
+    pub(crate) fn tokens(&self) -> &Tokens {
+        &self.shared.tokens
+    }
+
+    pub(crate) fn relays(&self) -> &Relays {
+        &self.shared.relays
     }
 
     /// What the files of the databases are written by.
@@ -282,8 +299,12 @@ impl Storage {
     }
 
     /// The administration database, for what the storage itself does.
-    fn internal_admin(&self) -> Database {
-        Database::new(self.shared.admin(), self.unrestricted())
+    pub(crate) fn internal_admin(&self) -> Database {
+        Database {
+            data: Opaque::new(self.shared.admin()),
+            storage: self.unrestricted(),
+            routing: Routing::Here,
+        }
     }
 }
 

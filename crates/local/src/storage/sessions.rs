@@ -233,7 +233,7 @@ impl SessionHandle {
         let listener = Arc::new(Listener {
             acting: Arc::clone(&self.acting),
             database: data.name.clone(),
-            relay: data.relay.clone(),
+            relay: Relay::clone(&data.relay),
             subscriber,
         });
         if self.acting.source.is_some() {

@@ -3,10 +3,11 @@
 use std::collections::{HashMap, HashSet};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock, Weak};
 
 use bonsaidb_core as core;
 use bonsaidb_core::admin::{ADMIN_DATABASE_NAME, Admin};
+use bonsaidb_core::circulate::Relay;
 use bonsaidb_core::permissions::Permissions;
 use bonsaidb_core::schema::{Schema, SchemaName, Schematic};
 use bonsaidb_store::{self as store, Store};
@@ -16,13 +17,14 @@ use crate::config::{
     BackupProgress, CompactionProgress, Compression, IndexingProgress, KeyValuePersistence,
     ProgressListener, StorageConfiguration, Tasks, VerificationProgress,
 };
-use crate::database::{Data, DataOptions, described, update_tables};
+use crate::database::{Data, DataOptions, OpenRelay, Relays, described, update_tables};
 #[cfg(feature = "async")]
 use crate::dispatch::Committers;
 use crate::jobs::Jobs;
 #[cfg(feature = "password-hashing")]
 use crate::passwords::Passwords;
 use crate::protection::Protection;
+use crate::replication::{Cluster, Tokens};
 use crate::statistics::Counters;
 use crate::storage::StorageId;
 #[cfg(feature = "async")]
@@ -74,17 +76,16 @@ pub(super) struct Shared {
     admin_anew: Mutex<Option<Arc<Data>>>,
     /// How often that has happened.
     admin_changes: AtomicU64,
-    /// Has new databases replicated.
-    pub on_listed: OnceLock<OnListed>,
+    /// The other nodes, while this storage is one of a cluster that runs.
+    pub cluster: Mutex<Option<Weak<dyn Cluster>>>,
+    pub tokens: Tokens,
+    pub relays: Relays,
     #[cfg(feature = "async")]
     pub committers: Committers,
     /// Dropped last, when another thread is to close the storage: that waits until it has the last handle.
     #[cfg(feature = "async")]
     alive: Option<std::sync::mpsc::Sender<()>>,
 }
-
-/// Told of each new database and its id.
-pub(crate) type OnListed = Box<dyn Fn(&str, u64) -> Result<(), Error> + Send + Sync>;
 
 /// The place of one database, locked while it is opened, created or deleted.
 pub(super) type Slot = Mutex<Option<Arc<Data>>>;
@@ -152,7 +153,9 @@ impl Shared {
             admin: OnceLock::new(),
             admin_anew: Mutex::default(),
             admin_changes: AtomicU64::new(0),
-            on_listed: OnceLock::new(),
+            cluster: Mutex::default(),
+            tokens: Tokens::default(),
+            relays: Relays::default(),
             #[cfg(feature = "async")]
             committers: Committers::default(),
             #[cfg(feature = "async")]
@@ -222,7 +225,7 @@ impl Shared {
         lock(&self.schemas).values().cloned().collect()
     }
 
-    /// The administration database. It is opened with the storage, and in a cluster again when this node begins to lead it, or has got a copy.
+    /// The administration database. It is opened with the storage, and in a cluster again when it is outdated.
     pub fn admin(&self) -> Arc<Data> {
         let first = self.first_admin();
         if !first.is_outdated() {
@@ -237,6 +240,7 @@ impl Shared {
             Ok(data) => {
                 self.admin_changes.fetch_add(1, Ordering::Relaxed);
                 *anew = Some(Arc::clone(&data));
+                self.sessions.changed(&self.jobs);
                 data
             }
             Err(error) => {
@@ -289,13 +293,21 @@ impl Shared {
             return Ok(Arc::clone(data));
         }
         let schematic = self.schema_of(name, &schema()?)?;
+        if self.cluster().is_some()
+            && !(self.store.database_exists(name)? && self.store.database(name)?.is_replicated())
+        {
+            let text = format!(
+                "this node has no copy of database `{name}`: its log and `cluster status` say why"
+            );
+            return Err(core::Error::unavailable(text).into());
+        }
         // Its files were there before it was noted, so they are lost and not to be made anew.
         if !self.store.database_exists(name)? {
             let path = self.path.join(name);
             return Err(Error::MissingDatabase { path });
         }
-        let outdated = slot.take_if(|data| data.name == name);
-        let data = self.open_data_after(outdated.as_ref(), name, &schematic)?;
+        let outdated = slot.as_ref().filter(|data| data.name == name);
+        let data = self.open_data_after(outdated, name, &schematic)?;
         *slot = Some(Arc::clone(&data));
         Ok(data)
     }
@@ -337,10 +349,6 @@ impl Shared {
         name: &str,
         schematic: &Arc<Schematic>,
     ) -> Result<Arc<Data>, Error> {
-        if let Some(outdated) = outdated {
-            outdated.key_value.end();
-            outdated.close();
-        }
         // Databases are created and deleted in the administration database, and a listener that uses
         // another one would wait for that.
         let progress = match name {
@@ -363,8 +371,7 @@ impl Shared {
                 encrypted => encrypted?,
             }
         }
-        let commits = outdated.map(|data| Arc::clone(&data.commits));
-        let in_use = outdated.map(|data| Arc::clone(&data.in_use));
+        let relay = outdated.map_or_else(|| self.open_relay(name), |data| Arc::clone(&data.relay));
         let data = Arc::new(Data::open(
             name,
             Arc::clone(schematic),
@@ -372,8 +379,7 @@ impl Shared {
             DataOptions {
                 jobs: Arc::clone(&self.jobs),
                 key_writer: Arc::clone(&self.key_writer),
-                subscriber_bytes: self.subscriber_bytes,
-                messages_lost: Arc::clone(&self.counters.messages_lost),
+                relay,
                 key_value_persistence: self.key_value_persistence.clone(),
                 parallelization: self.workers.parallelization,
                 transactions_kept: self.transactions_kept,
@@ -383,9 +389,8 @@ impl Shared {
                 compaction: self.compaction.clone(),
                 read_only: self.read_only,
                 compression: self.compression,
-                commits: commits.unwrap_or_default(),
-                in_use: in_use.unwrap_or_default(),
             },
+            outdated.map(|data| &**data),
         )?);
         *lock(&data.in_use) = Arc::downgrade(&data);
         // Only the first of these counts for the files, so both have to serve what comes after it.
@@ -410,7 +415,20 @@ impl Shared {
             }
         });
         data.key_value.begin(&data)?;
+        data.commits.notify(); // A copy may have brought changes.
         Ok(data)
+    }
+
+    fn open_relay(&self, name: &str) -> Arc<OpenRelay> {
+        let lost = Arc::clone(&self.counters.messages_lost);
+        self.relays.add(
+            name,
+            Relay::with_queue_bytes_max(self.subscriber_bytes, lost),
+        )
+    }
+
+    pub fn cluster(&self) -> Option<Arc<dyn Cluster>> {
+        lock(&self.cluster).as_ref()?.upgrade()
     }
 
     /// Checks all views of `data` in the background, if the configuration asks for it.
@@ -433,7 +451,7 @@ impl Shared {
         name: &str,
         schematic: &Arc<Schematic>,
         is_listed: impl FnOnce() -> Result<bool, Error>,
-        list: impl FnOnce() -> Result<u64, Error>,
+        list: impl FnOnce() -> Result<(), Error>,
     ) -> Result<bool, Error> {
         let place = self.place(name);
         let mut slot = lock(&place.slot);
@@ -442,17 +460,9 @@ impl Shared {
         }
         self.make_way(&place, name)?;
         let data = self.open_data(name, schematic)?;
-        self.listed(name, list()?)?;
+        list()?;
         *slot = Some(data);
         Ok(true)
-    }
-
-    /// Has a database replicated that was put on the list under this id, before it is used.
-    pub fn listed(&self, name: &str, id: u64) -> Result<(), Error> {
-        match self.on_listed.get() {
-            Some(on_listed) => on_listed(name, id),
-            None => Ok(()),
-        }
     }
 
     /// Sees to it that there are no files under the name of a database that is to be created.
@@ -467,26 +477,6 @@ impl Shared {
                 return Err(Error::UnlistedDatabase { path });
             }
             self.store.delete_database(name)?;
-        }
-        Ok(())
-    }
-
-    /// Deletes what this node has of a database that a cluster has deleted, if it is that. None of the name is created meanwhile.
-    pub fn delete_replica(
-        &self,
-        name: &str,
-        is_the_one: impl FnOnce() -> Result<bool, store::Error>,
-    ) -> Result<(), Error> {
-        let place = self.place(name);
-        let mut slot = lock(&place.slot);
-        if !self.store.database_exists(name)? || !is_the_one()? {
-            return Ok(());
-        }
-        self.store.delete_database(name)?;
-        if let Some(data) = slot.take() {
-            data.key_value.end();
-            data.close();
-            data.commits.notify();
         }
         Ok(())
     }

@@ -100,7 +100,7 @@ impl Database {
     /// [`Error::Store`] if it is closed or deleted. Damage is not an error here.
     pub fn verify(&self) -> Result<Vec<Problem>, Error> {
         check_permission(self, self.name())?;
-        let data = &self.data;
+        let data = self.here()?.data;
         verify(
             self.name(),
             &data.store,

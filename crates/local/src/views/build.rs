@@ -43,7 +43,9 @@ impl Indexer<'_> {
             batch.add_gone(snapshot, tables.emitted, &scan_from)?;
         }
         let is_small = batch.next.scan_from.is_none() && batch.documents.len() < IMPORTED_MIN;
-        if is_left_over || is_noting || is_small {
+        // An import does not reach other nodes.
+        let is_replicated = self.index.policy.is_eager() && self.data.store.is_replicated();
+        if is_left_over || is_noting || is_small || is_replicated {
             return self.write(batch, is_left_over);
         }
         let (done, outcome) = self.import(tables, snapshot, batch)?;

@@ -148,6 +148,12 @@ impl ViewIndex {
         }
     }
 
+    /// Counts entries that were noted as touched for the writes of other nodes.
+    pub fn count_noted(&self, count: u64) {
+        self.noted
+            .fetch_add(count, std::sync::atomic::Ordering::Relaxed);
+    }
+
     /// Reads the state from the table of lazy or of strict views.
     pub fn state(&self, reader: &impl Read, states: TableId) -> Result<Option<State>, Error> {
         State::read(reader, states, &self.state_key)

@@ -105,7 +105,8 @@ impl ViewIndex {
 
     /// Whether documents are to be mapped again that were left out when the database was opened.
     pub(super) fn has_to_try_again(&self, data: &Data, snapshot: &Snapshot) -> Result<bool, Error> {
-        if data.is_read_only || self.tried_again.load(Ordering::Acquire) {
+        let is_the_leaders = self.policy.is_eager() && !data.store.takes_writes();
+        if data.is_read_only || is_the_leaders || self.tried_again.load(Ordering::Acquire) {
             return Ok(false);
         }
         let has_any = has_rows(snapshot, self.tables_at(snapshot)?.left_out)?;

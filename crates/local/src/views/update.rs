@@ -56,6 +56,11 @@ impl<'a> Indexer<'a> {
     /// Builds a strict view.
     fn build(mut self) -> Result<(), Error> {
         let (snapshot, state) = self.next()?;
+        let store = &self.data.store;
+        if state.scan_from.is_some() && !self.data.is_read_only && !store.takes_writes() {
+            let database = self.data.name.clone();
+            return Err(store::Error::NotLeading { database }.into());
+        }
         if state.scan_from.is_some() || self.index.has_to_try_again(self.data, &snapshot)? {
             // Deletions do not need the view. Those that were admitted are to be in what it is built from.
             self.data.store.transact(|_| Ok::<_, Error>(()))?;

@@ -42,6 +42,19 @@ impl Backups {
         };
         server.shared.tasks.add_backups_to(folder.clone());
         loop {
+            // One node of a cluster makes them.
+            #[cfg(feature = "cluster")]
+            while server
+                .shared
+                .cluster
+                .node()
+                .is_some_and(|node| !node.is_leading())
+            {
+                tokio::select! {
+                    () = server.shared.shutdown.begun() => return Ok(()),
+                    () = sleep(Duration::from_secs(1)) => {}
+                }
+            }
             let storage = Storage::from(server);
             let series = BackupSeries::new(&storage, folder.clone());
             let (sender, done) = oneshot::channel();

@@ -6,7 +6,7 @@ use std::str::FromStr;
 use async_trait::async_trait;
 use tokio::io::{AsyncRead, AsyncWrite};
 
-use super::serve::{HTTP_PORT, Serve, named, parse_address};
+use super::serve::{Serve, named, parse_address, usual_port};
 use crate::{Backend, CustomServer, Error, Http, Peer, TcpService};
 
 /// Where the console is.
@@ -69,7 +69,7 @@ impl<B: Backend> Serve<B> {
             (Console::On, None) => match self.http_port {
                 Some(address) if !address.ip().is_unspecified() => format!("http://{address}"),
                 address => {
-                    let port = address.map_or(HTTP_PORT, |address| address.port());
+                    let port = address.map_or(usual_port(server), |address| address.port());
                     format!("http://localhost:{port}")
                 }
             },

@@ -3,7 +3,7 @@
 use std::io;
 use std::marker::PhantomData;
 use std::net::{Ipv6Addr, SocketAddr, ToSocketAddrs};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 #[cfg(unix)]
 use bonsaidb_core::permissions::Permissions;
@@ -23,11 +23,8 @@ use crate::Error;
 use crate::http::parse_origin;
 use crate::{Backend, BackendError, BonsaiListenConfig, CustomServer, NoBackend, TcpService};
 
-/// Where to listen by HTTP unless told, on this machine alone.
-pub(super) const HTTP_PORT: u16 = 5645;
-
-/// For how long the port of the last server may still be taken.
-const TAKEN_OVER: Duration = Duration::from_secs(10);
+/// Where to listen to clients unless told.
+pub(super) const PORT: u16 = 5645;
 
 /// Serves clients until the process is told to end.
 #[derive(Args, Debug)]
@@ -101,8 +98,7 @@ impl<B: Backend> Serve<B> {
     ///
     /// # Errors
     ///
-    /// Those of the listeners: a port that is taken ends all. [`Error::LostLead`] when another node of a cluster takes over: open the
-    /// server again then, and it stands by.
+    /// Those of the listeners: a port that is taken ends all. So does the removal of this server from its cluster.
     pub async fn execute(&self, server: &CustomServer<B>) -> Result<(), BackendError<B::Error>> {
         self.execute_with(server, ()).await
     }
@@ -128,6 +124,7 @@ impl<B: Backend> Serve<B> {
         }
         let mut quic =
             BonsaiListenConfig::default().reuse_address(self.reuse_address.unwrap_or_default());
+        quic.address.set_port(usual_port(server));
         quic.address = self.listen_on.unwrap_or(quic.address);
         tracing::info!(address = %quic.address, "serving by QUIC");
         allow_many_connections();
@@ -137,15 +134,9 @@ impl<B: Backend> Serve<B> {
         let http = self.http(server);
         if self.domain().is_none() {
             // Before anything is said of this address, which may be that of another server.
-            let address = self.http_address();
-            let begin = Instant::now();
-            while let Err(error) = TcpListener::bind(&*address).await {
-                // The server that this one takes over from may have been on the same machine.
-                if !has_taken_over(server) || begin.elapsed() > TAKEN_OVER {
-                    return Err(named(error.into(), &address).into());
-                }
-                sleep(Duration::from_millis(50)).await;
-            }
+            let address = self.http_address(server);
+            let bound = TcpListener::bind(&*address).await;
+            bound.map_err(|error| named(error.into(), &address))?;
         }
         self.invite(server).await?;
         let service = Before {
@@ -163,10 +154,18 @@ impl<B: Backend> Serve<B> {
                 server.listen_for_shutdown()
             )
         };
-        tokio::select! {
-            ended = serving => Ok(ended.map(drop)?),
-            () = lost_lead(server) => Err(Error::LostLead.into()),
-        }
+        let serving = Box::pin(serving);
+        #[cfg(feature = "cluster")]
+        let serving = async {
+            let cluster = &server.shared.cluster;
+            let ended = tokio::select! {
+                ended = serving => ended,
+                removed = cluster.removed() => Err(removed),
+            };
+            cluster.stop().await;
+            ended
+        };
+        Ok(serving.await.map(drop)?)
     }
 
     #[cfg(feature = "acme")]
@@ -181,8 +180,8 @@ impl<B: Backend> Serve<B> {
     }
 
     /// Where to listen by HTTP without a domain.
-    fn http_address(&self) -> String {
-        let usual = || format!("localhost:{HTTP_PORT}");
+    fn http_address(&self, server: &CustomServer<B>) -> String {
+        let usual = || format!("localhost:{}", usual_port(server));
         self.http_port
             .map_or_else(usual, |address| address.to_string())
     }
@@ -227,7 +226,7 @@ impl<B: Backend> Serve<B> {
             let listened = server.listen_for_tcp_on(address, redirect).await;
             return listened.map_err(|error| named(error, &address.to_string()));
         }
-        let address = self.http_address();
+        let address = self.http_address(server);
         tracing::info!(address, "serving by HTTP");
         let listened = server.listen_for_tcp_on(&*address, service).await;
         listened.map_err(|error| named(error, &address))
@@ -257,21 +256,14 @@ impl<B: Backend> Serve<B> {
     }
 }
 
-/// Waits until another node of a cluster leads.
-async fn lost_lead<B: Backend>(server: &CustomServer<B>) {
-    #[cfg(feature = "cluster")]
-    server.shared.cluster.lost_lead().await;
-    #[cfg(not(feature = "cluster"))]
-    let ((), _) = (std::future::pending().await, server);
-}
-
-/// Whether there may have been another server before in the place of this one.
-#[cfg_attr(not(feature = "cluster"), allow(unused_variables))]
-fn has_taken_over<B: Backend>(server: &CustomServer<B>) -> bool {
-    #[cfg(feature = "cluster")]
-    return server.shared.cluster.is_any();
-    #[cfg(not(feature = "cluster"))]
-    false
+/// Where to listen to clients unless told. Nodes on one machine have a port each.
+#[cfg_attr(not(all(feature = "cluster", unix)), allow(unused_variables))]
+pub(super) fn usual_port<B: Backend>(server: &CustomServer<B>) -> u16 {
+    #[cfg(all(feature = "cluster", unix))]
+    if let Some(node) = server.shared.cluster.node() {
+        return super::cluster::client_port(&node.address());
+    }
+    PORT
 }
 
 /// Raises the number of files that the process may have open, as far as the system lets it: each connection takes one.

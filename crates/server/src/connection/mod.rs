@@ -1,6 +1,7 @@
 //! One client, from its hello to its end.
 
 mod about;
+mod envelope;
 #[cfg(feature = "gateway")]
 mod gateway;
 mod pages;

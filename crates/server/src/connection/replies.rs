@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bonsaidb_core::Error;
 use bonsaidb_core::pubsub::Receiver;
 use bonsaidb_wire::handles::Delivery;
-use bonsaidb_wire::{Fault, Request, Unsent, decode, encode};
+use bonsaidb_wire::{Fault, Unsent, encode};
 use tokio::sync::mpsc;
 
 use super::Connection;
@@ -56,18 +56,15 @@ impl<B: Backend> Connection<B> {
 
     async fn reply(self: &Arc<Self>, id: u32, body: Vec<u8>) -> Result<Reply, Fault> {
         let told = |error: Error| Fault::from(&error);
-        let request = decode::<Request<'_>>(&body).map_err(told)?;
-        let Some(write) = request
-            .write
-            .filter(|_| !super::requests::is_recorded(request.tag))
-        else {
-            return self.carry_out(id, &request).await;
+        let opened = self.open(&body).map_err(told)?;
+        let Some(write) = opened.request.write.filter(|_| opened.call.token.is_none()) else {
+            return self.carry_out(id, &opened).await;
         };
         // It goes on although the client is gone, which may ask for the outcome over another connection.
         let connection = Arc::clone(self);
         let work = async move {
-            let request = decode::<Request<'_>>(&body).map_err(told)?;
-            match connection.carry_out(id, &request).await? {
+            let opened = connection.open(&body).map_err(told)?;
+            match connection.carry_out(id, &opened).await? {
                 Reply::Whole(answer) => Ok(answer),
                 Reply::Messages(_) => Err(told(Error::other("server", "this is no write"))),
             }

@@ -12,6 +12,7 @@ use bonsaidb_core::pubsub::{AsyncPubSub, AsyncSubscriber};
 use bonsaidb_core::transaction::WriteToken;
 use bonsaidb_core::{Error, networking};
 use bonsaidb_local::{AsyncDatabase, AsyncStorage};
+use bonsaidb_wire::cluster::is_recorded;
 use bonsaidb_wire::handles::{
     AssumeIdentity, Authenticate, CallApi, CreateSubscriber, EndSession, EndSubscriber,
     ListenToApis, NewSession, ReadInPages, ResumeSession, Secret,
@@ -19,20 +20,13 @@ use bonsaidb_wire::handles::{
 use bonsaidb_wire::tables::{self, database, key_value, low_level, pubsub, storage, subscriber};
 use bonsaidb_wire::{Fault, Operation, Request, decode, encode};
 
+use super::envelope::Opened;
 use super::replies::{Messages, Reply};
 use super::{Connection, about};
 use crate::Backend;
 use crate::api::Format;
 use crate::certificates::HOSTED;
 use crate::metrics::{SlowRequest, Way};
-
-/// Whether the database itself keeps the outcome of a write, for when its client asks again.
-pub(super) const fn is_recorded(tag: u32) -> bool {
-    matches!(
-        tag,
-        low_level::ApplyTransaction::TAG | key_value::ApplyTransactionWithKeys::TAG
-    )
-}
 
 /// Whether an operation keeps no thread for itself: it is short, is done by the committers, waits for something, or takes
 /// its turn for each page of its result.
@@ -61,12 +55,13 @@ impl<B: Backend> Connection<B> {
     pub(super) async fn carry_out(
         self: &Arc<Self>,
         id: u32,
-        request: &Request<'_>,
+        opened: &Opened<'_>,
     ) -> Result<Reply, Fault> {
+        let request = &opened.request;
         let operation = tables::name(request.tag).unwrap_or("unknown");
         let way = Way::of(*self.client.transport(), self.client.address());
         let begun = self.server.shared.metrics.begin(way, operation);
-        let reply = self.reply_to(id, request).await;
+        let reply = self.reply_to(id, opened).await;
         self.server.tell_of_writing((&reply).into()).await;
         if let Some(time) = begun.end(&reply)
             && !about::may_wait(request.tag)
@@ -80,10 +75,19 @@ impl<B: Backend> Connection<B> {
                 time,
             });
         }
-        reply
+        match reply {
+            Ok(Reply::Whole(answer)) if opened.wants_bookmark => {
+                let marked = encode(&(self.bookmark(request.database), Bytes::from(answer)));
+                marked
+                    .map(Reply::Whole)
+                    .map_err(|error| Fault::from(&error))
+            }
+            reply => reply,
+        }
     }
 
-    async fn reply_to(self: &Arc<Self>, id: u32, request: &Request<'_>) -> Result<Reply, Fault> {
+    async fn reply_to(self: &Arc<Self>, id: u32, opened: &Opened<'_>) -> Result<Reply, Fault> {
+        let request = &opened.request;
         let told = |error: Error| Fault::from(&error);
         if request.tag == CallApi::TAG {
             let answer = self.call_api(request).await?;
@@ -96,10 +100,10 @@ impl<B: Backend> Connection<B> {
         if request.tag == low_level::GetFromCollection::TAG {
             // Mostly it is done at once. When the disk is slow, each takes a thread.
             let _turn = self.turns.acquire().await;
-            return self.serve(id, request).await.map_err(told);
+            return self.serve(id, opened).await.map_err(told);
         }
         if is_light(request.tag) || request.subscriber != 0 {
-            return self.serve(id, request).await.map_err(told);
+            return self.serve(id, opened).await.map_err(told);
         }
         let begun = Instant::now();
         let _turn = self.turn().await;
@@ -107,7 +111,7 @@ impl<B: Backend> Connection<B> {
             let error = networking::Error::RequestTimeout; // The client has given up.
             return Err(told(Error::Networking(error)));
         }
-        self.serve(id, request).await.map_err(told)
+        self.serve(id, opened).await.map_err(told)
     }
 
     /// Waits until this client, and all together, may have another thread at work.
@@ -126,7 +130,8 @@ impl<B: Backend> Connection<B> {
         sessions.get(&session).unwrap_or(anonymous).clone()
     }
 
-    async fn serve(&self, id: u32, request: &Request<'_>) -> Result<Reply, Error> {
+    async fn serve(&self, id: u32, opened: &Opened<'_>) -> Result<Reply, Error> {
+        let Opened { request, call, .. } = opened;
         let (tag, arguments) = (request.tag, request.arguments);
         if request.subscriber != 0 {
             if tag == EndSubscriber::TAG {
@@ -146,19 +151,17 @@ impl<B: Backend> Connection<B> {
             return self.serve_storage(&storage, request).await;
         };
         check_name(name)?;
-        let database = storage.database_by_name(name).await?;
+        let mut database = storage.database_by_name(name).await?;
+        if self.server.shared.node_id().is_some() {
+            database = database.as_blocking().with_call(*call).into_async();
+        }
         if tag == CreateSubscriber::TAG {
             let subscriber = database.create_subscriber().await?;
             let receiver = AsyncSubscriber::receiver(&subscriber).clone();
             self.lock().subscribers.insert(id, subscriber);
             return Ok(Reply::Messages(Messages::Subscriber(receiver)));
         }
-        if let Some(write) = request.write.filter(|_| is_recorded(tag)) {
-            let token = WriteToken {
-                client: self.identity.get().copied().unwrap_or_default(),
-                slot: write.slot,
-                number: write.number,
-            };
+        if let Some(token) = call.token.filter(|_| is_recorded(tag)) {
             return apply_once(&database, token, tag, arguments)
                 .await
                 .map(Reply::Whole);
@@ -221,10 +224,19 @@ impl<B: Backend> Connection<B> {
             ResumeSession::TAG => {
                 let ResumeSession { secret } = decode(arguments)?;
                 let shared = &self.server.shared;
+                if let Some(node) = shared.node_id() {
+                    shared.resuming.fetch(node, &secret).await?;
+                }
                 let identity = shared.resuming.resume(&secret, self.number);
                 let identity = identity.ok_or(Error::InvalidCredentials)?;
                 let resumed = shared.storage.assume_identity(identity).await;
-                let resumed = resumed.map_err(|_| Error::InvalidCredentials)?;
+                let resumed = resumed.map_err(|error| {
+                    if error.is_unavailable() {
+                        error
+                    } else {
+                        Error::InvalidCredentials
+                    }
+                })?;
                 self.begin_session(resumed, Some(secret)).await
             }
             EndSession::TAG => {
@@ -258,8 +270,11 @@ impl<B: Backend> Connection<B> {
         let secret = if let Some(secret) = secret {
             secret
         } else {
-            let resuming = &self.server.shared.resuming;
-            resuming.keep(self.number, &session).await?
+            let shared = &self.server.shared;
+            shared
+                .resuming
+                .keep(shared.node_id(), self.number, &session)
+                .await?
         };
         let mut state = self.lock();
         state.last_session += 1;

@@ -17,8 +17,23 @@ pub(super) fn live() -> Response<HttpBody> {
 /// Says whether requests can be carried out, and if not, why.
 pub(super) async fn ready<B: Backend>(server: &CustomServer<B>) -> Response<HttpBody> {
     let checks = Checks::from(server.shared.storage.health().await);
-    let mut response = text(checks.text());
-    if !checks.are_passed() {
+    let (lines, is_ready) = (checks.text(), checks.are_passed());
+    #[cfg(feature = "cluster")]
+    let (lines, is_ready) = match server
+        .shared
+        .cluster
+        .node()
+        .map(|node| node.last_status().leader)
+    {
+        None => (lines, is_ready),
+        Some(Some(_)) => (lines + "cluster: ok\n", is_ready),
+        Some(None) => (
+            lines + "cluster: has no leader that this node reaches\n",
+            false,
+        ),
+    };
+    let mut response = text(lines);
+    if !is_ready {
         *response.status_mut() = StatusCode::SERVICE_UNAVAILABLE;
     }
     response

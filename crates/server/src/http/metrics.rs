@@ -91,6 +91,11 @@ pub(super) async fn all<B: Backend>(
     let shared = &server.shared;
     let expiry = shared.certificates.expires_at();
     let text = shared.metrics.text(&statistics, expiry);
+    #[cfg(feature = "cluster")]
+    let text = match shared.cluster.node() {
+        Some(node) => text + &crate::metrics::cluster::text(&node.last_status()),
+        None => text,
+    };
     let mut response = Response::new(HttpBody::whole(text));
     let kind = HeaderValue::from_static(CONTENT_TYPE);
     response.headers_mut().insert(header::CONTENT_TYPE, kind);

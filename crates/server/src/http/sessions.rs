@@ -11,7 +11,7 @@ use bonsaidb_core::Error;
 use bonsaidb_core::admin::{AuthenticationToken, Role, User};
 use bonsaidb_core::connection::{
     AsyncConnection, AsyncStorageConnection, Authentication, HasSession, Identity, IdentityId,
-    IdentityReference, SensitiveString,
+    IdentityReference, ReadLevel, SensitiveString,
 };
 use bonsaidb_core::schema::{NamedReference, SerializedCollection};
 use bonsaidb_local::{AsyncDatabase, AsyncStorage};
@@ -97,7 +97,12 @@ impl WebSessions {
                 None => return Ok(None),
             },
         };
-        if !self.goes_on(&known.proof).await? {
+        let goes_on = if self.storage.as_blocking().is_node() {
+            self.is_known(&known).await? // Another node may have ended it.
+        } else {
+            self.goes_on(&known.proof).await?
+        };
+        if !goes_on {
             self.lock().known.remove(&secret);
             return Ok(None);
         }
@@ -125,7 +130,16 @@ impl WebSessions {
         secret: u128,
     ) -> Result<Option<Known>, Error> {
         if text.starts_with(PREFIX) {
-            let Some(session) = WebSession::get_async(&secret, &self.hosted).await? else {
+            let mut session = WebSession::get_async(&secret, &self.hosted).await?;
+            if session.is_none() {
+                // Another node may have begun it a moment ago.
+                session = WebSession::get_async(
+                    &secret,
+                    &self.hosted.with_read_level(ReadLevel::Current),
+                )
+                .await?;
+            }
+            let Some(session) = session else {
                 return Ok(None);
             };
             let session = session.contents;

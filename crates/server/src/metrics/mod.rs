@@ -3,6 +3,8 @@
 //! A request is [begun](Metrics::begin) where it is carried out, and counts when it has ended. Labels are words of ours, such as the
 //! names of operations: never what clients write, so there is a bounded number of them.
 
+#[cfg(all(feature = "cluster", feature = "http"))]
+pub(crate) mod cluster;
 mod exposition;
 mod labels;
 mod slow;

@@ -16,7 +16,15 @@ impl<B: Backend> Watched for CustomServer<B> {
         let logins = logins.map(|(outcome, count)| (outcome.label().to_owned(), json!(count)));
         let slowest = metrics.slowest();
         let slowest = slowest.iter().map(describe).collect::<Result<Vec<_>, _>>();
-        Ok(Map::from_iter([
+        #[cfg(feature = "cluster")]
+        let cluster = self
+            .shared
+            .cluster
+            .node()
+            .map(|node| ("cluster".to_owned(), cluster(&node.last_status())));
+        #[cfg(not(feature = "cluster"))]
+        let cluster = None;
+        let facts = [
             (
                 "uptime_seconds".to_owned(),
                 json!(metrics.begun.elapsed().as_secs()),
@@ -32,7 +40,8 @@ impl<B: Backend> Watched for CustomServer<B> {
                 expiry.and_then(|expiry| rfc3339(expiry).ok()).into(),
             ),
             ("slowest".to_owned(), Value::Array(slowest?)),
-        ]))
+        ];
+        Ok(facts.into_iter().chain(cluster).collect())
     }
 }
 
@@ -45,4 +54,23 @@ fn describe(request: &SlowRequest) -> Result<Value, Problem> {
         "milliseconds": u64::try_from(request.time.as_millis()).unwrap_or(u64::MAX),
         "ended": rfc3339(request.ended_at)?,
     }))
+}
+
+#[cfg(feature = "cluster")]
+fn cluster(status: &crate::cluster::Status) -> Value {
+    let nodes = status.nodes.iter().map(|(id, node)| {
+        json!({
+            "node": format!("{id:016x}"),
+            "address": node.address,
+            "state": status.state(*id),
+            "lag": status.lag(*id),
+            "version": node.version,
+        })
+    });
+    json!({
+        "mode": status.mode.to_string(),
+        "epoch": status.epoch,
+        "problem": status.problem(),
+        "nodes": nodes.collect::<Vec<_>>(),
+    })
 }

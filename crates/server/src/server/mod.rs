@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use bonsaidb_core::api::{self, Api};
 use bonsaidb_core::connection::{AsyncStorageConnection, HasSession, Session};
+use bonsaidb_core::opaque::Opaque;
 use bonsaidb_core::permissions::Permissions;
 #[cfg(feature = "gateway")]
 use bonsaidb_gateway::{Live, Tasks};
@@ -78,7 +79,7 @@ const CREDIT_MAX: usize = 1 << 20;
 /// ```
 #[must_use]
 pub struct CustomServer<B: Backend = NoBackend> {
-    pub(crate) shared: Arc<Shared<B>>,
+    pub(crate) shared: Opaque<Arc<Shared<B>>>,
     /// What this handle may do.
     storage: AsyncStorage,
     /// Those of the program and of listeners have it. Handles of connections do not keep the server open.
@@ -113,8 +114,10 @@ pub(crate) struct Shared<B: Backend> {
     #[cfg_attr(not(feature = "cli"), allow(dead_code))]
     pub keeps_vault_key_elsewhere: bool,
     #[cfg(feature = "cluster")]
-    #[cfg_attr(not(feature = "cli"), allow(dead_code))]
     pub cluster: Cluster,
+    /// The database of the servers.
+    #[cfg(feature = "cluster")]
+    pub hosted: bonsaidb_local::AsyncDatabase,
     clients: Mutex<HashMap<u64, ConnectedClient<B>>>,
     /// What ends connections whose clients have not said hello, the oldest first.
     without_hello: Mutex<VecDeque<Arc<Notify>>>,
@@ -142,6 +145,22 @@ pub(crate) struct Shared<B: Backend> {
 impl<B: Backend> Shared<B> {
     pub fn clients(&self) -> MutexGuard<'_, HashMap<u64, ConnectedClient<B>>> {
         self.clients.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub fn send_to_all(&self, message: &[u8]) {
+        let clients = self.clients().values().cloned().collect::<Vec<_>>();
+        for client in clients {
+            let _ = client.send_message(message.to_vec()); // It may have left.
+        }
+    }
+
+    /// The id of this server's node, if it is one of a cluster.
+    #[cfg_attr(not(feature = "cluster"), allow(clippy::unused_self))]
+    pub fn node_id(&self) -> Option<u64> {
+        #[cfg(feature = "cluster")]
+        return self.cluster.node().map(crate::cluster::Node::id);
+        #[cfg(not(feature = "cluster"))]
+        None
     }
 
     pub fn by_identity(&self) -> MutexGuard<'_, HashMap<Identity, Arc<Notify>>> {
@@ -179,7 +198,7 @@ impl<B: Backend> Shared<B> {
 
 impl<B: Backend> CustomServer<B> {
     /// Opens the storage of a server. Clients reach it when it listens. With the feature `cluster`, and a storage that is part of one, it
-    /// waits until this node leads.
+    /// waits until this node can answer reads: in quorum mode, until it reaches a leader.
     ///
     /// # Errors
     ///
@@ -200,18 +219,31 @@ impl<B: Backend> CustomServer<B> {
         let keeps_vault_key_elsewhere = configuration.storage.vault_key_storage.is_some();
         #[cfg(not(feature = "encryption"))]
         let keeps_vault_key_elsewhere = false;
-        let storage = AsyncStorage::open(configuration.storage).await?;
         #[cfg(feature = "cluster")]
-        let cluster = Cluster::stand_by(&storage).await?;
+        let folder = configuration.storage.path.clone();
+        let storage = AsyncStorage::open(configuration.storage).await;
+        #[cfg(feature = "cluster")]
+        let storage = storage.map_err(|error| crate::cluster::advise(folder.as_deref(), error));
+        let storage = storage?;
+        #[cfg(feature = "cluster")]
+        let cluster = Cluster::open(&storage).await?;
+        #[cfg(feature = "cluster")]
+        let node = cluster.node().map(crate::cluster::Node::id);
+        #[cfg(not(feature = "cluster"))]
+        let node = None;
         let hosted = storage.create_database::<Hosted>(HOSTED, true).await?;
-        let resuming = Resuming::open(hosted.clone()).await?;
+        let resuming = Resuming::open(hosted.clone(), node).await?;
         let name = &configuration.server_name;
         let certificates = Arc::new(Certificates::open(hosted.clone(), &storage, name).await?);
         #[cfg(feature = "http")]
         let web = WebSessions::new(storage.clone(), hosted.clone()).await;
         let shutdown = Arc::new(Shutdown::default());
         #[cfg(feature = "acme")]
-        let acme = Acme::new(configuration.acme, Arc::clone(&certificates), hosted)?;
+        let acme = Acme::new(
+            configuration.acme,
+            Arc::clone(&certificates),
+            hosted.clone(),
+        )?;
         #[cfg_attr(not(feature = "gateway"), allow(unused_variables))]
         let make = |shared: &Weak<Shared<B>>| Shared {
             backend: configuration.backend,
@@ -225,6 +257,8 @@ impl<B: Backend> CustomServer<B> {
             keeps_vault_key_elsewhere,
             #[cfg(feature = "cluster")]
             cluster,
+            #[cfg(feature = "cluster")]
+            hosted,
             clients: Mutex::default(),
             by_identity: Mutex::default(),
             without_hello: Mutex::default(),
@@ -245,10 +279,12 @@ impl<B: Backend> CustomServer<B> {
             memory_for_strangers: Arc::new(Semaphore::new(STRANGERS_BYTES >> 10)),
         };
         let server = Self {
-            shared: Arc::new_cyclic(make),
+            shared: Opaque::new(Arc::new_cyclic(make)),
             storage,
             owner: Some(Arc::new(Owner(shutdown))),
         };
+        #[cfg(feature = "cluster")]
+        server.follow_cluster()?;
         server.backend().initialize(&server).await?;
         Ok(server)
     }
@@ -297,7 +333,7 @@ impl<B: Backend> CustomServer<B> {
     /// The same server, with other rights.
     pub(crate) fn acting_as(&self, storage: AsyncStorage) -> Self {
         Self {
-            shared: Arc::clone(&self.shared),
+            shared: self.shared.clone(),
             storage,
             owner: self.owner.clone(),
         }
@@ -308,7 +344,7 @@ impl<B: Backend> CustomServer<B> {
     pub(crate) fn of(shared: Arc<Shared<B>>) -> Self {
         Self {
             storage: shared.storage.clone(),
-            shared,
+            shared: Opaque::new(shared),
             owner: None,
         }
     }
@@ -316,7 +352,7 @@ impl<B: Backend> CustomServer<B> {
     /// The same handle for a connection, which ends with the server and does not keep it.
     pub(crate) fn for_connection(&self) -> Self {
         Self {
-            shared: Arc::clone(&self.shared),
+            shared: self.shared.clone(),
             storage: self.storage.clone(),
             owner: None,
         }
@@ -418,7 +454,7 @@ impl<B: Backend> CustomServer<B> {
         self.shared.clients().values().cloned().collect()
     }
 
-    /// Sends a response of an API to all clients, which have not asked for it. Those get it that have a callback.
+    /// Sends a response of an API to all clients, in a cluster to those of all nodes. They have not asked for it. Those get it that have a callback.
     pub fn broadcast<A: Api>(&self, response: &A::Response) {
         let message = api::serialize(response).map(|response| ApiMessage {
             name: A::name(),
@@ -429,9 +465,9 @@ impl<B: Backend> CustomServer<B> {
             tracing::error!(api = %A::name(), "a response cannot be serialized");
             return;
         };
-        for client in self.connected_clients() {
-            let _ = client.send_message(message.clone()); // It may have left.
-        }
+        self.shared.send_to_all(&message);
+        #[cfg(feature = "cluster")]
+        self.broadcast_elsewhere(&message);
     }
 
     /// Ends the server. With a time, no client can connect any more, what clients have asked for is answered, and this

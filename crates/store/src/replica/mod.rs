@@ -183,6 +183,22 @@ impl Replica {
         applied
     }
 
+    /// Writes all that is applied to the file, so that it needs no log. The group must have stopped for good: what is queued is undone.
+    ///
+    /// # Errors
+    ///
+    /// Those of writing, also when the disk is full.
+    pub fn complete_file(&self) -> Result<(), Error> {
+        self.follow();
+        let database = self.inner.name.clone();
+        self.inner.pipeline.undo(
+            self.group().committed(),
+            &Arc::new(Error::Undecided { database }),
+        );
+        let _maintenance = self.inner.maintain()?;
+        crate::checkpoint::flush_locked(&self.inner)
+    }
+
     /// Whether an entry is what is queued in its place.
     fn has_planned(&self, entry: &Entry) -> bool {
         matches!(entry.content, Content::Writes(_))

@@ -87,8 +87,9 @@ impl Limits {
     #[must_use]
     pub const fn with_others(self) -> Self {
         Self {
-            quiet_waiting: Duration::from_millis(500),
-            sound: Duration::from_millis(2_500),
+            quiet: Duration::from_secs(1),
+            quiet_waiting: Duration::from_millis(300),
+            sound: Duration::from_millis(1_500),
             ..self
         }
     }

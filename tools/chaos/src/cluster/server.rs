@@ -54,7 +54,15 @@ impl Server {
             .args(self.is_faulty.then_some("--faulty"))
             .arg("--supervised")
             .arg(&self.folder)
-            .args(["serve", "--listen-on", &address, "--http", &address])
+            .args([
+                "serve",
+                "--console",
+                "off",
+                "--listen-on",
+                &address,
+                "--http",
+                &address,
+            ])
             .stdin(Stdio::piped())
             .stdout(log.try_clone()?)
             .stderr(log);

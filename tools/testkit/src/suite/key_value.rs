@@ -289,7 +289,6 @@ mod behaviours_async {
 
     pub async fn setting_a_key_again_decides_on_its_expiration<W: AsyncWorld>(world: &W) {
         let db = basic_async(world).await;
-        let moment = Timestamp::now() + Duration::from_millis(30);
         let command = |expiration, keep_existing_expiration| {
             Command::Set(SetCommand {
                 expiration,
@@ -297,11 +296,19 @@ mod behaviours_async {
                 ..set(bytes(b"x"))
             })
         };
-        for key in ["cleared", "kept"] {
-            run(&db, key, command(Some(moment), false)).await;
-        }
-        run(&db, "cleared", command(None, false)).await;
-        run(&db, "kept", command(Some(Timestamp::MAX), true)).await;
+        let mut time = Duration::from_millis(30);
+        let moment = loop {
+            let moment = Timestamp::now() + time;
+            for key in ["cleared", "kept"] {
+                run(&db, key, command(Some(moment), false)).await;
+            }
+            run(&db, "cleared", command(None, false)).await;
+            run(&db, "kept", command(Some(Timestamp::MAX), true)).await;
+            if Timestamp::now() < moment {
+                break moment;
+            }
+            time *= 2; // They have expired before they were set again.
+        };
         run(&db, "vacant", command(Some(moment), true)).await;
         while Timestamp::now() < moment {
             std::thread::yield_now();

@@ -72,6 +72,7 @@ impl Login {
 impl Storage {
     /// Begins a login.
     pub(crate) fn begin_login(&self, authentication: Authentication) -> Result<Login, Error> {
+        self.await_lease()?;
         match authentication {
             #[cfg(feature = "password-hashing")]
             Authentication::Password { user, password } => self.begin_password(&user, password),

@@ -1,4 +1,4 @@
-// The page *Operations*: tasks with their progress, databases, disk, and what was slow.
+// The page *Operations*: tasks with their progress, nodes, databases, disk, and what was slow.
 import { follow, get, post, send, target } from "./api.js";
 import { button, dangerous, field, fill, form, h, notify, problem, table } from "./dom.js";
 import { bytes, count, duration, line, long, time } from "./format.js";
@@ -8,8 +8,9 @@ const REFRESH_MS = 5000;
 
 export default function operationsPage() {
   const [facts, tasks, databases, slowest] = ["facts", "panel", "panel", "panel"].map((name) => h("section", { class: name }));
+  const nodes = h("div");
   const running = h("div", { role: "status" });
-  const element = h("div", { class: "column narrow" }, facts, tasks, databases, slowest);
+  const element = h("div", { class: "column narrow" }, facts, nodes, tasks, databases, slowest);
   let stop = () => {};
   let timer;
 
@@ -17,7 +18,8 @@ export default function operationsPage() {
     // Not all who may see databases may see this.
     const told = get("/status").catch((error) => ({ status: error.message }));
     const [status, all] = await Promise.all([told, get("/db")]);
-    const { databases: sizes = [], slowest: slow = [], ...rest } = status;
+    const { databases: sizes = [], slowest: slow = [], cluster, ...rest } = status;
+    fill(nodes, cluster && nodesOf(cluster));
     fill(facts, Object.entries(rest).map(fact));
     showDatabases(all, sizes);
     fill(slowest, h("h2", {}, "Slowest requests"), slow.length ? generic("Slowest requests", slow) : h("p", { class: "faint" }, "None was slow."));
@@ -103,6 +105,15 @@ export default function operationsPage() {
     },
     leave: stopAll,
   };
+}
+
+/** The nodes of a cluster, as the one sees them that serves this page. */
+function nodesOf({ mode, epoch, problem, nodes }) {
+  const row = ({ node, address, state, lag, version }) =>
+    h("tr", {}, h("th", { scope: "row" }, node), h("td", {}, address), h("td", {}, state), h("td", {}, long(lag)), h("td", {}, version));
+  return h("section", { class: "panel" }, h("h2", {}, "Nodes"), h("p", { class: "faint" }, `Mode ${mode}, epoch ${epoch}`),
+    problem && h("p", { class: "problem" }, problem),
+    table("Nodes", ["node", "address", "state", "entries behind", "version"], nodes.map(row)));
 }
 
 const where = ({ database, collection, view }) => `${[database, collection, view].filter(Boolean).join("/")}: `;

@@ -5,12 +5,12 @@
 
 use std::collections::BTreeMap;
 
+use bonsaidb_core::circulate::Relay;
 use bonsaidb_core::document::DocumentId;
-use bonsaidb_store::{self as store, Entry, Plan, Read, Scope, TableId};
+use bonsaidb_store::{self as store, Entry, Plan, Scope, TableId};
 
 use crate::documents::changes::ChangeList;
 use crate::documents::{changes_name, collection_of};
-use crate::storage::OnListed;
 use crate::views::{SUMMARY_MARK, touched_name};
 use crate::{Error, Storage};
 
@@ -36,7 +36,10 @@ pub fn note_entry(plan: &mut Plan<'_>, entry: &Entry) -> Result<(), store::Error
             let index = plan.find_table(&changes_name(&collection), Scope::Node);
             followed.extend(index.map(|index| (index, table)));
         } else if let Some(touched) = touched_name(name) {
-            summed.extend(plan.find_table(&touched, Scope::Node));
+            summed.extend(
+                plan.find_table(&touched, Scope::Node)
+                    .map(|touched| (touched, table)),
+            );
         }
     }
     for (index, documents) in followed {
@@ -46,38 +49,39 @@ pub fn note_entry(plan: &mut Plan<'_>, entry: &Entry) -> Result<(), store::Error
         }
         list.append_to(plan, index);
     }
-    for touched in summed {
-        // Without it, a summary is made anew before it is used.
-        if plan.get(touched, &SUMMARY_MARK)?.is_some() {
-            plan.delete(touched, SUMMARY_MARK.to_vec());
+    for (touched, entries) in summed {
+        if plan.get_guarded(touched, &SUMMARY_MARK)?.is_some() {
+            entry.visit(|table, key, _| {
+                if table == entries {
+                    plan.append(touched, key, Vec::new());
+                }
+            });
         }
     }
     Ok(())
 }
 
 impl Storage {
-    /// Deletes what this node has of a database that a cluster has deleted, if `is_the_one` says that it is that. None of the name is created
-    /// meanwhile.
+    /// Does what no operation on this node asks for: trims what the writes of others have left, and on the leader removes expired keys.
+    /// A node calls it a few times a second.
     ///
     /// # Errors
     ///
-    /// Those of writing, and of `is_the_one`.
+    /// Those of opening the database, and of writing.
     #[doc(hidden)]
-    pub fn delete_replica(
-        &self,
-        name: &str,
-        is_the_one: impl FnOnce() -> Result<bool, store::Error>,
-    ) -> Result<(), Error> {
-        self.delete_replica_of(name, is_the_one)
+    pub fn tend(&self, database: &str) -> Result<(), Error> {
+        let data = self.named_here(database)?.data;
+        data.count_writes_of_others();
+        if data.store.takes_writes() {
+            data.prepare()?;
+            data.key_value.remove_expired(&data)?;
+        }
+        Ok(())
     }
 
-    /// Has `on_listed` called with the name and the id of each new database, after it was put on the list and before it is used. Only the
-    /// first call counts.
+    /// Returns the subscribers of a database on this node, if it can have any. It does not wait.
     #[doc(hidden)]
-    pub fn on_listed(
-        &self,
-        on_listed: impl Fn(&str, u64) -> Result<(), Error> + Send + Sync + 'static,
-    ) {
-        self.set_on_listed(Box::new(on_listed) as OnListed);
+    pub fn relay(&self, database: &str) -> Option<Relay> {
+        self.relays().find(database)
     }
 }

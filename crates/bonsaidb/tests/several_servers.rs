@@ -1,0 +1,236 @@
+//! Clients of a cluster: each server answers the same, and they go on with the next one.
+
+use std::net::{TcpListener, UdpSocket};
+use std::time::Duration;
+
+use bonsaidb::client::url::Url;
+use bonsaidb::client::{ApiCallback, AsyncClient};
+use bonsaidb::core::api::Api;
+use bonsaidb::core::async_trait::async_trait;
+use bonsaidb::core::connection::{
+    AsyncStorageConnection, HasSession, IdentityReference, ReadLevel,
+};
+use bonsaidb::core::keyvalue::AsyncKeyValue;
+use bonsaidb::core::permissions::Permissions;
+use bonsaidb::core::pubsub::{AsyncPubSub, AsyncSubscriber};
+use bonsaidb::local::Storage;
+use bonsaidb::local::config::{Builder, StorageConfiguration};
+use bonsaidb::server::api::{Handler, HandlerResult, HandlerSession};
+use bonsaidb::server::cluster::Node;
+use bonsaidb::server::{Server, ServerConfiguration};
+use serde::{Deserialize, Serialize};
+use tempfile::TempDir;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
+use tokio::time::sleep;
+
+/// Counts, and tells all clients.
+#[derive(Serialize, Deserialize, Debug, Api)]
+#[api(name = "count", response = u64)]
+struct Count;
+
+#[async_trait]
+impl Handler<Count> for Count {
+    async fn handle(session: HandlerSession<'_>, _: Count) -> HandlerResult<Count> {
+        let database = session.server.database::<()>("test").await?;
+        let count = database.increment_key_by("count", 1_u64).await?;
+        session.server.broadcast::<Count>(&count);
+        Ok(count)
+    }
+}
+
+struct Machine {
+    server: Option<Server>,
+    address: String,
+    folder: TempDir,
+}
+
+async fn until(mut is_so: impl AsyncFnMut() -> bool) {
+    for _ in 0..1_200 {
+        if is_so().await {
+            return;
+        }
+        sleep(Duration::from_millis(50)).await;
+    }
+    panic!("it has not happened");
+}
+
+impl Machine {
+    async fn new(host: Option<&Self>) -> Self {
+        let free = || {
+            UdpSocket::bind("127.0.0.1:0")
+                .unwrap()
+                .local_addr()
+                .unwrap()
+                .to_string()
+        };
+        let folder = tempfile::tempdir().unwrap();
+        if let Some(host) = host.map(Self::node) {
+            let storage = Storage::open(StorageConfiguration::new(folder.path())).unwrap();
+            let node =
+                Node::join(&storage, &free(), &host.address(), &host.invite().unwrap()).await;
+            node.unwrap().stop().await;
+            storage.close().unwrap();
+        }
+        let address = TcpListener::bind("127.0.0.1:0")
+            .unwrap()
+            .local_addr()
+            .unwrap()
+            .to_string();
+        let mut machine = Self {
+            server: None,
+            address,
+            folder,
+        };
+        machine.start().await;
+        if host.is_none() {
+            machine.server().init_cluster(&free()).await.unwrap();
+        }
+        until(async || machine.node().status().await.unwrap().problem().is_none()).await;
+        machine
+    }
+
+    async fn start(&mut self) {
+        let configuration = ServerConfiguration::new(self.folder.path())
+            .default_permissions(Permissions::allow_all())
+            .authenticated_permissions(Permissions::allow_all());
+        let configuration = configuration
+            .with_schema::<()>()
+            .unwrap()
+            .with_api::<Count, Count>();
+        let server = Server::open(configuration.unwrap()).await.unwrap();
+        server.create_database::<()>("test", true).await.unwrap();
+        let (listener, address) = (server.clone(), self.address.clone());
+        tokio::spawn(async move { listener.listen_for_tcp_on(address, listener.http()).await });
+        until(async || TcpStream::connect(&self.address).await.is_ok()).await;
+        self.server = Some(server);
+    }
+
+    async fn stop(&mut self) {
+        self.server.take().unwrap().close().await.unwrap();
+    }
+
+    fn server(&self) -> &Server {
+        self.server.as_ref().unwrap()
+    }
+
+    fn node(&self) -> &Node {
+        self.server().node().unwrap()
+    }
+
+    fn url(&self) -> Url {
+        format!("ws://{}", self.address).parse().unwrap()
+    }
+
+    async fn get(&self, path: &str) -> String {
+        let mut stream = TcpStream::connect(&self.address).await.unwrap();
+        let request =
+            format!("GET {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n");
+        stream.write_all(request.as_bytes()).await.unwrap();
+        let mut response = String::new();
+        stream.read_to_string(&mut response).await.unwrap();
+        response
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_client_goes_on_with_its_session_and_its_subscriber() {
+    let mut first = Machine::new(None).await;
+    let (second, third) = (
+        Machine::new(Some(&first)).await,
+        Machine::new(Some(&first)).await,
+    );
+    let client = AsyncClient::build(first.url())
+        .with_url(second.url())
+        .build()
+        .unwrap();
+    client.create_user("ada").await.unwrap();
+    let ada = client
+        .assume_identity(IdentityReference::user("ada").unwrap())
+        .await
+        .unwrap();
+    let database = ada.database::<()>("test").await.unwrap();
+    let subscriber = database.create_subscriber().await.unwrap();
+    subscriber.subscribe_to(&"topic").await.unwrap();
+    let count = async {
+        for expected in 1..=100 {
+            assert_eq!(
+                database.increment_key_by("count", 1_u64).await.unwrap(),
+                expected
+            );
+        }
+    };
+    tokio::join!(count, first.stop());
+    assert!(ada.session().is_some());
+    let elsewhere = third.server().database::<()>("test").await.unwrap();
+    until(async || {
+        elsewhere.publish(&"topic", &()).await.unwrap();
+        subscriber.receiver().try_receive().is_ok()
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_replica_serves_apis_json_and_metrics() {
+    let mut leader = Machine::new(None).await;
+    let replica = Machine::new(Some(&leader)).await;
+    let (sender, mut told) = tokio::sync::mpsc::unbounded_channel();
+    let callback =
+        ApiCallback::<Count>::new(move |count| std::future::ready(_ = sender.send(count)));
+    let listener = AsyncClient::build(leader.url())
+        .with_api_callback(callback)
+        .build()
+        .unwrap();
+    listener.list_databases().await.unwrap();
+    let client = AsyncClient::new(replica.url()).unwrap();
+    assert_eq!(client.send_api_request(&Count).await.unwrap(), 1);
+    assert_eq!(told.recv().await, Some(1));
+
+    assert!(
+        replica
+            .get("/api/status")
+            .await
+            .contains("has a copy, this one")
+    );
+    assert!(
+        replica
+            .get("/api/db/test/kv/count")
+            .await
+            .starts_with("HTTP/1.1 200")
+    );
+    let metrics = replica.get("/metrics").await;
+    let names = metrics.lines().filter_map(|line| {
+        line.strip_prefix("# TYPE bonsaidb_cluster_")?
+            .split(' ')
+            .next()
+    });
+    let documented = |name: &&str| {
+        include_str!("../../../docs/cluster.md").contains(&format!("`bonsaidb_cluster_{name}`"))
+    };
+    assert_eq!(names.filter(documented).count(), 6, "{metrics}");
+
+    leader.stop().await;
+    until(async || replica.get("/readyz").await.starts_with("HTTP/1.1 503")).await;
+    let database = client.database::<()>("test").await.unwrap();
+    assert_eq!(database.get_key("count").into_u64().await.unwrap(), Some(1));
+    let current = database.with_read_level(ReadLevel::Current);
+    assert!(current.get_key("count").await.unwrap_err().is_unavailable());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_client_of_the_new_epoch_does_not_write_to_the_old_leader() {
+    let mut old = Machine::new(None).await;
+    let mut new = Machine::new(Some(&old)).await;
+    let client = AsyncClient::build(old.url())
+        .with_url(new.url())
+        .build()
+        .unwrap();
+    let database = client.database::<()>("test").await.unwrap();
+    old.stop().await;
+    new.node().take_over().await.unwrap();
+    database.set_key("key", &1).await.unwrap();
+    new.stop().await;
+    old.start().await;
+    let refused = database.set_key("key", &2).await.unwrap_err();
+    assert!(refused.to_string().contains("failover"), "{refused}");
+}

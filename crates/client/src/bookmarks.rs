@@ -1,0 +1,45 @@
+//! How far the writes of a client have brought each database of a cluster. It tells that to whichever node it asks next.
+
+use std::collections::HashMap;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use bonsaidb_core::connection::Bookmark;
+
+#[derive(Debug, Default)]
+pub(crate) struct Bookmarks(Mutex<OfEpoch>);
+
+#[derive(Debug, Default)]
+struct OfEpoch {
+    epoch: (u32, u64),
+    indexes: HashMap<String, u64>,
+}
+
+impl Bookmarks {
+    fn lock(&self) -> MutexGuard<'_, OfEpoch> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub fn of(&self, database: Option<&str>) -> Bookmark {
+        let known = self.lock();
+        let index = database.and_then(|name| known.indexes.get(name));
+        Bookmark {
+            epoch: known.epoch,
+            index: index.copied().unwrap_or_default(),
+        }
+    }
+
+    pub fn note(&self, database: Option<&str>, Bookmark { epoch, index }: Bookmark) {
+        let mut known = self.lock();
+        if epoch > known.epoch {
+            // Indexes of an earlier epoch say nothing about this one.
+            *known = OfEpoch {
+                epoch,
+                indexes: HashMap::new(),
+            };
+        }
+        if let Some(database) = database.filter(|_| epoch == known.epoch) {
+            let last = known.indexes.entry(database.to_owned()).or_default();
+            *last = index.max(*last);
+        }
+    }
+}

@@ -1,0 +1,120 @@
+//! Epochs. Each forced failover begins one, from what a single node has.
+//!
+//! Invariants, which the model of forced failover checks:
+//! 1. Nodes of different epochs exchange greetings, and nothing else. The lower one adopts the higher epoch.
+//! 2. A node keeps its log in a new epoch only if that is a prefix of the founder's.
+//! 3. A node does not campaign until it has an entry of its epoch: older entries name voters that do not count any more.
+
+use std::collections::BTreeMap;
+
+use bonsaidb_store::EntryId;
+use serde::{Deserialize, Serialize};
+
+use crate::NodeId;
+
+/// Names an epoch. Of two nodes that were promoted at once, the one with the greater id wins.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct EpochId {
+    pub number: u32,
+    pub founder: NodeId,
+}
+
+impl From<EpochId> for (u32, u64) {
+    fn from(id: EpochId) -> Self {
+        (id.number, id.founder)
+    }
+}
+
+impl EpochId {
+    /// The term of the entry that founds a group. It is above all terms of earlier epochs.
+    pub fn first_term(self) -> u64 {
+        (u64::from(self.number) << 32) + 1
+    }
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Epoch {
+    pub id: EpochId,
+    /// What the founder had of each group.
+    pub forks: BTreeMap<u64, Fork>,
+}
+
+/// The last entry and the last transaction that an epoch took over.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) struct Fork {
+    pub term: u64,
+    pub index: u64,
+    pub transaction: u64,
+}
+
+/// The epochs that the data of a node has come through, the oldest first.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Lineage(pub Vec<Epoch>);
+
+impl Lineage {
+    pub fn id(&self) -> EpochId {
+        self.0.last().map(|epoch| epoch.id).unwrap_or_default()
+    }
+
+    /// Returns this lineage with one more epoch, whose forks are not known yet.
+    pub fn next(&self, founder: NodeId) -> Self {
+        let number = self.0.last().map_or(0, |last| last.id.number + 1);
+        let mut next = self.clone();
+        next.0.push(Epoch {
+            id: EpochId { number, founder },
+            forks: BTreeMap::new(),
+        });
+        next
+    }
+
+    /// Whether a log of `former` that ends with `last` is sure to be a prefix of the log of this lineage.
+    pub fn continues(&self, former: &Self, group: u64, last: EntryId) -> bool {
+        let [.., parent, epoch] = &self.0[..] else {
+            return false;
+        };
+        let has_it = |fork: &Fork| last.term == fork.term && last.index.as_u64() <= fork.index;
+        parent.id == former.id() && epoch.forks.get(&group).is_some_and(has_it)
+    }
+
+    /// The last transaction of a group that both lineages have.
+    pub fn common_transaction(&self, other: &Self, group: u64) -> u64 {
+        let pairs = self.0.iter().zip(&other.0);
+        let common = pairs.take_while(|(one, other)| one.id == other.id).count();
+        let apart = self.0[common..].iter().chain(&other.0[common..]);
+        let forks = apart.map(|epoch| epoch.forks.get(&group).map_or(0, |fork| fork.transaction));
+        forks.min().unwrap_or_default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn forked(from: &Lineage, founder: NodeId, index: u64) -> Lineage {
+        let mut next = from.next(founder);
+        let fork = Fork {
+            term: 2,
+            index,
+            transaction: index,
+        };
+        next.0.last_mut().unwrap().forks.insert(7, fork);
+        next
+    }
+
+    #[test]
+    fn only_a_prefix_of_the_founders_log_is_kept() {
+        let first = Lineage::default().next(1);
+        let (second, rival) = (forked(&first, 3, 10), forked(&first, 2, 8));
+        let at = |term, index: u64| EntryId {
+            term,
+            index: index.into(),
+        };
+        assert!(second.continues(&first, 7, at(2, 10)));
+        assert!(!second.continues(&first, 7, at(2, 11)));
+        assert!(!second.continues(&first, 7, at(1, 9)));
+        assert!(!second.continues(&first, 8, at(2, 1)));
+        assert!(second.id() > rival.id() && !second.continues(&rival, 7, at(2, 8)));
+        assert_eq!(second.common_transaction(&first, 7), 10);
+        assert_eq!(second.common_transaction(&rival, 7), 8);
+    }
+}

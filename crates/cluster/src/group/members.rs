@@ -1,0 +1,134 @@
+//! Changing the members and the leader of a group, one step at a time. Any leader can take the next step after a crash.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::time::Duration;
+
+use bonsaidb_store::EntryId;
+use openraft::ChangeMembers;
+use openraft::async_runtime::WatchReceiver;
+
+use super::Group;
+use crate::member::MemberList;
+use crate::{NodeId, raft};
+
+/// How many entries a node may lack when it gets a vote or the lead, and for how long it may have been silent.
+const LAG_MAX: u64 = 1_000;
+const SILENCE_MAX: Duration = Duration::from_millis(600);
+
+impl Group {
+    /// The nodes that writes would not have to wait for, if this one leads.
+    pub fn ready(&self) -> BTreeSet<NodeId> {
+        let (silent, applied) = (self.silent(), self.progress().0.index.as_u64());
+        let ready = self.replicated().into_iter().filter(|(node, has)| {
+            *has > 0
+                && has + LAG_MAX >= applied
+                && silent.get(node).is_some_and(|silent| *silent < SILENCE_MAX)
+        });
+        ready
+            .map(|(node, _)| node)
+            .chain([*self.raft.node_id()])
+            .collect()
+    }
+
+    pub fn voters(&self) -> BTreeSet<NodeId> {
+        self.raft.voter_ids().collect()
+    }
+
+    /// The members that the group has agreed on, and the entry that says so.
+    pub fn committed_members(&self) -> (EntryId, MemberList) {
+        let metrics = self.raft.server_metrics();
+        let stored = &metrics.borrow_watched().committed_membership_config;
+        let nodes = stored
+            .membership()
+            .nodes()
+            .map(|(id, node)| (*id, node.clone()));
+        (raft::entry_id(stored.log_id().as_ref()), nodes.collect())
+    }
+
+    /// Takes the next step towards these members and voters, if it is safe now. Returns whether the group has them already.
+    pub async fn step(&self, members: &MemberList, voters: &BTreeSet<NodeId>) -> io::Result<bool> {
+        let (known, present) = self.members();
+        let change = if let Some(next) = self.unfinished_voters() {
+            ChangeMembers::ReplaceAllVoters(next)
+        } else if members
+            .iter()
+            .any(|(node, member)| known.get(node) != Some(member))
+        {
+            // A certificate stays with its node, so a new address leads to no other one.
+            ChangeMembers::SetNodes(members.clone())
+        } else if *voters != present {
+            let ready = self.ready();
+            let has_quorum = 2 * voters.intersection(&ready).count() > voters.len();
+            if !has_quorum || !voters.difference(&present).all(|node| ready.contains(node)) {
+                return Ok(false);
+            }
+            ChangeMembers::ReplaceAllVoters(voters.clone())
+        } else if known.len() > members.len() {
+            ChangeMembers::RemoveNodes(
+                known
+                    .into_keys()
+                    .filter(|node| !members.contains_key(node))
+                    .collect(),
+            )
+        } else {
+            return Ok(true);
+        };
+        let changed = self.raft.change_membership(change, true).await;
+        changed.map(|_| false).map_err(io::Error::other)
+    }
+
+    /// Takes all steps, while this node leads.
+    #[cfg(test)]
+    pub async fn set_members(
+        &self,
+        members: MemberList,
+        voters: BTreeSet<NodeId>,
+    ) -> io::Result<()> {
+        while !self.step(&members, &voters).await? {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+        Ok(())
+    }
+
+    /// Whether a change of members is not applied yet.
+    pub fn is_changing(&self) -> bool {
+        let stored = self
+            .raft
+            .server_metrics()
+            .borrow_watched()
+            .membership_config
+            .clone();
+        stored.membership().get_joint_config().len() > 1
+            || raft::entry_id(stored.log_id().as_ref()) > self.progress().0
+    }
+
+    /// The new voters of a joint configuration.
+    fn unfinished_voters(&self) -> Option<BTreeSet<NodeId>> {
+        let metrics = self.raft.server_metrics();
+        let stored = &metrics.borrow_watched().membership_config;
+        stored.membership().get_joint_config().get(1).cloned()
+    }
+
+    /// Takes the next step towards another leader: that becomes a member, then a voter, and takes over.
+    pub async fn step_down_for(&self, next: NodeId, others: &MemberList) -> io::Result<()> {
+        let (mut members, mut voters) = self.members();
+        members.extend(others.get(&next).map(|member| (next, member.clone())));
+        voters.insert(next);
+        if self.step(&members, &voters).await? && self.ready().contains(&next) {
+            self.hand_over(next).await?;
+        }
+        Ok(())
+    }
+
+    /// Has another voter take the lead.
+    pub async fn hand_over(&self, to: NodeId) -> io::Result<()> {
+        let handed = self.raft.trigger().transfer_leader(to).await;
+        handed.map_err(io::Error::other)
+    }
+
+    /// Begins an election without waiting for a timeout, where the group has no leader.
+    pub async fn campaign(&self) {
+        let _ = self.raft.trigger().elect(true).await; // One that has failed is started again.
+    }
+}

@@ -1,0 +1,145 @@
+//! What nodes ask of each other beside replication. Each request has a stream of its own.
+
+use std::borrow::Cow;
+use std::sync::Arc;
+
+use bonsaidb_core::keyvalue::Timestamp;
+use bonsaidb_local::replication::{Request, Response};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use tokio::time::{sleep, timeout};
+
+use super::databases::Running;
+use super::lease::LEASE;
+use super::members::Change;
+use super::messages::Delivery;
+use super::{ADMIN_GROUP, RETRY, Shared};
+use crate::mesh::{Purpose, Stream, encode};
+use crate::{Error, NodeId};
+
+/// A request. A node that cannot answer it ends the stream. New kinds go to the end.
+#[derive(Serialize, Deserialize)]
+pub(super) enum Ask<'a> {
+    /// Answered with the read index of a group, and the time by the leader's clock.
+    ReadIndex {
+        group: u64,
+        from: NodeId,
+    },
+    /// Answered with a [`Response`], and the index that has it.
+    Forward {
+        group: u64,
+        request: Cow<'a, Request>,
+    },
+    /// Answered when the node has `_admin` up to this index, and runs the groups on its list.
+    Apply(u64),
+    /// Answered with why not, if it is refused.
+    Change(Change),
+    Deliver(Cow<'a, Delivery>),
+}
+
+impl Shared {
+    pub(super) async fn ask<A: DeserializeOwned>(
+        &self,
+        node: NodeId,
+        ask: &Ask<'_>,
+    ) -> Result<A, Error> {
+        Ok(self
+            .common
+            .mesh
+            .call(node, Purpose::Ask, &encode(ask)?)
+            .await?)
+    }
+
+    /// Asks another node that leads a group, and waits for as long as that one leads and answers greetings.
+    pub(super) async fn ask_leader<A: DeserializeOwned>(
+        &self,
+        running: &Running,
+        ask: &[u8],
+    ) -> Result<A, Error> {
+        let leader = running.group.leader().filter(|leader| *leader != self.id);
+        let leader = leader.ok_or(Error::NoLeader)?;
+        let gone = async {
+            while running.group.leader() == Some(leader) && !self.peers.is_down(leader) {
+                sleep(RETRY * 2).await;
+            }
+        };
+        tokio::select! {
+            biased;
+            () = gone => Err(Error::NoLeader),
+            answer = self.common.mesh.call(leader, Purpose::Ask, ask) => answer.map_err(|_| Error::NoLeader),
+        }
+    }
+
+    /// Answers other nodes until this one stops.
+    pub(super) async fn serve(self: Arc<Self>) {
+        let this = self.this.clone();
+        let serve = Arc::clone(&self.common.mesh).serve(move |certificate, purpose, stream| {
+            let Some(shared) = this.upgrade() else {
+                return;
+            };
+            tokio::spawn(async move {
+                if let Err(error) = shared.answer(certificate, purpose, stream).await {
+                    tracing::debug!(%error, ?purpose, "another node got no answer");
+                }
+            });
+        });
+        serve.await;
+    }
+
+    async fn answer(
+        &self,
+        certificate: [u8; 32],
+        purpose: Purpose,
+        mut stream: Stream,
+    ) -> Result<(), Error> {
+        match purpose {
+            Purpose::Join => self.take_in(certificate, stream).await,
+            Purpose::Greet => self.answer_greeting(stream).await,
+            Purpose::Copy(id) => Ok(self.group(id)?.receive(stream).await?),
+            Purpose::Group(id) => Ok(self.group(id)?.group.answer(purpose, stream).await?),
+            Purpose::Ask => {
+                let answer = self.reply(stream.read_last().await?).await?;
+                Ok(stream.write(&answer).await?)
+            }
+        }
+    }
+
+    async fn reply(&self, ask: Ask<'static>) -> Result<Vec<u8>, Error> {
+        Ok(match ask {
+            Ask::ReadIndex { group, from } => {
+                if group == ADMIN_GROUP {
+                    self.lease.grant(from);
+                }
+                let running = self.group(group)?;
+                running.group.hurry();
+                let index = running.group.read_index().await?;
+                encode(&(index, Timestamp::now()))?
+            }
+            Ask::Forward { group, request } => {
+                let running = self.group(group)?;
+                let _turn = self.forwarded.acquire().await;
+                let led = self.blocking(move |shared| {
+                    let response: Response = shared.storage.lead(&running.database, &request);
+                    Ok(encode(&(response, running.group.applied()?))?)
+                });
+                led.await?
+            }
+            Ask::Apply(index) => {
+                let admin = self.admin()?;
+                timeout(LEASE * 2, admin.group.wait_applied(index))
+                    .await
+                    .map_err(|_| Error::NoLeader)??;
+                self.follow_list().await?;
+                Vec::new()
+            }
+            Ask::Change(change) => match self.change(&change).await {
+                Err(Error::NoLeader) => return Err(Error::NoLeader),
+                changed => encode(&changed.map_err(|error| error.to_string()))?,
+            },
+            Ask::Deliver(delivery) => {
+                self.receive(&delivery);
+                Vec::new()
+            }
+        })
+    }
+}

@@ -1,0 +1,109 @@
+//! Messages of publishers on their way to one other node. When too many wait, the oldest are dropped and counted.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use bonsaidb_core::arc_bytes::serde::Bytes;
+use bonsaidb_core::transaction::WriteToken;
+use serde::{Deserialize, Serialize};
+
+const WAITING_BYTES_MAX: usize = 16 << 20;
+const BATCH_BYTES: usize = 256 << 10;
+/// For how many topics, of what length, losses are counted apart. Beyond, they are counted for the whole database.
+const LOST_TOPICS_MAX: usize = 1_024;
+const LOST_TOPIC_BYTES_MAX: usize = 1_024;
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Published {
+    pub database: String,
+    pub topics: Vec<Vec<u8>>,
+    pub payload: Bytes,
+    pub token: Option<WriteToken>,
+}
+
+impl Published {
+    fn bytes(&self) -> usize {
+        let topics = self
+            .topics
+            .iter()
+            .map(|topic| topic.len() + size_of_val(topic));
+        size_of::<Self>() + self.database.len() + self.payload.len() + topics.sum::<usize>()
+    }
+}
+
+/// Database and topic -> how many messages were dropped.
+type Lost = BTreeMap<(String, Option<Vec<u8>>), u64>;
+
+/// What is sent at once, and again until it is acknowledged.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Batch {
+    /// Each with how long ago it was published.
+    pub messages: Vec<(Duration, Arc<Published>)>,
+    pub lost: Lost,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Outbox {
+    waiting: VecDeque<(Instant, Arc<Published>)>,
+    bytes: usize,
+    lost: Lost,
+}
+
+impl Outbox {
+    pub fn push(&mut self, message: Arc<Published>) {
+        while self.bytes + message.bytes() > WAITING_BYTES_MAX
+            && let Some((_, dropped)) = self.pop()
+        {
+            for topic in &dropped.topics {
+                let has_room =
+                    self.lost.len() < LOST_TOPICS_MAX && topic.len() <= LOST_TOPIC_BYTES_MAX;
+                let key = (dropped.database.clone(), has_room.then(|| topic.clone()));
+                *self.lost.entry(key).or_default() += 1;
+            }
+        }
+        self.bytes += message.bytes();
+        self.waiting.push_back((Instant::now(), message));
+    }
+
+    fn pop(&mut self) -> Option<(Duration, Arc<Published>)> {
+        let (at, message) = self.waiting.pop_front()?;
+        self.bytes -= message.bytes();
+        Some((at.elapsed(), message))
+    }
+
+    pub fn take(&mut self) -> Option<Batch> {
+        let left = self.bytes.saturating_sub(BATCH_BYTES);
+        let mut messages = vec![self.pop()?];
+        while self.bytes > left {
+            messages.extend(self.pop());
+        }
+        let lost = std::mem::take(&mut self.lost);
+        Some(Batch { messages, lost })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_oldest_messages_are_dropped_and_counted() {
+        let mut outbox = Outbox::default();
+        for number in 0..20 {
+            outbox.push(Arc::new(Published {
+                database: "a".to_owned(),
+                topics: vec![vec![1]],
+                payload: vec![number; 1 << 20].into(),
+                token: None,
+            }));
+        }
+        let batches = std::iter::from_fn(|| outbox.take()).collect::<Vec<_>>();
+        assert_eq!(
+            batches[0].lost,
+            [(("a".to_owned(), Some(vec![1])), 5)].into()
+        );
+        let messages = batches.iter().flat_map(|batch| &batch.messages);
+        assert!(messages.map(|(_, message)| message.payload[0]).eq(5..20));
+    }
+}

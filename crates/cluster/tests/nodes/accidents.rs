@@ -1,0 +1,126 @@
+//! Lost files, full disks and wrong invitations.
+
+use std::fs;
+use std::sync::Arc;
+
+use bonsaidb_cluster::{Error, Mode, Node};
+use bonsaidb_core::connection::StorageConnection;
+use bonsaidb_testkit::disk::{Faults, FaultyFolder};
+
+use crate::machines::{Machine, cluster, run, wait};
+
+#[test]
+fn a_leader_with_a_full_disk_gives_way_and_is_back_when_there_is_room() {
+    let disk = Arc::new(FaultyFolder::new(1));
+    let first =
+        Machine::with(|configuration| configuration.on_folder(Arc::clone(&disk) as _)).found();
+    let others = [(); 2].map(|()| Machine::new().join(&first));
+    first.settle();
+    disk.set_faults(Faults {
+        room_bytes: Some(0),
+        full_files: Some(".log"),
+        ..Faults::default()
+    });
+    let count = others[0].under_load(|| {
+        let has_failed = || {
+            first
+                .status()
+                .replica(first.node().id(), "notes")
+                .unwrap()
+                .has_failed
+        };
+        wait(|| has_failed().then_some(()).ok_or("the disk is not full"));
+        others[1].push([1 << 40]);
+    });
+    disk.set_faults(Faults::default());
+    first.settle();
+    first.expect((0..count).chain([1 << 40]));
+}
+
+#[test]
+fn a_node_that_has_lost_files_does_not_vote_again() {
+    let [first, _second, mut third] = cluster(Mode::Quorum);
+    third.kill();
+    fs::remove_dir_all(third.path().join("notes")).unwrap();
+    third.start().unwrap();
+    assert!(
+        third
+            .status()
+            .replica(third.node().id(), "notes")
+            .unwrap()
+            .has_failed
+    );
+    first.push([0]);
+    third.kill();
+    fs::remove_file(third.path().join("cluster-node")).unwrap();
+    assert!(
+        third
+            .start()
+            .unwrap_err()
+            .to_string()
+            .contains("cluster-node is missing")
+    );
+}
+
+#[test]
+fn an_invitation_admits_one_new_storage() {
+    let host = Machine::new().found();
+    let invitation = host.node().invite().unwrap();
+    let join = |machine: &Machine| {
+        run(Node::join(
+            &machine.storage,
+            &machine.address,
+            &host.address,
+            &invitation,
+        ))
+    };
+    let [used, new, late] = [(); 3].map(|()| Machine::new());
+    used.storage.create_user("ada").unwrap();
+    assert!(matches!(join(&used), Err(Error::NotEmpty)));
+    let _node = join(&new).unwrap();
+    assert!(matches!(join(&new), Err(Error::IsMember)));
+    assert!(matches!(join(&late), Err(Error::UsedInvitation)));
+    late.join(&host).settle();
+}
+
+/// The copy began again and again, and nothing said why.
+#[test]
+fn a_copy_without_room_is_reported() {
+    let first = Machine::new().found();
+    let disk = Arc::new(FaultyFolder::new(1));
+    let second = Machine::with(|configuration| configuration.on_folder(Arc::clone(&disk) as _));
+    disk.set_faults(Faults {
+        room_bytes: Some(0),
+        full_files: Some("notes/data.redb.copy"),
+        ..Faults::default()
+    });
+    let error = run(second.join(&first).node().wait_for_data())
+        .unwrap_err()
+        .to_string();
+    assert!(
+        error.contains("`notes`") && error.contains("full"),
+        "{error}"
+    );
+}
+
+#[test]
+fn a_voter_is_not_removed_while_another_one_is_missing() {
+    let [first, second, mut third] = cluster(Mode::Quorum);
+    third.kill();
+    let error = run(first.node().remove(second.node().id()))
+        .unwrap_err()
+        .to_string();
+    assert!(error.contains("no quorum"), "{error}");
+}
+
+#[test]
+fn the_first_node_corrects_its_address() {
+    let mut first = Machine::new();
+    let right = first.address.clone();
+    first.address = right.replace("127.0.0.1", "192.0.2.1");
+    let mut first = first.found();
+    run(first.node().set_host("127.0.0.1")).unwrap();
+    first.address = right;
+    Machine::new().join(&first).push([0]);
+    run(first.node().set_host("localhost")).unwrap_err();
+}

@@ -1,0 +1,318 @@
+//! What is done through one node is seen through the others.
+
+use std::time::Duration;
+
+use bonsaidb_cluster::Mode;
+use bonsaidb_core::Error;
+use bonsaidb_core::admin::PermissionGroup;
+use bonsaidb_core::connection::{Connection, IdentityReference, ReadLevel, StorageConnection};
+use bonsaidb_core::keyvalue::KeyValue;
+use bonsaidb_core::permissions::Statement;
+use bonsaidb_core::pubsub::{PubSub, Subscriber};
+use bonsaidb_core::schema::SerializedCollection;
+use bonsaidb_core::transaction::WriteToken;
+use bonsaidb_local::config::{Builder, KeyValuePersistence, PersistenceThreshold};
+use bonsaidb_local::replication::Call;
+
+use crate::machines::{Machine, Note, cluster, note, wait};
+
+#[test]
+fn a_storage_in_use_becomes_a_cluster_with_its_handles_and_unwritten_keys() {
+    let lazy = KeyValuePersistence::lazy([PersistenceThreshold::after_changes(1_000)]);
+    let first = Machine::with(|configuration| configuration.key_value_persistence(lazy));
+    let notes = first
+        .storage
+        .create_database::<Note>("notes", false)
+        .unwrap();
+    first.push(0..5);
+    notes.set_numeric_key("count", 7_u64).execute().unwrap();
+    let first = first.found();
+    let second = Machine::new().join(&first);
+    second.push(5..10);
+    assert_eq!(
+        second
+            .notes()
+            .increment_key_by("count", 1_u64)
+            .execute()
+            .unwrap(),
+        8
+    );
+    assert_eq!(notes.get_key("count").into_u64().unwrap(), Some(8));
+    note(10).push_into(&notes).unwrap();
+    second.expect(0..11);
+}
+
+#[test]
+fn a_read_sees_what_was_just_written_through_another_node() {
+    let machines = cluster::<3>(Mode::Quorum);
+    let handles = machines.each_ref().map(Machine::notes);
+    for (number, at) in (0..60).zip((0..3).cycle()) {
+        note(number).push_into(&handles[at]).unwrap();
+        let other = &handles[(at + 1) % 3];
+        assert_eq!(Note::all(other).count().unwrap(), number + 1);
+        assert_eq!(Note::by_number(other).count().unwrap(), number + 1);
+        let again = note(number).push_into(other).unwrap_err().error;
+        assert!(matches!(again, Error::UniqueKeyViolation { .. }), "{again}");
+    }
+}
+
+#[test]
+fn a_replica_without_a_leader_answers_only_what_the_level_allows() {
+    let [mut leader, mut replica] = cluster(Mode::Leader);
+    replica.push(0..3);
+    assert_eq!(Note::all(&replica.notes()).count().unwrap(), 3);
+    replica.kill();
+    leader.push([3]);
+    let bookmark = leader.storage.bookmark("notes").unwrap();
+    leader.kill();
+    replica.start().unwrap();
+    let count = |level, bookmark| {
+        Note::all(&replica.notes().with_call(Call {
+            level,
+            bookmark,
+            ..Call::default()
+        }))
+        .count()
+    };
+    let none = Call::default().bookmark;
+    assert_eq!(count(None, none).unwrap(), 3);
+    assert_eq!(
+        count(Some(ReadLevel::Within(Duration::MAX)), bookmark).unwrap(),
+        3
+    );
+    std::thread::scope(|scope| {
+        let recent = ReadLevel::Within(Duration::from_millis(1));
+        for (level, bookmark) in [
+            (ReadLevel::Current, none),
+            (recent, none),
+            (ReadLevel::OwnWrites, bookmark),
+        ] {
+            scope
+                .spawn(move || assert!(count(Some(level), bookmark).unwrap_err().is_unavailable()));
+        }
+    });
+}
+
+#[test]
+fn a_leader_without_a_quorum_tells_of_no_conflict() {
+    let [leader, second, third] = cluster(Mode::Quorum);
+    leader.push([0]);
+    let notes = leader.notes();
+    drop((second.node, third.node));
+    let refused = note(0).push_into(&notes).unwrap_err().error;
+    assert!(refused.is_unavailable(), "{refused}");
+}
+
+#[test]
+fn a_repeated_write_has_one_outcome_on_all_nodes() {
+    let [first, second] = cluster(Mode::Leader);
+    let attempt = |machine: &Machine, number, is_repeated| {
+        let token = Some(WriteToken {
+            client: [1; 16],
+            slot: 0,
+            number,
+        });
+        machine.notes().with_call(Call {
+            token,
+            is_repeated,
+            ..Call::default()
+        })
+    };
+    let subscriber = first.notes().create_subscriber().unwrap();
+    subscriber.subscribe_to(&"topic").unwrap();
+    for (machine, is_repeated) in [(&first, false), (&second, true)] {
+        assert_eq!(
+            attempt(machine, 1, is_repeated)
+                .increment_key_by("count", 1_u64)
+                .execute()
+                .unwrap(),
+            1
+        );
+        attempt(machine, 2, is_repeated)
+            .publish(&"topic", &1)
+            .unwrap();
+    }
+    second.notes().publish(&"topic", &2).unwrap();
+    for expected in [1, 2] {
+        assert_eq!(
+            subscriber
+                .receiver()
+                .receive()
+                .unwrap()
+                .payload::<i32>()
+                .unwrap(),
+            expected
+        );
+    }
+
+    // The first attempt arrives when the second one was refused, and the reason is gone.
+    let holder = note(0).push_into(&first.notes()).unwrap();
+    note(0).push_into(&attempt(&first, 3, true)).unwrap_err();
+    holder.delete(&first.notes()).unwrap();
+    let late = note(0)
+        .push_into(&attempt(&second, 3, false))
+        .unwrap_err()
+        .error;
+    assert!(matches!(late, Error::UniqueKeyViolation { .. }), "{late}");
+}
+
+#[test]
+fn messages_reach_all_nodes_in_order() {
+    let machines = cluster::<3>(Mode::Quorum);
+    let subscribers = machines
+        .each_ref()
+        .map(|machine| machine.notes().create_subscriber().unwrap());
+    for subscriber in &subscribers {
+        subscriber.subscribe_to(&"topic").unwrap();
+    }
+    let notes = machines[1].notes();
+    (0..1_000).for_each(|number| notes.publish(&"topic", &number).unwrap());
+    for subscriber in subscribers {
+        let messages = subscriber.receiver().clone().take(1_000);
+        assert!(
+            messages
+                .map(|message| message.payload::<i32>().unwrap())
+                .eq(0..1_000)
+        );
+    }
+}
+
+#[test]
+fn a_key_expires_by_a_write_of_the_leader() {
+    let [_leader, replica] = cluster(Mode::Leader);
+    let notes = replica.notes();
+    notes
+        .set_key("lock", &1)
+        .expire_in(Duration::from_millis(200))
+        .execute()
+        .unwrap();
+    wait(|| {
+        let executed = notes.list_executed_transactions(None, None).unwrap();
+        let mut keys = executed
+            .iter()
+            .filter_map(|one| one.changes.keys())
+            .flatten();
+        keys.any(|key| key.deleted)
+            .then_some(())
+            .ok_or("it is not deleted")
+    });
+    assert!(notes.get_key("lock").query().unwrap().is_none());
+}
+
+#[test]
+fn granting_and_revoking_hold_on_every_node_when_they_return() {
+    let [leader, replica] = cluster(Mode::Leader);
+    let storage = &leader.storage;
+    let user = storage.create_user("ada").unwrap();
+    let group =
+        PermissionGroup::named("all").with_group_ids([Statement::allow_all_for_any_resource()]);
+    let group = group.push_into(&storage.admin()).unwrap().header.id;
+    let ada = replica
+        .storage
+        .assume_identity(IdentityReference::user("ada").unwrap())
+        .unwrap();
+    let notes = ada.database::<Note>("notes").unwrap();
+    for _ in 0..20 {
+        storage.add_permission_group_to_user(user, group).unwrap();
+        Note::all(&notes).count().unwrap();
+        storage
+            .remove_permission_group_from_user(user, group)
+            .unwrap();
+        assert!(matches!(
+            Note::all(&notes).count(),
+            Err(Error::PermissionDenied(_))
+        ));
+    }
+}
+
+#[test]
+fn a_database_of_the_same_name_is_another_one_also_for_a_node_that_was_away() {
+    let [first, second, mut third] = cluster(Mode::Quorum);
+    first.push(0..5);
+    third.expect(0..5);
+    third.kill();
+    let old = first.notes();
+    second.storage.delete_database("notes").unwrap();
+    second
+        .storage
+        .create_database::<Note>("notes", false)
+        .unwrap();
+    assert!(matches!(
+        note(9).push_into(&old).unwrap_err().error,
+        Error::DatabaseNotFound(_)
+    ));
+    first.push([7]);
+    third.start().unwrap();
+    third.settle();
+    third.expect([7]);
+}
+
+/// The entries of a strict view over many documents were imported past the log, so that the leader alone had them.
+#[test]
+fn a_backup_that_a_follower_restores_has_its_views_on_all_nodes() {
+    let (source, backup) = (Machine::new(), tempfile::tempdir().unwrap());
+    let notes = source
+        .storage
+        .create_database::<Note>("notes", false)
+        .unwrap();
+    Note::push_all((0..1_500).map(note), &notes).unwrap();
+    source.storage.backup(&backup.path().to_owned()).unwrap();
+    let machines = cluster::<3>(Mode::Quorum);
+    machines[0].storage.delete_database("notes").unwrap();
+    machines[1]
+        .storage
+        .restore(&backup.path().to_owned())
+        .unwrap();
+    machines[1].settle();
+    machines
+        .iter()
+        .rev()
+        .for_each(|machine| machine.expect(0..1_500));
+}
+
+/// A handle that was opened before its tables found the next database of the name.
+#[test]
+fn a_handle_does_not_outlive_its_database() {
+    let machine = Machine::new().found();
+    let create = || {
+        machine
+            .storage
+            .create_database::<Note>("other", false)
+            .unwrap()
+    };
+    let old = create();
+    note(0).push_into(&old).unwrap();
+    machine.storage.delete_database("other").unwrap();
+    create();
+    assert!(matches!(
+        Note::all(&old).count(),
+        Err(Error::DatabaseNotFound(_))
+    ));
+}
+
+#[test]
+fn a_write_to_the_list_deletes_no_database() {
+    let machine = Machine::new().found();
+    let admin = machine.storage.admin();
+    let listed = bonsaidb_core::admin::Database::all(&admin).query().unwrap();
+    listed[0].delete(&admin).unwrap_err();
+    machine.push([0]);
+}
+
+/// Forwarded writes took all blocking threads of the leader, and waited for work that needed one.
+#[test]
+fn more_writes_than_threads_are_forwarded_at_once() {
+    let [_leader, replica] = cluster(Mode::Leader);
+    let start = std::sync::Barrier::new(600);
+    std::thread::scope(|scope| {
+        for number in 0..600 {
+            let (storage, start) = (&replica.storage, &start);
+            scope.spawn(move || {
+                start.wait();
+                let created = storage.create_user(&number.to_string());
+                assert!(created.err().is_none_or(|error| error.is_unavailable()));
+            });
+        }
+    });
+    replica.storage.create_user("last").unwrap();
+}

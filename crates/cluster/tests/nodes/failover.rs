@@ -1,0 +1,119 @@
+//! Forced failover.
+
+use std::fs;
+
+use bonsaidb_cluster::{Error, Mode};
+use bonsaidb_core::connection::StorageConnection;
+use bonsaidb_core::keyvalue::KeyValue;
+use bonsaidb_core::schema::SerializedCollection;
+use bonsaidb_local::Storage;
+use bonsaidb_local::config::Builder;
+
+use crate::machines::{Machine, Note, cluster, configuration, note, run, wait};
+
+fn follow(machine: &Machine, leader: &Machine) {
+    wait(|| {
+        (machine.status().leader == Some(leader.node().id()))
+            .then_some(())
+            .ok_or("another node leads")
+    });
+    leader.settle();
+}
+
+fn lost_writes(machine: &Machine) -> String {
+    let folder = &machine.status().nodes[&machine.node().id()].set_aside[0];
+    fs::read_to_string(folder.join("lost-writes.jsonl")).unwrap()
+}
+
+#[test]
+fn an_old_leader_sets_its_lost_writes_aside_and_follows() {
+    let [mut old, mut new] = cluster(Mode::Leader);
+    assert!(matches!(
+        run(new.node().take_over()),
+        Err(Error::LeaderIsThere)
+    ));
+    old.push(0..3);
+    new.expect(0..3);
+    new.kill();
+    old.push([100]);
+    old.notes().set_key("lost", &"value").execute().unwrap();
+    old.kill();
+    new.start().unwrap();
+    run(new.node().take_over()).unwrap();
+    new.push(3..6);
+
+    // It goes on for a while, since it reaches no node that knows better.
+    new.kill();
+    old.start().unwrap();
+    let handle = old.notes();
+    note(101).push_into(&handle).unwrap();
+    new.start().unwrap();
+    follow(&old, &new);
+    note(6).push_into(&handle).unwrap();
+    old.expect(0..7);
+    new.expect(0..7);
+
+    let lost = lost_writes(&old);
+    assert_eq!(lost.lines().count(), 3, "{lost}");
+    for part in [r#""number":100"#, r#""number":101"#, r#""value":"value""#] {
+        assert!(lost.contains(part), "{lost}");
+    }
+    let folder = &old.status().nodes[&old.node().id()].set_aside[0];
+    assert!(
+        bonsaidb_cluster::is_node(folder),
+        "commands would open it for writing"
+    );
+    let kept = Storage::open(configuration(folder).read_only()).unwrap();
+    assert_eq!(
+        Note::all(&kept.database::<Note>("notes").unwrap())
+            .count()
+            .unwrap(),
+        5
+    );
+}
+
+#[test]
+fn replicas_that_have_nothing_more_keep_their_data() {
+    let [mut old, new, replica] = cluster(Mode::Leader);
+    old.push(0..3);
+    new.expect(0..3);
+    replica.expect(0..3);
+    old.kill();
+    run(new.node().take_over()).unwrap();
+    replica.push([3]);
+    old.start().unwrap();
+    follow(&old, &new);
+    old.expect(0..4);
+    assert!(
+        new.status()
+            .nodes
+            .values()
+            .all(|node| node.set_aside.is_empty())
+    );
+}
+
+#[test]
+fn of_two_nodes_that_were_promoted_one_gives_way() {
+    let [mut old, mut low, mut high] = cluster(Mode::Quorum);
+    if low.node().id() > high.node().id() {
+        std::mem::swap(&mut low, &mut high);
+    }
+    [&mut old, &mut low, &mut high]
+        .into_iter()
+        .for_each(Machine::kill);
+    for (machine, number) in [(&mut low, 1), (&mut high, 2)] {
+        machine.start().unwrap();
+        run(machine.node().take_over()).unwrap();
+        machine.push([number]);
+        machine.kill();
+    }
+    for machine in [&mut low, &mut old, &mut high] {
+        machine.start().unwrap();
+    }
+    high.settle();
+    for machine in [&old, &low, &high] {
+        machine.expect([2]);
+    }
+    assert!(lost_writes(&low).contains(r#""number":1"#));
+    assert_eq!(high.status().mode, Mode::Quorum);
+}

@@ -1,0 +1,7 @@
+//! Storages that replicate their databases, over real connections.
+
+mod accidents;
+mod any_node;
+mod failover;
+mod machines;
+mod modes;

@@ -1,0 +1,32 @@
+//! A shared pointer that the compiler does not look through.
+//!
+//! For each async method of a trait, rustc proves anew that its handle is `Send` and `Sync`, through every type that the handle can reach. For a
+//! storage or a server those are thousands, and took most of the time to compile, also in programs. Here it is proven once.
+
+use std::borrow::Borrow;
+use std::ops::Deref;
+use std::sync::Arc;
+
+/// A shared `T`. Reaching it costs a virtual call.
+pub struct Opaque<T>(Arc<dyn Borrow<T> + Send + Sync>);
+
+impl<T: Send + Sync + 'static> Opaque<T> {
+    /// Shares a value.
+    pub fn new(value: T) -> Self {
+        Self(Arc::new(value))
+    }
+}
+
+impl<T> Clone for Opaque<T> {
+    fn clone(&self) -> Self {
+        Self(Arc::clone(&self.0))
+    }
+}
+
+impl<T> Deref for Opaque<T> {
+    type Target = T;
+
+    fn deref(&self) -> &T {
+        (*self.0).borrow()
+    }
+}

@@ -1,0 +1,123 @@
+//! The last transactions of a database as lines of JSON, for writes that a forced failover has left behind.
+
+use std::io::Write;
+
+use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::keyvalue::{Numeric, Value as KeyValue};
+use bonsaidb_core::schema::{CollectionName, versions};
+use bonsaidb_core::transaction::{ChangedKey, Changes};
+use bonsaidb_store::{Read, Scope, Snapshot};
+use serde_json::{Value, json};
+
+use crate::description::Description;
+use crate::documents::{Packing, packed, table_name};
+use crate::inspect::{Contents, key_json};
+use crate::keyvalue::{Entry, KEYS_TABLE, row_key_of};
+use crate::transactions::{self, TRANSACTIONS_TABLE};
+use crate::{Error, Storage};
+
+impl Storage {
+    /// Writes a line for each document and key that the transactions after `id` have changed, with what it holds now. Returns how many
+    /// transactions there are. Of an encrypted database it writes their ids alone.
+    ///
+    /// # Errors
+    ///
+    /// Those of reading and writing.
+    #[doc(hidden)]
+    pub fn export_after(
+        &self,
+        database: &str,
+        mut id: u64,
+        to: &mut dyn Write,
+    ) -> Result<u64, Error> {
+        let store = self.store().database(database)?;
+        let snapshot = store.snapshot()?;
+        let count = snapshot.sequence().as_u64().saturating_sub(id);
+        let Some(table) = snapshot.find_table(TRANSACTIONS_TABLE, Scope::Replicated) else {
+            return Ok(0);
+        };
+        loop {
+            let page = match transactions::list(&snapshot, table, Some(id + 1), None) {
+                Err(error) if error.is_damage() => {
+                    writeln!(
+                        to,
+                        "{}",
+                        json!({ "database": database, "after": id, "error": error.to_string() })
+                    )?;
+                    Vec::new()
+                }
+                page => page?,
+            };
+            if page.is_empty() {
+                return Ok(count);
+            }
+            for executed in page {
+                id = executed.id;
+                let mut write = |line: Result<Value, Error>| {
+                    // What is damaged hides nothing else.
+                    let mut line =
+                        line.unwrap_or_else(|error| json!({ "error": error.to_string() }));
+                    line["database"] = database.into();
+                    line["transaction"] = id.into();
+                    writeln!(to, "{line}")
+                };
+                match &executed.changes {
+                    _ if store.is_encrypted() => write(Ok(json!({ "encrypted": true })))?,
+                    Changes::Documents(changes) => {
+                        for (collection, changed) in changes {
+                            write(document(&snapshot, collection, &changed.id))?;
+                        }
+                    }
+                    Changes::Keys(changes) => {
+                        for changed in changes {
+                            write(key(&snapshot, changed))?;
+                        }
+                    }
+                }
+            }
+        }
+    }
+}
+
+fn row(snapshot: &Snapshot, table: &str, key: &[u8]) -> Result<Option<Vec<u8>>, Error> {
+    let Some(table) = snapshot.find_table(table, Scope::Replicated) else {
+        return Ok(None);
+    };
+    Ok(snapshot
+        .get(table, key)?
+        .map(bonsaidb_store::Value::into_vec))
+}
+
+fn document(
+    snapshot: &Snapshot,
+    collection: &CollectionName,
+    id: &DocumentId,
+) -> Result<Value, Error> {
+    let layout = Description::of_stored(snapshot, collection)?.map(|described| described.key);
+    let mut line =
+        json!({ "collection": collection.to_string(), "id": key_json(layout.as_ref(), id) });
+    if let Some(stored) = row(snapshot, &table_name(collection), id)? {
+        let packing = Packing::to_read(snapshot, collection);
+        let document = packed::into_document(snapshot, &packing, stored, id.clone())?;
+        line["contents"] = Contents::read(versions::split(&document.contents).1).json();
+    } else {
+        line["deleted"] = true.into();
+    }
+    Ok(line)
+}
+
+fn key(snapshot: &Snapshot, changed: &ChangedKey) -> Result<Value, Error> {
+    let key = row_key_of(changed.namespace.as_deref(), &changed.key)?;
+    let mut line = json!({ "namespace": changed.namespace, "key": changed.key });
+    if let Some(stored) = row(snapshot, KEYS_TABLE, &key)? {
+        line["value"] = match Entry::decode(&key, &stored)?.value {
+            KeyValue::Bytes(bytes) => Contents::read(&bytes).json(),
+            KeyValue::Numeric(Numeric::Integer(number)) => number.into(),
+            KeyValue::Numeric(Numeric::UnsignedInteger(number)) => number.into(),
+            KeyValue::Numeric(Numeric::Float(number)) => number.into(),
+        };
+    } else {
+        line["deleted"] = true.into();
+    }
+    Ok(line)
+}

@@ -1,0 +1,97 @@
+//! The list of databases in a cluster. A database is created and deleted by one transaction on `_admin`; each node then makes or removes
+//! its files. So no crash leaves a database half made.
+
+use std::collections::HashSet;
+
+use bonsaidb_core as core;
+use bonsaidb_core::admin;
+use bonsaidb_core::arc_bytes::serde::Bytes;
+use bonsaidb_core::connection::Connection;
+use bonsaidb_core::schema::{NamedCollection, SchemaName};
+use serde::{Deserialize, Serialize};
+
+use crate::storage::is_database_name;
+use crate::{Error, Storage};
+
+/// A database on the list: an [`admin::Database`], and one more field.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Listed {
+    /// The name of the database.
+    pub name: String,
+    schema: SchemaName,
+    /// See [`Cluster::origin`](super::Cluster::origin). Empty for a database that is older than its cluster.
+    #[serde(default)]
+    pub origin: Bytes,
+}
+
+impl Storage {
+    /// The databases on the list as this node has it, in the order of their ids. No id is used twice.
+    ///
+    /// # Errors
+    ///
+    /// Those of reading.
+    #[doc(hidden)]
+    pub fn listed(&self) -> Result<Vec<(u64, Listed)>, Error> {
+        let admin = self.internal_admin();
+        let documents = admin.collection::<admin::Database>().all().query()?;
+        let listed = documents.iter().map(|document| {
+            let id = document.header.id.deserialize()?;
+            Ok((id, pot::from_slice(&document.contents)?))
+        });
+        let mut listed = listed.collect::<Result<Vec<(u64, Listed)>, Error>>()?;
+        // A single server lets programs write any name there.
+        let mut names = HashSet::from([admin::ADMIN_DATABASE_NAME.to_owned()]);
+        listed.retain(|(_, one)| {
+            is_database_name(&one.name) && names.insert(one.name.to_lowercase())
+        });
+        Ok(listed)
+    }
+
+    /// Puts a database on the list of the cluster. Returns false if it is there.
+    pub(crate) fn list_in_cluster(
+        &self,
+        name: &str,
+        schema: SchemaName,
+        origin: Vec<u8>,
+    ) -> Result<bool, Error> {
+        let is_first = || {
+            let mut names = self.listed()?.into_iter().map(|(_, listed)| listed.name);
+            let first = names.find(|other| other.eq_ignore_ascii_case(name));
+            Ok::<_, Error>(first.map(|first| first == name))
+        };
+        let taken = || core::Error::DatabaseNameAlreadyTaken(name.to_owned()).into();
+        if is_first()? == Some(false) || name.eq_ignore_ascii_case(admin::ADMIN_DATABASE_NAME) {
+            return Err(taken());
+        }
+        let listed = Listed {
+            name: name.to_owned(),
+            schema,
+            origin: origin.into(),
+        };
+        let admin = self.internal_admin();
+        match admin
+            .collection::<admin::Database>()
+            .push_bytes(pot::to_vec(&listed)?)
+        {
+            Err(core::Error::UniqueKeyViolation { .. }) => return Ok(false),
+            pushed => drop(pushed?),
+        }
+        if is_first()? == Some(false) {
+            // Another node was faster with the name in another case.
+            self.unlist_in_cluster(name)?;
+            return Err(taken());
+        }
+        Ok(true)
+    }
+
+    /// Takes a database off the list of the cluster.
+    pub(crate) fn unlist_in_cluster(&self, name: &str) -> Result<(), Error> {
+        let admin = self.internal_admin();
+        match admin::Database::load(name, &admin)?.map(|found| found.delete(&admin)) {
+            None | Some(Err(core::Error::DocumentNotFound(..))) => {
+                Err(core::Error::DatabaseNotFound(name.to_owned()).into())
+            }
+            Some(deleted) => Ok(deleted?),
+        }
+    }
+}

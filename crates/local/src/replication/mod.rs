@@ -1,0 +1,127 @@
+//! A storage as a node of a cluster. This crate decides where an operation runs; a [`Cluster`] reaches the other nodes.
+//!
+//! ```text
+//! read     catch up as far as the level asks -> guard -> answer from this node
+//! write    guard -> token -> plan on the leader, here or forwarded -> repeat under the same token until it is decided
+//! ```
+//!
+//! Every write becomes one [`Request`]: documents, keys, users and the list of databases alike.
+
+mod export;
+mod follower;
+mod leader;
+mod listing;
+mod routed;
+mod tokens;
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use bonsaidb_core::Error;
+use bonsaidb_core::connection::{Bookmark, ReadLevel};
+use bonsaidb_core::keyvalue::{AppliedWithKeys, KeyTransaction, Timestamp};
+use bonsaidb_core::transaction::{Transaction, WriteToken};
+use serde::{Deserialize, Serialize};
+
+pub use self::follower::note_entry;
+pub use self::listing::Listed;
+pub(crate) use self::routed::Routed;
+pub(crate) use self::tokens::Tokens;
+
+/// For how long an operation waits for a leader. An election takes less than two seconds.
+const PATIENCE: Duration = Duration::from_secs(5);
+
+pub(crate) fn deadline() -> Instant {
+    Instant::now() + PATIENCE
+}
+
+/// The other nodes, as a storage needs them. Methods with a deadline block, and fail as [unavailable](Error::is_unavailable).
+#[allow(clippy::missing_errors_doc)] // said above
+pub trait Cluster: Send + Sync {
+    /// Whether this node is known to have all acknowledged changes of users, permissions and the list of databases.
+    fn has_lease(&self) -> bool;
+
+    /// Waits until that is so. A node that reaches no leader goes on without, unless the level is current.
+    fn await_lease(&self, level: Option<ReadLevel>, deadline: Instant) -> Result<(), Error>;
+
+    /// Waits until every node has what `_admin` has here, or has no lease. Called on the leader.
+    fn spread(&self) -> Result<(), Error>;
+
+    /// Waits until this node may answer a read.
+    fn catch_up(&self, database: &str, call: &Call, deadline: Instant) -> Result<(), Error>;
+
+    /// Sends a request to the leader, once. It fails where no other node is known to lead.
+    fn forward(&self, database: &str, request: &Request) -> Response;
+
+    /// What a client has to bring to another node to see what it wrote through this one.
+    fn bookmark(&self, database: &str) -> Bookmark;
+
+    /// Returns what tells each node how the group of a new database begins: empty, or with what this node has filled in.
+    fn origin(&self, is_filled: bool, is_encrypted: bool) -> Result<Vec<u8>, Error>;
+
+    /// Hands a message to the subscribers on all nodes, this one included, once for each token. It does not wait.
+    fn publish(
+        &self,
+        database: &str,
+        topics: Vec<Vec<u8>>,
+        payload: Vec<u8>,
+        token: Option<WriteToken>,
+    );
+
+    /// The time by the clock of the leader.
+    fn now(&self) -> Timestamp;
+}
+
+/// What only the leader of a database can do.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum Request {
+    /// Apply a transaction.
+    Write(Write),
+    /// Create the tables of the schema, and build its strict views.
+    Prepare,
+}
+
+/// A transaction that is applied once, however often it is sent.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Write {
+    pub(crate) token: WriteToken,
+    /// Whether an earlier attempt may still be on its way.
+    pub(crate) is_repeated: bool,
+    pub(crate) documents: Transaction,
+    pub(crate) keys: Option<KeyTransaction>,
+}
+
+/// What became of a request: `None` if a condition of its keys does not hold, or if it was no write.
+pub type Response = Result<Option<AppliedWithKeys>, Error>;
+
+/// What a caller says beside the arguments of an operation.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Call {
+    /// The level of reads, if it is not that of the mode.
+    pub level: Option<ReadLevel>,
+    /// What the client has written, perhaps through other nodes.
+    pub bookmark: Bookmark,
+    /// The token of a write that the client may repeat. A handle with one is for a single operation.
+    pub token: Option<WriteToken>,
+    /// Whether the client has sent it before.
+    pub is_repeated: bool,
+}
+
+impl Call {
+    pub(crate) fn current() -> Self {
+        Self {
+            level: Some(ReadLevel::Current),
+            ..Self::default()
+        }
+    }
+}
+
+/// How a handle reads a replicated database.
+#[derive(Clone, Debug)]
+pub(crate) enum Routing {
+    /// As the mode of the cluster says.
+    Usual,
+    /// What this node has, without waiting.
+    Here,
+    Called(Arc<Call>),
+}

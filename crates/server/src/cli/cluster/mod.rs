@@ -1,0 +1,205 @@
+//! Commands for servers that take over from each other. The process that has the folder open carries them out.
+
+mod addresses;
+mod report;
+mod socket;
+
+use std::io::{self, IsTerminal, Write};
+use std::path::Path;
+use std::time::Duration;
+
+use bonsaidb_local::AsyncStorage;
+use bonsaidb_local::config::StorageConfiguration;
+use clap::Subcommand;
+use tokio::time::timeout;
+
+pub(super) use self::addresses::client_port;
+pub(crate) use self::socket::Listening;
+use self::socket::{Asked, ask};
+use crate::cluster::{Invitation, Mode, Node, NodeError, NodeId, Status};
+use crate::{Error, ServerConfiguration};
+
+/// Commands for servers that take over from each other.
+#[derive(Subcommand, Debug)]
+pub enum Command {
+    /// Make a cluster of the server that runs here, with it alone
+    Init {
+        /// Where other nodes reach this one; the address of this machine unless set, and port 5646
+        #[arg(value_name = "HOST[:PORT]")]
+        address: Option<String>,
+    },
+    /// Print the command by which one more machine joins. It holds for an hour
+    Add,
+    /// Join a cluster with a new storage. `serve` starts it then
+    Join {
+        /// A node of the cluster
+        #[arg(value_name = "HOST:PORT")]
+        address: String,
+        /// What `cluster add` has printed
+        #[arg(allow_hyphen_values = true)]
+        token: Invitation,
+        /// Where other nodes reach this one; the address of this machine unless set, and port 5646
+        #[arg(long, value_name = "HOST[:PORT]")]
+        reached_at: Option<String>,
+    },
+    /// Show the nodes and how far they are; fails if one is missing or a change is under way
+    Status,
+    /// Remove a node for good
+    Remove {
+        /// Its id, as `status` shows it
+        #[arg(value_parser = parse_node)]
+        node: NodeId,
+    },
+    /// Have another node take over, without losing a write
+    Promote {
+        /// Its id, as `status` shows it
+        #[arg(value_parser = parse_node)]
+        node: NodeId,
+        /// The leader or the quorum is gone: go on with what this node has. Writes that it lacks are lost
+        #[arg(long)]
+        leader_is_off: bool,
+        /// Do not ask before a forced failover
+        #[arg(long, requires = "leader_is_off")]
+        yes: bool,
+    },
+    /// Choose between one leader with replicas and a quorum, for all databases
+    Mode {
+        /// `leader`: one disk commits, and failover is by hand. `quorum`: most disks commit, and failover is automatic
+        #[arg(value_name = "leader|quorum", value_parser = parse_mode)]
+        mode: Mode,
+        /// Leave a quorum, although the loss of the leader can then lose writes
+        #[arg(long)]
+        force: bool,
+    },
+}
+
+fn parse_node(text: &str) -> Result<NodeId, String> {
+    let node = NodeId::from_str_radix(text, 16).ok();
+    node.filter(|_| text.len() == 16)
+        .ok_or_else(|| "a node has 16 digits, which `cluster status` shows".to_owned())
+}
+
+fn parse_mode(text: &str) -> Result<Mode, String> {
+    let mode = [Mode::Leader, Mode::Quorum]
+        .into_iter()
+        .find(|mode| mode.to_string() == text);
+    mode.ok_or_else(|| "the modes are `leader` and `quorum`, for all databases".to_owned())
+}
+
+impl Command {
+    /// Runs the command on the storage of a configuration.
+    ///
+    /// # Errors
+    ///
+    /// Those of the command; [`Error::Core`] if no server runs there.
+    pub async fn execute<B: crate::Backend>(
+        self,
+        configuration: ServerConfiguration<B>,
+    ) -> Result<(), Error> {
+        let folder = configuration.storage.path.clone();
+        let folder = folder.unwrap_or_else(|| "db.bonsaidb".into());
+        let asked = match self {
+            Self::Join {
+                address,
+                token,
+                reached_at,
+            } => return join(configuration.storage, &address, &token, reached_at).await,
+            Self::Status => {
+                let asked = timeout(
+                    Duration::from_secs(10),
+                    ask::<Status>(&folder, &Asked::Status),
+                )
+                .await;
+                let status = asked.or_else(|_| {
+                    refuse("the server of this folder does not answer: is it paused?")
+                })??;
+                print(&report::status(&status))?;
+                return status.problem().map_or(Ok(()), refuse);
+            }
+            Self::Init { address } => Asked::Init(address),
+            Self::Add => Asked::Add,
+            Self::Remove { node } => Asked::Remove(node),
+            Self::Promote {
+                node,
+                leader_is_off: true,
+                yes,
+            } => {
+                confirm_failover(&folder, node, yes).await?;
+                Asked::TakeOver
+            }
+            Self::Promote { node, .. } => Asked::Promote(node),
+            Self::Mode { mode, force } => {
+                if mode == Mode::Leader
+                    && !force
+                    && ask::<Status>(&folder, &Asked::Status).await?.mode == Mode::Quorum
+                {
+                    return refuse(
+                        "without a quorum, no node takes over by itself, and the loss of the leader can lose writes: add `--force`",
+                    );
+                }
+                Asked::Mode(mode)
+            }
+        };
+        print(&ask::<String>(&folder, &asked).await?)
+    }
+}
+
+fn refuse<T>(text: impl Into<String>) -> Result<T, Error> {
+    Err(NodeError::Refused(text.into()).into())
+}
+
+/// Prints a line, unless the reader has had enough.
+fn print(text: &str) -> Result<(), Error> {
+    match writeln!(io::stdout(), "{text}") {
+        Err(error) if error.kind() != io::ErrorKind::BrokenPipe => Err(error.into()),
+        _ => Ok(()),
+    }
+}
+
+/// Tells what may be lost. A person is asked whether to go on.
+async fn confirm_failover(folder: &Path, node: NodeId, is_confirmed: bool) -> Result<(), Error> {
+    print(&report::loss(
+        &ask(folder, &Asked::CheckTakeOver(node)).await?,
+    ))?;
+    if !is_confirmed && io::stdin().is_terminal() {
+        eprint!("Go on? [y/N] ");
+        let mut answer = String::new();
+        io::stdin().read_line(&mut answer)?;
+        if !matches!(answer.trim(), "y" | "yes") {
+            return refuse("nothing was changed");
+        }
+    }
+    Ok(())
+}
+
+async fn join(
+    configuration: StorageConfiguration,
+    address: &str,
+    token: &Invitation,
+    reached_at: Option<String>,
+) -> Result<(), Error> {
+    let storage = AsyncStorage::open(configuration).await?;
+    let host = reached_at.unwrap_or_else(|| addresses::own_host(address));
+    let is_same_machine = addresses::host(address) == host;
+    let mut joined = Err(addresses::none_free());
+    for own in addresses::candidates(&host) {
+        joined = Node::join(storage.as_blocking(), &own, address, token).await;
+        // A port may be free because its node does not run.
+        if !(is_same_machine && matches!(joined, Err(NodeError::AddressTaken { .. }))) {
+            break;
+        }
+    }
+    let node = joined?;
+    let (id, own) = (node.id(), node.address());
+    print(&format!(
+        "Joined as node {id:016x}, which others reach at {own}. Copying the databases..."
+    ))?;
+    let copied = node.wait_for_data().await;
+    node.stop().await;
+    storage.close().await?;
+    copied?;
+    print(&format!(
+        "Start it by `serve`. Clients reach it at port {}, unless you name another one.",
+        client_port(&own)
+    ))
+}

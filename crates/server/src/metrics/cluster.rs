@@ -1,0 +1,55 @@
+//! The metrics of a node of a cluster. Each node tells of all, as it sees them.
+
+use super::exposition::{Exposition, Kind, Metric};
+use crate::cluster::{NodeId, Status};
+
+const fn gauge(name: &'static str, help: &'static str) -> Metric {
+    Metric {
+        name,
+        kind: Kind::Gauge,
+        help,
+    }
+}
+
+const HAS_LEADER: Metric = gauge(
+    "bonsaidb_cluster_has_leader",
+    "Whether this node reaches a leader: 1 or 0",
+);
+const IS_LEADER: Metric = gauge(
+    "bonsaidb_cluster_is_leader",
+    "Whether this node leads: 1 or 0",
+);
+const VOTERS: Metric = gauge("bonsaidb_cluster_voters", "How many nodes vote");
+const EPOCH: Metric = gauge("bonsaidb_cluster_epoch", "How many failovers were forced");
+const UP: Metric = gauge(
+    "bonsaidb_cluster_node_up",
+    "Whether a node answers this one: 1 or 0",
+);
+const LAG: Metric = gauge(
+    "bonsaidb_cluster_node_lag_entries",
+    "Committed entries that a node lacks",
+);
+
+pub(crate) fn text(status: &Status) -> String {
+    let mut text = Exposition::default();
+    text.begin(HAS_LEADER)
+        .add(&[], u8::from(status.leader.is_some()));
+    text.begin(IS_LEADER)
+        .add(&[], u8::from(status.leader == Some(status.node)));
+    text.begin(VOTERS).add(&[], status.voters.len());
+    text.begin(EPOCH).add(&[], status.epoch);
+    let mut of_nodes = |metric, value: &dyn Fn(NodeId) -> Option<u64>| {
+        let mut samples = text.begin(metric);
+        for (id, node) in &status.nodes {
+            if let Some(value) = value(*id) {
+                samples.add(
+                    &[("node", &format!("{id:016x}")), ("address", &node.address)],
+                    value,
+                );
+            }
+        }
+    };
+    of_nodes(UP, &|node| Some(status.nodes.get(&node)?.is_up.into()));
+    of_nodes(LAG, &|node| status.lag(node));
+    text.into_text()
+}
