@@ -31,6 +31,7 @@ pub struct Status {
 /// What a node has last said of itself.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
+#[serde(default)]
 pub struct NodeStatus {
     /// Where other nodes reach it.
     pub address: String,
@@ -50,6 +51,7 @@ pub struct NodeStatus {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 #[allow(clippy::struct_excessive_bools)] // independent facts
+#[serde(default)]
 pub struct ReplicaStatus {
     /// Whether the node takes its writes.
     pub is_leading: bool,
@@ -93,7 +95,17 @@ impl Status {
     pub fn lag(&self, node: NodeId) -> Option<u64> {
         let lags = self.databases().map(|database| {
             let (_, leader) = self.leader_of(database)?;
-            Some(leader.lag.get(&node).copied().unwrap_or(leader.applied))
+            // A new leader knows nothing of a node that is missing.
+            let told = self
+                .replica(node, database)
+                .map_or(0, |replica| replica.applied);
+            let at_most = leader.applied.saturating_sub(told);
+            Some(
+                leader
+                    .lag
+                    .get(&node)
+                    .map_or(at_most, |lag| at_most.min(*lag)),
+            )
         });
         self.leader.and(lags.sum())
     }

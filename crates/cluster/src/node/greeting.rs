@@ -5,7 +5,7 @@ use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use futures_util::future::{join, join_all};
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
 use tokio::time::timeout;
 
 use super::Shared;
@@ -25,7 +25,17 @@ struct Greeting {
     run: u64,
     lineage: Lineage,
     members: Members,
+    #[serde(serialize_with = "by_names", deserialize_with = "from_names")]
     status: NodeStatus,
+}
+
+/// A status travels with the names of its fields, so that a version with other fields can take part in a rolling upgrade.
+fn by_names<S: Serializer>(status: &impl Serialize, to: S) -> Result<S::Ok, S::Error> {
+    to.serialize_bytes(&pot::to_vec(status).map_err(ser::Error::custom)?)
+}
+
+fn from_names<'a, D: Deserializer<'a>>(from: D) -> Result<NodeStatus, D::Error> {
+    pot::from_slice(<&[u8]>::deserialize(from)?).map_err(de::Error::custom)
 }
 
 struct Heard {
@@ -233,5 +243,28 @@ impl Shared {
             voters: present,
             nodes,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::mesh::decode;
+
+    /// One more field made nodes of two builds take each other for missing.
+    #[test]
+    fn a_greeting_of_a_version_with_other_fields_is_understood() {
+        #[derive(Serialize)]
+        struct Later {
+            region: Vec<&'static str>,
+            version: &'static str,
+        }
+        let status = pot::to_vec(&Later {
+            region: vec!["north"],
+            version: "9.0.0",
+        })
+        .unwrap();
+        let sent = encode(&(1_u64, 2_u64, Lineage::default(), Members::default(), status)).unwrap();
+        assert_eq!(decode::<Greeting>(&sent).unwrap().status.version, "9.0.0");
     }
 }
