@@ -90,7 +90,6 @@ fn a_copy_without_room_is_reported() {
     let disk = Arc::new(FaultyFolder::new(1));
     let second = Machine::with(|configuration| configuration.on_folder(Arc::clone(&disk) as _));
     disk.set_faults(Faults {
-        room_bytes: Some(0),
         full_files: Some("notes/data.redb.copy"),
         ..Faults::default()
     });

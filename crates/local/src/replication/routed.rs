@@ -325,6 +325,7 @@ impl crate::Storage {
     }
 
     /// Waits until this node has the users and the list of databases of its cluster, if there is one.
+    #[cfg(any(feature = "password-hashing", feature = "token-authentication"))]
     pub(crate) fn await_lease(&self) -> Result<(), Error> {
         self.cluster()
             .map_or(Ok(()), |cluster| cluster.await_lease(None, deadline()))

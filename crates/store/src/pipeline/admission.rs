@@ -174,7 +174,11 @@ impl Draft {
             .flat_map(|change| change.writes.tables());
         match self.kind {
             Kind::Transaction => {
-                self.tables().any(is_replicated)
+                // Most append a record, which is found sooner than the first table that is written.
+                self.appends
+                    .iter()
+                    .any(|append| is_replicated(append.table))
+                    || self.writes.tables().any(|(table, _)| is_replicated(table))
                     || listed.into_iter().any(|(table, _)| is_replicated(table))
             }
             Kind::Followed(_) => true,
@@ -183,8 +187,8 @@ impl Draft {
     }
 
     /// Gives the draft its place after what was admitted `before`, and appended entries their numbers.
-    fn place(&mut self, before: Progress) -> Progress {
-        let index = before.index.plus(u64::from(self.is_replicated()));
+    fn place(&mut self, before: Progress, is_replicated: bool) -> Progress {
+        let index = before.index.plus(u64::from(is_replicated));
         let mut sequence = match self.kind {
             Kind::Followed(sequence) => sequence.max(before.sequence),
             _ => before.sequence,
@@ -275,11 +279,11 @@ impl<'a> Section<'a> {
         if draft.is_empty() {
             return Ok(Admission::Nothing(tail));
         }
-        if let Err(error) = self.check_draft(&draft, &tail) {
+        let is_replicated = draft.is_replicated();
+        if let Err(error) = self.check_draft(&draft, &tail, is_replicated) {
             return Ok(Admission::Refused(tail, error));
         }
-        let is_replicated = draft.is_replicated();
-        let progress = draft.place(tail.progress);
+        let progress = draft.place(tail.progress, is_replicated);
         let changes_tables = draft.catalog.is_some();
         let catalog = match draft.catalog.take() {
             Some(change) => {
@@ -347,7 +351,7 @@ impl<'a> Section<'a> {
         }))
     }
 
-    fn check_draft(&self, draft: &Draft, tail: &Node) -> Result<(), Error> {
+    fn check_draft(&self, draft: &Draft, tail: &Node, is_replicated: bool) -> Result<(), Error> {
         if draft.kind == Kind::Swept {
             return Ok(());
         }
@@ -374,7 +378,7 @@ impl<'a> Section<'a> {
         }
         match draft.appends.first() {
             // There would be no number that is its own.
-            Some(append) if !draft.is_replicated() => {
+            Some(append) if !is_replicated => {
                 let table = append.table;
                 Err(Error::AppendInDerived { table })
             }
@@ -472,7 +476,7 @@ mod tests {
             index: LogIndex::from(6),
             sequence: Sequence::from(4),
         };
-        let after = draft.place(before);
+        let after = draft.place(before, draft.is_replicated());
         assert_eq!(after.records, 10);
         assert_eq!((after.index.as_u64(), after.sequence.as_u64()), (7, 6));
         let has = |table, number, suffix| {
