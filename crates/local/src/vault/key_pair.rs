@@ -185,8 +185,9 @@ mod tests {
         let bytes_of_public = public.to_bytes().unwrap();
         assert_eq!(PublicKey::from_bytes(&bytes_of_public).unwrap(), public);
         KeyPair::from_bytes(&bytes[..bytes.len() - 1]).unwrap_err();
-        let mut changed = bytes.to_vec();
-        *changed.last_mut().unwrap() ^= 1;
-        KeyPair::from_bytes(&changed).unwrap_err();
+        let KeyPair::P256 { private, .. } = KeyPair::generate();
+        let PublicKey::P256(public) = public;
+        let mixed = KeyPair::P256 { private, public };
+        KeyPair::from_bytes(&mixed.to_bytes().unwrap()).unwrap_err();
     }
 }
