@@ -2,8 +2,8 @@
 
 use stateright::Property;
 
-use crate::node::Node;
-use crate::protocol::{Protocol, State};
+use super::node::Node;
+use super::protocol::{Protocol, State};
 
 pub const ONE_LEADER: &str = "an epoch has at most one leader";
 pub const FOUNDER_LEADS: &str = "the founder leads its epoch";

@@ -5,8 +5,8 @@
 
 use stateright::{Model, Property};
 
-use crate::node::{Content, Entry, Epoch, Lineage, Node, Step, Work};
-use crate::properties;
+use super::node::{Content, Entry, Epoch, Lineage, Node, Step, Work};
+use super::properties;
 
 /// The rules that a test can switch off.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
