@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::{
-    AsyncLowLevelConnection, AsyncStorageConnection, HasSchema, Range,
+    AsyncConnection, AsyncLowLevelConnection, AsyncStorageConnection, HasSchema, Range,
 };
 use bonsaidb_core::schema::{CollectionName, SchemaName, ViewName, view};
 use bonsaidb_local::{self as local, AsyncDatabase, Storage};
@@ -33,6 +33,7 @@ pub async fn list(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> 
 struct New {
     name: String,
     schema: String,
+    shards: Option<u16>,
 }
 
 /// Creates a database.
@@ -40,9 +41,12 @@ pub async fn create(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem
     let new = serde_json::from_slice::<New>(&asked.request.body);
     let new = new.map_err(|error| Error::other("json", error))?;
     let schema = new.schema.parse::<SchemaName>().map_err(Error::from)?;
-    let created = asked
-        .storage
-        .create_database_with_schema(&new.name, schema, false);
+    let created = asked.storage.create_sharded_database_with_schema(
+        &new.name,
+        schema,
+        new.shards.unwrap_or(1),
+        false,
+    );
     created.await?;
     Ok(Response::done())
 }
@@ -135,11 +139,14 @@ pub async fn describe(asked: Asked<'_>, query: &mut Query) -> Result<Response, P
             "views": views.collect::<Vec<_>>(),
         }));
     }
-    let description = json!({
+    let mut description = json!({
         "name": asked.name(0),
         "schema": schematic.name.to_string(),
         "bytes": stored.as_ref().map(|stored| stored.bytes),
         "collections": collections,
     });
+    if let shards @ 2.. = database.count_shards().await? {
+        description["shards"] = shards.into();
+    }
     Ok(Response::json(200, &description)?)
 }

@@ -1,11 +1,11 @@
-//! Documents in lines: all of them are stored, or none.
+//! Documents in lines: all of them are stored, or none. In a sharded database, that holds for those of each shard.
 //!
 //! A line is `{"id": 42, "doc": {...}}`, as lists have it, or a document alone.
 
 use std::collections::HashSet;
 
 use bonsaidb_core::Error;
-use bonsaidb_core::connection::AsyncLowLevelConnection;
+use bonsaidb_core::connection::{AsyncConnection, AsyncLowLevelConnection};
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::transaction::{Operation, Transaction};
 use bonsaidb_local::AsyncDatabase;
@@ -72,7 +72,8 @@ pub async fn add(
     let count = documents.len();
     // New ids are given out last, so that none is one that another line has.
     documents.sort_by_key(|document| document.id.is_none());
-    for _ in 0..TRIES {
+    let (shards, mut stored) = (database.count_shards().await?, 0);
+    'tries: for _ in 0..TRIES {
         let mut there = match existing {
             Existing::Skip => ids_there(database, &name, &documents).await?,
             _ => HashSet::new(),
@@ -91,16 +92,22 @@ pub async fn add(
                 id => Operation::insert(name.clone(), id.clone(), contents.clone()),
             });
         }
-        let stored = transaction.operations.len();
-        match database.apply_transaction(transaction).await {
-            Ok(_) => {
-                let answer = json!({ "stored": stored, "skipped": count - stored });
-                return Ok(Response::json(200, &answer)?);
+        for part in transaction.split_by_shard(shards) {
+            match database.apply_transaction(part).await {
+                Ok(results) => stored += results.len(),
+                // It was stored by another writer, just now.
+                Err(Error::DocumentConflict(..)) if existing == Existing::Skip => continue 'tries,
+                Err(error) => {
+                    let mut problem = at_fault(&documents, error);
+                    if stored > 0 {
+                        problem.detail += "; other shards have stored their lines: repeat with `existing` set to `skip`";
+                    }
+                    return Err(problem);
+                }
             }
-            // It was stored by another writer, just now.
-            Err(Error::DocumentConflict(..)) if existing == Existing::Skip => {}
-            Err(error) => return Err(at_fault(&documents, error)),
         }
+        let answer = json!({ "stored": stored, "skipped": count.saturating_sub(stored) });
+        return Ok(Response::json(200, &answer)?);
     }
     let detail = "other writers keep storing documents with the same ids";
     Err(Problem::new(409, "document-conflict", detail))

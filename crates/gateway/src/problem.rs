@@ -85,7 +85,7 @@ impl From<Error> for Problem {
             Error::Other { origin, .. } => match &**origin {
                 "json" => 422,
                 "login" => 429,
-                "key serialization" | "key-value" => 400,
+                "key serialization" | "key-value" | "shards" => 400,
                 _ => 500,
             },
             _ => 400,

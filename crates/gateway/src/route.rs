@@ -186,7 +186,7 @@ routes! {
     Get "/db" "List the databases" => databases::list {
         answer: r#"[{"name": "notes", "schema": "private.notes"}]"#
     };
-    Post "/db" "Create a database" => databases::create {
+    Post "/db" "Create a database; with `shards`, over so many shards" => databases::create {
         body: r#"{"name": "notes", "schema": "private.notes"}"#, fails: &[404, 409]
     };
     Get "/db/{database}" "Describe a database: its collections and views" => databases::describe {

@@ -16,13 +16,19 @@ use bonsaidb_core::key::NextValueError;
 use bonsaidb_core::schema::NextId;
 
 use crate::Error;
+use crate::shards::{Part, refusals};
 use crate::sync::Latch;
 use crate::user_code;
+
+/// How many ids in a row a shard skips. Only a key whose next values repeat gets that far.
+const SKIPPED_MAX: usize = 1 << 16;
 
 /// Hands out the ids of one collection.
 #[derive(Debug)]
 pub(crate) struct IdAllocator {
     next_id: NextId,
+    /// A shard skips the ids that belong to the others.
+    shard: Option<Part>,
     /// The greatest id handed out since the database was opened.
     last: Latch<Option<DocumentId>>,
     /// Set once the type of the ids has said that it has no next values.
@@ -60,9 +66,14 @@ impl IdAllocator {
     pub const fn new(next_id: NextId) -> Self {
         Self {
             next_id,
+            shard: None,
             last: Latch::new(None),
             has_no_next: AtomicBool::new(false),
         }
+    }
+
+    pub fn of_shard(self, shard: Option<Part>) -> Self {
+        Self { shard, ..self }
     }
 
     /// Whether assigned ids have to be greater than this one: not if none can be assigned, nor if it
@@ -71,7 +82,7 @@ impl IdAllocator {
         if self.has_no_next.load(Ordering::Relaxed) {
             return false;
         }
-        match self.id_after(Some(id.clone())) {
+        match self.next_value(Some(id.clone())) {
             Err(Error::Core(core::Error::DocumentPush(_, NextValueError::Unsupported))) => {
                 self.has_no_next.store(true, Ordering::Relaxed);
                 false
@@ -82,7 +93,21 @@ impl IdAllocator {
     }
 
     /// The id after this one, or the first one, whether or not it is in use.
-    pub fn id_after(&self, id: Option<DocumentId>) -> Result<DocumentId, Error> {
+    pub fn id_after(&self, mut id: Option<DocumentId>) -> Result<DocumentId, Error> {
+        let Some(Part { number, shards }) = self.shard else {
+            return self.next_value(id);
+        };
+        for _ in 0..SKIPPED_MAX {
+            let next = self.next_value(id)?;
+            if next.shard(shards) == number {
+                return Ok(next);
+            }
+            id = Some(next);
+        }
+        Err(refusals::no_id().into())
+    }
+
+    fn next_value(&self, id: Option<DocumentId>) -> Result<DocumentId, Error> {
         user_code::call("finding the next id of a document", || (self.next_id)(id))
     }
 

@@ -36,6 +36,7 @@ mod protection;
 mod recovery;
 #[doc(hidden)]
 pub mod replication;
+mod shards;
 pub mod statistics;
 mod storage;
 mod sync;

@@ -50,6 +50,10 @@ pub fn is_repeatable_on_any_node(tag: u32, arguments: &[u8]) -> bool {
             decode::<storage::CreateDatabaseWithSchema>(arguments)
                 .is_ok_and(|create| create.only_if_needed)
         }
+        storage::CreateShardedDatabaseWithSchema::TAG => {
+            decode::<storage::CreateShardedDatabaseWithSchema>(arguments)
+                .is_ok_and(|create| create.only_if_needed)
+        }
         _ => is_recorded(tag),
     }
 }

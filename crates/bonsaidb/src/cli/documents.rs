@@ -37,6 +37,16 @@ pub(super) struct Settings {
 enum Action {
     /// Show databases, their collections and views, and how many documents there are
     Info,
+    /// Create a database
+    CreateDatabase {
+        /// Its name
+        name: String,
+        /// Its schema, such as private.notes
+        schema: String,
+        /// Over how many shards its documents are spread. The number never changes
+        #[arg(long, default_value_t = 1, value_name = "COUNT")]
+        shards: u16,
+    },
     /// Print documents
     Get {
         /// Their collection
@@ -194,6 +204,15 @@ impl DocumentCommand {
         let chosen = self.settings.database;
         match self.action {
             Action::Info => return info(target, chosen, output).await,
+            Action::CreateDatabase {
+                name,
+                schema,
+                shards,
+            } => {
+                let new = serde_json::json!({ "name": name, "schema": schema, "shards": shards });
+                let request = Request::new(Method::Post, ["db"]).with_body(new.to_string());
+                return target.ask(request).await.map(drop);
+            }
             Action::Verify => return verify(target, chosen, output).await,
             Action::Ping { wait } => return ping(target, Duration::from_secs(wait)).await,
             Action::Call { api, request } => {

@@ -5,3 +5,4 @@ mod any_node;
 mod failover;
 mod machines;
 mod modes;
+mod shards;

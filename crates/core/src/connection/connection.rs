@@ -100,6 +100,17 @@ pub trait AsyncConnection: AsyncLowLevelConnection + Sized + Send + Sync {
     ))]
     async fn last_transaction_id(&self) -> Result<Option<u64>, Error>;
 
+    /// Returns over how many shards the documents are spread: 1 unless the database was
+    /// [created with more](crate::connection::AsyncStorageConnection::create_sharded_database).
+    ///
+    /// # Errors
+    ///
+    /// Those of the connection.
+    #[needs(Needs::Nothing)]
+    async fn count_shards(&self) -> Result<u16, Error> {
+        Ok(1)
+    }
+
     /// Returns executed transactions after an id, of those on one collection if it is given. If there are none, it
     /// returns nothing: with `wait`, when something was committed, so that it is time to ask again.
     /// [`changes`](Self::changes) is more convenient.

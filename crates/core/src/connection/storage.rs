@@ -73,6 +73,44 @@ pub trait AsyncStorageConnection: HasSession + Sized + Send + Sync {
         only_if_needed: bool,
     ) -> Result<(), Error>;
 
+    /// Creates a database whose documents are spread over `shards` shards by their ids, and returns it. The number never changes.
+    /// With `only_if_needed`, an existing one with as many shards is returned.
+    ///
+    /// It is used like any other, but has no unique views, no transactions over several shards and no list of transactions:
+    /// see `docs/shards.md`. With one shard it is an ordinary database.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`create_database`](Self::create_database). [`Error::Other`] of origin `shards` if the schema has a unique view,
+    /// or `shards` is 0, above [`SHARDS_MAX`](crate::limits::SHARDS_MAX), or not that of the existing database.
+    async fn create_sharded_database<DB: Schema>(
+        &self,
+        name: &str,
+        shards: u16,
+        only_if_needed: bool,
+    ) -> Result<Self::Database, Error> {
+        self.create_sharded_database_with_schema(name, DB::schema_name(), shards, only_if_needed)
+            .await?;
+        self.database::<DB>(name).await
+    }
+
+    /// Creates a sharded database by the name of its schema.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`create_sharded_database`](Self::create_sharded_database).
+    #[needs(Needs::storage(ServerAction::CreateDatabase, Resource::DatabaseNamed(name)))]
+    async fn create_sharded_database_with_schema(
+        &self,
+        name: &str,
+        schema: SchemaName,
+        shards: u16,
+        only_if_needed: bool,
+    ) -> Result<(), Error> {
+        drop((name, schema, shards, only_if_needed));
+        Err(without("shards"))
+    }
+
     /// Deletes the database `name` and all its data.
     ///
     /// # Errors
@@ -277,7 +315,6 @@ pub trait AsyncStorageConnection: HasSession + Sized + Send + Sync {
 }
 
 /// The answer of a connection that was built without something.
-#[cfg(any(feature = "password-hashing", feature = "token-authentication"))]
 fn without(what: &str) -> Error {
     Error::other(
         "connection",

@@ -20,6 +20,8 @@ use crate::transaction::{Command, Transaction};
 /// The actions an operation needs, and on what.
 #[derive(Clone, Copy, Debug)]
 pub enum Needs<'a> {
+    /// No permission.
+    Nothing,
     /// One action.
     Action(BonsaiAction, Resource<'a>),
     /// One action on each of several documents.
@@ -112,6 +114,7 @@ impl<'a> Needs<'a> {
         };
         let document = |action| BonsaiAction::Database(DatabaseAction::Document(action));
         match self {
+            Self::Nothing => Ok(()),
             Self::Action(action, resource) => check(action, resource),
             Self::User(action, _) => check(BonsaiAction::Server(action), Resource::User(0)),
             Self::Documents(action, collection, ids) => ids

@@ -125,8 +125,9 @@ impl<'a, Cn: AsyncConnection, Cl: SerializedCollection> AsyncMigration<'a, Cn, C
         for DamagedDocument { id, error, .. } in damaged {
             outcome.add_unreadable(&id, error);
         }
-        if !outcome.transaction.operations.is_empty() {
-            let written = self.connection.apply_transaction(outcome.transaction).await;
+        let shards = self.connection.count_shards().await?;
+        for transaction in outcome.transaction.split_by_shard(shards) {
+            let written = self.connection.apply_transaction(transaction).await;
             if let Err(Error::DocumentConflict(..) | Error::DocumentNotFound(..)) = written {
                 self.limit = self.limit.div_ceil(4);
                 return Ok(true);

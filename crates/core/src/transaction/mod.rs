@@ -2,6 +2,7 @@
 
 mod executed;
 mod operation;
+mod shards;
 mod token;
 #[allow(clippy::module_inception)] // the room's main type
 mod transaction;

@@ -82,6 +82,9 @@ impl Source {
         let Self::Documents { collection, id, .. } = self else {
             return Ok(Mark::Keys(database.next_key_change()));
         };
+        if database.count_shards().await? > 1 {
+            return Ok(Mark::Untold); // It has no list of transactions to follow.
+        }
         // Without one of this name, the answer says so.
         let collection = collection.as_deref();
         let collection = collection.and_then(|name| Collection::find(&database, name).ok());

@@ -140,6 +140,7 @@ impl AsyncStorage {
     /// [`core::Error::SchemaNotRegistered`](bonsaidb_core::Error).
     #[doc(hidden)]
     pub async fn database_by_name(&self, name: &str) -> Result<AsyncDatabase, core::Error> {
+        crate::shards::refusals::check_not_shard(name)?;
         if let Some(database) = self.storage.opened_by_name(name) {
             return Ok(self.wrap(database));
         }

@@ -58,8 +58,8 @@ macro_rules! run {
         }
     };
     (get_from_collection, $this:ident, $handle:ident, $arguments:tt, $work:expr) => {
-        match $this.database.data.store.is_replicated() {
-            true => cross(&$this.runtime, move || $work).await, // It may wait for other nodes.
+        match $this.database.data.store.is_replicated() || $this.database.sharded().is_some() {
+            true => cross(&$this.runtime, move || $work).await, // It may wait for other nodes, or open a shard.
             false => match $this.database.data.pace.try_read(move || $work) {
                 Ok(read) => read,
                 Err(work) => cross(&$this.runtime, work).await,

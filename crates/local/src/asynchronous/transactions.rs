@@ -82,7 +82,7 @@ impl AsyncDatabase {
             Some(routed) => (routed.leading(), true),
             None => (None, false),
         };
-        if !is_short || is_routed && leading.is_none() {
+        if !is_short || database.sharded().is_some() || is_routed && leading.is_none() {
             return cross(&self.runtime, move || {
                 database.apply(transaction, token.as_ref())
             })

@@ -12,6 +12,7 @@ use bonsaidb_core::schema::{Qualified, Schema, SchemaName};
 
 use super::location::{Container, Objects};
 use crate::Error;
+use crate::shards;
 use crate::storage::is_database_name;
 
 const CONTAINER: &str = "_backup";
@@ -78,7 +79,8 @@ impl<'a> List<'a> {
             found.extend(databases.map(|database| (schema.clone(), database)));
         }
         // Another folder may have anything.
-        let is_ours = |name: &str| name == ADMIN_DATABASE_NAME || is_database_name(name);
+        let is_ours =
+            |name: &str| name == ADMIN_DATABASE_NAME || is_database_name(shards::name::plain(name));
         if found.is_empty() || !found.iter().all(|(_, name)| is_ours(name)) {
             return Err(Error::NoBackup);
         }

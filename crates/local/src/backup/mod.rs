@@ -11,6 +11,7 @@ mod location;
 mod missing;
 mod published;
 mod restore;
+mod selection;
 mod series;
 mod source;
 mod turns;

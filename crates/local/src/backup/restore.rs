@@ -1,20 +1,15 @@
 //! Restoring backups: those that have an object for each document and key, and what is the same for all.
 //!
 //! 1. A database that is not there is made with all that is restored, or not at all.
-//! 2. One that is there takes in everything in one transaction, or nothing.
+//! 2. One that is there takes in everything in one transaction, or nothing. If it is sharded, that takes many, and a failure leaves some.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
 use std::sync::Arc;
 
-use bonsaidb_core as core;
 use bonsaidb_core::admin::{self, ADMIN_DATABASE_NAME};
-use bonsaidb_core::connection::{HasSession, StorageConnection};
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::keyvalue::{Command, KeyOperation, KeyTransaction, SetCommand, Timestamp};
-use bonsaidb_core::operations::{
-    DatabaseAction, DocumentAction, KeyValueAction, Needs, Resource, ServerAction,
-};
 use bonsaidb_core::schema::{Collection, CollectionName, Qualified, SchemaName, Schematic};
 use bonsaidb_core::transaction::{Operation, Transaction};
 
@@ -22,9 +17,10 @@ use super::list::List;
 use super::loading::load_all;
 use super::location::{Container, Objects};
 use super::published::{self, KEYS};
+use super::selection::{Selected, select};
 use crate::config::{BackupProgress, ProgressReporter};
 use crate::keyvalue::{Entry, split_row_key};
-use crate::storage::expect_schema;
+use crate::shards::{self, Part};
 use crate::{Database, Error, Storage, documents};
 
 /// How much is inserted into a new database at once.
@@ -68,12 +64,13 @@ const OPERATION_BYTES: usize = 200;
 #[derive(Clone, Debug, Default)]
 #[must_use]
 pub struct RestoreOptions {
-    only: BTreeSet<String>,
-    names: BTreeMap<String, String>,
+    pub(super) only: BTreeSet<String>,
+    pub(super) names: BTreeMap<String, String>,
 }
 
 impl RestoreOptions {
-    /// Restores this database alone; after several calls, these.
+    /// Restores this database alone; after several calls, these. The name of a part of a sharded database, such as `notes_2of4`,
+    /// restores only that part.
     pub fn only(mut self, database: impl Into<String>) -> Self {
         self.only.insert(database.into());
         self
@@ -125,15 +122,17 @@ pub(super) fn restore_all<T>(
     mut fill: impl FnMut(&T, &mut Filling<'_>) -> Result<(), Error>,
 ) -> Result<(), Error> {
     // What is wrong with one of them is found before any is restored.
-    for Stored {
+    for Selected {
         schema,
         name,
-        contents,
+        shards,
+        parts,
     } in select(storage, databases, options)?
     {
         let mut reporter = storage.backup_reporter();
         let mut copied = 0;
-        let mut fill = |database: &Database, is_new: bool| {
+        let mut fill = |database: &Database, part: Option<Part>| {
+            let is_new = part.is_some();
             let mut filling = Filling {
                 database,
                 reporter: &mut reporter,
@@ -141,77 +140,29 @@ pub(super) fn restore_all<T>(
                 documents: Transaction::new(),
                 keys: KeyTransaction::new(),
                 bytes: 0,
-                copied: 0,
+                copied,
             };
-            fill(&contents, &mut filling)?;
+            // A new database is filled part by part.
+            for (_, contents) in parts
+                .iter()
+                .filter(|(one, _)| !is_new || Some(*one) == part)
+            {
+                fill(contents, &mut filling)?;
+            }
             filling.insert()?;
             copied = filling.copied;
             Ok::<_, Error>(())
         };
         let is_new = name != ADMIN_DATABASE_NAME
-            && storage.create_filled(&name, &schema, |database| fill(database, true))?;
+            && storage.create_filled(&name, &schema, shards, |part, database| {
+                fill(database, Some(part))
+            })?;
         if !is_new {
-            fill(&storage.opened(&name, &schema)?, false)?;
+            fill(&storage.opened(&name, &schema)?, None)?;
         }
         tell(&mut reporter, &name, copied, true);
     }
     Ok(())
-}
-
-/// Returns the databases that are to be restored, under the names that they are to have.
-fn select<T>(
-    storage: &Storage,
-    databases: Vec<Stored<T>>,
-    options: &RestoreOptions,
-) -> Result<Vec<Stored<T>>, Error> {
-    let asked_for = options.only.iter().chain(options.names.keys());
-    let mut missing = asked_for.collect::<BTreeSet<_>>();
-    let stored = databases.iter().map(|database| database.name.clone());
-    let stored = stored.collect();
-    let listed = storage.unrestricted().list_databases()?;
-    let mut names = BTreeSet::new();
-    let mut selected = Vec::new();
-    for mut database in databases {
-        missing.remove(&database.name);
-        if !options.only.is_empty() && !options.only.contains(&database.name) {
-            continue;
-        }
-        if let Some(name) = options.names.get(&database.name) {
-            database.name.clone_from(name);
-        }
-        if !names.insert(database.name.to_lowercase()) {
-            return Err(core::Error::DatabaseNameAlreadyTaken(database.name).into());
-        }
-        storage.check_database_name(&database.name)?;
-        let schematic = storage.schematic(&database.schema)?;
-        check(storage, &schematic, &database.name)?;
-        if let Some(listed) = listed.iter().find(|listed| listed.name == database.name) {
-            expect_schema(&database.name, &database.schema, &listed.schema)?;
-        }
-        selected.push(database);
-    }
-    match missing.pop_first() {
-        Some(missing) => Err(Error::NotInBackup {
-            database: missing.clone(),
-            stored,
-        }),
-        None => Ok(selected),
-    }
-}
-
-/// Fails unless the handle may do what restoring a database does.
-fn check(storage: &Storage, schematic: &Schematic, name: &str) -> Result<(), Error> {
-    let check = |needs: Needs<'_>| needs.check(storage.session(), name);
-    check(Needs::storage(
-        ServerAction::CreateDatabase,
-        Resource::DatabaseNamed(name),
-    ))?;
-    for collection in schematic.collections() {
-        let action = DatabaseAction::Document(DocumentAction::Insert);
-        check(Needs::action(action, Resource::Collection(collection)))?;
-    }
-    let action = DatabaseAction::KeyValue(KeyValueAction::ExecuteOperation);
-    Ok(check(Needs::action(action, Resource::KeyValue))?)
 }
 
 /// A database that is being restored.
@@ -271,7 +222,7 @@ impl Filling<'_> {
 
     fn added(&mut self, bytes: usize) -> Result<(), Error> {
         self.bytes += bytes + OPERATION_BYTES;
-        if self.is_new && self.bytes >= BATCH_BYTES {
+        if (self.is_new || self.database.sharded().is_some()) && self.bytes >= BATCH_BYTES {
             self.insert()
         } else if self.bytes > TRANSACTION_BYTES_MAX {
             let database = self.database.data.name.clone();
@@ -284,16 +235,26 @@ impl Filling<'_> {
     /// Inserts what was added, durably.
     fn insert(&mut self) -> Result<(), Error> {
         self.reporter.check()?;
-        let (documents, keys) = (take(&mut self.documents), take(&mut self.keys));
+        let (mut documents, keys) = (take(&mut self.documents), take(&mut self.keys));
         self.bytes = 0;
         let count = documents.operations.len() + keys.operations.len();
+        if self.database.sharded().is_some() {
+            for part in take(&mut documents).split_by_shard(self.database.shards()) {
+                self.database.apply(part, None)?;
+            }
+        }
         if count > 0 {
             match self.database.routed().filter(|_| !self.is_new) {
                 Some(routed) => routed.apply_transaction_with_keys(documents, keys)?,
                 None => documents::apply_with_keys(&self.database.data, &documents, &keys, None)?,
             };
             self.copied += count as u64;
-            tell(self.reporter, &self.database.data.name, self.copied, false);
+            tell(
+                self.reporter,
+                shards::name::plain(&self.database.data.name),
+                self.copied,
+                false,
+            );
         }
         Ok(())
     }

@@ -4,7 +4,7 @@ use std::ops::{Bound, ControlFlow};
 use std::sync::Arc;
 
 use bonsaidb_core as core;
-use bonsaidb_core::connection::{self, HasSession, Page, Range, Sort, StorageConnection};
+use bonsaidb_core::connection::{self, HasSession, Page, Range, Sort};
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::key::KeyLayout;
 use bonsaidb_core::keyvalue::Timestamp;
@@ -16,6 +16,7 @@ use super::location::Container;
 use crate::database::Data;
 use crate::documents::{Documents, List};
 use crate::keyvalue::{Entry, Moment};
+use crate::shards::{self, Part};
 use crate::{Database, Error, Pages, Storage};
 
 /// Of so many databases the state of the same moment is read. Each needs its file open until it is copied.
@@ -29,16 +30,21 @@ pub(super) struct Source {
     /// Dropped before the handle: the last one closes the storage.
     moment: Moment<Entry>,
     taken_at: Timestamp,
+    /// The name in backups.
+    name: String,
     database: Database,
 }
 
 impl Source {
     /// Returns all databases, if the handle may read everything that is in them.
     pub fn list(storage: &Storage) -> Result<Vec<connection::Database>, Error> {
-        let databases = storage.list_databases()?;
+        let databases = storage.list_parts(Part::name_in_backups)?;
         for database in &databases {
-            let check = |needs: Needs<'_>| needs.check(storage.session(), &database.name);
-            let schematic = storage.schematic_of(&database.name, &database.schema)?;
+            let check = |needs: Needs<'_>| {
+                needs.check(storage.session(), shards::name::plain(&database.name))
+            };
+            let schematic =
+                storage.schematic_of(shards::name::on_list(&database.name), &database.schema)?;
             for collection in schematic.collections() {
                 let action = DatabaseAction::Document(DocumentAction::List);
                 check(Needs::action(action, Resource::Collection(collection)))?;
@@ -57,7 +63,7 @@ impl Source {
     ) -> Result<(), Error> {
         for databases in databases.chunks(AT_ONCE) {
             let opened = databases.iter().map(|database| {
-                let opened = storage.named(&database.name);
+                let opened = storage.named(shards::name::on_list(&database.name));
                 (database, opened)
             });
             let opened = opened.collect::<Vec<_>>();
@@ -86,12 +92,17 @@ impl Source {
         Ok(Self {
             moment: data.key_value.whole_moment(data)?,
             taken_at: Timestamp::now(),
+            name: Part {
+                number: 0,
+                shards: database.shards(),
+            }
+            .name_in_backups(&data.name),
             database,
         })
     }
 
     pub fn name(&self) -> &str {
-        &self.database.data.name
+        &self.name
     }
 
     pub fn schema(&self) -> &SchemaName {

@@ -60,6 +60,9 @@ impl Database {
         transaction: Transaction,
         keys: KeyTransaction,
     ) -> Result<Option<AppliedWithKeys>, Error> {
+        if let Some(sharded) = self.sharded() {
+            sharded.check_with_keys(&transaction)?;
+        }
         let routed = self.routed();
         routed.iter().try_for_each(Routed::await_lease)?;
         Needs::TransactionWithKeys(&transaction, &keys).check(self.session(), &self.data.name)?;
@@ -78,6 +81,9 @@ impl Database {
         transaction: Transaction,
         token: Option<&WriteToken>,
     ) -> Result<Vec<OperationResult>, Error> {
+        if let Some(sharded) = self.sharded() {
+            return sharded.apply(transaction, token);
+        }
         if let Some(routed) = self.routed() {
             return self.apply_routed(&routed.with_token(token), transaction);
         }
@@ -151,6 +157,31 @@ macro_rules! route {
     }};
 }
 
+/// Sends an operation to the shards, if there are any and it is about documents. Otherwise it is routed.
+macro_rules! shard {
+    (count_shards, $name:ident, $this:ident, $check:expr,) => { $check.map(|()| $this.shards()) };
+    // `apply` finds the shard.
+    (apply_transaction, $($rest:tt)*) => { route!(apply_transaction, $($rest)*) };
+    (execute_key_operation, $($rest:tt)*) => { route!(execute_key_operation, $($rest)*) };
+    (execute_key_transaction, $($rest:tt)*) => { route!(execute_key_transaction, $($rest)*) };
+    (list_keys_in, $($rest:tt)*) => { route!(list_keys_in, $($rest)*) };
+    (compact_key_value_store, $($rest:tt)*) => { route!(compact_key_value_store, $($rest)*) };
+    (apply_transaction_with_keys, $name:ident, $this:ident, $check:expr, $pass:ident $documents:ident $($rest:tt)*) => {{
+        if let Some(sharded) = $this.sharded() {
+            sharded.check_with_keys(&$documents)?;
+        }
+        route!($name, $name, $this, $check, $pass $documents $($rest)*)
+    }};
+    ($other:ident, $name:ident, $this:ident, $check:expr, $($pass:ident $argument:ident)*) => {{
+        if let Some(sharded) = $this.sharded() {
+            sharded.await_lease()?;
+            $check?;
+            return sharded.$name($($argument),*);
+        }
+        route!($name, $name, $this, $check, $($pass $argument)*)
+    }};
+}
+
 /// The methods of one table, each with the guard of its row.
 macro_rules! routed {
     ($({
@@ -159,7 +190,7 @@ macro_rules! routed {
         ) -> $output:ty; $($needs:tt)*
     })*) => {
         $($(#[$cfg])* fn $name(&self, $($argument: $param),*) -> Result<$output, Error> {
-            route!($name, $name, self, {
+            shard!($name, $name, self, {
                 $(#[allow(unused_variables)] let $argument: $seen = seen!($pass $argument);)*
                 let needs: Needs<'_> = $($needs)*;
                 needs.check(self.session(), &self.data.name)

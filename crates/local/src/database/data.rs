@@ -26,6 +26,7 @@ use crate::jobs::Jobs;
 use crate::keyvalue::{EXPIRATIONS_TABLE, KEYS_TABLE, KeyValueStore};
 use crate::protection;
 use crate::recovery;
+use crate::shards::{self, Layout};
 use crate::transactions::follow::Commits;
 use crate::transactions::kept::Kept;
 use crate::transactions::{TRANSACTIONS_TABLE, history};
@@ -41,6 +42,8 @@ pub(crate) struct Data {
     pub name: String,
     pub schematic: Arc<Schematic>,
     pub store: store::Database,
+    /// Where the documents are, if the database is sharded.
+    pub shards: Option<Arc<Layout>>,
     pub jobs: Arc<Jobs>,
     /// One-row records: the greatest ids.
     pub meta: TableId,
@@ -89,6 +92,7 @@ pub(crate) struct Data {
 
 /// What an open database takes from its storage.
 pub(crate) struct DataOptions {
+    pub shards: Option<Arc<Layout>>,
     pub key_writer: Arc<Jobs>,
     pub relay: Arc<OpenRelay>,
     pub key_value_persistence: KeyValuePersistence,
@@ -138,13 +142,13 @@ impl Data {
             lazy: table(LAZY_VIEWS_TABLE, Scope::Node),
             strict: table(STRICT_VIEWS_TABLE, Scope::Replicated),
         };
-        let compression = options.compression;
+        let (compression, shard) = (options.compression, shards::name::shard(name));
         let collections = schematic
             .collections()
             .map(|name| {
                 Ok((
                     name.clone(),
-                    Collection::open(&snapshot, name, &schematic, compression)?,
+                    Collection::open(&snapshot, name, &schematic, compression, shard)?,
                 ))
             })
             .collect::<Result<BTreeMap<_, _>, Error>>()?;
@@ -166,6 +170,7 @@ impl Data {
             name: name.to_owned(),
             schematic,
             store,
+            shards: options.shards,
             jobs: options.jobs,
             meta,
             transactions,

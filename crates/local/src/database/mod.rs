@@ -14,7 +14,7 @@ mod trim;
 use std::fmt::{self, Debug};
 use std::sync::Arc;
 
-pub(crate) use access::DELETE_ATTEMPTS_MAX;
+pub(crate) use access::{Access, DELETE_ATTEMPTS_MAX};
 use bonsaidb_core::connection::{HasSchema, HasSession, Session, StorageConnection};
 use bonsaidb_core::opaque::Opaque;
 use bonsaidb_core::permissions::Permissions;

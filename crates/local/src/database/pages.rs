@@ -52,6 +52,9 @@ impl Database {
         limit: Option<u32>,
         collection: &CollectionName,
     ) -> Result<Pages<Vec<Header>>, core::Error> {
+        if let Some(sharded) = self.sharded() {
+            return sharded.list_headers_in_pages(&ids, order, limit, collection);
+        }
         if let Some(routed) = self.routed_read() {
             return routed
                 .read(|here| here.list_headers_in_pages(ids.clone(), order, limit, collection));
@@ -125,6 +128,9 @@ impl Database {
     ///
     /// Those of [`list_in_pages`](Self::list_in_pages) and [`query_in_pages`](Self::query_in_pages).
     pub fn select_in_pages(&self, selection: Selection) -> Result<Pages<Page>, core::Error> {
+        if let Some(sharded) = self.sharded() {
+            return sharded.select_in_pages(&selection);
+        }
         if let Some(routed) = self.routed_read() {
             return routed.read(|here| here.select_in_pages(selection.clone()));
         }

@@ -12,6 +12,7 @@ use crate::config::Compression;
 use crate::documents::Packing;
 use crate::documents::changes::{self, ChangePosition};
 use crate::ids::IdAllocator;
+use crate::shards::Part;
 
 /// Id high-water marks of collections, and whatever else is one row.
 pub(crate) const META_TABLE: &str = "meta";
@@ -128,6 +129,7 @@ impl Collection {
         name: &CollectionName,
         schematic: &Schematic,
         compression: Option<Compression>,
+        shard: Option<Part>,
     ) -> Result<Self, Error> {
         let [greatest_id_key, gap_key, place_key] = id_keys(name);
         let table = |name: &str, scope| snapshot.find_table(name, scope).unwrap_or(ABSENT);
@@ -150,7 +152,7 @@ impl Collection {
             greatest_id_key,
             gap_key,
             place_key,
-            ids: IdAllocator::new(schematic.next_id_function(name)?),
+            ids: IdAllocator::new(schematic.next_id_function(name)?).of_shard(shard),
         })
     }
 

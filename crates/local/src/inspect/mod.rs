@@ -44,6 +44,7 @@ mod unreadable;
 
 use std::ops::Bound;
 
+use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_core::connection::HasSession;
 use bonsaidb_core::document::{DocumentId, Header};
 use bonsaidb_core::key::KeyLayout;
@@ -60,6 +61,7 @@ pub use unreadable::UnreadableDocument;
 use crate::database::stored_schema;
 use crate::description::Description;
 use crate::documents::{Packing, collection_of, packed, table_name};
+use crate::shards::{self, Part, refusals};
 use crate::views::{StoredView, behind, stored_views};
 use crate::{Error, Storage};
 
@@ -68,6 +70,8 @@ pub struct Inspection {
     storage: Storage,
     name: String,
     snapshot: Snapshot,
+    /// These have the documents and mappings, if the database is sharded.
+    shards: Vec<Self>,
 }
 
 /// A collection, also one that the schema does not have any more.
@@ -156,7 +160,21 @@ impl Storage {
     ///
     /// [`core::Error::DatabaseNotFound`](bonsaidb_core::Error), [`Error::MissingDatabase`].
     pub fn inspect(&self, database: &str) -> Result<Inspection, Error> {
+        refusals::check_not_shard(database)?;
+        let mut inspection = self.inspect_part(database)?;
+        if database != ADMIN_DATABASE_NAME {
+            for shard in Part::all(self.listed_shard_count(database)?).skip(1) {
+                inspection
+                    .shards
+                    .push(self.inspect_part(&shard.name(database))?);
+            }
+        }
+        Ok(inspection)
+    }
+
+    fn inspect_part(&self, database: &str) -> Result<Inspection, Error> {
         Ok(Inspection {
+            shards: Vec::new(),
             snapshot: self.stored_database(database)?.snapshot()?,
             name: database.to_owned(),
             storage: self.clone(),
@@ -230,6 +248,13 @@ impl Inspection {
     ///
     /// As [`schema`](Self::schema).
     pub fn documents_behind(&self, view: &ViewName) -> Result<Option<u64>, Error> {
+        if !self.shards.is_empty() {
+            return self
+                .shards
+                .iter()
+                .map(|shard| shard.documents_behind(view))
+                .sum();
+        }
         self.check_may_describe()?;
         let views = stored_views(&self.snapshot)?;
         let view = views.iter().find(|stored| stored.name == *view);
@@ -244,7 +269,12 @@ impl Inspection {
     /// As [`schema`](Self::schema).
     pub fn file_bytes(&self) -> Result<u64, Error> {
         self.check_may_describe()?;
-        Ok(self.storage.stored_database(&self.name)?.file_bytes()?)
+        let shards = self
+            .shards
+            .iter()
+            .map(Self::file_bytes)
+            .sum::<Result<u64, _>>()?;
+        Ok(shards + self.storage.stored_database(&self.name)?.file_bytes()?)
     }
 
     /// Returns at most `limit` documents of a collection in the order of their ids, from an id on.
@@ -262,6 +292,10 @@ impl Inspection {
         from: Bound<&DocumentId>,
         limit: usize,
     ) -> Result<Vec<Document>, Error> {
+        if !self.shards.is_empty() {
+            let read = |shard: &Self| shard.documents(collection, from, limit);
+            return self.first_of_shards(limit, read, |one| one.header.id.clone());
+        }
         let list = DatabaseAction::Document(DocumentAction::List);
         self.check(Needs::action(list, Resource::Collection(collection)))?;
         let table = self
@@ -304,6 +338,12 @@ impl Inspection {
         from: Bound<(&[u8], &DocumentId)>,
         limit: usize,
     ) -> Result<Vec<Mapping>, Error> {
+        if !self.shards.is_empty() {
+            let read = |shard: &Self| shard.mappings(view, from, limit);
+            return self.first_of_shards(limit, read, |one| {
+                (one.key_bytes.clone(), one.source.id.clone())
+            });
+        }
         let query = DatabaseAction::View(ViewAction::Query);
         self.check(Needs::action(query, Resource::View(view)))?;
         let mut views = stored_views(&self.snapshot)?.into_iter();
@@ -321,13 +361,29 @@ impl Inspection {
         Ok(read.collect())
     }
 
+    /// Returns the first `limit` of what is read of all shards.
+    fn first_of_shards<T, K: Ord>(
+        &self,
+        limit: usize,
+        read: impl Fn(&Self) -> Result<Vec<T>, Error>,
+        position: fn(&T) -> K,
+    ) -> Result<Vec<T>, Error> {
+        let mut first = Vec::new();
+        for shard in &self.shards {
+            first.extend(read(shard)?);
+            first.sort_by_cached_key(position);
+            first.truncate(limit);
+        }
+        Ok(first)
+    }
+
     fn check_may_describe(&self) -> Result<(), Error> {
         let list = ServerAction::ListAvailableSchemas;
         self.check(Needs::storage(list, Resource::Storage))
     }
 
     fn check(&self, needs: Needs<'_>) -> Result<(), Error> {
-        Ok(needs.check(self.storage.session(), &self.name)?)
+        Ok(needs.check(self.storage.session(), shards::name::plain(&self.name))?)
     }
 }
 

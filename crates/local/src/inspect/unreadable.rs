@@ -45,6 +45,11 @@ impl Inspection {
     /// [`Error::Damaged`], and [`core::Error::PermissionDenied`](bonsaidb_core::Error) unless the storage's handle may
     /// list the documents of the collections that have any.
     pub fn unreadable_documents(&self) -> Result<Vec<UnreadableDocument>, Error> {
+        if !self.shards.is_empty() {
+            return self.first_of_shards(usize::MAX, Self::unreadable_documents, |one| {
+                (one.view.clone(), one.header.id.clone())
+            });
+        }
         let mut documents = Vec::new();
         for view in stored_views(&self.snapshot)? {
             let left_out = view.left_out(&self.snapshot)?;
@@ -79,7 +84,11 @@ impl Database {
     /// [`core::Error::PermissionDenied`](bonsaidb_core::Error) unless the handle may list the documents of the
     /// collections that have any; [`Error::Store`] if the database is closed or deleted.
     pub fn unreadable_documents(&self) -> Result<Vec<UnreadableDocument>, Error> {
+        if self.sharded().is_some() {
+            return self.storage.inspect(self.name())?.unreadable_documents();
+        }
         let inspection = Inspection {
+            shards: Vec::new(),
             storage: self.storage.clone(),
             name: self.name().to_owned(),
             snapshot: self.here()?.data.store.snapshot()?,

@@ -7,9 +7,12 @@ use bonsaidb_core as core;
 use bonsaidb_core::admin;
 use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_core::connection::Connection;
-use bonsaidb_core::schema::{NamedCollection, SchemaName};
+use bonsaidb_core::schema::{Collection, SchemaName};
+use bonsaidb_core::transaction::{Operation, Transaction};
 use serde::{Deserialize, Serialize};
 
+use super::Cluster;
+use crate::shards::{self, Part};
 use crate::storage::is_database_name;
 use crate::{Error, Storage};
 
@@ -19,9 +22,32 @@ pub struct Listed {
     /// The name of the database.
     pub name: String,
     schema: SchemaName,
-    /// See [`Cluster::origin`](super::Cluster::origin). Empty for a database that is older than its cluster.
+    /// See [`Cluster::origin`]. Empty for a database that is older than its cluster.
     #[serde(default)]
     pub origin: Bytes,
+}
+
+impl Listed {
+    /// What the list is to have of a new database: that, and its shards.
+    pub(crate) fn parts(
+        cluster: &dyn Cluster,
+        name: &str,
+        schema: &SchemaName,
+        shards: u16,
+        is_filled: bool,
+        is_encrypted: bool,
+    ) -> Result<Vec<Self>, Error> {
+        let parts = Part::all(shards).map(|part| {
+            let name = part.name(name);
+            let origin = cluster.origin(is_filled, is_encrypted)?.into();
+            Ok(Self {
+                name,
+                schema: schema.clone(),
+                origin,
+            })
+        });
+        parts.collect()
+    }
 }
 
 impl Storage {
@@ -42,18 +68,14 @@ impl Storage {
         // A single server lets programs write any name there.
         let mut names = HashSet::from([admin::ADMIN_DATABASE_NAME.to_owned()]);
         listed.retain(|(_, one)| {
-            is_database_name(&one.name) && names.insert(one.name.to_lowercase())
+            is_database_name(shards::name::plain(&one.name))
+                && names.insert(one.name.to_lowercase())
         });
         Ok(listed)
     }
 
     /// Puts a database on the list of the cluster. Returns false if it is there.
-    pub(crate) fn list_in_cluster(
-        &self,
-        name: &str,
-        schema: SchemaName,
-        origin: Vec<u8>,
-    ) -> Result<bool, Error> {
+    pub(crate) fn list_in_cluster(&self, name: &str, parts: &[Listed]) -> Result<bool, Error> {
         let is_first = || {
             let mut names = self.listed()?.into_iter().map(|(_, listed)| listed.name);
             let first = names.find(|other| other.eq_ignore_ascii_case(name));
@@ -63,16 +85,15 @@ impl Storage {
         if is_first()? == Some(false) || name.eq_ignore_ascii_case(admin::ADMIN_DATABASE_NAME) {
             return Err(taken());
         }
-        let listed = Listed {
-            name: name.to_owned(),
-            schema,
-            origin: origin.into(),
-        };
-        let admin = self.internal_admin();
-        match admin
-            .collection::<admin::Database>()
-            .push_bytes(pot::to_vec(&listed)?)
-        {
+        let mut transaction = Transaction::new();
+        for part in parts {
+            transaction.push(Operation::insert(
+                admin::Database::collection_name(),
+                None,
+                pot::to_vec(part)?,
+            ));
+        }
+        match transaction.apply(&self.internal_admin()) {
             Err(core::Error::UniqueKeyViolation { .. }) => return Ok(false),
             pushed => drop(pushed?),
         }
@@ -86,12 +107,11 @@ impl Storage {
 
     /// Takes a database off the list of the cluster.
     pub(crate) fn unlist_in_cluster(&self, name: &str) -> Result<(), Error> {
-        let admin = self.internal_admin();
-        match admin::Database::load(name, &admin)?.map(|found| found.delete(&admin)) {
-            None | Some(Err(core::Error::DocumentNotFound(..))) => {
+        match self.take_off_list(name) {
+            Ok(false) | Err(Error::Core(core::Error::DocumentNotFound(..))) => {
                 Err(core::Error::DatabaseNotFound(name.to_owned()).into())
             }
-            Some(deleted) => Ok(deleted?),
+            deleted => deleted.map(drop),
         }
     }
 }

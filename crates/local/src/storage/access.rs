@@ -8,6 +8,8 @@ use bonsaidb_core::connection::SensitiveString;
 use bonsaidb_core::connection::{self, HasSession};
 use bonsaidb_core::schema::{NamedReference, SchemaName, SchemaSummary, SerializedCollection};
 
+use crate::replication::Listed;
+use crate::shards::{self, Part, refusals};
 use crate::{Error, Storage};
 
 /// A storage and the session it is used by.
@@ -23,20 +25,50 @@ impl Access<'_> {
         schema: SchemaName,
         only_if_needed: bool,
     ) -> Result<(), Error> {
+        self.create(name, &schema, 1, only_if_needed)
+    }
+
+    pub fn create_sharded_database_with_schema(
+        &self,
+        name: &str,
+        schema: SchemaName,
+        shards: u16,
+        only_if_needed: bool,
+    ) -> Result<(), Error> {
+        self.create(name, &schema, shards, only_if_needed)?;
+        match self.storage.listed_shard_count(name)? {
+            stored if only_if_needed && stored != shards => {
+                Err(refusals::other_count(name, stored, shards).into())
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn create(
+        &self,
+        name: &str,
+        schema: &SchemaName,
+        shards: u16,
+        only_if_needed: bool,
+    ) -> Result<(), Error> {
         self.storage.check_database_name(name)?;
         let shared = &self.storage.shared;
-        let schematic = shared.schema(&schema)?;
+        let schematic = shared.schema(schema)?;
+        refusals::check_schema(name, &schematic, shards)?;
+        for part in Part::all(shards) {
+            shared.store.database_exists(&part.name(name))?; // Fails for a name that no folder can have.
+        }
         let is_listed = || self.storage.is_listed(name);
         let created = match self.storage.cluster() {
             _ if name == ADMIN_DATABASE_NAME => false,
             Some(_) if is_listed()? => false,
             Some(cluster) => {
-                shared.store.database_exists(name)?; // Fails for a name that no folder can have.
-                let origin = cluster.origin(false, shared.protection.is_for(&schematic))?;
-                self.storage.list_in_cluster(name, schema, origin)?
+                let is_encrypted = shared.protection.is_for(&schematic);
+                let parts = Listed::parts(&*cluster, name, schema, shards, false, is_encrypted)?;
+                self.storage.list_in_cluster(name, &parts)?
             }
-            None => shared.create(name, &schematic, is_listed, || {
-                self.storage.list(name, schema)
+            None => shared.create(name, &schematic, shards, is_listed, || {
+                self.storage.list(name, schema, shards)
             })?,
         };
         if created || only_if_needed {
@@ -50,14 +82,28 @@ impl Access<'_> {
         if name == ADMIN_DATABASE_NAME {
             return Err(core::Error::InvalidDatabaseName(name.to_owned()).into());
         }
+        refusals::check_not_shard(name)?;
         let storage = self.storage;
         if storage.cluster().is_some() {
             return storage.unlist_in_cluster(name);
         }
         let is_listed = || storage.is_listed(name);
-        storage
-            .shared
-            .delete(name, is_listed, || storage.take_off_list(name))
+        storage.shared.delete(name, is_listed, || {
+            let shards = Part::all(storage.listed_shard_count(name)?).skip(1);
+            self.delete_shards(name, &shards.collect::<Vec<_>>())
+        })
+    }
+
+    /// Each deletion runs inside the one before, so all files are marked when one transaction takes everything off the list.
+    fn delete_shards(&self, name: &str, shards: &[Part]) -> Result<(), Error> {
+        let Some((first, rest)) = shards.split_first() else {
+            return self.storage.take_off_list(name).map(drop);
+        };
+        self.storage.shared.delete(
+            &first.name(name),
+            || Ok(true),
+            || self.delete_shards(name, rest),
+        )
     }
 
     pub fn list_databases(&self) -> Result<Vec<connection::Database>, Error> {
@@ -67,7 +113,9 @@ impl Access<'_> {
         }];
         for document in admin::Database::all(&self.storage.internal_admin()).query()? {
             let admin::Database { name, schema } = document.contents;
-            databases.push(connection::Database { name, schema });
+            if shards::name::shard(&name).is_none() {
+                databases.push(connection::Database { name, schema });
+            }
         }
         Ok(databases)
     }

@@ -9,6 +9,7 @@ use bonsaidb_core::operations::*;
 use bonsaidb_core::schema::{NamedCollection, Schema};
 
 use crate::guard::guarded;
+use crate::shards::refusals;
 use crate::storage::access::Access;
 use crate::{Database, Storage};
 
@@ -52,6 +53,7 @@ bonsaidb_core::__storage_operations!(storage);
 impl Storage {
     /// The database `name`, which must have the schema `wanted`.
     pub(crate) fn opened(&self, name: &str, wanted: &SchemaName) -> Result<Database, Error> {
+        refusals::check_not_shard(name)?;
         self.try_lease()?;
         if name == ADMIN_DATABASE_NAME {
             expect_schema(name, wanted, &self.shared.admin().schematic.name)?;
@@ -67,7 +69,11 @@ impl Storage {
             self.shared.schema(wanted)?; // It may have been opened as it describes itself.
         }
         self.shared.check_views(&data);
-        Ok(Database::new(data, self.clone()))
+        let database = Database::new(data, self.clone());
+        for shard in database.open_shards() {
+            self.shared.check_views(&shard.data);
+        }
+        Ok(database)
     }
 
     /// The database `name`, whatever its schema, if it is open already.
@@ -81,6 +87,7 @@ impl Storage {
     pub(crate) fn named(&self, name: &str) -> Result<Database, crate::Error> {
         self.try_lease()?;
         self.named_here(name)
+            .inspect(|database| drop(database.open_shards()))
     }
 
     /// The same by the list that this node has.

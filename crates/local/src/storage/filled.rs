@@ -9,13 +9,14 @@ use std::sync::Arc;
 use bonsaidb_core::schema::SchemaName;
 
 use crate::database::{Data, update_tables};
-use crate::replication::{Call, deadline};
+use crate::replication::{Call, Listed, deadline};
+use crate::shards::Part;
 use crate::storage::found;
 use crate::storage::shared::Place;
 use crate::sync::lock;
 use crate::{Database, Error, Storage};
 
-/// A database that is being filled. Nothing stays of it unless it is [finished](Self::finish).
+/// A database that is being filled. Nothing stays of it unless it is finished.
 struct Filled<'a> {
     storage: &'a Storage,
     place: Place<'a>,
@@ -24,28 +25,71 @@ struct Filled<'a> {
 }
 
 impl Storage {
-    /// Makes a database with what `fill` writes to it. Returns false if there is one of the name.
+    /// Makes a database with what `fill` writes to each of its parts. Returns false if there is one of the name.
     pub(crate) fn create_filled(
         &self,
         name: &str,
         schema: &SchemaName,
-        fill: impl FnOnce(&Database) -> Result<(), Error>,
+        shards: u16,
+        mut fill: impl FnMut(Part, &Database) -> Result<(), Error>,
     ) -> Result<bool, Error> {
-        let Some(filled) = Filled::begin(self, name, schema)? else {
-            return Ok(false);
-        };
-        fill(&Database::new(
-            Arc::clone(&filled.data),
-            self.unrestricted(),
-        ))?;
-        filled.finish()?;
+        self.check_database_name(name)?;
+        let mut parts = Vec::new();
+        for part in Part::all(shards) {
+            let Some(filled) = Filled::begin(self, &part.name(name), schema)? else {
+                return Ok(false);
+            };
+            fill(
+                part,
+                &Database::new(Arc::clone(&filled.data), self.unrestricted()),
+            )?;
+            filled.data.key_value.close(&filled.data)?;
+            parts.push(filled);
+        }
+        self.finish_filled(name, schema, shards, &mut parts)?;
         Ok(true)
+    }
+
+    fn finish_filled(
+        &self,
+        name: &str,
+        schema: &SchemaName,
+        shards: u16,
+        parts: &mut [Filled<'_>],
+    ) -> Result<(), Error> {
+        let place = self.shared.place(name);
+        let slot = lock(&place.slot);
+        // A crash after the first of these leaves a whole database, which `Storage::recover` puts on the list. Shards come first,
+        // because they say that there are other parts.
+        for part in parts.iter().rev() {
+            found::note_unfinished(&part.data.store, false)?;
+        }
+        let is_encrypted = parts.iter().any(|part| part.data.store.is_encrypted());
+        let mut keep = || parts.iter_mut().for_each(|part| part.is_finished = true);
+        let Some(cluster) = self.cluster() else {
+            return self.list(name, schema, shards).map(|()| keep());
+        };
+        let listed = Listed::parts(&*cluster, name, schema, shards, true, is_encrypted)?;
+        // It may get on the list even if that fails. The node takes it from here, or sets it aside.
+        keep();
+        drop(slot);
+        if !self.list_in_cluster(name, &listed)? {
+            return Err(bonsaidb_core::Error::DatabaseNameAlreadyTaken(name.to_owned()).into());
+        }
+        for part in listed {
+            // Until a quorum has a copy, however long that takes.
+            while let Err(error) = cluster.catch_up(&part.name, &Call::current(), deadline()) {
+                if !(error.is_unavailable() && cluster.has_lease()) {
+                    return Err(error.into());
+                }
+            }
+        }
+        Ok(())
     }
 }
 
 impl<'a> Filled<'a> {
     fn begin(storage: &'a Storage, name: &str, schema: &SchemaName) -> Result<Option<Self>, Error> {
-        storage.check_database_name(name)?;
         let shared = &storage.shared;
         let schematic = Arc::new(shared.schema(schema)?.without_views());
         let place = shared.place(name);
@@ -70,34 +114,6 @@ impl<'a> Filled<'a> {
             data,
             is_finished: false,
         }))
-    }
-
-    fn finish(mut self) -> Result<(), Error> {
-        let slot = lock(&self.place.slot);
-        self.data.key_value.close(&self.data)?;
-        // A crash after this leaves a whole database, which `Storage::recover` puts on the list.
-        found::note_unfinished(&self.data.store, false)?;
-        let schema = self.data.schematic.name.clone();
-        let name = &self.data.name;
-        if let Some(cluster) = self.storage.cluster() {
-            let origin = cluster.origin(true, self.data.store.is_encrypted())?;
-            // It may get on the list even if that fails. The node takes it from here, or sets it aside.
-            self.is_finished = true;
-            drop(slot);
-            if !self.storage.list_in_cluster(name, schema, origin)? {
-                return Err(bonsaidb_core::Error::DatabaseNameAlreadyTaken(name.clone()).into());
-            }
-            // Until a quorum has a copy, however long that takes.
-            loop {
-                match cluster.catch_up(name, &Call::current(), deadline()) {
-                    Err(error) if error.is_unavailable() && cluster.has_lease() => {}
-                    copied => return Ok(copied?),
-                }
-            }
-        }
-        self.storage.list(name, schema)?;
-        self.is_finished = true;
-        Ok(())
     }
 }
 

@@ -25,6 +25,7 @@ use crate::jobs::Jobs;
 use crate::passwords::Passwords;
 use crate::protection::Protection;
 use crate::replication::{Cluster, Tokens};
+use crate::shards::{self, Layout, Part, refusals};
 use crate::statistics::Counters;
 use crate::storage::StorageId;
 #[cfg(feature = "async")]
@@ -355,6 +356,10 @@ impl Shared {
             ADMIN_DATABASE_NAME => ProgressListener::default(),
             _ => self.progress.clone(),
         };
+        let shards = match outdated {
+            Some(outdated) => outdated.shards.clone(),
+            None => self.layout(name, schematic)?,
+        };
         let is_encrypted = self.protection.is_for(schematic);
         let update = |store: &_| update_tables(store, schematic);
         let store = self.store.database_or_create(name, is_encrypted, update)?;
@@ -377,6 +382,7 @@ impl Shared {
             Arc::clone(schematic),
             store,
             DataOptions {
+                shards,
                 jobs: Arc::clone(&self.jobs),
                 key_writer: Arc::clone(&self.key_writer),
                 relay,
@@ -419,6 +425,19 @@ impl Shared {
         Ok(data)
     }
 
+    /// The shards of a database that is being opened. Fails if it has or is one, and its schema does not allow that.
+    fn layout(&self, name: &str, schematic: &Schematic) -> Result<Option<Arc<Layout>>, Error> {
+        if name == ADMIN_DATABASE_NAME {
+            return Ok(None);
+        }
+        let plain = shards::name::plain(name);
+        let Some(layout) = Layout::read(&self.admin(), plain)? else {
+            return Ok(None);
+        };
+        refusals::check_schema(plain, schematic, layout.count)?;
+        Ok((name == plain).then(|| Arc::new(layout)))
+    }
+
     fn open_relay(&self, name: &str) -> Arc<OpenRelay> {
         let lost = Arc::clone(&self.counters.messages_lost);
         self.relays.add(
@@ -450,6 +469,7 @@ impl Shared {
         &self,
         name: &str,
         schematic: &Arc<Schematic>,
+        shards: u16,
         is_listed: impl FnOnce() -> Result<bool, Error>,
         list: impl FnOnce() -> Result<(), Error>,
     ) -> Result<bool, Error> {
@@ -458,27 +478,43 @@ impl Shared {
         if is_listed()? {
             return Ok(false);
         }
-        self.make_way(&place, name)?;
-        let data = self.open_data(name, schematic)?;
+        for part in Part::all(shards) {
+            let name = part.name(name);
+            self.make_way(&self.place(&name), &name)?;
+            let update = |store: &_| update_tables(store, schematic);
+            self.store
+                .database_or_create(&name, self.protection.is_for(schematic), update)?;
+        }
+        // A sharded one can be opened only when the list has its shards.
+        let data = (shards == 1)
+            .then(|| self.open_data(name, schematic))
+            .transpose()?;
         list()?;
-        *slot = Some(data);
+        *slot = data;
         Ok(true)
     }
 
-    /// Sees to it that there are no files under the name of a database that is to be created.
+    /// Sees to it that there are no files under the name of a database that is to be created, nor shards of these.
     pub fn make_way(&self, place: &Place<'_>, name: &str) -> Result<(), Error> {
         if self.store.namesake(name)?.is_some() || lock(&self.filled).contains(&place.name) {
             return Err(core::Error::DatabaseNameAlreadyTaken(name.to_owned()).into());
         }
-        if self.store.database_exists(name)? {
-            let database = self.store.database(name)?;
+        if !self.store.database_exists(name)? {
+            return Ok(());
+        }
+        let mut parts = self.store.databases()?;
+        parts.retain(|part| part != name && shards::name::plain(part) == name);
+        parts.push(name.to_owned());
+        for part in &parts {
+            let database = self.store.database(part)?;
             if !found::is_unfinished(&database)? && found::holds_documents(&database)? {
-                let path = self.path.join(name);
+                let path = self.path.join(part);
                 return Err(Error::UnlistedDatabase { path });
             }
-            self.store.delete_database(name)?;
         }
-        Ok(())
+        Ok(parts
+            .iter()
+            .try_for_each(|part| self.store.delete_database(part))?)
     }
 
     /// Deletes a database that is on the list; `forget` takes it off. One that is not is left alone.

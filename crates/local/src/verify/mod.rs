@@ -9,7 +9,7 @@ mod records;
 
 use std::fmt::{self, Display};
 
-use bonsaidb_core::connection::{HasSession, StorageConnection};
+use bonsaidb_core::connection::HasSession;
 use bonsaidb_core::operations::{Needs, Resource};
 use bonsaidb_core::permissions::bonsai::DatabaseAction;
 use bonsaidb_core::schema::{CollectionName, Schematic, ViewName};
@@ -20,6 +20,7 @@ use crate::config::{ProgressListener, ProgressReporter, VerificationProgress};
 use crate::description::Description;
 use crate::documents::{collection_of, lost};
 use crate::inspect::key_json;
+use crate::shards::{self, Part};
 use crate::views::{Difference, StoredView, stored_views};
 use crate::{Database, DatabaseNonBlocking, Error, Storage};
 
@@ -62,9 +63,9 @@ impl Storage {
     /// databases; errors of reading the list of databases.
     pub fn verify(&self) -> Result<Vec<Problem>, Error> {
         let mut problems = Vec::new();
-        for database in self.list_databases()? {
+        for database in self.list_parts(Part::name)? {
             let name = &database.name;
-            check_permission(self, name)?;
+            check_permission(self, shards::name::plain(name))?;
             match self.stored_database(name) {
                 Ok(stored) => {
                     let (schematic, listener) = self.verification(&database.schema);
@@ -101,12 +102,16 @@ impl Database {
     pub fn verify(&self) -> Result<Vec<Problem>, Error> {
         check_permission(self, self.name())?;
         let data = self.here()?.data;
-        verify(
+        let mut problems = verify(
             self.name(),
             &data.store,
             Some(&data.schematic),
             &data.verification,
-        )
+        )?;
+        if let Some(sharded) = self.sharded() {
+            problems.extend(sharded.each(Self::verify)?.concat());
+        }
+        Ok(problems)
     }
 }
 

@@ -16,6 +16,7 @@ use crate::backup::missing::Missing;
 use crate::backup::restore::{Filling, Stored, restore_all};
 use crate::changeset::{KEYS, State, split_key};
 use crate::keyvalue::{Entry, split_row_key};
+use crate::shards::{self, refusals};
 use crate::{Error, Storage};
 
 /// Restores the databases of a backup.
@@ -46,7 +47,14 @@ pub(super) fn restore_until(
     // One that is damaged is as good as missing.
     let backups = backups.filter_map(|number| Manifest::load(archive, number).ok());
     let databases = backups.flat_map(|backup| backup.databases);
-    let databases = databases.filter(|one| one.name == database);
+    let plain = shards::name::plain(database);
+    let mut databases = databases
+        .filter(|one| shards::name::plain(&one.name) == plain)
+        .peekable();
+    if databases.peek().is_some_and(|last| last.name != plain) {
+        return Err(refusals::no_history(plain).into());
+    }
+    let databases = databases.take_while(|one| one.name == database);
     // What is behind an earlier end is another database of this name, or a state that was given up.
     let mut end = u64::MAX;
     let mut databases = databases.take_while(|one| {

@@ -1,0 +1,70 @@
+//! A sharded database on several nodes.
+
+use bonsaidb_cluster::Mode;
+use bonsaidb_core::connection::{LowLevelConnection, ReadLevel, StorageConnection};
+use bonsaidb_core::schema::{Collection, SerializedCollection};
+use bonsaidb_core::transaction::{Operation, Transaction, WriteToken};
+use bonsaidb_local::replication::Call;
+use serde::{Deserialize, Serialize};
+
+use crate::machines::cluster;
+
+#[derive(Clone, Debug, Serialize, Deserialize, Collection)]
+#[collection(name = "readings")]
+#[index(number)]
+struct Reading {
+    number: u64,
+}
+
+#[test]
+fn a_write_to_shards_is_applied_once_and_read_through_any_node() {
+    let machines = cluster::<3>(Mode::Quorum);
+    let storages = machines.each_ref().map(|machine| &machine.storage);
+    for storage in storages {
+        storage.register_schema::<Reading>().unwrap();
+    }
+    storages[1]
+        .create_sharded_database::<Reading>("readings", 3, false)
+        .unwrap();
+    let handles = storages.map(|storage| storage.database::<Reading>("readings").unwrap());
+    for (number, at) in (1..=24).zip((0..3).cycle()) {
+        let token = Some(WriteToken {
+            client: [7; 16],
+            slot: 0,
+            number,
+        });
+        let push = |at: usize, is_repeated| {
+            let push = Operation::push_serialized::<Reading>(&Reading { number }).unwrap();
+            let handle = handles[at % 3].with_call(Call {
+                token,
+                is_repeated,
+                ..Call::default()
+            });
+            format!(
+                "{:?}",
+                handle.apply_transaction(Transaction::from(push)).unwrap()
+            )
+        };
+        let first = push(at, false);
+        let reader = handles[(at + 1) % 3].with_call(Call {
+            level: Some(ReadLevel::OwnWrites),
+            bookmark: storages[at].bookmark("readings").unwrap(),
+            ..Call::default()
+        });
+        assert_eq!(Reading::all(&reader).count().unwrap(), number);
+        assert_eq!(push(at + 2, true), first);
+    }
+
+    let backup = tempfile::tempdir().unwrap();
+    storages[0].backup(backup.path()).unwrap();
+    storages[2].delete_database("readings").unwrap();
+    assert_eq!(storages[0].listed().unwrap().len(), 1);
+    storages[1].restore(backup.path()).unwrap();
+    Reading { number: 0 }.push_into(&handles[0]).unwrap_err();
+    for storage in storages {
+        let readings = storage.database::<Reading>("readings").unwrap();
+        let found = Reading::by_number(&readings).query().unwrap();
+        assert!(found.iter().map(|mapping| mapping.key).eq(1..=24));
+        assert_eq!(Reading::by_number(&readings).count().unwrap(), 24);
+    }
+}

@@ -1,0 +1,55 @@
+//! Which shard of a database has a document, and transactions that stay within one.
+
+use std::collections::BTreeMap;
+
+use super::{Command, Operation, Transaction};
+use crate::document::DocumentId;
+
+impl DocumentId {
+    /// Returns the shard, from 1 to `shards`, that has the documents with this id, in all collections. It never changes.
+    #[must_use]
+    pub fn shard(&self, shards: u16) -> u16 {
+        // FNV-1a, then the finalizer of MurmurHash3, so that ids with a pattern spread as well.
+        let mut hash = self.iter().fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| {
+            (hash ^ u64::from(*byte)).wrapping_mul(0x100_0000_01b3)
+        });
+        for factor in [0xff51_afd7_ed55_8ccd, 0xc4ce_b9fe_1a85_ec53] {
+            hash = (hash ^ (hash >> 33)).wrapping_mul(factor);
+        }
+        #[allow(clippy::cast_possible_truncation)] // less than `shards`
+        let index = (((hash >> 32) * u64::from(shards)) >> 32) as u16;
+        index + 1
+    }
+}
+
+impl Operation {
+    /// Returns the id of the document, unless the database is to assign one.
+    #[must_use]
+    pub const fn document_id(&self) -> Option<&DocumentId> {
+        match &self.command {
+            Command::Insert { id, .. } => id.as_ref(),
+            Command::Update { header, .. } | Command::Delete { header } => Some(&header.id),
+            Command::Overwrite { id, .. } | Command::Check { id, .. } => Some(id),
+        }
+    }
+}
+
+impl Transaction {
+    /// Returns transactions that a database with so many [shards](crate::connection::Connection::count_shards) accepts: one for each shard
+    /// that has some of the documents. Pushes are in the last one. The operations of each keep their order.
+    ///
+    /// Each is atomic by itself: one may fail after others were applied.
+    #[must_use]
+    pub fn split_by_shard(self, shards: u16) -> Vec<Self> {
+        let shard = |operation: &Operation| Some(operation.document_id()?.shard(shards));
+        let last = self.operations.iter().filter_map(shard).max();
+        let mut parts = BTreeMap::<_, Self>::new();
+        for operation in self.operations {
+            parts
+                .entry(shard(&operation).or(last))
+                .or_default()
+                .push(operation);
+        }
+        parts.into_values().collect()
+    }
+}

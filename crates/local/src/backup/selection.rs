@@ -1,0 +1,133 @@
+//! Which databases of a backup are restored, of which parts, and under which names.
+
+use std::collections::BTreeSet;
+
+use bonsaidb_core as core;
+use bonsaidb_core::connection::{HasSession, StorageConnection};
+use bonsaidb_core::operations::{
+    DatabaseAction, DocumentAction, KeyValueAction, Needs, Resource, ServerAction,
+};
+use bonsaidb_core::schema::{SchemaName, Schematic};
+
+use super::restore::{RestoreOptions, Stored};
+use crate::shards::{self, Part, refusals};
+use crate::storage::expect_schema;
+use crate::{Error, Storage};
+
+/// A database that is to be restored.
+pub(super) struct Selected<T> {
+    pub schema: SchemaName,
+    pub name: String,
+    pub shards: u16,
+    pub parts: Vec<(Part, T)>,
+}
+
+/// Returns the databases that are to be restored, under the names that they are to have.
+pub(super) fn select<T>(
+    storage: &Storage,
+    mut databases: Vec<Stored<T>>,
+    options: &RestoreOptions,
+) -> Result<Vec<Selected<T>>, Error> {
+    let is_named = |stored: &Stored<T>, name: &String| {
+        stored.name == *name || shards::name::plain(&stored.name) == name
+    };
+    let asked_for = options.only.iter().chain(options.names.keys());
+    if let Some(missing) = asked_for
+        .filter(|name| !databases.iter().any(|stored| is_named(stored, name)))
+        .min()
+    {
+        return Err(Error::NotInBackup {
+            database: missing.clone(),
+            stored: databases.into_iter().map(|stored| stored.name).collect(),
+        });
+    }
+    databases.retain(|stored| {
+        options.only.is_empty() || options.only.iter().any(|name| is_named(stored, name))
+    });
+    let mut selected = group(databases);
+    let listed = storage.unrestricted().list_databases()?;
+    let mut names = BTreeSet::new();
+    for database in &mut selected {
+        // Otherwise its parts were asked for by their own names.
+        if options.only.is_empty() || options.only.contains(&database.name) {
+            database.check_whole()?;
+        }
+        let mut renamed = options.names.iter();
+        if let Some((_, name)) =
+            renamed.find(|(former, _)| shards::name::plain(former) == database.name)
+        {
+            database.name.clone_from(name);
+        }
+        let name = &database.name;
+        if !names.insert(name.to_lowercase()) {
+            return Err(core::Error::DatabaseNameAlreadyTaken(name.clone()).into());
+        }
+        storage.check_database_name(name)?;
+        let schematic = storage.schematic(&database.schema)?;
+        check(storage, &schematic, name)?;
+        match listed.iter().find(|listed| listed.name == *name) {
+            Some(listed) => expect_schema(name, &database.schema, &listed.schema)?,
+            None => refusals::check_schema(name, &schematic, database.shards)?,
+        }
+    }
+    Ok(selected)
+}
+
+/// Puts the parts of each database together.
+fn group<T>(stored: Vec<Stored<T>>) -> Vec<Selected<T>> {
+    let mut databases = Vec::<Selected<T>>::new();
+    for Stored {
+        schema,
+        name,
+        contents,
+    } in stored
+    {
+        let (name, part) = shards::name::split(&name).unwrap_or((
+            &name,
+            Part {
+                number: 0,
+                shards: 1,
+            },
+        ));
+        let shards = part.shards;
+        let mut earlier = databases.iter_mut().rev().take_while(|_| shards > 1);
+        match earlier.find(|one| one.name == name && one.shards == shards && one.schema == schema) {
+            Some(database) => database.parts.push((part, contents)),
+            None => databases.push(Selected {
+                schema,
+                name: name.to_owned(),
+                shards,
+                parts: vec![(part, contents)],
+            }),
+        }
+    }
+    databases
+}
+
+impl<T> Selected<T> {
+    fn check_whole(&self) -> Result<(), core::Error> {
+        let missing =
+            Part::all(self.shards).find(|part| self.parts.iter().all(|(there, _)| there != part));
+        missing.map_or(Ok(()), |part| {
+            Err(refusals::incomplete_backup(
+                &self.name,
+                &part.name_in_backups(&self.name),
+            ))
+        })
+    }
+}
+
+/// Fails unless the handle may do what restoring a database does.
+fn check(storage: &Storage, schematic: &Schematic, name: &str) -> Result<(), Error> {
+    let check = |needs: Needs<'_>| needs.check(storage.session(), name);
+    check(Needs::storage(
+        ServerAction::CreateDatabase,
+        Resource::DatabaseNamed(name),
+    ))?;
+    for collection in schematic.collections() {
+        let action = DatabaseAction::Document(DocumentAction::Insert);
+        check(Needs::action(action, Resource::Collection(collection)))?;
+    }
+    let action = DatabaseAction::KeyValue(KeyValueAction::ExecuteOperation);
+    Ok(check(Needs::action(action, Resource::KeyValue))?)
+}

@@ -1,0 +1,194 @@
+//! Reductions over all shards: each reduces its own mappings, and the partial results are reduced again.
+//!
+//! The law of `reduce` promises less than that takes. In two cases the mappings are merged and reduced in order instead:
+//! 1. The order of two partial results makes a difference, as with `First`. The mappings of shards interleave, so no order is right.
+//! 2. A partial result equals the answer for no mappings, and changes the total. Its shard may have become empty, and that answer need not be neutral.
+
+use std::collections::BTreeMap;
+
+use bonsaidb_core::arc_bytes::serde::Bytes;
+use bonsaidb_core::connection::LowLevelConnection;
+#[allow(clippy::wildcard_imports)] // the names in the tables' rows
+use bonsaidb_core::operations::*;
+use bonsaidb_core::schema::view;
+
+use super::Sharded;
+use super::merge::merge;
+use crate::inspect::Contents;
+use crate::pages::PAGE_BYTES;
+use crate::user_code;
+
+/// A partial result, and the first key that it covers.
+type Partial = MappedSerializedValue;
+
+#[allow(clippy::needless_pass_by_value)] // the table of operations says how arguments are passed
+impl Sharded<'_> {
+    pub fn reduce_by_name(
+        &self,
+        view: &ViewName,
+        key: Option<SerializedQueryKey>,
+        policy: AccessPolicy,
+    ) -> Result<Vec<u8>, Error> {
+        let reducer = self.reducer(view)?;
+        let mut partials = Vec::new();
+        self.each(|shard| {
+            for first in shard.query_by_name(view, key.clone(), Sort::Ascending, Some(1), policy)? {
+                let value = shard.reduce_by_name(view, key.clone(), policy)?.into();
+                partials.push(Partial {
+                    key: first.key,
+                    value,
+                });
+            }
+            Ok::<_, Error>(())
+        })?;
+        if let Some(total) = reducer.total(partials)? {
+            return Ok(total.into_vec());
+        }
+        let mut total = Vec::new();
+        self.scan(&reducer, key.as_ref(), policy, |groups| {
+            total.extend(groups);
+            let value = reducer.again(&total)?;
+            total.truncate(1);
+            if let Some(first) = total.first_mut() {
+                first.value = value;
+            }
+            Ok(())
+        })?;
+        Ok(reducer.again(&total)?.into_vec())
+    }
+
+    pub fn reduce_grouped_by_name(
+        &self,
+        view: &ViewName,
+        key: Option<SerializedQueryKey>,
+        policy: AccessPolicy,
+    ) -> Result<Vec<Partial>, Error> {
+        let reducer = self.reducer(view)?;
+        let mut totals = BTreeMap::new();
+        for number in 1..=self.layout.count {
+            for mut group in
+                self.shard(number)?
+                    .reduce_grouped_by_name(view, key.clone(), policy)?
+            {
+                if let Some(total) = totals.get(&group.key[..]) {
+                    match reducer.in_any_order(total, &group) {
+                        Some(value) => group.value = value,
+                        None => return self.scan_grouped(&reducer, key.as_ref(), policy),
+                    }
+                }
+                totals.insert(group.key.to_vec(), group);
+            }
+        }
+        Ok(totals.into_values().collect())
+    }
+
+    fn scan_grouped(
+        &self,
+        reducer: &Reducer<'_>,
+        key: Option<&SerializedQueryKey>,
+        policy: AccessPolicy,
+    ) -> Result<Vec<Partial>, Error> {
+        let mut totals = Vec::<Partial>::new();
+        self.scan(reducer, key, policy, |groups| {
+            for group in groups {
+                match totals.last_mut() {
+                    Some(last) if last.key == group.key => {
+                        last.value = reducer.again([&*last, &group])?;
+                    }
+                    _ => totals.push(group),
+                }
+            }
+            Ok(())
+        })?;
+        Ok(totals)
+    }
+
+    /// Reads all mappings in order, and calls `take` with the result for each key of each page.
+    fn scan(
+        &self,
+        reducer: &Reducer<'_>,
+        key: Option<&SerializedQueryKey>,
+        policy: AccessPolicy,
+        mut take: impl FnMut(Vec<Partial>) -> Result<(), Error>,
+    ) -> Result<(), Error> {
+        let shards = self.each(|shard| {
+            shard.query_in_pages(reducer.name, key.cloned(), Sort::Ascending, None, policy)
+        })?;
+        let mut pages = merge(self.database, shards, Sort::Ascending, None);
+        while !pages.has_ended() {
+            let page = pages.next(PAGE_BYTES)?;
+            let groups = page.chunk_by(|one, next| one.key == next.key).map(|group| {
+                let mappings = group.iter().map(|one| (&one.key[..], &one.value[..]));
+                let value = reducer.call(&mappings.collect::<Vec<_>>(), false)?;
+                Ok(Partial {
+                    key: group[0].key.clone(),
+                    value,
+                })
+            });
+            take(groups.collect::<Result<_, Error>>()?)?;
+        }
+        Ok(())
+    }
+
+    fn reducer<'a>(&'a self, name: &'a ViewName) -> Result<Reducer<'a>, Error> {
+        let view = self.database.schematic().view_by_name(name)?;
+        Ok(Reducer { view, name })
+    }
+}
+
+struct Reducer<'a> {
+    view: &'a dyn view::Serialized,
+    name: &'a ViewName,
+}
+
+impl Reducer<'_> {
+    /// Combines the results of shards, unless that could be wrong.
+    fn total(&self, mut partials: Vec<Partial>) -> Result<Option<Bytes>, Error> {
+        let empty = self.again([]);
+        let may_be_empty =
+            |partial: &Partial| empty.as_ref().is_ok_and(|empty| *empty == partial.value);
+        partials.sort_by_key(may_be_empty);
+        let mut partials = partials.into_iter();
+        let Some(mut total) = partials.next() else {
+            return empty.map(Some);
+        };
+        for next in partials {
+            match self.in_any_order(&total, &next) {
+                Some(value) if !may_be_empty(&next) || are_equal(&value, &total.value) => {
+                    total.value = value;
+                }
+                _ => return Ok(None),
+            }
+        }
+        Ok(Some(total.value))
+    }
+
+    /// Combines two results, unless their order makes a difference. A function may also fail because they are out of order.
+    fn in_any_order(&self, one: &Partial, other: &Partial) -> Option<Bytes> {
+        let value = self.again([one, other]).ok()?;
+        let commutes =
+            self.view.is_approximate() || are_equal(&value, &self.again([other, one]).ok()?);
+        commutes.then_some(value)
+    }
+
+    /// Reduces earlier results. One is returned as it is.
+    fn again<'p>(&self, partials: impl IntoIterator<Item = &'p Partial>) -> Result<Bytes, Error> {
+        let partials = partials
+            .into_iter()
+            .map(|one| (&one.key[..], &one.value[..]));
+        match &partials.collect::<Vec<_>>()[..] {
+            [(_, only)] => Ok((*only).into()),
+            partials => self.call(partials, true),
+        }
+    }
+
+    fn call(&self, mappings: &[(&[u8], &[u8])], rereduce: bool) -> Result<Bytes, Error> {
+        let what = format_args!("the reduce function of view `{}`", self.name);
+        Ok(user_code::call(what, || self.view.reduce(mappings, rereduce))?.into())
+    }
+}
+
+/// Equal maps may be written in different orders.
+fn are_equal(one: &[u8], other: &[u8]) -> bool {
+    one == other || Contents::read(one) == Contents::read(other)
+}

@@ -1,0 +1,101 @@
+//! What sharded databases refuse: why, and what to do instead.
+
+use bonsaidb_core::Error;
+use bonsaidb_core::limits::SHARDS_MAX;
+use bonsaidb_core::schema::Schematic;
+use bonsaidb_core::schema::view::ViewUpdatePolicy;
+use bonsaidb_core::transaction::Transaction;
+
+use super::{Sharded, name};
+
+fn refusal(text: String) -> Error {
+    Error::other("shards", text)
+}
+
+/// Fails unless a database of this schema can have so many shards.
+pub(crate) fn check_schema(
+    database: &str,
+    schematic: &Schematic,
+    shards: u16,
+) -> Result<(), Error> {
+    if !(1..=SHARDS_MAX).contains(&shards) {
+        return Err(refusal(format!(
+            "database `{database}` cannot have {shards} shards: choose 1 to {SHARDS_MAX}"
+        )));
+    }
+    let unique = schematic
+        .views()
+        .find(|view| shards > 1 && view.update_policy() == ViewUpdatePolicy::Unique);
+    unique.map_or(Ok(()), |view| {
+        Err(refusal(format!(
+            "sharded database `{database}` cannot have the unique view `{}`, because no shard sees the keys of the others: \
+             make the key the primary key, or keep the collection in a database without shards",
+            view.view_name()
+        )))
+    })
+}
+
+/// Users do not open or delete a shard by itself.
+pub(crate) fn check_not_shard(database: &str) -> Result<(), Error> {
+    match name::split(database) {
+        Some(_) => Err(Error::DatabaseNotFound(database.to_owned())),
+        None => Ok(()),
+    }
+}
+
+pub(crate) fn other_count(database: &str, stored: u16, wanted: u16) -> Error {
+    refusal(format!(
+        "the number of shards of database `{database}` is {stored} and cannot become {wanted}: \
+         create another database, and restore a backup into it"
+    ))
+}
+
+pub(super) fn several_shards(database: &str, one: u16, other: u16) -> Error {
+    refusal(format!(
+        "the transaction has documents of shards {one} and {other} of database `{database}`, which cannot commit together: \
+         give documents that change together the same id, or apply the parts of `Transaction::split_by_shard` one by one"
+    ))
+}
+
+pub(super) fn deleting_by_view(database: &str) -> Error {
+    refusal(format!(
+        "deleting through a view is one transaction, and the shards of database `{database}` cannot commit together: \
+         query the view, and delete the documents that it returns"
+    ))
+}
+
+pub(crate) fn no_log(database: &str) -> Error {
+    refusal(format!(
+        "database `{database}` has no single order of transactions, because each shard has its own: \
+         publish a message for each change, or use a database without shards"
+    ))
+}
+
+pub(crate) fn no_history(database: &str) -> Error {
+    refusal(format!(
+        "database `{database}` has no state after one transaction, because each shard numbers its own: restore a whole backup"
+    ))
+}
+
+pub(crate) fn incomplete_backup(database: &str, missing: &str) -> Error {
+    refusal(format!(
+        "the backup lacks part `{missing}` of database `{database}`: restore each part by its name (`only`), from a backup that has it"
+    ))
+}
+
+pub(crate) fn no_id() -> Error {
+    refusal("none of the next values of the primary key belongs to the shard: insert the document with an id".to_owned())
+}
+
+impl Sharded<'_> {
+    /// Fails unless these changes can commit together with keys.
+    pub fn check_with_keys(&self, documents: &Transaction) -> Result<(), Error> {
+        if documents.operations.is_empty() {
+            return Ok(());
+        }
+        Err(refusal(format!(
+            "database `{}` keeps its keys apart from its shards, so they cannot commit together with documents: use two transactions",
+            self.name()
+        )))
+    }
+}

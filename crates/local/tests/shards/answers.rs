@@ -1,0 +1,188 @@
+//! A sharded database answers as one without shards that has had the same writes.
+
+use std::ops::Bound;
+
+use bonsaidb_core::connection::{
+    AccessPolicy, Connection, LowLevelConnection, Position, Range, Selection, SerializedQueryKey,
+    Sort, StorageConnection,
+};
+use bonsaidb_core::document::{DocumentId, OwnedDocument};
+use bonsaidb_core::permissions::bonsai::{
+    BonsaiAction, DatabaseAction, ViewAction, database_resource_name,
+};
+use bonsaidb_core::permissions::{Permissions, Statement};
+use bonsaidb_core::schema::{Collection, SerializedCollection, View};
+use bonsaidb_local::{Database, DatabaseNonBlocking};
+use bonsaidb_testkit::disk::Random;
+
+use crate::items::{Item, Joined, Min, Sum, filled, in_memory, refused};
+
+const IDS: u64 = 80;
+const NOW: AccessPolicy = AccessPolicy::UpdateBefore;
+
+fn write(db: &Database, random: &mut Random) {
+    let id = random.number() % IDS;
+    let item = Item {
+        group: u8::try_from(random.below(6)).unwrap(),
+        amount: random.number() % 50,
+        // So that shards answer in several pages.
+        text: format!("{id},{}", "x".repeat(random.below(8_000))),
+    };
+    match Item::get(&id, db).unwrap() {
+        Some(found) if random.chance(20) => found.delete(db).unwrap(),
+        _ => drop(item.overwrite_into(&id, db).unwrap()),
+    }
+}
+
+/// Asks one question of each kind. Returns each with its encoded answer.
+fn answers(db: &Database, random: &mut Random) -> Vec<(&'static str, Vec<u8>)> {
+    let mut answers = Vec::new();
+    macro_rules! note {
+        ($answer:expr) => {
+            answers.push((stringify!($answer), pot::to_vec(&$answer).unwrap()))
+        };
+    }
+    let items = &Item::collection_name();
+    let order = [Sort::Ascending, Sort::Descending][random.below(2)];
+    let limit = [None, None, None, Some(0), Some(1), Some(7)][random.below(6)];
+    let some = [IDS, 8, 8, IDS].map(|end| DocumentId::from_u64(random.number() % end));
+    let ids = || Range::from(some[1].clone()..);
+    note!(db.get_multiple_from_collection(&some, items).unwrap());
+    note!(db.count_from_collection(ids(), items).unwrap());
+    note!(db.list_from_collection(ids(), order, limit, items).unwrap());
+    note!(
+        db.list_headers_from_collection(ids(), order, limit, items)
+            .unwrap()
+    );
+
+    let keys = [4, 8].map(|end| vec![u8::try_from(random.below(end)).unwrap()]);
+    let [one, other] = keys.clone().map(Into::into);
+    let key = match random.below(4) {
+        0 => None,
+        1 => Some(SerializedQueryKey::Matches(other)),
+        2 => Some(SerializedQueryKey::Multiple(vec![other, one])),
+        _ => Some(SerializedQueryKey::Range(Range::from(one..))),
+    };
+    for view in &[Sum.view_name(), Min.view_name(), Joined.view_name()] {
+        note!(
+            db.query_by_name(view, key.clone(), order, limit, NOW)
+                .unwrap()
+        );
+        note!(db.reduce_by_name(view, key.clone(), NOW).unwrap());
+        note!(db.reduce_grouped_by_name(view, key.clone(), NOW).unwrap());
+    }
+    let view = Sum.view_name();
+    note!(
+        db.query_by_name_with_docs(&view, key.clone(), order, limit, NOW)
+            .unwrap()
+    );
+
+    let inspection = db.storage().inspect(db.name()).unwrap();
+    for document in inspection
+        .documents(items, Bound::Excluded(&some[0]), 3)
+        .unwrap()
+    {
+        note!(document.header);
+    }
+    for mapping in inspection.mappings(&view, Bound::Unbounded, 3).unwrap() {
+        note!(mapping.source);
+    }
+
+    let after = Some(Position {
+        key: keys[0].clone().into(),
+        id: some[0].clone(),
+    });
+    let selection = Selection::Mappings {
+        view,
+        key,
+        after,
+        order,
+        limit,
+        access_policy: NOW,
+        with_documents: true,
+    };
+    let mut pages = db.select_in_pages(selection).unwrap();
+    while !pages.has_ended() {
+        let page = pages.next(10_000).unwrap();
+        for mapping in page.mappings {
+            let is_source = |document: &&OwnedDocument| document.header == mapping.source;
+            note!((&mapping, page.documents.iter().find(is_source)));
+        }
+    }
+    answers
+}
+
+#[test]
+fn all_answers_are_those_of_a_database_without_shards() {
+    let storage = in_memory();
+    let both = [("model", 1), ("sharded", 3)].map(|(name, shards)| {
+        storage
+            .create_sharded_database::<Item>(name, shards, false)
+            .unwrap()
+    });
+    for seed in 0..24 {
+        let [expected, found] = both.each_ref().map(|db| {
+            let mut random = Random::new(seed);
+            (0..seed).for_each(|_| write(db, &mut random));
+            answers(db, &mut random)
+        });
+        for (expected, found) in expected.iter().zip(&found) {
+            assert!(expected == found, "seed {seed}: {}", expected.0);
+        }
+        assert_eq!(expected.len(), found.len(), "seed {seed}");
+    }
+}
+
+#[test]
+fn pages_are_short_and_of_the_state_at_their_beginning() {
+    let db = filled(&in_memory());
+    let mut pages = db
+        .list_in_pages(
+            Range::default(),
+            Sort::Ascending,
+            None,
+            &Item::collection_name(),
+        )
+        .unwrap();
+    for item in Item::all(&db).query().unwrap() {
+        item.delete(&db).unwrap();
+        assert_eq!(pages.next(1).unwrap().len(), 1);
+    }
+    assert!(pages.has_ended());
+}
+
+#[test]
+fn permissions_go_by_the_plain_name() {
+    let db = filled(&in_memory());
+    let with = |statement| {
+        db.with_effective_permissions(Permissions::from(vec![statement]))
+            .unwrap()
+    };
+    let on = |name| Statement::for_resource(database_resource_name(name));
+    for (name, is_allowed) in [("items", true), ("items_1of3", false)] {
+        let db = with(on(name).allowing_all());
+        let items = &Item::collection_name();
+        let allowed = [
+            Item::default().push_into(&db).is_ok(),
+            Item::get(&1, &db).is_ok(),
+            db.view::<Sum>().query_with_docs().is_ok(),
+            db.view::<Sum>().reduce().is_ok(),
+            db.list_in_pages(Range::default(), Sort::Ascending, None, items)
+                .is_ok(),
+            db.list_headers_in_pages(Range::default(), Sort::Ascending, None, items)
+                .is_ok(),
+            db.query_in_pages(&Sum.view_name(), None, Sort::Ascending, None, NOW)
+                .is_ok(),
+            db.compact().is_ok(),
+            db.verify().is_ok(),
+        ];
+        assert_eq!(allowed, [is_allowed; 9]);
+    }
+    let db = with(
+        on("items").allowing(&BonsaiAction::Database(DatabaseAction::View(
+            ViewAction::Query,
+        ))),
+    );
+    db.view::<Sum>().query().unwrap();
+    refused(db.view::<Sum>().query_with_docs().map(drop), "denied");
+}

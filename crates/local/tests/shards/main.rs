@@ -1,0 +1,7 @@
+//! One database over several shards.
+
+mod answers;
+mod backups;
+mod items;
+mod lifecycle;
+mod writes;

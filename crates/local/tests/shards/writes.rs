@@ -1,0 +1,105 @@
+//! Where writes go, and which are refused.
+
+use std::collections::BTreeSet;
+
+use bonsaidb_core::connection::Connection;
+use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::keyvalue::{KeyTransaction, KeyValue};
+use bonsaidb_core::schema::SerializedCollection;
+use bonsaidb_core::transaction::{Operation, Transaction, WriteToken};
+
+use crate::items::{COUNT, Item, Sum, expect_filled, filled, in_memory, insertions, refused};
+
+const fn token(number: u64) -> WriteToken {
+    WriteToken {
+        client: [1; 16],
+        slot: 0,
+        number,
+    }
+}
+
+#[test]
+fn the_hash_is_that_of_the_format() {
+    let shard = |id: &str| DocumentId::try_from(id.as_bytes()).unwrap().shard(64);
+    assert_eq!(["a", "b", "bonsai"].map(shard), [33, 28, 64]);
+}
+
+#[test]
+fn pushes_spread_over_all_shards_and_are_found_by_their_ids() {
+    let db = filled(&in_memory());
+    let mut shards = BTreeSet::new();
+    for amount in 0..80 {
+        for pushed in Item::push_all(
+            vec![
+                Item {
+                    amount,
+                    ..Item::default()
+                };
+                2
+            ],
+            &db,
+        )
+        .unwrap()
+        {
+            let id = pushed.header.id;
+            assert_eq!(Item::get(&id, &db).unwrap(), Some(pushed));
+            shards.insert(DocumentId::from_u64(id).shard(3));
+        }
+    }
+    assert_eq!(shards.len(), 3);
+}
+
+#[test]
+fn a_repeated_push_is_applied_once() {
+    let db = filled(&in_memory());
+    let push = Transaction::from(Operation::push_serialized::<Item>(&Item::default()).unwrap());
+    for number in (1..=20).flat_map(|number| [number; 2]) {
+        db.apply_transaction_once(token(number), push.clone())
+            .unwrap();
+        assert_eq!(Item::all(&db).count().unwrap(), COUNT + number);
+    }
+}
+
+#[test]
+fn what_shards_would_have_to_agree_on_is_refused() {
+    let storage = in_memory();
+    let db = filled(&storage);
+    refused(insertions().apply(&db), "split_by_shard");
+    refused(
+        db.apply_transaction_with_keys(insertions(), KeyTransaction::new()),
+        "two transactions",
+    );
+    refused(
+        db.apply_transaction_with_keys_once(token(1), insertions(), KeyTransaction::new()),
+        "two transactions",
+    );
+    refused(db.view::<Sum>().delete_docs(), "query the view");
+    refused(db.last_transaction_id(), "no single order");
+    refused(db.list_executed_transactions(None, None), "no single order");
+    refused(db.follow_transactions(0, None, false), "no single order");
+    expect_filled(&storage, "items", 3);
+}
+
+#[cfg(feature = "async")]
+#[tokio::test]
+async fn small_async_writes_reach_the_shards() {
+    use bonsaidb_core::connection::AsyncStorageConnection;
+
+    /// Without strict views, its transactions take the short way.
+    #[derive(Debug, serde::Serialize, serde::Deserialize, bonsaidb_core::schema::Collection)]
+    #[collection(name = "notes")]
+    struct Note(u8);
+
+    let storage = in_memory();
+    storage.register_schema::<Note>().unwrap();
+    let storage = storage.into_async();
+    let db = storage
+        .create_sharded_database::<Note>("notes", 64, false)
+        .await
+        .unwrap();
+    let id = Note(1).push_into_async(&db).await.unwrap().header.id;
+    assert!(Note::get_async(&id, &db).await.unwrap().is_some());
+    storage.database_by_name("notes_1of64").await.unwrap_err();
+    storage.delete_database("notes").await.unwrap();
+    assert!(storage.as_blocking().listed().unwrap().is_empty());
+}
