@@ -311,3 +311,53 @@ async fn commands_of_a_program_work_here_and_over_a_network() {
     server.shutdown(None).await.unwrap();
     listening.await.unwrap().unwrap();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn commands_and_clients_create_and_use_sharded_databases() {
+    use bonsaidb::core::connection::AsyncConnection;
+    use bonsaidb::core::schema::{Collection, SerializedCollection};
+
+    #[derive(Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "notes")]
+    struct Note {
+        number: u64,
+    }
+
+    let folder = tempfile::tempdir().unwrap();
+    let configuration = ServerConfiguration::new(folder.path().join("server"))
+        .default_permissions(Permissions::allow_all());
+    let server = Server::open(configuration.with_schema::<Note>().unwrap())
+        .await
+        .unwrap();
+    let socket = folder.path().join("socket");
+    let path = socket.clone();
+    let listening = tokio::spawn(async move { server.listen_on_socket(path, 0o600).await });
+    while !socket.exists() && !listening.is_finished() {
+        tokio::task::yield_now().await;
+    }
+    let url = format!("bonsaidb+unix://{}", socket.display());
+    let command = |words: &str, input: &str| {
+        let arguments = ["--url", &url].into_iter().chain(words.split(' '));
+        lines(folder.path(), &arguments.collect::<Vec<_>>(), input)
+    };
+    command("create-database two private.notes --shards 2", "");
+    let client = bonsaidb::client::AsyncClient::new(url.parse().unwrap()).unwrap();
+    let two = client.database::<Note>("two").await.unwrap();
+    assert_eq!(two.count_shards().await.unwrap(), 2);
+    for number in 0..12 {
+        Note { number }.push_into_async(&two).await.unwrap();
+    }
+    let three = client
+        .create_sharded_database::<Note>("three", 3, false)
+        .await
+        .unwrap();
+    let exported = command("export notes -d two", "");
+    command("import notes -d three", &exported.join("\n"));
+    assert_eq!(command("export notes -d three", ""), exported);
+    assert_eq!(Note::all_async(&three).await.unwrap().len(), 12);
+    assert!(
+        command("info -d three --json", "")
+            .concat()
+            .contains(r#""shards":3"#)
+    );
+}

@@ -192,3 +192,53 @@ impl Reducer<'_> {
 fn are_equal(one: &[u8], other: &[u8]) -> bool {
     one == other || Contents::read(one) == Contents::read(other)
 }
+
+#[cfg(test)]
+mod tests {
+    use bonsaidb_core::document::{CollectionDocument, Emit};
+    use bonsaidb_core::schema::{
+        Collection, CollectionMapReduce, ReduceResult, Schema, View, ViewMapResult,
+        ViewMappedValue, ViewSchema,
+    };
+    use serde::{Deserialize, Serialize};
+
+    use super::*;
+
+    #[derive(Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "items", views = [Min])]
+    struct Item(i8);
+
+    #[derive(Clone, Debug, View, ViewSchema)]
+    #[view(collection = Item, key = u8, value = i8)]
+    struct Min;
+
+    impl CollectionMapReduce for Min {
+        fn map<'doc>(&self, item: CollectionDocument<Item>) -> ViewMapResult<'doc, Self> {
+            item.header.emit_key_and_value(0, item.contents.0)
+        }
+
+        fn reduce(&self, mappings: &[ViewMappedValue<'_, Self>], _: bool) -> ReduceResult<Self> {
+            Ok(mappings.iter().map(|one| one.value).min().unwrap_or(0))
+        }
+    }
+
+    #[test]
+    fn partial_results_are_combined_unless_an_emptied_shard_could_decide() {
+        let schematic = Item::schematic().unwrap();
+        let reducer = Reducer {
+            view: schematic.view::<Min>().unwrap(),
+            name: &Min.view_name(),
+        };
+        let total = |values: [i8; 3]| {
+            let partials = values.map(|value| Partial {
+                key: vec![0].into(),
+                value: pot::to_vec(&value).unwrap().into(),
+            });
+            let total = reducer.total(partials.into()).unwrap();
+            total.map(|total| pot::from_slice::<i8>(&total).unwrap())
+        };
+        assert_eq!(total([5, 3, 4]), Some(3));
+        assert_eq!(total([0, 3, -4]), Some(-4));
+        assert_eq!(total([0, 3, 4]), None);
+    }
+}

@@ -184,5 +184,5 @@ fn permissions_go_by_the_plain_name() {
         ))),
     );
     db.view::<Sum>().query().unwrap();
-    refused(db.view::<Sum>().query_with_docs().map(drop), "denied");
+    refused(db.view::<Sum>().query_with_docs().map(drop), "not allowed");
 }

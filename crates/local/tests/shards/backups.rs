@@ -60,7 +60,7 @@ fn a_backup_that_lacks_a_shard_is_restored_only_part_by_part() {
     refused(storage.restore(&lacking), "lacks part `items_0of3`");
     storage.restore_with(&lacking, &parts).unwrap();
     series
-        .restore_with(number, &RestoreOptions::default().only("items_2of3"))
+        .restore_backup(number, &RestoreOptions::default().only("items_2of3"))
         .unwrap();
     expect_filled(&storage, "items", 3);
 }

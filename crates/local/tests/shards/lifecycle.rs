@@ -1,6 +1,7 @@
 //! A sharded database is created, opened, recovered and deleted as a whole.
 
 use std::fs;
+use std::path::Path;
 use std::sync::Arc;
 
 use bonsaidb_core::Error;
@@ -102,12 +103,13 @@ fn a_lost_list_is_made_anew_and_a_lost_shard_is_noticed() {
 /// The power fails at every `step`th call of `work`. Returns the storages that are found afterwards.
 fn interrupted(
     before: &FaultyFolder,
+    path: &Path,
     step: usize,
     work: fn(&Storage) -> Result<(), Error>,
 ) -> impl Iterator<Item = Storage> {
     (1..).step_by(step).map_while(move |call| {
-        let disk = before.restart(0);
-        let storage = open(&disk);
+        let disk = before.fork();
+        let storage = open(&disk, path);
         disk.set_faults(Faults {
             power_off_at_call: Some(call),
             ..Faults::default()
@@ -116,25 +118,25 @@ fn interrupted(
         assert!(done.is_ok() || disk.is_off());
         let is_off = disk.is_off();
         drop(storage);
-        is_off.then(|| open(&disk.restart(call)))
+        is_off.then(|| open(&disk.restart(call), path))
     })
 }
 
-fn open(disk: &FaultyFolder) -> Storage {
-    Storage::open(configuration(tempfile::tempdir().unwrap()).on_folder(Arc::new(disk.clone())))
-        .unwrap()
+fn open(disk: &FaultyFolder, path: &Path) -> Storage {
+    Storage::open(configuration(path).on_folder(Arc::new(disk.clone()))).unwrap()
 }
 
 #[test]
 fn a_loss_of_power_leaves_all_shards_or_none() {
-    let disk = FaultyFolder::new(0);
-    drop(open(&disk));
+    let folder = tempfile::tempdir().unwrap();
+    let (disk, path) = (FaultyFolder::new(0), folder.path());
+    drop(open(&disk, path));
     let create = |storage: &Storage| {
         storage
             .create_sharded_database::<Item>("items", 2, true)
             .map(drop)
     };
-    let creations = interrupted(&disk, 13, create).inspect(|storage| {
+    let creations = interrupted(&disk, path, 13, create).inspect(|storage| {
         assert!([0, 3].contains(&storage.listed().unwrap().len()));
         let db = storage.create_database::<Item>("items", true).unwrap();
         assert_eq!(Item::all(&db).count().unwrap(), 0);
@@ -145,9 +147,9 @@ fn a_loss_of_power_leaves_all_shards_or_none() {
     });
     assert!(creations.count() > 3);
 
-    filled(&open(&disk));
+    filled(&open(&disk, path));
     let mut seen = [false; 2];
-    for storage in interrupted(&disk, 2, |storage| storage.delete_database("items")) {
+    for storage in interrupted(&disk, path, 2, |storage| storage.delete_database("items")) {
         let is_deleted = storage.listed().unwrap().is_empty();
         seen[usize::from(is_deleted)] = true;
         if is_deleted {
