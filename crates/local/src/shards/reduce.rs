@@ -145,8 +145,11 @@ impl Reducer<'_> {
     /// Combines the results of shards, unless that could be wrong.
     fn total(&self, mut partials: Vec<Partial>) -> Result<Option<Bytes>, Error> {
         let empty = self.again([]);
-        let may_be_empty =
-            |partial: &Partial| empty.as_ref().is_ok_and(|empty| *empty == partial.value);
+        let may_be_empty = |partial: &Partial| {
+            empty
+                .as_ref()
+                .is_ok_and(|empty| are_equal(empty, &partial.value))
+        };
         partials.sort_by_key(may_be_empty);
         let mut partials = partials.into_iter();
         let Some(mut total) = partials.next() else {

@@ -118,7 +118,7 @@ impl Lifecycle {
                 state.files[part] = state.files[part].map(|file| File {
                     is_marked: true,
                     ..file
-                })
+                });
             }
             Step::Remove(part) => state.files[part] = None,
             Step::Recover(part) => {
