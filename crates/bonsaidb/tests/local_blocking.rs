@@ -84,14 +84,40 @@ mod disk {
 /// Every write is forwarded, and every read is answered from what was replicated.
 #[cfg(feature = "cluster")]
 mod replica {
+    use std::collections::BTreeMap;
     use std::net::UdpSocket;
-    use std::sync::OnceLock;
+    use std::sync::{Arc, OnceLock};
 
     use bonsaidb::local::Storage;
-    use bonsaidb::server::cluster::Node;
+    use bonsaidb::server::cluster::{Labels, Node, NodeId, SelectNodes, Wish};
 
     #[derive(Default)]
-    pub struct Cluster(OnceLock<[Node; 2]>);
+    pub struct Cluster {
+        nodes: OnceLock<[Node; 2]>,
+        is_elsewhere: bool,
+    }
+
+    struct Only(NodeId);
+
+    impl SelectNodes for Only {
+        fn select_nodes(&self, _: &str, _: &BTreeMap<NodeId, Labels>) -> Wish {
+            Wish::default().with_nodes([self.0])
+        }
+    }
+
+    /// The node has no database but `_admin`, so reads are forwarded as well.
+    mod elsewhere {
+        bonsaidb_testkit::conformance!(
+            blocking,
+            crate::Local {
+                cluster: Some(crate::replica::Cluster {
+                    is_elsewhere: true,
+                    ..Default::default()
+                }),
+                ..crate::Local::on_disk()
+            }
+        );
+    }
 
     impl Cluster {
         #[tokio::main(flavor = "current_thread")]
@@ -110,8 +136,12 @@ mod replica {
                 &leader.address(),
                 &leader.invite().unwrap(),
             )
-            .await;
-            self.0.set([leader, replica.unwrap()]).unwrap();
+            .await
+            .unwrap();
+            if self.is_elsewhere {
+                replica.set_selector(Arc::new(Only(leader.id())));
+            }
+            self.nodes.set([leader, replica]).unwrap();
         }
     }
 

@@ -190,7 +190,7 @@ async fn a_replica_serves_apis_json_and_metrics() {
         replica
             .get("/api/status")
             .await
-            .contains("has a copy, this one")
+            .contains("follows, this one")
     );
     assert!(
         replica
@@ -207,7 +207,7 @@ async fn a_replica_serves_apis_json_and_metrics() {
     let documented = |name: &&str| {
         include_str!("../../../docs/cluster.md").contains(&format!("`bonsaidb_cluster_{name}`"))
     };
-    assert_eq!(names.filter(documented).count(), 6, "{metrics}");
+    assert_eq!(names.filter(documented).count(), 10, "{metrics}");
 
     leader.stop().await;
     until(async || replica.get("/readyz").await.starts_with("HTTP/1.1 503")).await;

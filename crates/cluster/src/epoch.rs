@@ -40,11 +40,49 @@ pub(crate) struct Epoch {
 }
 
 /// The last entry and the last transaction that an epoch took over.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Fork {
     pub term: u64,
     pub index: u64,
     pub transaction: u64,
+}
+
+impl Fork {
+    /// Stands for a group that goes on as it is, with all that any node has.
+    pub fn kept(first_term: u64) -> Self {
+        Self {
+            term: first_term,
+            index: u64::MAX,
+            transaction: u64::MAX,
+        }
+    }
+
+    pub fn is_kept(&self) -> bool {
+        self.index == u64::MAX
+    }
+
+    /// Whether a log that ends with `last` is sure to be a prefix of the founder's.
+    pub fn has(&self, last: EntryId) -> bool {
+        last.term == self.term && last.index.as_u64() <= self.index
+    }
+}
+
+/// A term has the number of its epoch, 8 bits that count forced failovers of its group alone, and these for elections.
+const ELECTION_BITS: u32 = 24;
+
+/// All terms between two forced failovers of a group have one *generation*.
+pub(crate) fn generation(term: u64) -> u64 {
+    term >> ELECTION_BITS
+}
+
+/// The first term of the next generation, unless the epoch has no more.
+pub(crate) fn next_generation(first_term: u64) -> Option<u64> {
+    Some(first_term + (1 << ELECTION_BITS)).filter(|next| next >> 32 == first_term >> 32)
+}
+
+/// What names a group in streams, so that generations do not hear each other. The lower half is that of its id.
+pub(crate) fn channel(group: u64, term: u64) -> u64 {
+    group ^ (generation(term) << 32)
 }
 
 /// The epochs that the data of a node has come through, the oldest first.
@@ -72,8 +110,30 @@ impl Lineage {
         let [.., parent, epoch] = &self.0[..] else {
             return false;
         };
-        let has_it = |fork: &Fork| last.term == fork.term && last.index.as_u64() <= fork.index;
-        parent.id == former.id() && epoch.forks.get(&group).is_some_and(has_it)
+        parent.id == former.id()
+            && epoch
+                .forks
+                .get(&group)
+                .is_some_and(|fork| !fork.is_kept() && fork.has(last))
+    }
+
+    /// The first term of a group, unless it had a failover of its own since.
+    pub fn first_term(&self, group: u64) -> u64 {
+        let kept = self
+            .0
+            .last()
+            .and_then(|epoch| epoch.forks.get(&group))
+            .filter(|fork| fork.is_kept());
+        kept.map_or(self.id().first_term(), |fork| fork.term)
+    }
+
+    /// Whether a group of `former`, in which a node has got to `term`, goes on as it is.
+    pub fn keeps(&self, former: &Self, group: u64, term: u64) -> bool {
+        // Rival epochs have the same terms.
+        let mut pairs = self.0.iter().zip(&former.0);
+        pairs.any(|(one, other)| one.id == other.id && u64::from(one.id.number) == term >> 32)
+            && generation(term) <= generation(self.first_term(group))
+            && self.common_transaction(former, group) == u64::MAX
     }
 
     /// The last transaction of a group that both lineages have.

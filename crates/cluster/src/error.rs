@@ -53,7 +53,9 @@ pub enum Error {
     )]
     Removed,
     /// The node that leads is there.
-    #[error("the node that leads is there: promote another one without `--leader-is-off`")]
+    #[error(
+        "the node that leads is there, and every database has a quorum: promote another one without `--leader-is-off`"
+    )]
     LeaderIsThere,
     /// There is no such node.
     #[error("there is no node {0:016x}: `status` lists them")]

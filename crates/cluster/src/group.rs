@@ -4,6 +4,7 @@ mod lead;
 mod members;
 mod reads;
 pub(crate) mod retention;
+mod sleep;
 
 use std::collections::BTreeMap;
 use std::io;
@@ -11,7 +12,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use bonsaidb_store::{Replica, Store};
+use bonsaidb_store::{EntryId, Replica, Store};
 use openraft::async_runtime::WatchReceiver;
 use openraft::{Config, Instant, SnapshotPolicy};
 use tokio::sync::{Mutex, Notify, mpsc};
@@ -22,7 +23,9 @@ use crate::NodeId;
 use crate::member::Membership;
 use crate::mesh::{Mesh, Purpose};
 use crate::raft::transport::{Messages, Transport};
-use crate::raft::{self, Current, Data, LogStore, Machine, Network, Own, Raft, Writer};
+use crate::raft::{
+    self, Copies, Current, Data, LogStore, Machine, Network, Own, Raft, Throttle, Writer,
+};
 
 /// A group that this node is in.
 pub(crate) struct Group {
@@ -32,8 +35,7 @@ pub(crate) struct Group {
     tasks: Mutex<JoinSet<()>>,
     /// Ends the streams that are being answered.
     stopped: Notify,
-    /// Ends the transfer of a copy when another one begins.
-    superseded: Notify,
+    copies: Arc<Copies>,
 }
 
 /// What all groups of a node have in common.
@@ -43,6 +45,7 @@ pub(crate) struct Shared<T = Mesh> {
     pub mesh: Arc<T>,
     pub writer: Writer,
     pub own: Own,
+    pub throttle: Arc<Throttle>,
 }
 
 impl<T> Clone for Shared<T> {
@@ -53,6 +56,7 @@ impl<T> Clone for Shared<T> {
             mesh: Arc::clone(&self.mesh),
             writer: self.writer.clone(),
             own: Arc::clone(&self.own),
+            throttle: Arc::clone(&self.throttle),
         }
     }
 }
@@ -72,8 +76,9 @@ fn config(may_campaign: bool) -> io::Result<Arc<Config>> {
         replication_lag_threshold: u64::MAX,
         max_payload_entries: 1_024,
         enable_pre_vote: Some(true),
-        // Without it, a leader that hears nothing but is heard can prevent elections.
-        quorum_loss_probe_interval: Some(2_000),
+        // `Lead` does this. The library would take a leader that has slept for one that has lost its quorum.
+        quorum_loss_probe_interval: None,
+        enable_tick: false,
         // It could answer from an old state after a restart.
         enable_leader_restore: Some(false),
         broadcast_submitted_on_append: Some(true),
@@ -86,14 +91,15 @@ fn config(may_campaign: bool) -> io::Result<Arc<Config>> {
 
 impl Group {
     /// Begins to replicate a database, which the store has as a replicated one.
-    /// This node does not campaign while the term of its last entry is below `first_term`.
+    /// `floor` is an entry that every leader has: this node neither campaigns nor votes for another one without it.
     ///
     /// Fails as long as the disk has no room for what an earlier run of the group has left.
     pub async fn start(
         shared: &Shared<impl Transport>,
         id: u64,
         database: &str,
-        first_term: u64,
+        floor: EntryId,
+        may_sleep: bool,
     ) -> io::Result<Self> {
         let (proposals, proposed) = mpsc::unbounded_channel();
         let sender = proposals.clone();
@@ -115,13 +121,16 @@ impl Group {
             current: current.clone(),
             writer: shared.writer.clone(),
         };
-        let pacing = Arc::default();
+        let (pacing, activity) = (Arc::default(), Arc::default());
+        let copies = Arc::new(Copies::new(current.clone(), Arc::clone(&shared.throttle)));
         let network = Network {
+            copies: Arc::clone(&copies),
             pacing: Arc::clone(&pacing),
             mesh: Arc::clone(&shared.mesh) as _,
-            group: id,
+            group: crate::epoch::channel(id, floor.term),
+            activity: Arc::clone(&activity),
         };
-        let config = config(may_campaign(&current, first_term))?;
+        let config = config(may_campaign(&current, floor))?;
         let raft = Raft::new(shared.node, config, network, log, machine).await;
         let raft = raft.map_err(io::Error::other)?;
         // The metrics are empty until the library has handled a first message.
@@ -133,7 +142,10 @@ impl Group {
             current: current.clone(),
             proposals,
             interrupted,
-            first_term,
+            floor,
+            activity,
+            may_sleep,
+            has_slept: AtomicBool::new(false),
             pacing,
             has_barrier: AtomicBool::new(false),
             is_over: AtomicBool::new(false),
@@ -148,7 +160,7 @@ impl Group {
             lead,
             tasks: Mutex::new(tasks),
             stopped: Notify::new(),
-            superseded: Notify::new(),
+            copies,
         })
     }
 
@@ -158,13 +170,20 @@ impl Group {
         if self.is_over() {
             return Ok(());
         }
-        let may_campaign = || may_campaign(&self.current, self.lead.first_term);
+        let may_campaign = || may_campaign(&self.current, self.lead.floor);
         let answered = async {
             match purpose {
-                Purpose::Copy(_) => {
-                    raft::receive(&self.raft, &self.current, &self.superseded, stream).await
+                Purpose::Copy(_) => self.copies.receive(&self.raft, stream).await,
+                _ => {
+                    raft::answer(
+                        &self.raft,
+                        &self.lead.activity,
+                        self.lead.floor,
+                        may_campaign,
+                        stream,
+                    )
+                    .await
                 }
-                _ => raft::answer(&self.raft, may_campaign, stream).await,
             }
         };
         tokio::select! {
@@ -172,6 +191,12 @@ impl Group {
             () = stopped => Ok(()),
             answered = answered => answered,
         }
+    }
+
+    /// The bytes that are done and their estimated total, while this node receives a copy. The total is the size of the sender's file, so
+    /// most copies end before they reach it.
+    pub fn received(&self) -> Option<(u64, u64)> {
+        self.copies.received()
     }
 
     /// Whether writes are taken here.

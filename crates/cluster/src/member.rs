@@ -14,7 +14,7 @@ use crate::Error;
 pub type NodeId = u64;
 
 /// How many nodes vote at most. Each more makes writes wait for another one.
-const VOTERS_MAX: usize = 5;
+pub(crate) const VOTERS_MAX: usize = 5;
 
 /// What others have to know of a node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -69,6 +69,14 @@ pub(crate) fn voters(
         (_, count) => (count - 1 + count % 2).min(VOTERS_MAX),
     };
     candidates.into_iter().take(count).collect()
+}
+
+/// Whether some nodes are most of each set of voters.
+pub(crate) fn is_quorum(nodes: &BTreeSet<NodeId>, voter_sets: &[BTreeSet<NodeId>]) -> bool {
+    !voter_sets.is_empty()
+        && voter_sets
+            .iter()
+            .all(|voters| 2 * voters.intersection(nodes).count() > voters.len())
 }
 
 /// Lets one node join a cluster, once. It is written as text.

@@ -107,7 +107,7 @@ pub async fn describe(asked: Asked<'_>, query: &mut Query) -> Result<Response, P
     let read = move || Stored::read(&storage, &database_name, views);
     let read = tokio::task::spawn_blocking(read).await;
     let stored = match read.map_err(|error| Error::other("inspection", error))? {
-        Err(local::Error::Core(Error::PermissionDenied(_))) => None,
+        Err(local::Error::Core(Error::PermissionDenied(_)) | local::Error::Elsewhere(_)) => None,
         stored => Some(stored?),
     };
     for name in names {

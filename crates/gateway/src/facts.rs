@@ -239,7 +239,7 @@ pub const STATUS: &str = r#"{
     }],
     "uptime_seconds?": 86400, "connections?": {"..": {"http": 3}}, "logins?": {"..": {"ok": 7, "refused": 1}},
     "certificate_expires?": {"..": "2031-03-20T04:31:47Z"},
-    "cluster?": {"mode": "quorum", "epoch": 0, "problem": {"..": "database `notes`: changing voters"}, "nodes": [{
+    "cluster?": {"mode": "quorum", "epoch": 0, "elsewhere": ["orders"], "problem": {"..": "database `notes`: changing voters"}, "nodes": [{
         "node": "3f9ab2b7aede3ce4", "address": "10.0.0.1:5646", "state": "leads, this one", "lag": {"..": 0}, "version": "0.5.0"
     }]},
     "slowest?": [{

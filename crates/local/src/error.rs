@@ -163,6 +163,9 @@ pub enum Error {
         /// The folder of the database.
         path: PathBuf,
     },
+    /// This takes the files of a database, and other nodes of the cluster have them.
+    #[error("this node does not have database `{0}`: `cluster status` says which nodes do")]
+    Elsewhere(String),
     /// Databases are there, and the administration database, which lists them, is not.
     #[error(
         "{} is missing, which lists the databases of the storage, and there are databases: {}. Put it back \

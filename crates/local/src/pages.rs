@@ -67,6 +67,18 @@ impl<T> Pages<T> {
         Self { read, database }
     }
 
+    /// Pages that are made elsewhere. `next` returns one of about so many bytes, and whether it is the last.
+    pub(crate) fn relayed(
+        database: Database,
+        mut next: impl FnMut(usize) -> Result<(T, bool), core::Error> + Send + 'static,
+    ) -> Self {
+        Self::new(database, move |_, room| {
+            let (page, has_ended) = next(room.bytes)?;
+            room.is_full = !has_ended;
+            Ok(page)
+        })
+    }
+
     /// Whether the last page was read.
     pub fn has_ended(&self) -> bool {
         self.read.is_none()

@@ -9,7 +9,9 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 pub use bonsaidb_cluster::{
-    Error as NodeError, Invitation, Mode, Node, NodeId, NodeStatus, ReplicaStatus, Status, is_node,
+    DatabaseStatus, Error as NodeError, Goal, Hours, Invitation, Labels, Load, Mode, Move, Node,
+    NodeId, NodeStatus, Plan, ReplicaStatus, Replicas, SelectNodes, Settings, Status, Wish,
+    is_node,
 };
 use bonsaidb_core as core;
 use bonsaidb_core::connection::{AsyncConnection, AsyncStorageConnection, HasSession};
@@ -30,18 +32,43 @@ const BROADCASTS: &[u8] = b"broadcasts";
 const LOOK: Duration = Duration::from_secs(2);
 const LOOKS_PER_SWEEP: usize = 30;
 
+pub(crate) type Selector = Option<Arc<dyn SelectNodes>>;
+
+/// Where the node of a server goes, from its start or later.
+#[derive(Debug, Default)]
+pub(crate) struct Place {
+    pub node: SetOnce<Node>,
+    selector: Selector,
+}
+
+impl Place {
+    pub fn fill(&self, node: Node) {
+        if let Some(selector) = &self.selector {
+            node.set_selector(Arc::clone(selector));
+        }
+        let _ = self.node.set(node); // A storage has one at most.
+    }
+}
+
 /// The node of a server, if it is one of several.
 #[derive(Debug, Default)]
 pub(crate) struct Cluster {
-    node: Arc<SetOnce<Node>>,
+    place: Arc<Place>,
     #[cfg(all(feature = "cli", unix))]
     commands: crate::cli::cluster::Listening,
 }
 
 impl Cluster {
     /// Starts the node of a storage that is part of a cluster, and waits until it can be read.
-    pub async fn open(storage: &AsyncStorage) -> Result<Self, Error> {
-        let cluster = Self::default();
+    pub async fn open(storage: &AsyncStorage, selector: Selector) -> Result<Self, Error> {
+        let cluster = Self {
+            place: Arc::new(Place {
+                node: SetOnce::new(),
+                selector,
+            }),
+            #[cfg(all(feature = "cli", unix))]
+            commands: crate::cli::cluster::Listening::default(),
+        };
         let Some(node) = Node::open(storage.as_blocking()).await? else {
             return Ok(cluster);
         };
@@ -50,7 +77,7 @@ impl Cluster {
             address = node.address(),
             "taking part in a cluster"
         );
-        let _ = cluster.node.set(node);
+        cluster.place.fill(node);
         cluster.listen(storage);
         let read = || async {
             storage
@@ -81,13 +108,13 @@ impl Cluster {
     #[cfg_attr(not(all(feature = "cli", unix)), allow(clippy::unused_self))]
     pub fn listen(&self, storage: &AsyncStorage) {
         #[cfg(all(feature = "cli", unix))]
-        self.commands.begin(storage, &self.node);
+        self.commands.begin(storage, &self.place);
         #[cfg(not(all(feature = "cli", unix)))]
         let _ = storage;
     }
 
     pub fn node(&self) -> Option<&Node> {
-        self.node.get()
+        self.place.node.get()
     }
 
     /// Stops taking part.
@@ -99,7 +126,7 @@ impl Cluster {
 
     /// Waits until the other nodes have removed this one.
     pub async fn removed(&self) -> Error {
-        self.node.wait().await.removed().await;
+        self.place.node.wait().await.removed().await;
         NodeError::Removed.into()
     }
 }
@@ -125,9 +152,9 @@ impl<B: Backend> CustomServer<B> {
                 .check(bonsaidb_resource_name(), &action)
                 .map_err(core::Error::from)?;
         }
-        let node = &self.shared.cluster.node;
-        let _ = node.set(Node::found(self.as_blocking(), address).await?);
-        Ok(node.wait().await)
+        let place = &self.shared.cluster.place;
+        place.fill(Node::found(self.as_blocking(), address).await?);
+        Ok(place.node.wait().await)
     }
 
     /// Takes in what the other servers do, from when there are any.

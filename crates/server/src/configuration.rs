@@ -44,6 +44,8 @@ pub struct ServerConfiguration<B: Backend = NoBackend> {
     #[cfg(feature = "acme")]
     pub acme: AcmeConfiguration,
     pub(crate) handlers: Handlers<B>,
+    #[cfg(feature = "cluster")]
+    pub(crate) selector: crate::cluster::Selector,
 }
 
 impl<B: Backend> ServerConfiguration<B> {
@@ -59,12 +61,21 @@ impl<B: Backend> ServerConfiguration<B> {
             #[cfg(feature = "acme")]
             acme: AcmeConfiguration::default(),
             handlers: Handlers::default(),
+            #[cfg(feature = "cluster")]
+            selector: None,
         }
     }
 
     /// Returns the defaults for the folder `path` and this backend.
     pub fn new_with_backend<P: AsRef<Path>>(path: P, backend: B) -> Self {
         Self::default_for(backend).path(path)
+    }
+
+    /// Has `selector` choose the nodes of new databases, when this server is part of a cluster.
+    #[cfg(feature = "cluster")]
+    pub fn select_nodes(mut self, selector: impl crate::cluster::SelectNodes) -> Self {
+        self.selector = Some(std::sync::Arc::new(selector));
+        self
     }
 
     /// Sets [`server_name`](Self::server_name).

@@ -8,6 +8,8 @@
 //!    is to be deleted gets another name first.
 //! 4. What is written in the place of an encrypted file is encrypted.
 
+mod copy;
+
 use std::io;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -79,13 +81,17 @@ impl Files {
     }
 
     fn engine(&self, file: Arc<dyn Backing>) -> Result<Arc<Engine>, Error> {
+        self.engine_with_cache(file, self.open_databases.cache_bytes())
+    }
+
+    fn engine_with_cache(
+        &self,
+        file: Arc<dyn Backing>,
+        cache_bytes: usize,
+    ) -> Result<Arc<Engine>, Error> {
         let path = self.data_path();
         let identity = Identity::new(self.database.clone(), path);
-        let engine = Arc::new(Engine::open(
-            identity,
-            file,
-            self.open_databases.cache_bytes(),
-        )?);
+        let engine = Arc::new(Engine::open(identity, file, cache_bytes)?);
         let mut engines = lock(&self.engines);
         engines.retain(|engine| engine.strong_count() > 0);
         engines.push(Arc::downgrade(&engine));
@@ -177,7 +183,11 @@ impl Files {
     /// open database, or the place of one that is not.
     pub(crate) fn renew_keys(&self) -> Result<(), Error> {
         // One that is being deleted may get its name back.
-        for name in [DATA_FILE, DELETED_FILE] {
+        self.renew_keys_of(&[DATA_FILE, DELETED_FILE])
+    }
+
+    fn renew_keys_of(&self, names: &[&str]) -> Result<(), Error> {
+        for name in names {
             // What has the name of a database may be any file.
             if !self.exists(name)? {
                 continue;
@@ -240,6 +250,7 @@ impl Files {
 
     /// Makes the file with all of its content, and closed: nothing of it is in the log.
     pub(crate) fn create(&self, content: &dyn Backing, is_encrypted: bool) -> Result<(), Error> {
+        self.remove_if_there(COPY_FILE)?;
         self.remove_leftovers()?;
         let folder = self.folder.create_folder(&self.database);
         self.io("create", &self.database, folder)?;
@@ -407,9 +418,9 @@ impl Files {
         }
     }
 
-    /// Removes what was begun and not finished.
+    /// Removes what was begun and cannot be resumed.
     pub(crate) fn remove_leftovers(&self) -> Result<(), Error> {
-        for leftover in [NEW_FILE, COMPACT_FILE, COPY_FILE, DELETED_FILE] {
+        for leftover in [NEW_FILE, COMPACT_FILE, DELETED_FILE] {
             self.remove_if_there(leftover)?;
         }
         Ok(())
@@ -448,6 +459,7 @@ impl Files {
 
     /// Removes what is left of a deleted database, and the folder if there is nothing else in it.
     pub(crate) fn remove(&self) -> Result<(), Error> {
+        self.remove_if_there(COPY_FILE)?;
         self.remove_leftovers()?;
         match self.folder.remove_folder(&self.database) {
             Err(error) if error.kind() == io::ErrorKind::DirectoryNotEmpty => return Ok(()),
@@ -478,20 +490,17 @@ impl Files {
         let _ = self.remove_if_there(COMPACT_FILE);
     }
 
-    /// Makes the file for a copy from another node.
-    pub(crate) fn create_copy(&self, is_encrypted: bool) -> Result<Arc<Engine>, Error> {
-        self.remove_if_there(COPY_FILE)?;
-        self.create_file(COPY_FILE, is_encrypted)
+    /// Opens the file of the database without an engine.
+    pub(crate) fn handle(&self) -> Option<Arc<dyn Backing>> {
+        self.folder.open(&self.path(DATA_FILE), OpenMode::Read).ok()
     }
 
-    /// Puts that file, which is closed, in the place of the one there is.
-    pub(crate) fn adopt_copy(&self) -> Result<(), Error> {
-        self.rename(COPY_FILE, DATA_FILE)
-    }
-
-    /// Removes that file, which was not finished. If that fails, opening does it.
-    pub(crate) fn remove_copy(&self) {
-        let _ = self.remove_if_there(COPY_FILE);
+    /// How many engines are held. A snapshot from before a compaction has one of its own.
+    pub(crate) fn open_count(&self) -> usize {
+        lock(&self.engines)
+            .iter()
+            .filter(|engine| engine.strong_count() > 0)
+            .count()
     }
 
     /// Closes every file; snapshots still held answer with an error from here on. `is_complete` says

@@ -88,8 +88,8 @@ pub use self::pending::Pending;
 pub use self::plan::Plan;
 pub use self::read::{Direction, Entries, Read};
 pub use self::replica::{
-    Content, CopiedState, Copy, Entries as ReplicaEntries, Entry, EntryId, Members, Own, Proposal,
-    ReceivedCopy, Replica, Step, SyncPoint, WriteSet,
+    BlockHash, Content, CopiedState, Copy, Entries as ReplicaEntries, Entry, EntryId, Members, Own,
+    Proposal, ReceivedCopy, Replica, Step, SyncPoint, WriteSet,
 };
 pub use self::salvage::{Gap, IsNewer, Mark, Place, Salvaged, salvage};
 pub use self::snapshot::Snapshot;

@@ -93,6 +93,11 @@ impl Published {
             .filter(|memtable| !memtable.is_empty())
     }
 
+    /// The memory that they take.
+    pub(crate) fn memtable_bytes(&self) -> usize {
+        self.memtables().map(Memtable::bytes).sum()
+    }
+
     /// Refuses a table that this state does not have.
     pub(crate) fn check_table(&self, table: TableId) -> Result<(), Error> {
         if self.catalog.contains(table) {

@@ -29,6 +29,7 @@ pub(crate) fn encrypt(inner: &Inner, store: &Shared, progress: Progress<'_>) -> 
         inner.request_checkpoint();
         Ok(())
     })?;
+    inner.discard_interrupted_copy(None);
     compact::encrypt(inner, progress)
 }
 

@@ -551,6 +551,7 @@ impl Shared {
         if !inner.read_only && was_replayed {
             inner.request_checkpoint();
         }
+        inner.find_interrupted_copy();
         inner.start_sweep();
         self.open.add(&inner.this);
         Ok(inner)

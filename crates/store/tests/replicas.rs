@@ -13,6 +13,8 @@
 //! 4. All nodes have the same marks.
 
 mod common;
+#[path = "replicas/copies.rs"]
+mod copies;
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex};
@@ -120,12 +122,7 @@ fn marks(database: &Database, name: &str) -> Vec<u64> {
 }
 
 fn copy(from: &Replica, to: &Store) -> Result<(), Error> {
-    let mut copy = from.copy()?;
-    let mut received = to.receive("test", copy.state())?;
-    while let Some(part) = copy.next_part()? {
-        received = received.write(&part)?;
-    }
-    to.install(received)
+    to.install(copies::transfer(from, to, usize::MAX)?.0)
 }
 
 impl Up {
@@ -683,6 +680,9 @@ fn a_copy_is_taken_in_as_a_whole_or_not_at_all_and_votes_stay() {
         assert_eq!(up.replica.entries().saved(), b"a vote");
         assert!(up.database.verify().unwrap().is_sound());
         found[usize::from(marks == 30)] += 1;
+        // Whatever the crash has left is resumed or replaced.
+        copy(&source.replica, &up.store).unwrap();
+        copies::assert_equal(&source, &Up::of(up.store));
         if is_over {
             break;
         }

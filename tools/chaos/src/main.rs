@@ -15,6 +15,10 @@ enum Command {
     Run(run::Options),
     /// Measure one node, three nodes and etcd
     Bench(bench::Options),
+    /// Measure the move of a large database under load
+    Move(bench::moving::Options),
+    /// Measure three nodes with many databases
+    Many(bench::many::Options),
     /// Run a command of one server, such as `serve` or `cluster status`
     Node(node::Options),
 }
@@ -26,6 +30,8 @@ fn main() -> anyhow::Result<()> {
     match command {
         Command::Run(options) => run::run(&options, &runtime),
         Command::Bench(options) => bench::run(&options, &runtime),
+        Command::Move(options) => bench::moving::run(&options, &runtime),
+        Command::Many(options) => bench::many::run(&options, &runtime),
         Command::Node(options) => runtime.block_on(node::run(options)),
     }
 }

@@ -211,6 +211,14 @@ impl Target {
         }
     }
 
+    async fn databases_elsewhere(&self) -> anyhow::Result<std::collections::BTreeSet<String>> {
+        if let Self::Here(storage) = self {
+            return Ok(storage.as_blocking().databases_elsewhere()?);
+        }
+        let status = self.ask_json(Request::new(Method::Get, ["status"])).await?;
+        Ok(serde_json::from_value(status["cluster"]["elsewhere"].clone()).unwrap_or_default())
+    }
+
     /// Runs a command that a server does for itself.
     pub async fn execute<B: Backend>(&self, command: cli::Command<B>) -> anyhow::Result<()> {
         let copy = |name, location| {
@@ -222,7 +230,11 @@ impl Target {
         match (command, self) {
             (cli::Command::Storage(command), _) => match (command, self) {
                 (StorageCommand::Backup(location), _) => {
-                    self.ask(copy("backup", location)?).await.map(drop)
+                    self.ask(copy("backup", location)?).await?;
+                    for name in self.databases_elsewhere().await? {
+                        eprintln!("database `{name}` is left out: other nodes have it");
+                    }
+                    Ok(())
                 }
                 (StorageCommand::Restore(location), _) => {
                     self.ask(copy("restore", location)?).await.map(drop)

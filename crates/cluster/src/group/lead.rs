@@ -10,18 +10,20 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use bonsaidb_store::Replica;
+use bonsaidb_store::{EntryId, Replica};
 use futures_util::StreamExt;
 use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver;
 use tokio::sync::{Notify, mpsc};
 use tokio::time::{Instant, sleep};
 
-use crate::raft::{Current, Data, Pacing, Raft};
+use crate::raft::{Activity, Current, Data, Pacing, Raft};
 
 /// After this time without an answer from a quorum, writers are told that their writes are undecided.
 const QUORUM_LOST: Duration = Duration::from_secs(2);
-/// How often that is checked, and a refused barrier is proposed again.
+/// For how long followers grant no vote after a heartbeat.
+pub(super) const LEASE: Duration = Duration::from_millis(600);
+/// How often a quorum is checked, and a refused barrier is proposed again.
 const CHECK: Duration = Duration::from_millis(100);
 /// The same right after an election: the library refuses the barrier until a quorum has answered the new leader.
 const FIRST_CHECKS: Duration = Duration::from_millis(5);
@@ -39,7 +41,11 @@ pub(super) struct Lead {
     pub proposals: mpsc::UnboundedSender<Data>,
     /// Told when the store has stopped admitting.
     pub interrupted: Arc<Notify>,
-    pub first_term: u64,
+    pub floor: EntryId,
+    pub activity: Arc<Activity>,
+    pub may_sleep: bool,
+    /// Whether the lease of a leader has run out in its sleep.
+    pub has_slept: AtomicBool,
     pub pacing: Arc<Pacing>,
     /// Whether a barrier was proposed and is not decided yet.
     pub has_barrier: AtomicBool,
@@ -47,9 +53,15 @@ pub(super) struct Lead {
     pub is_over: AtomicBool,
 }
 
-/// Whether a replica has an entry of the first term in which its node may lead, or of a later one.
-pub(super) fn may_campaign(current: &Current, first_term: u64) -> bool {
-    current.with(|replica| replica.entries().last().term >= first_term)
+pub(super) fn may_campaign(current: &Current, floor: EntryId) -> bool {
+    current.with(|replica| replica.entries().last() >= floor)
+}
+
+/// Whether a leader that has heard no quorum for so long holds back its heartbeats. If it is still heard, they prevent elections.
+fn is_muted(silence: Duration) -> bool {
+    silence
+        .checked_sub(LEASE)
+        .is_some_and(|time| (time.as_millis() / QUORUM_LOST.as_millis()).is_multiple_of(2))
 }
 
 impl Lead {
@@ -61,6 +73,9 @@ impl Lead {
             while proposals.recv_many(&mut batch, BATCH).await > 0 {
                 // Nothing is admitted behind a barrier until it is decided.
                 let has_barrier = matches!(batch.last(), Some(Data::Barrier));
+                if !has_barrier || batch.len() > 1 || self.has_slept.load(Ordering::Acquire) {
+                    self.wake().await;
+                }
                 let Ok(results) = self.raft.client_write_many(batch.drain(..)).await else {
                     return;
                 };
@@ -114,9 +129,22 @@ impl Lead {
         let mut server = self.raft.server_metrics();
         let data = self.raft.data_metrics();
         let (mut acknowledged, mut heard) = (None, Instant::now());
-        let mut elected = None;
+        let (mut elected, mut timers_from) = (None, Some(Instant::now()));
         while !self.is_over.load(Ordering::Acquire) {
-            let is_leader = server.borrow_watched().state == ServerState::Leader;
+            if self.falls_asleep(heard.elapsed() < QUORUM_LOST) {
+                timers_from = Some(self.sleep().await);
+                heard = Instant::now();
+            }
+            let is_leader = self.is_leader();
+            if timers_from
+                .take_if(|from| is_leader || *from <= Instant::now())
+                .is_some()
+            {
+                self.raft.runtime_config().tick(true);
+            }
+            if is_leader != elected.is_some() {
+                self.activity.note();
+            }
             elected = is_leader.then(|| elected.unwrap_or_else(Instant::now));
             let is_new = elected.is_some_and(|elected| elected.elapsed() < CHECK);
             // The library tells when a message was sent. A slow quorum counts from when it answers.
@@ -127,6 +155,8 @@ impl Lead {
             if is_answered || is_new || self.is_sole_voter() {
                 heard = Instant::now();
             }
+            self.activity
+                .set_muted(is_leader && is_muted(heard.elapsed()));
             self.update(heard.elapsed() < QUORUM_LOST);
             tokio::select! {
                 biased;
@@ -139,7 +169,11 @@ impl Lead {
         }
     }
 
-    fn is_sole_voter(&self) -> bool {
+    pub fn is_leader(&self) -> bool {
+        self.raft.server_metrics().borrow_watched().state == ServerState::Leader
+    }
+
+    pub fn is_sole_voter(&self) -> bool {
         let server = self.raft.server_metrics();
         let server = server.borrow_watched();
         server.membership_config.voter_ids().eq([server.id])
@@ -153,7 +187,7 @@ impl Lead {
             (server.state, server.current_leader)
         };
         let is_leader = state == ServerState::Leader;
-        let may_campaign = may_campaign(&self.current, self.first_term);
+        let may_campaign = may_campaign(&self.current, self.floor);
         self.raft.runtime_config().elect(may_campaign);
         let replica = self.current.get();
         let is_founder = state != ServerState::Learner && replica.entries().last().term == 0;
@@ -173,6 +207,7 @@ impl Lead {
     /// Lets no writer wait for this group any more.
     pub fn end(&self) {
         self.is_over.store(true, Ordering::Release);
+        self.activity.note(); // Messages that wait for it end.
         let replica = self.current.get();
         replica.expect_lead(false);
         replica.abandon();

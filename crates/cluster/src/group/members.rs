@@ -35,6 +35,13 @@ impl Group {
         self.raft.voter_ids().collect()
     }
 
+    /// Whether the group has agreed on this member.
+    pub fn is_member(&self, node: NodeId) -> bool {
+        let metrics = self.raft.server_metrics();
+        let stored = &metrics.borrow_watched().committed_membership_config;
+        stored.membership().get_node(&node).is_some()
+    }
+
     /// The members that the group has agreed on, and the entry that says so.
     pub fn committed_members(&self) -> (EntryId, MemberList) {
         let metrics = self.raft.server_metrics();
@@ -49,7 +56,7 @@ impl Group {
     /// Takes the next step towards these members and voters, if it is safe now. Returns whether the group has them already.
     pub async fn step(&self, members: &MemberList, voters: &BTreeSet<NodeId>) -> io::Result<bool> {
         let (known, present) = self.members();
-        let change = if let Some(next) = self.unfinished_voters() {
+        let change = if let Some(next) = self.voter_sets().into_iter().nth(1) {
             ChangeMembers::ReplaceAllVoters(next)
         } else if members
             .iter()
@@ -74,6 +81,7 @@ impl Group {
         } else {
             return Ok(true);
         };
+        self.lead.wake().await;
         let changed = self.raft.change_membership(change, true).await;
         changed.map(|_| false).map_err(io::Error::other)
     }
@@ -103,11 +111,11 @@ impl Group {
             || raft::entry_id(stored.log_id().as_ref()) > self.progress().0
     }
 
-    /// The new voters of a joint configuration.
-    fn unfinished_voters(&self) -> Option<BTreeSet<NodeId>> {
+    /// The voters; in a joint configuration the old ones and the new ones.
+    pub fn voter_sets(&self) -> Vec<BTreeSet<NodeId>> {
         let metrics = self.raft.server_metrics();
         let stored = &metrics.borrow_watched().membership_config;
-        stored.membership().get_joint_config().get(1).cloned()
+        stored.membership().get_joint_config().clone()
     }
 
     /// Takes the next step towards another leader: that becomes a member, then a voter, and takes over.
@@ -123,12 +131,15 @@ impl Group {
 
     /// Has another voter take the lead.
     pub async fn hand_over(&self, to: NodeId) -> io::Result<()> {
+        self.note_use();
         let handed = self.raft.trigger().transfer_leader(to).await;
         handed.map_err(io::Error::other)
     }
 
     /// Begins an election without waiting for a timeout, where the group has no leader.
     pub async fn campaign(&self) {
-        let _ = self.raft.trigger().elect(true).await; // One that has failed is started again.
+        if super::may_campaign(&self.current, self.lead.floor) {
+            let _ = self.raft.trigger().elect(true).await; // One that has failed is started again.
+        }
     }
 }

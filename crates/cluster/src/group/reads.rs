@@ -12,6 +12,7 @@ use crate::raft::entry_id;
 impl Group {
     /// Has a quorum confirm that this node leads. Returns an index that every acknowledged write is at or before. No clock is trusted.
     pub async fn read_index(&self) -> io::Result<u64> {
+        self.note_use();
         let confirmed = self.raft.ensure_linearizable(ReadPolicy::ReadIndex).await;
         confirmed.map_err(io::Error::other)?;
         self.applied().map_err(io::Error::other)
@@ -51,5 +52,9 @@ impl Group {
             .vote
             .leader_id
             .term
+    }
+
+    pub fn replica(&self) -> bonsaidb_store::Replica {
+        self.current.get()
     }
 }

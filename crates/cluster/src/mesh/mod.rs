@@ -47,6 +47,8 @@ pub(crate) enum Purpose {
     Ask,
     /// A greeting, which nodes of different epochs exchange as well.
     Greet,
+    /// A read of the database of this group, from a node that does not have it.
+    Read(u64),
 }
 
 /// The connections of a node to all others.
@@ -132,6 +134,9 @@ impl Mesh {
         };
         drop(place);
         let (send, receive) = connection.open_bi().await?;
+        if matches!(purpose, Purpose::Copy(_)) {
+            send.set_priority(-1)?; // Below all other streams.
+        }
         let mut stream = Stream { send, receive };
         stream.write(&encode(&(epoch, purpose))?).await?;
         Ok(stream)

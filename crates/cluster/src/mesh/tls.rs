@@ -18,7 +18,7 @@ use crate::NodeId;
 
 /// The name in all certificates. Nodes are told apart by their hashes.
 pub(super) const NAME: &str = "bonsaidb-node";
-const PROTOCOL: &[u8] = b"bonsaidb-cluster/2";
+const PROTOCOL: &[u8] = b"bonsaidb-cluster/3";
 /// After this time without a sound, a connection has ended.
 const SILENCE: Duration = Duration::from_secs(4);
 /// How many streams a node may open.
@@ -96,6 +96,8 @@ impl Identity {
         transport
             .max_concurrent_bidi_streams(VarInt::from_u32(STREAMS))
             .max_concurrent_uni_streams(VarInt::from_u32(0))
+            // Each copy can fill 1.25 MB of it on a slow link. When it is full, streams of any priority wait.
+            .send_window(64 << 20)
             // A node that is back is found soon.
             .initial_rtt(Duration::from_millis(20))
             .max_idle_timeout(IdleTimeout::try_from(SILENCE).ok())

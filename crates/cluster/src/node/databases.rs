@@ -1,91 +1,32 @@
-//! The groups of a node follow the list of databases in `_admin`.
-//!
-//! Invariants:
-//! 1. The id of a group is that of its database on the list, and a replica belongs to one group for good.
-//! 2. All nodes that found a group do so with the same first entry.
-//! 3. Files are deleted only when their group is known to be off the list. Others that are in the way are set aside.
-//! 4. A node takes no part in a group whose files it has lost: it has forgotten its votes.
+//! Which groups run on a node. It takes part in those that it founds and those whose leader calls it, until it [leaves](super::leaving) them
+//! or they are off the list.
 
-use std::collections::BTreeMap;
-use std::io;
-use std::sync::atomic::AtomicU64;
-use std::sync::{Arc, Mutex};
-use std::time::Duration;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Instant;
 
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
-use bonsaidb_store::Replica;
-use serde::{Deserialize, Serialize};
-use tokio::time::sleep;
+use bonsaidb_store::EntryId;
 
-use super::reads::Barrier;
+use super::running::Running;
 use super::{ADMIN_GROUP, Shared};
-use crate::epoch::EpochId;
+use crate::epoch::{channel, generation};
 use crate::group::Group;
-use crate::member::Membership;
-use crate::mesh::{Purpose, Stream, decode};
-use crate::raft::{claim, found, group_of};
-use crate::{Error, NodeId, lock};
+use crate::{Error, lock};
 
-/// A group that runs on this node.
-pub(super) struct Running {
-    pub id: u64,
-    pub database: String,
-    pub epoch: EpochId,
-    pub group: Group,
-    pub barrier: Barrier,
-    /// How far the leader was when it last answered a write that this node had forwarded.
-    pub written: AtomicU64,
-    /// Why the last copy could not be written.
-    pub copy_error: Mutex<Option<String>>,
-}
+/// Shows that the caller holds `listing`, and may start and stop groups.
+#[derive(Default)]
+pub(super) struct Turn;
 
-/// How the group of a database begins. It is stored on the list.
-#[derive(Serialize, Deserialize)]
-pub(super) struct Origin {
-    pub epoch: EpochId,
-    pub founders: Membership,
-    /// The node whose data it begins with. Without one, it begins empty on all nodes.
-    pub source: Option<NodeId>,
-    pub is_encrypted: bool,
-}
+/// In place of an index: the groups follow no list yet.
+pub(super) const NOT_FOLLOWED: u64 = u64::MAX;
 
-/// For how long a node waits before it takes another copy, when it could not write the last one.
-const COPY_AGAIN: Duration = Duration::from_secs(15);
-
-impl Running {
-    /// Takes in a copy from the leader.
-    pub async fn receive(&self, stream: Stream) -> io::Result<()> {
-        if lock(&self.copy_error).is_some() {
-            sleep(COPY_AGAIN).await;
-        }
-        let received = self.group.answer(Purpose::Copy(self.id), stream).await;
-        let cause = received
-            .as_ref()
-            .err()
-            .and_then(|error| error.get_ref()?.downcast_ref());
-        *lock(&self.copy_error) = match cause {
-            None | Some(bonsaidb_store::Error::CopyUnderWay { .. }) => None,
-            Some(error) => {
-                let error = if error.is_disk_full() {
-                    "the disk is full".to_owned()
-                } else {
-                    error.to_string()
-                };
-                tracing::error!(
-                    db.namespace = self.database,
-                    error,
-                    "a copy of the database cannot be written"
-                );
-                Some(error)
-            }
-        };
-        received
-    }
-
-    /// Whether this node has the database as of some moment since it became a member in this epoch.
-    pub fn has_copy(&self, node: NodeId) -> bool {
-        self.group.progress().0.term >= self.epoch.first_term()
-            && self.group.committed_members().1.contains_key(&node)
+fn group_on(channel: u64) -> u64 {
+    let low = u64::from(u32::MAX);
+    if channel & low == low {
+        ADMIN_GROUP
+    } else {
+        channel & low
     }
 }
 
@@ -104,87 +45,148 @@ impl Shared {
     }
 
     pub(super) fn named(&self, database: &str) -> Option<Arc<Running>> {
-        lock(&self.groups)
-            .values()
-            .find(|running| running.database == database)
-            .cloned()
+        self.group(self.known().id(database)?).ok()
     }
 
     /// Brings the groups in line with the list, if that may have changed.
     pub(super) async fn follow_list(&self) -> Result<(), Error> {
-        let this = self.this.upgrade().ok_or(Error::Stopped)?;
-        // In a task, so that a caller who gives up leaves no group half started.
-        let followed = tokio::spawn(async move {
-            let mut listing = this.listing.lock().await;
-            if *listing != Some(this.admin()?.group.applied()?) {
-                this.start_groups(&mut listing).await;
-            }
-            Ok(())
-        });
-        followed.await?
+        if self.followed.load(Ordering::Acquire) != self.admin()?.group.applied()? {
+            let this = self.this.upgrade().ok_or(Error::Stopped)?;
+            // In a task, so that a caller who gives up leaves no group half started.
+            tokio::spawn(async move { this.start_groups(&mut *this.listing.lock().await).await })
+                .await?;
+        }
+        Ok(())
     }
 
     /// Starts the groups that are new or have failed, and removes those of deleted databases. What fails is tried again by the next call.
-    pub(super) async fn start_groups(&self, listing: &mut Option<u64>) {
-        if self.is_stopped() || lock(&self.file).state.transition.is_some() {
-            return;
+    pub(super) async fn start_groups(&self, turn: &mut Turn) {
+        self.start_group(ADMIN_GROUP, turn).await;
+        if let Err(error) = self.read_list(turn).await {
+            return tracing::debug!(%error, "the list of databases is not read");
         }
-        self.start_group(ADMIN_GROUP, ADMIN_DATABASE_NAME, &[])
-            .await;
-        let listed = self
-            .blocking(|shared| Ok((shared.admin()?.group.applied()?, shared.storage.listed()?)));
-        let Ok((index, listed)) = listed.await else {
-            return;
-        };
-        let listed = BTreeMap::from_iter(listed);
-        for running in self.running() {
-            if running.id != ADMIN_GROUP && !listed.contains_key(&running.id) {
-                running.group.stop().await;
-                let (id, name) = (running.id, running.database.clone());
-                if let Err(error) = self.blocking(move |shared| shared.delete(id, &name)).await {
-                    tracing::warn!(db.namespace = running.database, %error, "the files of a deleted database stay");
-                }
-                lock(&self.groups).remove(&id);
+        let (known, first_origin) = (self.known(), self.first_origin());
+        for &id in known.layout.databases.keys() {
+            let is_founder = self.is_founder(known.origins.get(&id).unwrap_or(&first_origin));
+            let takes_part = {
+                let state = &lock(&self.file).state;
+                state.groups.contains(&id) || is_founder && !state.was_in(id)
+            };
+            // A founder that has failed is tried again as well.
+            if takes_part || lock(&self.failed).contains(&known.layout.databases[&id].name) {
+                self.start_group(id, turn).await;
             }
         }
-        for (id, listed) in listed {
-            self.start_group(id, &listed.name, &listed.origin).await;
-        }
-        *listing = Some(index);
+        self.followed.store(known.index, Ordering::Release);
     }
 
-    pub(super) async fn stop_groups(&self, listing: &mut Option<u64>) {
-        *listing = None;
+    async fn read_list(&self, _: &mut Turn) -> Result<(), Error> {
+        if self.followed.load(Ordering::Acquire) == self.admin()?.group.applied()? {
+            return Ok(());
+        }
+        let known = Arc::new(self.blocking(Self::read_layout).await?);
+        let former = std::mem::replace(&mut *lock(&self.known), Arc::clone(&known));
+        self.common
+            .throttle
+            .set_rate(known.layout.settings.copy_bytes_per_second);
+        for &id in known
+            .layout
+            .databases
+            .keys()
+            .filter(|id| self.first_term(&former, **id) != self.first_term(&known, **id))
+        {
+            self.routes.forget(id); // Its indexes count anew.
+        }
+        for (&id, listing) in former
+            .layout
+            .databases
+            .iter()
+            .filter(|(id, _)| known.placement(**id).is_none())
+        {
+            self.stop_group(id).await;
+            self.routes.forget(id);
+            lock(&self.failed).remove(&listing.name);
+            let name = listing.name.clone();
+            if let Err(error) = self.blocking(move |shared| shared.delete(id, &name)).await {
+                tracing::warn!(db.namespace = listing.name, %error, "the files of a deleted database stay");
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) async fn stop_groups(&self, _: &mut Turn) {
+        self.followed.store(NOT_FOLLOWED, Ordering::Release);
         let groups = std::mem::take(&mut *lock(&self.groups));
         for running in groups.into_values() {
             running.group.stop().await;
         }
+        *lock(&self.known) = Arc::default();
+        self.routes.clear();
     }
 
-    async fn start_group(&self, id: u64, database: &str, origin: &[u8]) {
-        match self.group(id) {
-            Ok(running) if running.group.is_over() => running.group.stop().await,
-            Ok(_) => return,
-            Err(_) => {}
+    pub(super) async fn stop_group(&self, id: u64) {
+        let running = lock(&self.groups).remove(&id);
+        if let Some(running) = running {
+            running.group.stop().await;
         }
-        let (name, origin, epoch) = (database.to_owned(), origin.to_vec(), self.epoch());
-        let started = async {
-            self.blocking(move |shared| shared.make_replica(id, &name, &origin))
-                .await?;
-            Ok::<_, Error>(Group::start(&self.common, id, database, epoch.first_term()).await?)
+    }
+
+    /// The group that another node calls. It is started if this node is to have a replica.
+    pub(super) async fn called(&self, on: u64) -> Result<Arc<Running>, Error> {
+        let id = group_on(on);
+        let is_wanted = || self.group(id).is_err() && self.known().is_for(id, self.id);
+        // While the node starts, thousands of calls would wait here.
+        if self.followed.load(Ordering::Acquire) != NOT_FOLLOWED && is_wanted() {
+            let mut turn = self.listing.lock().await;
+            if is_wanted() {
+                self.start_group(id, &mut turn).await;
+            }
+        }
+        self.on_channel(on)
+    }
+
+    /// What this node calls a group by.
+    pub(super) fn channel(&self, id: u64) -> u64 {
+        channel(id, self.first_term(&self.known(), id))
+    }
+
+    /// The group that another node calls, if it runs here in the same generation.
+    pub(super) fn on_channel(&self, on: u64) -> Result<Arc<Running>, Error> {
+        Some(self.group(group_on(on))?)
+            .filter(|running| channel(running.id, running.floor.term) == on)
+            .ok_or(Error::NoLeader)
+    }
+
+    pub(super) async fn start_group(&self, id: u64, _: &mut Turn) {
+        let known = self.known();
+        let database = match known.layout.databases.get(&id) {
+            _ if self.is_stopped() || lock(&self.file).state.transition.is_some() => return,
+            Some(listing) => &listing.name,
+            None if id == ADMIN_GROUP => ADMIN_DATABASE_NAME,
+            None => return,
         };
-        match started.await {
-            Ok(group) => {
-                let (barrier, written, copy_error) = Default::default();
-                let running = Running {
-                    id,
-                    database: database.to_owned(),
-                    epoch,
-                    group,
-                    barrier,
-                    written,
-                    copy_error,
-                };
+        let left_at = lock(&self.file).state.left.get(&id).copied();
+        let (term, index) = left_at
+            .unwrap_or_default()
+            .max((self.first_term(&known, id), 0));
+        if let Ok(running) = self.group(id) {
+            if !running.group.is_over() && generation(running.floor.term) == generation(term) {
+                return;
+            }
+            running.group.stop().await;
+        }
+        match self
+            .run_group(
+                id,
+                database,
+                EntryId {
+                    term,
+                    index: index.into(),
+                },
+            )
+            .await
+        {
+            Ok(running) => {
                 lock(&self.groups).insert(id, Arc::new(running));
                 lock(&self.failed).remove(database);
             }
@@ -196,119 +198,33 @@ impl Shared {
         }
     }
 
-    /// Sees to it that this node has a replica that belongs to the group.
-    pub(super) fn make_replica(&self, id: u64, name: &str, origin: &[u8]) -> Result<(), Error> {
-        let was_member = lock(&self.file).state.groups.contains(&id);
-        match self.replica(name)?.map(|(group, _)| group) {
-            Some(group) if group == id => {}
-            _ if was_member => {
-                let text = format!(
-                    "the files of database `{name}` are lost: `cluster remove` this node, and join with a new folder"
-                );
-                return Err(Error::Refused(text));
+    async fn run_group(&self, id: u64, database: &str, floor: EntryId) -> Result<Running, Error> {
+        let name = database.to_owned();
+        self.blocking(move |shared| {
+            let known = shared.known();
+            shared.make_replica(&known, id, &name)?;
+            if !lock(&shared.file).state.groups.contains(&id) {
+                shared.update_file(|state| _ = state.groups.insert(id))?;
             }
-            former => {
-                // The cluster has deleted that one, and another database has the name by now.
-                former.map_or(Ok(()), |group| self.delete(group, name))?;
-                let origin = if origin.is_empty() {
-                    self.first_origin()
-                } else {
-                    decode(origin)?
-                };
-                self.begin_replica(id, name, &origin)?;
-            }
+            shared.enter_generation(&known, id, &name)
+        })
+        .await?;
+        let group = Group::start(&self.common, id, database, floor, id != ADMIN_GROUP).await?;
+        if group.voters().iter().eq([&self.id]) {
+            group.campaign().await; // Instead of waiting for a timer.
         }
-        if !was_member {
-            self.update_file(|state| _ = state.groups.insert(id))?;
-        }
-        Ok(())
-    }
-
-    /// The origin of the databases that the cluster was made of.
-    fn first_origin(&self) -> Origin {
-        let first = lock(&self.file)
-            .state
-            .lineage
-            .0
-            .first()
-            .map(|epoch| epoch.id);
-        let epoch = first.unwrap_or_default();
-        Origin {
-            epoch,
-            founders: (self.members(), [epoch.founder].into()),
-            source: Some(epoch.founder),
-            is_encrypted: false,
-        }
-    }
-
-    fn begin_replica(&self, id: u64, name: &str, origin: &Origin) -> Result<(), Error> {
-        let store = &self.common.store;
-        let is_founder =
-            origin.epoch == self.epoch() && origin.source.is_none_or(|node| node == self.id);
-        if is_founder && origin.source.is_some() {
-            if !store.database_exists(name)? {
-                return Err(bonsaidb_store::Error::DatabaseNotFound(name.to_owned()).into());
-            }
-        } else {
-            let database =
-                store.database_or_create(name, origin.is_encrypted, |_| Ok::<_, Error>(()))?;
-            if database.snapshot()?.index().as_u64() > 0 {
-                self.set_aside(name, &self.aside_folder(&format!("before-{id}"))?)?;
-            }
-        }
-        store.replicate(name, None)?;
-        let replica = store.replica(name)?;
-        if is_founder {
-            found(
-                &replica,
-                id,
-                origin.epoch.first_term(),
-                &origin.founders,
-                &self.common.own,
-            )?;
-        } else {
-            claim(&replica, id)?;
-        }
-        Ok(())
-    }
-
-    fn delete(&self, id: u64, name: &str) -> Result<(), Error> {
-        // A crash must not take back that it is off the list.
-        self.common.store.database(ADMIN_DATABASE_NAME)?.settle()?;
-        self.storage.delete_replica(name)?;
-        self.update_file(|state| _ = state.groups.remove(&id))
-    }
-
-    /// The replica of this name and its group, if there is one.
-    fn replica(&self, name: &str) -> Result<Option<(u64, Replica)>, Error> {
-        let store = &self.common.store;
-        if !store.database_exists(name)? || !store.database(name)?.is_replicated() {
-            return Ok(None);
-        }
-        let replica = store.replica(name)?;
-        Ok(group_of(&replica).map(|group| (group, replica)))
-    }
-
-    /// All replicas in the folder, each with its group and its name.
-    pub(super) fn replicas(&self) -> Result<Vec<(u64, String, Replica)>, Error> {
-        let mut replicas = Vec::new();
-        for name in self.common.store.databases()? {
-            replicas.extend(
-                self.replica(&name)?
-                    .map(|(group, replica)| (group, name, replica)),
-            );
-        }
-        Ok(replicas)
-    }
-
-    /// Removes the replicas of deleted databases that a crash has left. The caller holds `listing` and a lease.
-    pub(super) fn remove_deleted(&self) -> Result<(), Error> {
-        let listed = BTreeMap::from_iter(self.storage.listed()?);
-        for (id, name, _) in self.replicas()? {
-            if id != ADMIN_GROUP && self.group(id).is_err() && !listed.contains_key(&id) {
-                self.delete(id, &name)?;
-            }
-        }
-        Ok(())
+        let (barrier, copy_error) = Default::default();
+        Ok(Running {
+            id,
+            database: database.to_owned(),
+            epoch: self.epoch(),
+            floor,
+            started: Instant::now(),
+            is_new: group.progress().1 == EntryId::default(),
+            group,
+            barrier,
+            forwarded_reads: tokio::sync::Semaphore::new(super::FORWARDED_MAX / 8),
+            copy_error,
+        })
     }
 }

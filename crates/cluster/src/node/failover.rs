@@ -1,21 +1,26 @@
 //! Forced failover: one node founds a new [epoch](crate::epoch) from what it has, and the others adopt it when they hear of it.
+//! It takes over `_admin` and the databases that follow that. The others are kept, and those without a quorum get a
+//! [failover of their own](super::generation).
 //!
 //! The epoch is written to the file of the node first, with the [`Transition`] that is left to do. No group runs until that is done.
 
 use std::collections::BTreeMap;
 use std::io::{BufWriter, Write};
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_store::Replica;
-use futures_util::future::join_all;
 use tokio::time::{sleep, timeout};
 
+use super::databases::Turn;
 use super::file::{Transition, write_whole};
-use super::{LOOK, Node, Shared};
+use super::members::Change;
+use super::{ADMIN_GROUP, LOOK, Node, Shared};
 use crate::epoch::{Fork, Lineage};
-use crate::raft::{forget_vote, found};
+use crate::placement::Placement;
+use crate::raft::{forget_vote, found, term_of};
 use crate::{Error, Status, lock};
 
 /// For how long a leader may take to answer, an election included.
@@ -37,46 +42,75 @@ impl Node {
     /// Has this node lead with what it has, since the leader or the quorum is gone. Acknowledged writes that it lacks are lost to the cluster.
     /// A node that has some sets them aside in its folder `_lost` when it is back, and becomes a replica.
     ///
+    /// A database with nodes or a leader of its own is left alone while it has a quorum. Otherwise it goes on from its
+    /// [newest replica](Status::newest_of). If the cluster has a leader, that is all that happens.
+    ///
     /// # Errors
     ///
     /// [`Error::LeaderIsThere`], [`Error::Refused`] if this node has no copy yet, and those of writing.
     pub async fn take_over(&self) -> Result<(), Error> {
-        self.run(Shared::take_over).await?;
-        self.run(Shared::settle).await
+        self.run(Shared::take_over).await
     }
 }
 
 impl Shared {
     async fn check_take_over(&self) -> Result<Status, Error> {
         // However far behind this node is.
-        let answered = self.running().into_iter().map(|running| async move {
-            while self.read_index(&running).await.is_err() {
+        let admin = self.admin()?;
+        let answered = async {
+            while self.read_index(&admin).await.is_err() {
                 sleep(LOOK).await;
             }
-        });
-        if timeout(ANSWERED, join_all(answered)).await.is_ok() {
-            return Err(Error::LeaderIsThere);
+        };
+        let has_leader = timeout(ANSWERED, answered).await.is_ok();
+        let mut status = self.survey().await;
+        status.leader = has_leader.then(|| admin.group.leader().unwrap_or(self.id));
+        if has_leader {
+            let is_needed = status.databases().any(|name| !status.has_quorum(name));
+            return if is_needed {
+                Ok(status)
+            } else {
+                Err(Error::LeaderIsThere)
+            };
         }
         if self.admin()?.group.applied()? == 0 || !lock(&self.failed).is_empty() {
             let text = "this node has no copy of the data, or cannot write it: promote another one";
             return Err(Error::Refused(text.to_owned()));
         }
-        Ok(self.survey().await)
+        Ok(status)
     }
 
     async fn take_over(self: Arc<Self>) -> Result<(), Error> {
         let lineage = lock(&self.file).state.lineage.clone();
-        self.check_take_over().await?;
-        let mut listing = self.listing.lock().await;
-        if self.peers.newest_lineage().id().max(self.epoch()) > lineage.id() {
-            return Err(Error::LeaderIsThere);
+        let status = self.check_take_over().await?;
+        if status.leader.is_none() {
+            let mut listing = self.listing.lock().await;
+            if self.peers.newest_lineage().id().max(self.epoch()) > lineage.id() {
+                return Err(Error::LeaderIsThere);
+            }
+            self.enter_epoch(lineage.next(self.id), Transition::Found, &mut listing)
+                .await?;
         }
-        self.enter_epoch(lineage.next(self.id), Transition::Found, &mut listing)
-            .await
+        let stuck = status.databases().filter(|name| !status.has_quorum(name));
+        let stuck = stuck.map(str::to_owned).collect::<Vec<_>>();
+        self.request(&Change::FailOver(stuck)).await?;
+        // Not for other steps, which may take long or never end.
+        let is_led = |status: Status| {
+            status
+                .databases()
+                .all(|name| status.leader_of(name).is_some() || !status.has_quorum(name))
+        };
+        let elected = async {
+            while !is_led(self.survey().await) {
+                sleep(LOOK).await;
+            }
+        };
+        let _ = timeout(ANSWERED, elected).await; // Those that sleep elect one when they are needed.
+        Ok(())
     }
 
     /// Adopts a higher epoch that another node has told of, if there is one.
-    pub(super) async fn adopt_epoch(&self, listing: &mut Option<u64>) -> Result<(), Error> {
+    pub(super) async fn adopt_epoch(&self, listing: &mut Turn) -> Result<(), Error> {
         if lock(&self.file).state.transition.is_some() {
             self.blocking(Self::finish_transition).await?;
         }
@@ -95,7 +129,7 @@ impl Shared {
         &self,
         lineage: Lineage,
         transition: Transition,
-        listing: &mut Option<u64>,
+        listing: &mut Turn,
     ) -> Result<(), Error> {
         let id = lineage.id();
         tracing::warn!(
@@ -127,12 +161,19 @@ impl Shared {
     }
 
     fn found_epoch(&self, mut lineage: Lineage) -> Result<(), Error> {
-        if let Some(epoch) = lineage.0.last_mut().filter(|epoch| epoch.forks.is_empty()) {
-            epoch.forks = self.forks()?;
+        let mut epoch = lineage.0.pop().ok_or(Error::Stopped)?;
+        if epoch.forks.is_empty() {
+            epoch.forks = self.forks(&lineage)?;
+            lineage.0.push(epoch.clone());
             self.update_file(|state| state.lineage = lineage)?;
         }
         let founders = (self.members(), [self.id].into());
-        for (id, _, replica) in self.replicas()? {
+        let is_taken_over = |id: &u64| epoch.forks.get(id).is_some_and(|fork| !fork.is_kept());
+        for (id, _, replica) in self
+            .replicas()?
+            .into_iter()
+            .filter(|(id, ..)| is_taken_over(id))
+        {
             found(
                 &replica,
                 id,
@@ -144,36 +185,47 @@ impl Shared {
         Ok(())
     }
 
-    fn forks(&self) -> Result<BTreeMap<u64, Fork>, Error> {
+    fn forks(&self, former: &Lineage) -> Result<BTreeMap<u64, Fork>, Error> {
         self.apply_all(&self.common.store.replica(ADMIN_DATABASE_NAME)?)?;
-        for (id, listed) in self.storage.listed()? {
-            self.make_replica(id, &listed.name, &listed.origin)?;
-        }
-        let forks = self.replicas()?.into_iter().map(|(id, _, replica)| {
-            self.apply_all(&replica)?;
-            let state = replica.copy()?.state();
-            let (index, transaction) = (state.last.index.as_u64(), state.sequence.as_u64());
-            Ok((
-                id,
-                Fork {
-                    term: state.last.term,
-                    index,
-                    transaction,
-                },
-            ))
+        let known = self.read_layout()?;
+        let kept = known.layout.databases.iter().map(|(id, one)| {
+            let own = one
+                .placement
+                .failover
+                .map_or(0, |failover| failover.first_term);
+            (*id, Fork::kept(former.first_term(*id).max(own)))
         });
-        forks.collect()
+        let mut forks = kept.collect::<BTreeMap<_, _>>();
+        for (id, _, replica) in self.replicas()? {
+            let follows_admin = known.placement(id) == Some(&Placement::default())
+                && replica.entries().last().index.as_u64() > 0;
+            if id == ADMIN_GROUP || follows_admin {
+                self.apply_all(&replica)?;
+                let state = replica.copy()?.state();
+                let (index, transaction) = (state.last.index.as_u64(), state.sequence.as_u64());
+                forks.insert(
+                    id,
+                    Fork {
+                        term: state.last.term,
+                        index,
+                        transaction,
+                    },
+                );
+            }
+        }
+        Ok(forks)
     }
 
     /// Applies the whole log: any of its entries may have been acknowledged.
-    fn apply_all(&self, replica: &Replica) -> Result<(), Error> {
+    pub(super) fn apply_all(&self, replica: &Replica) -> Result<(), Error> {
         replica.apply(replica.entries().last().index, &*self.common.own)?;
         Ok(replica.entries().sync()?)
     }
 
-    /// Sets all data aside, unless the new epoch has all of it.
+    /// Sets aside all databases that are not kept, unless the new epoch has all of their data.
     fn leave_epoch(&self, former: &Lineage, lineage: &Lineage) -> Result<(), Error> {
-        let replicas = self.replicas()?;
+        let mut replicas = self.replicas()?;
+        replicas.retain(|(id, _, replica)| !lineage.keeps(former, *id, term_of(replica)));
         if replicas
             .iter()
             .all(|(id, _, replica)| lineage.continues(former, *id, replica.entries().last()))
@@ -185,27 +237,41 @@ impl Shared {
             former.id().number,
             former.id().founder
         ))?;
-        let path = folder.join(LOST_WRITES);
-        if !path.exists() {
-            write_whole(&path, |file| {
-                let (mut file, mut transactions) = (BufWriter::new(file), 0);
-                for (id, name, replica) in &replicas {
-                    self.apply_all(replica)?;
-                    transactions += self.storage.export_after(
-                        name,
-                        lineage.common_transaction(former, *id),
-                        &mut file,
-                    )?;
-                }
-                tracing::warn!(transactions, path = %path.display(), "this node has writes that the cluster has lost");
-                Ok::<_, Error>(file.flush()?)
-            })?;
-        }
-        for (id, name, replica) in replicas {
-            forget_vote(&replica, id)?;
-            self.set_aside(&name, &folder)?;
+        // A database whose own failover the new epoch does not know of has nothing in common for sure.
+        self.export_lost(&folder, &replicas, |id| {
+            Some(lineage.common_transaction(former, id))
+                .filter(|last| *last < u64::MAX)
+                .unwrap_or(0)
+        })?;
+        for (id, name, _) in &replicas {
+            self.set_aside(name, &folder)?;
+            forget_vote(&self.common.store.replica(name)?, *id)?;
         }
         // The new epoch may give the same ids to other databases.
-        self.update_file(|state| state.groups.clear())
+        let is_kept =
+            |group| lineage.keeps(former, group, 0) && replicas.iter().all(|(id, ..)| *id != group);
+        self.update_file(|state| state.retain_groups(is_kept))
+    }
+
+    /// Lists what the replicas have behind the last transaction that is `kept` of each group.
+    pub(super) fn export_lost(
+        &self,
+        folder: &Path,
+        replicas: &[(u64, String, Replica)],
+        kept: impl Fn(u64) -> u64,
+    ) -> Result<(), Error> {
+        let path = folder.join(LOST_WRITES);
+        if path.exists() {
+            return Ok(());
+        }
+        write_whole(&path, |file| {
+            let (mut file, mut transactions) = (BufWriter::new(file), 0);
+            for (id, name, replica) in replicas {
+                self.apply_all(replica)?;
+                transactions += self.storage.export_after(name, kept(*id), &mut file)?;
+            }
+            tracing::warn!(transactions, path = %path.display(), "this node has writes that the cluster has lost");
+            Ok(file.flush()?)
+        })
     }
 }

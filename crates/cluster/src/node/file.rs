@@ -1,6 +1,6 @@
 //! What a node knows of itself when it starts.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
 use std::path::Path;
@@ -19,7 +19,9 @@ use crate::{Error, Member};
 /// The file in the folder of the storage.
 const NAME: &str = "cluster-node";
 /// What it begins with.
-const FORMAT: &[u8] = b"bonsaidb-node/2\n";
+const FORMAT: &[u8] = b"bonsaidb-node/3\n";
+/// The format before, which ends where `left` begins. One more zero is an empty map.
+const FORMAT_2: &[u8] = b"bonsaidb-node/2\n";
 /// All that it has in a folder with data that was set aside.
 const SET_ASIDE: &[u8] = b"set aside\n";
 
@@ -39,8 +41,10 @@ pub(super) struct State {
     pub lineage: Lineage,
     /// What has to be done before a group runs. It is done again after a crash.
     pub transition: Option<Transition>,
-    /// The groups that this node has taken part in. One whose files are lost has forgotten its votes.
+    /// The groups that this node takes part in. One whose files are lost has forgotten its votes.
     pub groups: BTreeSet<u64>,
+    /// The groups that it has left, each with the term and index of an entry that was committed without it.
+    pub left: BTreeMap<u64, (u64, u64)>,
 }
 
 /// The members that `_admin` has agreed on, the newest that this node has heard of.
@@ -68,6 +72,15 @@ pub fn is_node(folder: &Path) -> bool {
 }
 
 impl State {
+    pub fn was_in(&self, group: u64) -> bool {
+        self.groups.contains(&group) || self.left.contains_key(&group)
+    }
+
+    pub fn retain_groups(&mut self, stays: impl Fn(u64) -> bool) {
+        self.groups.retain(|group| stays(*group));
+        self.left.retain(|group, _| stays(*group));
+    }
+
     /// Takes note of members, unless newer ones are known.
     pub fn note_members(&mut self, members: Members) {
         if members.version > self.members.version {
@@ -140,9 +153,12 @@ impl NodeFile {
         };
         let stored = bytes
             .strip_prefix(FORMAT)
+            .or(bytes.strip_prefix(FORMAT_2))
             .and_then(|rest| rest.split_at_checked(SHA256_OUTPUT_LEN));
         let stored = stored.filter(|(hash, stored)| digest(&SHA256, stored).as_ref() == *hash);
-        let Some(Ok(((certificate, key), state))) = stored.map(|(_, stored)| decode(stored)) else {
+        let Some(Ok(((certificate, key), state))) =
+            stored.map(|(_, stored)| decode(&[stored, &[0]].concat()))
+        else {
             return Err(unusable("is damaged, or of another version"));
         };
         Ok(Some(Self {

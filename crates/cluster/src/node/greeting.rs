@@ -4,17 +4,19 @@ use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
-use futures_util::future::{join, join_all};
+use futures_util::future::join_all;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
 use tokio::time::timeout;
 
 use super::Shared;
-use super::databases::Running;
 use super::file::Members;
-use crate::epoch::Lineage;
-use crate::member::voters;
+use crate::epoch::{EpochId, Lineage};
+use crate::member::MemberList;
 use crate::mesh::{Purpose, Stream, encode};
-use crate::{Error, Mode, NodeId, NodeStatus, ReplicaStatus, Status, lock};
+use crate::placement::Nodes;
+use crate::roster::{Changes, Roster};
+use crate::{Error, NodeId, NodeStatus, ReplicaStatus, lock};
+use serde::de::DeserializeOwned;
 
 /// For how long a node may take to answer a greeting.
 const ANSWERED: Duration = Duration::from_secs(1);
@@ -24,9 +26,15 @@ struct Greeting {
     node: NodeId,
     run: u64,
     lineage: Lineage,
+    /// Without their list, if the other node has this version.
     members: Members,
     #[serde(serialize_with = "by_names", deserialize_with = "from_names")]
     status: NodeStatus,
+    /// The run of the other node, and the version of its roster that this one has.
+    has: (u64, u64),
+    /// In an answer: what has changed since.
+    #[serde(serialize_with = "by_names", deserialize_with = "from_names")]
+    changes: Changes,
 }
 
 /// A status travels with the names of its fields, so that a version with other fields can take part in a rolling upgrade.
@@ -34,13 +42,14 @@ fn by_names<S: Serializer>(status: &impl Serialize, to: S) -> Result<S::Ok, S::E
     to.serialize_bytes(&pot::to_vec(status).map_err(ser::Error::custom)?)
 }
 
-fn from_names<'a, D: Deserializer<'a>>(from: D) -> Result<NodeStatus, D::Error> {
+fn from_names<'a, D: Deserializer<'a>, T: DeserializeOwned>(from: D) -> Result<T, D::Error> {
     pot::from_slice(<&[u8]>::deserialize(from)?).map_err(de::Error::custom)
 }
 
 struct Heard {
     at: Instant,
     greeting: Greeting,
+    roster: Roster,
     is_up: bool,
 }
 
@@ -72,43 +81,111 @@ impl Peers {
         lock(&self.0).get(&node).is_some_and(|heard| !heard.is_up)
     }
 
-    fn note(&self, greeting: Greeting) -> Option<Heard> {
-        lock(&self.0).insert(
+    /// For how long a node has not answered, if it does not. This one listens since `started`.
+    pub fn missing_for(&self, node: NodeId, started: Instant) -> Option<Duration> {
+        let peers = lock(&self.0);
+        peers
+            .get(&node)
+            .map_or(Some(started), |heard| (!heard.is_up).then_some(heard.at))
+            .map(|at| at.elapsed())
+    }
+
+    /// Whether a node answers that has no lease of this epoch.
+    pub fn is_any_starting(&self, epoch: EpochId) -> bool {
+        !self
+            .up(|heard| !heard.greeting.status.is_fit || heard.greeting.lineage.id() != epoch)
+            .is_empty()
+    }
+
+    pub fn fit(&self) -> Nodes {
+        self.up(|heard| heard.greeting.status.is_fit)
+    }
+
+    /// The nodes that answer, and have such a replica.
+    pub fn with_replica(
+        &self,
+        database: &str,
+        is_wanted: impl Fn(&ReplicaStatus) -> bool,
+    ) -> Nodes {
+        self.up(|heard| heard.roster.get(database).is_some_and(&is_wanted))
+    }
+
+    fn up(&self, is_wanted: impl Fn(&Heard) -> bool) -> Nodes {
+        lock(&self.0)
+            .iter()
+            .filter(|(_, heard)| heard.is_up && is_wanted(heard))
+            .map(|(node, _)| *node)
+            .collect()
+    }
+
+    pub fn retain(&self, members: &MemberList) {
+        lock(&self.0).retain(|node, _| members.contains_key(node));
+    }
+
+    fn note(&self, mut greeting: Greeting) -> Option<Heard> {
+        let mut peers = lock(&self.0);
+        let same_run = peers
+            .get_mut(&greeting.node)
+            .filter(|heard| heard.greeting.run == greeting.run);
+        let mut roster = same_run
+            .map(|heard| std::mem::take(&mut heard.roster))
+            .unwrap_or_default();
+        roster.apply(std::mem::take(&mut greeting.changes));
+        peers.insert(
             greeting.node,
             Heard {
                 at: Instant::now(),
                 greeting,
+                roster,
                 is_up: true,
             },
         )
     }
 
-    fn status(&self, node: NodeId) -> NodeStatus {
+    pub fn status(&self, node: NodeId) -> NodeStatus {
         lock(&self.0)
             .get(&node)
             .map_or_else(NodeStatus::default, |heard| NodeStatus {
                 is_up: heard.is_up,
                 silent_for: Some(heard.at.elapsed()),
+                replicas: heard.roster.all(),
                 ..heard.greeting.status.clone()
             })
     }
 }
 
 impl Shared {
-    fn greeting(&self) -> Result<Vec<u8>, Error> {
-        let state = lock(&self.file).state.clone();
-        // An epoch that is being founded does not know its forks yet.
-        let lineage = if state.transition.is_some() {
-            Lineage::default()
-        } else {
-            state.lineage
+    fn greeting(&self, to: NodeId, changes: Changes) -> Result<Vec<u8>, Error> {
+        let has = lock(&self.peers.0)
+            .get(&to)
+            .map(|heard| (heard.greeting.run, heard.roster.version()));
+        let its_members = lock(&self.peers.0)
+            .get(&to)
+            .map(|heard| heard.greeting.members.version);
+        let (lineage, members) = {
+            let state = &lock(&self.file).state;
+            // An epoch that is being founded does not know its forks yet.
+            let lineage = if state.transition.is_some() {
+                Lineage::default()
+            } else {
+                state.lineage.clone()
+            };
+            let version = state.members.version;
+            let list = if its_members < Some(version) {
+                state.members.list.clone()
+            } else {
+                MemberList::new()
+            };
+            (lineage, Members { version, list })
         };
         Ok(encode(&Greeting {
             node: self.id,
             run: self.run,
             lineage,
-            members: state.members,
+            members,
             status: self.own_status(),
+            has: has.unwrap_or_default(),
+            changes,
         })?)
     }
 
@@ -118,7 +195,11 @@ impl Shared {
             Ok::<_, Error>(
                 self.common
                     .mesh
-                    .call(node, Purpose::Greet, &self.greeting()?)
+                    .call(
+                        node,
+                        Purpose::Greet,
+                        &self.greeting(node, Changes::default())?,
+                    )
                     .await?,
             )
         };
@@ -148,101 +229,15 @@ impl Shared {
 
     pub(super) async fn answer_greeting(&self, mut stream: Stream) -> Result<(), Error> {
         let greeting = stream.read_last::<Greeting>().await?;
-        let node = greeting.node;
+        let (node, (run, version)) = (greeting.node, greeting.has);
         if self.note_greeting(greeting) {
             // The connection to its last process would take seconds to time out.
             self.common.mesh.disconnect(node);
         }
-        Ok(stream.write(&self.greeting()?).await?)
-    }
-
-    fn own_status(&self) -> NodeStatus {
-        let running = self.running().into_iter();
-        let mut replicas = running
-            .map(|one| (one.database.clone(), self.replica_status(&one)))
-            .collect::<BTreeMap<_, _>>();
-        for database in &*lock(&self.failed) {
-            replicas.entry(database.clone()).or_default().has_failed = true;
-        }
-        NodeStatus {
-            address: String::new(),
-            is_up: true,
-            silent_for: Some(Duration::ZERO),
-            version: env!("CARGO_PKG_VERSION").to_owned(),
-            replicas,
-            set_aside: self.aside_folders(),
-        }
-    }
-
-    fn replica_status(&self, running: &Running) -> ReplicaStatus {
-        let group = &running.group;
-        let (applied, last) = group.progress();
-        let (applied, replicated) = (applied.index.as_u64(), group.replicated().into_iter());
-        ReplicaStatus {
-            voters: group.voters(),
-            is_changing: group.is_changing(),
-            is_leading: group.is_leading(),
-            has_copy: running.has_copy(self.id),
-            has_failed: group.is_over() || lock(&running.copy_error).is_some(),
-            last: last.index.as_u64(),
-            applied,
-            lag: replicated
-                .map(|(node, has)| (node, applied.saturating_sub(has)))
-                .collect(),
-        }
-    }
-
-    /// Asks all nodes how they are.
-    pub(super) async fn survey(&self) -> Status {
-        join(self.renew_lease(), self.greet_all()).await;
-        self.note_members().await;
-        self.status()
-    }
-
-    pub(super) fn status(&self) -> Status {
-        let nodes = self.members().into_iter().map(|(id, member)| {
-            let status = if id == self.id {
-                self.own_status()
-            } else {
-                self.peers.status(id)
-            };
-            (
-                id,
-                NodeStatus {
-                    address: member.address,
-                    ..status
-                },
-            )
-        });
-        let nodes = nodes.collect::<BTreeMap<_, _>>();
-        let admin = self.admin().ok();
-        let present = admin
-            .as_ref()
-            .map(|admin| admin.group.voters())
-            .unwrap_or_default();
-        let leader = admin
-            .filter(|_| !self.lease.is_cut_off())
-            .and_then(|admin| admin.group.leader());
-        let up = nodes
-            .iter()
-            .filter(|(_, node)| node.is_up)
-            .map(|(id, _)| *id)
-            .collect();
-        let wish = self.wish().unwrap_or_default();
-        Status {
-            node: self.id,
-            leader,
-            mode: if present.len() > 1 {
-                Mode::Quorum
-            } else {
-                Mode::Leader
-            },
-            epoch: self.epoch().number,
-            is_changing: leader
-                .is_some_and(|leader| voters(wish, leader, &present, &up) != present),
-            voters: present,
-            nodes,
-        }
+        let changes = self
+            .roster()
+            .since(if run == self.run { version } else { 0 });
+        Ok(stream.write(&self.greeting(node, changes)?).await?)
     }
 }
 
@@ -264,7 +259,16 @@ mod tests {
             version: "9.0.0",
         })
         .unwrap();
-        let sent = encode(&(1_u64, 2_u64, Lineage::default(), Members::default(), status)).unwrap();
+        let sent = encode(&(
+            1_u64,
+            2_u64,
+            Lineage::default(),
+            Members::default(),
+            status,
+            (0, 0),
+            pot::to_vec(&Changes::default()).unwrap(),
+        ))
+        .unwrap();
         assert_eq!(decode::<Greeting>(&sent).unwrap().status.version, "9.0.0");
     }
 }

@@ -11,11 +11,13 @@ use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_core::connection::{Bookmark, ReadLevel};
 use bonsaidb_core::keyvalue::Timestamp;
 use bonsaidb_core::transaction::WriteToken;
-use bonsaidb_local::replication::{Call, Cluster, Request, Response};
+use bonsaidb_local::replication::{Answered, Call, Cluster, ForwardedRead, Request, Response};
 use tokio::time::timeout_at;
 
-use super::databases::{Origin, Running};
+use super::remote::exchange;
 use super::requests::Ask;
+use super::routes::unless;
+use super::running::Running;
 use super::{RETRY, Shared};
 use crate::mesh::encode;
 use crate::outbox::Published;
@@ -34,10 +36,22 @@ impl Shared {
         done.recv().map_err(|_| Error::Stopped)?
     }
 
-    fn confirm_until(&self, running: Arc<Running>, since: Instant, deadline: Instant) -> bool {
+    /// Gives up when the read of `call` needs it no more.
+    fn confirm_until(
+        &self,
+        running: Arc<Running>,
+        call: Option<Call>,
+        since: Instant,
+        deadline: Instant,
+    ) -> bool {
         let confirmed = self.block_on(|shared| async move {
-            let confirmed = timeout_at(deadline.into(), shared.confirm(&running, since)).await;
-            confirmed.map_err(|_| Error::NoLeader)?
+            let is_needless = || {
+                call.is_some_and(|call| !shared.holds(&running) || shared.may_read(&running, &call))
+            };
+            let confirmed = unless(is_needless, shared.confirm(&running, since));
+            timeout_at(deadline.into(), confirmed)
+                .await
+                .map_err(|_| Error::NoLeader)?
         });
         confirmed.is_ok()
     }
@@ -88,7 +102,7 @@ impl Cluster for Shared {
         while !self.holds_lease() {
             if let Ok(admin) = self.admin() {
                 let is_done = if level.unwrap_or_else(|| admin.level()) == ReadLevel::Current {
-                    self.confirm_until(admin, since, deadline)
+                    self.confirm_until(admin, None, since, deadline)
                 } else {
                     // The renewal in the background succeeds or fails soon.
                     self.lease.is_cut_off() && admin.has_copy(self.id)
@@ -107,13 +121,50 @@ impl Cluster for Shared {
         spread.map_err(core::Error::unavailable)
     }
 
-    fn catch_up(&self, database: &str, call: &Call, deadline: Instant) -> Result<(), core::Error> {
+    fn provide(&self, database: &str) -> Result<(), core::Error> {
+        let name = database.to_owned();
+        let provided = self.block_on(|shared| async move {
+            shared.follow_list().await?;
+            let _turn = shared.listing.lock().await;
+            let known = shared.known();
+            let id = known.id(&name).ok_or(Error::NoLeader)?;
+            shared
+                .blocking(move |shared| shared.make_replica(&known, id, &name))
+                .await
+        });
+        provided.map_err(core::Error::unavailable)
+    }
+
+    fn has_copy(&self, database: &str) -> bool {
+        self.named(database)
+            .is_some_and(|running| running.has_copy(self.id) && !running.is_arriving())
+    }
+
+    fn is_elsewhere(&self, database: &str) -> bool {
+        let known = self.known();
+        let placement = known.id(database).and_then(|id| known.placement(id));
+        placement
+            .is_some_and(|placement| placement.nodes.is_some() || known.layout.is_leaving(self.id))
+            && !lock(&self.failed).contains(database)
+            && !self.has_copy(database)
+    }
+
+    fn catch_up(
+        &self,
+        database: &str,
+        call: &Call,
+        deadline: Instant,
+    ) -> Result<bool, core::Error> {
         let (since, deadline) = (Instant::now(), self.lease.limit(deadline));
         loop {
-            if let Some(running) = self.named(database) {
-                if self.may_read(&running, call) || self.confirm_until(running, since, deadline) {
-                    return Ok(());
+            if let Some(running) = self.named(database).filter(|running| self.holds(running)) {
+                if self.may_read(&running, call)
+                    || self.confirm_until(running, Some(*call), since, deadline)
+                {
+                    return Ok(true);
                 }
+            } else if self.known().ids.contains_key(database) {
+                return Ok(false);
             } else if self.is_deleted(database) {
                 return Err(core::Error::DatabaseNotFound(database.to_owned()));
             }
@@ -123,53 +174,88 @@ impl Cluster for Shared {
 
     fn forward(&self, database: &str, request: &Request) -> Response {
         let answered = self
-            .named(database)
+            .known()
+            .id(database)
             .ok_or(Error::NoLeader)
-            .and_then(|running| {
+            .and_then(|group| {
                 let ask = encode(&Ask::Forward {
-                    group: running.id,
+                    group: self.channel(group),
                     request: Cow::Borrowed(request),
                 })?;
                 self.block_on(|shared| async move {
+                    let route = shared.routes.get(group);
                     let (response, index) =
-                        shared.ask_leader::<(Response, u64)>(&running, &ask).await?;
-                    running.written.fetch_max(index, Ordering::AcqRel);
+                        shared.ask_leader::<(Response, u64)>(group, &ask).await?;
+                    route.written.fetch_max(index, Ordering::AcqRel);
                     Ok(response)
                 })
             });
         answered.unwrap_or_else(|_| Err(self.unavailable(database)))
     }
 
-    fn bookmark(&self, database: &str) -> Bookmark {
-        let Some(running) = self.named(database) else {
-            return Bookmark {
-                epoch: self.epoch().into(),
-                index: 0,
-            };
+    fn forward_read(&self, database: &str, read: &ForwardedRead) -> Result<Answered, core::Error> {
+        let begun = self
+            .known()
+            .id(database)
+            .ok_or(Error::NoLeader)
+            .and_then(|id| {
+                let read = encode(read)?;
+                self.block_on(|shared| async move { shared.begin_read(id, &read).await })
+            });
+        let (answer, stream) = begun.map_err(|_| self.unavailable(database))?;
+        let (this, stream) = (self.this.clone(), Arc::new(tokio::sync::Mutex::new(stream)));
+        let next = move |bytes: usize| {
+            let stream = Arc::clone(&stream);
+            let page = async move { exchange(&mut *stream.lock().await, &encode(&bytes)?).await };
+            let page = this
+                .upgrade()
+                .and_then(|shared| shared.block_on(|_| page).ok());
+            page.unwrap_or_else(|| {
+                Err(core::Error::unavailable(
+                    "the node that had the rest of this answer is gone",
+                ))
+            })
         };
-        let applied = running.group.applied().unwrap_or_default();
-        Bookmark {
-            epoch: running.epoch.into(),
-            index: applied.max(running.written.load(Ordering::Acquire)),
+        Ok((answer?, Some(Box::new(next))))
+    }
+
+    fn watch(&self, database: &str) {
+        if !self
+            .named(database)
+            .is_some_and(|running| self.holds(&running))
+            && let Some((shared, id)) = self.this.upgrade().zip(self.known().id(database))
+        {
+            shared.watch_elsewhere(id, database.to_owned());
         }
     }
 
-    fn origin(&self, is_filled: bool, is_encrypted: bool) -> Result<Vec<u8>, core::Error> {
-        let admin = self.admin().map_err(core::Error::unavailable)?;
-        let (members, mut voters) = admin.group.members();
-        if voters.is_empty() {
-            return Err(self.unavailable(ADMIN_DATABASE_NAME));
+    fn bookmark(&self, database: &str) -> Bookmark {
+        let (epoch, id) = (self.epoch().into(), self.known().id(database));
+        let applied = id.and_then(|id| self.group(id).ok()?.group.applied().ok());
+        let written = id.map(|id| self.routes.get(id).written.load(Ordering::Acquire));
+        Bookmark {
+            epoch,
+            index: applied.max(written).unwrap_or(0),
         }
-        // Only the node with the data can be the first leader.
-        let source = is_filled.then_some(self.id);
-        voters.extend(source);
-        let origin = Origin {
-            epoch: admin.epoch,
-            founders: (members, voters),
-            source,
-            is_encrypted,
-        };
-        encode(&origin).map_err(core::Error::unavailable)
+    }
+
+    fn origins(
+        &self,
+        database: &str,
+        parts: usize,
+        is_filled: bool,
+        is_encrypted: bool,
+    ) -> Result<Vec<Vec<u8>>, core::Error> {
+        let origins = self.place_new(database, parts).and_then(|placements| {
+            placements
+                .iter()
+                .map(|placement| self.origin(placement, is_filled, is_encrypted))
+                .collect()
+        });
+        origins.map_err(|error| match error {
+            Error::Refused(text) => core::Error::other("cluster", text),
+            error => core::Error::unavailable(error),
+        })
     }
 
     fn publish(

@@ -93,7 +93,7 @@ impl Node {
         Ok(node)
     }
 
-    /// Waits until this node has a copy of every database.
+    /// Waits until this node has a copy of every database that it is to have.
     ///
     /// # Errors
     ///
@@ -115,11 +115,16 @@ impl Node {
                 }
             }
             if shared.holds_lease() {
-                if shared
-                    .running()
-                    .iter()
-                    .all(|running| running.has_copy(shared.id))
-                {
+                let known = shared.known();
+                let mut wanted = known
+                    .ids
+                    .values()
+                    .filter(|id| known.is_for(**id, shared.id));
+                if wanted.all(|id| {
+                    shared
+                        .group(*id)
+                        .is_ok_and(|running| shared.holds(&running))
+                }) {
                     return Ok(());
                 }
                 heard = Instant::now();

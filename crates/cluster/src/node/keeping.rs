@@ -5,15 +5,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
-use futures_util::future::join_all;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use super::lease::LEASE;
+use super::running::Running;
 use super::{LOOK, Shared};
 use crate::{Error, lock};
 
 const GREET: Duration = Duration::from_millis(500);
+/// About how many sleeping groups a chore looks at each time.
+const SLEEPERS_AT_ONCE: usize = 64;
 const SECOND: Duration = Duration::from_secs(1);
 
 impl Shared {
@@ -24,7 +26,7 @@ impl Shared {
         });
         self.every(LOOK, "changing members", |shared| async move {
             // A step waits for its quorum, which may be gone.
-            timeout(SECOND * 5, shared.take_steps())
+            timeout(SECOND * 5, shared.steer_admin())
                 .await
                 .unwrap_or(Ok(()))
         });
@@ -32,21 +34,16 @@ impl Shared {
             shared.adopt_epoch(&mut *shared.listing.lock().await).await
         });
         self.every(SECOND, "starting groups", |shared| async move {
-            shared.start_groups(&mut *shared.listing.lock().await).await;
-            Ok(())
+            let mut turn = shared.listing.lock().await;
+            shared.start_groups(&mut turn).await;
+            shared.blocking(Self::note_elsewhere).await
         });
-        // Before a reader needs it: the leader may be gone by then.
-        self.every(LEASE / 4, "catching up", |shared| async move {
-            let groups = shared.running();
-            let first = groups
-                .iter()
-                .map(|running| shared.confirm(running, shared.started));
-            let _ = timeout(SECOND, join_all(first)).await;
-            Ok(())
+        self.every(SECOND, "placing databases", |shared| async move {
+            shared.maintain_layout().await
         });
         self.every(SECOND, "giving up entries", |shared| async move {
             let mut result = Ok(());
-            for running in shared.running() {
+            for running in shared.due(SECOND) {
                 result = result.and(running.group.give_up().await);
             }
             Ok(result?)
@@ -55,6 +52,7 @@ impl Shared {
             shared.blocking(Self::tend).await
         });
         let mut tasks = lock(&self.tasks);
+        tasks.spawn(Arc::clone(self).steer());
         tasks.spawn(Arc::clone(self).keep_peers());
         tasks.spawn(Arc::clone(self).watch_leader());
     }
@@ -78,6 +76,19 @@ impl Shared {
         });
     }
 
+    /// The groups that a chore with this pause sees to now: those that are awake, and the others in turns.
+    fn due(&self, pause: Duration) -> Vec<Arc<Running>> {
+        let (mut groups, round) = (
+            self.running(),
+            self.started.elapsed().as_millis() / pause.as_millis(),
+        );
+        let turns = groups.len().div_ceil(SLEEPERS_AT_ONCE) as u128;
+        groups.retain(|one| {
+            !one.group.is_asleep() || (u128::from(one.id) + round).is_multiple_of(turns)
+        });
+        groups
+    }
+
     fn tend(&self) -> Result<(), Error> {
         // How far each group has applied goes to the disk with the next write, which may never come.
         let mut result = self
@@ -87,7 +98,7 @@ impl Shared {
             .settle()
             .map_err(Into::into);
         for running in self
-            .running()
+            .due(SECOND / 4)
             .iter()
             .filter(|running| running.has_copy(self.id))
         {
@@ -102,6 +113,7 @@ impl Shared {
         loop {
             self.note_members().await;
             let members = self.members();
+            self.peers.retain(&members);
             peers.retain(|node, _| members.contains_key(node));
             for node in self.others() {
                 peers.entry(node).or_insert_with(|| {

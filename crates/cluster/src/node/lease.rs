@@ -99,8 +99,6 @@ impl Shared {
                 }
             })
         });
-        join(self.follow_list(), join_all(applied)).await.0?;
-        self.elect_first_leaders().await;
-        Ok(())
+        join(self.follow_list(), join_all(applied)).await.0
     }
 }

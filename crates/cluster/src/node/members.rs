@@ -1,29 +1,27 @@
 //! Who is a member, who votes and who leads.
 //!
-//! The leader of `_admin` decides for that group, by the mode that is wished for. Every other group takes steps until it has the same
-//! members, voters and leader.
+//! The leader of `_admin` decides for that group, by the mode that is wished for.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
-use bonsaidb_store::{Read, Scope};
 use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
 use tokio::time::{sleep, timeout};
 
-use super::databases::Running;
 use super::file::{Members, check_address};
+use super::layout::{Known, Row};
+use super::placing::Decision;
 use super::requests::Ask;
+use super::running::Running;
 use super::{ADMIN_GROUP, LOOK, RETRY, Shared};
 use crate::member::{MemberList, voters};
-use crate::mesh::{decode, encode};
-use crate::{Error, Member, Mode, NodeId, lock};
+use crate::mesh::encode;
+use crate::placement::{Health, Nodes};
+use crate::{Error, Member, Mode, NodeId, Status, lock};
 
-/// The table of `_admin` with what the operator has chosen, and its row for the mode.
-const SETTINGS_TABLE: &str = "cluster";
-const MODE_KEY: &[u8] = b"mode";
 /// For how long a command waits for a leader, and for its change.
 const ELECTED: Duration = Duration::from_secs(5);
 const CHANGED: Duration = Duration::from_secs(30);
@@ -35,18 +33,18 @@ pub(super) enum Change {
     Remove(NodeId),
     Promote(NodeId),
     Mode(Mode),
+    Decide(Decision),
+    /// A forced failover of those of these databases that have no quorum.
+    FailOver(Vec<String>),
 }
 
-fn refused<T>(text: impl Into<String>) -> Result<T, Error> {
+pub(super) fn refused<T>(text: impl Into<String>) -> Result<T, Error> {
     Err(Error::Refused(text.into()))
 }
 
 impl Shared {
     /// Has the leader make a change, and waits until all groups have followed.
     pub(super) async fn command(self: Arc<Self>, change: Change) -> Result<(), Error> {
-        if matches!(change, Change::Remove(node) if node == self.id) {
-            return refused("a node does not remove itself: run this on another one");
-        }
         self.request(&change).await?;
         self.settle().await
     }
@@ -73,7 +71,9 @@ impl Shared {
             let changed = if admin.group.is_leading() {
                 self.change(change).await
             } else {
-                let answer = self.ask_leader::<Result<(), String>>(&admin, &ask).await;
+                let answer = self
+                    .ask_leader::<Result<(), String>>(ADMIN_GROUP, &ask)
+                    .await;
                 answer.and_then(|answer| answer.map_err(Error::Refused))
             };
             match changed {
@@ -83,24 +83,22 @@ impl Shared {
         }
     }
 
-    /// Waits until no step is under way.
+    /// Waits until no step is under way, for as long as any makes progress.
     pub(super) async fn settle(self: Arc<Self>) -> Result<(), Error> {
-        let begun = Instant::now();
+        let (mut last, mut since) = (Vec::new(), Instant::now());
         loop {
-            let status = self.survey().await;
-            match status
-                .databases()
-                .find_map(|name| Some((name, status.step(name)?)))
-            {
+            let steps = self.survey().await.steps();
+            match steps.first() {
                 None => return Ok(()),
-                Some((name, step)) if begun.elapsed() > CHANGED => {
+                Some(_) if steps != last => (last, since) = (steps, Instant::now()),
+                Some(step) if since.elapsed() > CHANGED => {
                     return refused(format!(
-                        "the change is made, but database `{name}` is not done ({step}): see `cluster status`"
+                        "the change is stored, but makes no progress ({step}): see `cluster status`"
                     ));
                 }
                 Some(_) => {}
             }
-            sleep(LOOK).await;
+            sleep(if last.len() > 20 { LOOK * 10 } else { LOOK }).await;
         }
     }
 
@@ -113,6 +111,7 @@ impl Shared {
             .read_index()
             .await
             .map_err(|_| Error::NoLeader)?;
+        self.follow_list().await?;
         let (mut members, present) = admin.group.members();
         let changed = timeout(CHANGED, async {
             match *change {
@@ -130,7 +129,9 @@ impl Shared {
                 {
                     refused("a quorum takes three nodes that run: `cluster add` invites one")
                 }
-                Change::Mode(mode) => self.set_wish(Some(mode)).await,
+                Change::Mode(mode) => self.set_mode(Some(mode)).await,
+                Change::Decide(ref decision) => self.decide(decision.clone()).await,
+                Change::FailOver(ref databases) => self.fail_over(databases).await,
             }
         });
         let changed = changed.await;
@@ -157,28 +158,59 @@ impl Shared {
                 "node {node:016x} leads: `cluster promote` another one first"
             ));
         }
-        let ((mut members, mut present), mut ready) =
-            (admin.group.members(), self.ready(admin).await);
-        members.remove(&node);
+        let (mut present, mut ready) = (admin.group.voters(), self.ready(admin).await);
         present.remove(&node);
         ready.remove(&node);
-        let voters = voters(self.wish()?, self.id, &present, &ready);
+        let voters = self.wanted_voters(self.id, present, ready.clone());
         if 2 * voters.intersection(&ready).count() <= voters.len() {
             return refused("the others would have no quorum: remove the missing nodes first");
         }
-        // `_admin` last: the other groups may need the vote of the node to let it go.
-        for running in self.running() {
-            self.reach(&running, &members, &voters).await?;
-        }
-        Ok(())
+        self.decide(Decision::Leaving(node, true)).await
+    }
+
+    /// Removes a node that has left all other groups. They may have needed its vote for that.
+    pub(super) async fn finish_removal(&self, known: &Known, status: &Status) -> Result<(), Error> {
+        let admin = self.admin()?;
+        let (mut members, voters) = admin.group.members();
+        let mut leaving = known
+            .layout
+            .nodes
+            .keys()
+            .filter(|node| known.layout.is_leaving(**node));
+        let Some(&node) =
+            leaving.find(|node| !voters.contains(node) && status.left_on(**node) == 0)
+        else {
+            return Ok(());
+        };
+        members.remove(&node);
+        timeout(ELECTED, self.reach(&admin, &members, &voters))
+            .await
+            .map_err(|_| Error::NoLeader)??;
+        let pinned = known
+            .layout
+            .databases
+            .iter()
+            .filter(|(_, one)| one.placement.wish.nodes.contains(&node));
+        let rows = pinned.map(|(id, one)| {
+            let mut placement = one.placement.clone();
+            placement.wish.nodes = placement.nodes.iter().flatten().copied().collect();
+            placement
+                .wish
+                .nodes
+                .sort_by_key(|node| Some(*node) != placement.leader);
+            Row::Placement(*id, Some(placement))
+        });
+        let rows = rows.chain([Row::Node(node, None)]).collect();
+        self.write_layout(known, rows).await
     }
 
     async fn promote(&self, admin: &Running, node: NodeId) -> Result<(), Error> {
-        if !self.ready(admin).await.contains(&node) {
+        if !self.ready(admin).await.contains(&node) || self.known().layout.is_leaving(node) {
             return refused(format!(
-                "node {node:016x} is missing or far behind: see `cluster status`"
+                "node {node:016x} is missing, leaving or far behind: see `cluster status`"
             ));
         }
+        self.decide(Decision::Leader(node)).await?;
         loop {
             match admin.group.leader() {
                 Some(leader) if leader == node => return Ok(()),
@@ -207,61 +239,60 @@ impl Shared {
         Ok(())
     }
 
-    /// Takes the next step in each group that this node leads.
-    pub(super) async fn take_steps(&self) -> Result<(), Error> {
+    /// Who is to vote in `_admin`. A node that leaves does not, nor a dead one that another can replace.
+    pub(super) fn wanted_voters(
+        &self,
+        leader: NodeId,
+        mut present: Nodes,
+        mut ready: Nodes,
+    ) -> Nodes {
+        let layout = &self.known().layout;
+        for nodes in [&mut present, &mut ready] {
+            nodes.retain(|node| *node == leader || !layout.is_leaving(*node));
+        }
+        let dead = present
+            .difference(&ready)
+            .filter(|node| self.health(**node, &layout.settings) == Health::Dead);
+        let replaced = dead
+            .copied()
+            .take(ready.difference(&present).count())
+            .collect();
+        voters(layout.mode, leader, &(&present - &replaced), &ready)
+    }
+
+    /// Takes the next step in `_admin`, if this node leads it.
+    pub(super) async fn steer_admin(&self) -> Result<(), Error> {
         let _changing = self.changing.lock().await;
-        let admin = self.admin()?;
-        let leader = admin
-            .group
-            .leader()
-            .filter(|_| self.holds_lease())
-            .ok_or(Error::NoLeader)?;
-        if admin.group.is_leading() && !self.step_admin(&admin).await? {
+        let group = &self.admin()?.group;
+        if !(group.is_leading() && self.is_fit()) {
             return Ok(());
         }
-        let ((members, voters), groups) = (admin.group.members(), self.running());
-        let led = groups
-            .iter()
-            .filter(|one| one.id != ADMIN_GROUP && one.group.is_leading());
-        let steps = led.map(|running| async {
-            if leader == self.id {
-                running.group.step(&members, &voters).await.map(drop)
-            } else {
-                running.group.step_down_for(leader, &members).await
-            }
-        });
-        Ok(join_all(steps)
-            .await
-            .into_iter()
-            .collect::<Result<(), _>>()?)
-    }
-
-    async fn step_admin(&self, admin: &Running) -> Result<bool, Error> {
-        let ((members, present), wish) = (admin.group.members(), self.wish()?);
-        let voters = voters(wish, self.id, &present, &admin.group.ready());
-        match (wish, voters.len()) {
-            (None, 3..) => self.set_wish(Some(Mode::Quorum)).await?,
+        self.follow_list().await?;
+        let ((members, present), layout) = (group.members(), &self.known().layout);
+        if layout.is_leaving(self.id)
+            && let Some(next) = group
+                .ready()
+                .into_iter()
+                .find(|node| !layout.is_leaving(*node))
+        {
+            return Ok(group.step_down_for(next, &members).await?);
+        }
+        let voters = self.wanted_voters(self.id, present, group.ready());
+        match (layout.mode, voters.len()) {
+            (None, 3..) => self.set_mode(Some(Mode::Quorum)).await?,
             // All other voters were removed, or a failover was forced.
-            (Some(Mode::Quorum), 1) => self.set_wish(None).await?,
+            (Some(Mode::Quorum), 1) => self.set_mode(None).await?,
             _ => {}
         }
-        Ok(admin.group.step(&members, &voters).await?)
+        Ok(group.step(&members, &voters).await.map(drop)?)
     }
 
-    /// Has new groups elect this node at once, instead of any node after a timeout.
-    pub(super) async fn elect_first_leaders(&self) {
-        for running in self.running() {
-            let (group, first) = (&running.group, running.epoch.first_term());
-            if group.term() == first && group.progress().1.term == first {
-                group.campaign().await;
-            }
-        }
-    }
-
-    /// Hands each group that this node leads to another voter, before the node stops.
+    /// Hands each group that this node leads to another voter, before the node stops. Those that sleep elect one when they wake.
     pub(super) async fn resign(&self) {
+        self.is_stopping.store(true, Ordering::Release);
+        let _ = timeout(LOOK * 2, self.greet_all()).await; // So that no node hands them back.
         let _changing = self.changing.lock().await;
-        for running in self.running().into_iter().rev() {
+        let resigned = self.running().into_iter().map(|running| async move {
             let group = &running.group;
             while group.leader() == Some(self.id)
                 && let Some(&next) = group
@@ -272,7 +303,8 @@ impl Shared {
             {
                 sleep(RETRY * 2).await;
             }
-        }
+        });
+        join_all(resigned).await;
     }
 
     /// Takes note of the newest members that `_admin` or another node knows.
@@ -294,32 +326,8 @@ impl Shared {
         }
     }
 
-    pub(super) fn wish(&self) -> Result<Option<Mode>, Error> {
-        let snapshot = self
-            .common
-            .store
-            .database(ADMIN_DATABASE_NAME)?
-            .snapshot()?;
-        let Some(table) = snapshot.find_table(SETTINGS_TABLE, Scope::Replicated) else {
-            return Ok(None);
-        };
-        Ok(snapshot
-            .get(table, MODE_KEY)?
-            .map_or(Ok(None), |row| decode(&row))?)
-    }
-
-    async fn set_wish(&self, wish: Option<Mode>) -> Result<(), Error> {
-        let written = self.blocking(move |shared| {
-            shared
-                .common
-                .store
-                .database(ADMIN_DATABASE_NAME)?
-                .transact(|plan| {
-                    let table = plan.table(SETTINGS_TABLE, Scope::Replicated)?;
-                    plan.put(table, MODE_KEY.to_vec(), encode(&wish)?);
-                    Ok(())
-                })
-        });
-        written.await.map(drop).map_err(|_| Error::NoLeader)
+    async fn set_mode(&self, mode: Option<Mode>) -> Result<(), Error> {
+        self.write_layout(&self.known(), vec![Row::Mode(mode)])
+            .await
     }
 }

@@ -6,19 +6,29 @@ mod aside;
 mod databases;
 mod failover;
 mod file;
+mod generation;
 mod greeting;
 mod hook;
 mod joining;
 mod keeping;
+mod layout;
 mod lease;
+mod leaving;
 mod members;
 mod messages;
+mod placing;
 mod reads;
+mod remote;
+mod replicas;
 mod requests;
+mod routes;
+mod running;
+pub(crate) mod steering;
+mod survey;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv6Addr, SocketAddr};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 use std::time::{Duration, Instant};
 use std::{fmt, io};
@@ -32,15 +42,16 @@ use tokio::sync::Semaphore;
 use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::{sleep, timeout};
 
-use self::databases::Running;
 use self::file::NodeFile;
 pub use self::file::is_node;
 use self::members::Change;
+use self::running::Running;
 use crate::epoch::EpochId;
 use crate::member::MemberList;
 use crate::mesh::Mesh;
 use crate::raft::Writer;
-use crate::{Error, Mode, NodeId, Status, group, lock};
+use crate::roster::Roster;
+use crate::{Error, Mode, NodeId, SelectNodes, Status, group, lock};
 
 /// The group of `_admin`. The others have the ids of their databases on the list.
 const ADMIN_GROUP: u64 = u64::MAX;
@@ -69,20 +80,29 @@ struct Shared {
     groups: Mutex<BTreeMap<u64, Arc<Running>>>,
     /// The databases whose groups cannot be started.
     failed: Mutex<BTreeSet<String>>,
-    /// Held while groups are started and stopped. It has the index of `_admin` whose list they follow.
-    listing: tokio::sync::Mutex<Option<u64>>,
-    /// Held while members are changed.
+    /// Held while groups are started and stopped.
+    listing: tokio::sync::Mutex<databases::Turn>,
+    /// The index of `_admin` whose list they follow.
+    followed: AtomicU64,
+    known: Mutex<Arc<layout::Known>>,
+    selector: Mutex<Option<Arc<dyn SelectNodes>>>,
+    routes: routes::Routes,
+    steering: steering::Steering,
+    roster: Mutex<Roster>,
+    /// Held while members or the layout are changed.
     changing: tokio::sync::Mutex<()>,
     /// Held while the file is written. Readers do not wait for that.
     writing_file: Mutex<()>,
     /// Turns for forwarded writes.
     forwarded: Semaphore,
+    forwarded_reads: Semaphore,
     lease: lease::Lease,
     peers: greeting::Peers,
     messages: messages::Messages,
     /// The secrets of invitations, and when each was made.
     invitations: Mutex<Vec<([u8; 16], Instant)>>,
     tasks: Mutex<JoinSet<()>>,
+    is_stopping: AtomicBool,
     is_stopped: AtomicBool,
     runtime: Handle,
 }
@@ -177,6 +197,21 @@ impl Node {
             .is_ok_and(|admin| admin.group.is_leading())
     }
 
+    /// Whether every database is to be on every node.
+    pub fn has_full_replication(&self) -> bool {
+        self.shared
+            .known()
+            .layout
+            .databases
+            .values()
+            .all(|one| one.placement.nodes.is_none())
+    }
+
+    /// Whether this node cannot start one of its replicas, since files are lost or the disk is full.
+    pub fn has_failed_database(&self) -> bool {
+        !lock(&self.shared.failed).is_empty()
+    }
+
     /// Asks all nodes how they are.
     ///
     /// # Errors
@@ -192,7 +227,7 @@ impl Node {
         self.shared.status()
     }
 
-    /// Has another node take over, without losing a write.
+    /// Has another node lead the cluster and all databases that it has, without losing a write.
     ///
     /// # Errors
     ///
@@ -202,17 +237,40 @@ impl Node {
             .await
     }
 
-    /// Removes a node for good. What it has on its disk stays there.
+    /// Removes a node for good, and waits until that is done. Its replicas move to other nodes first.
     ///
     /// # Errors
     ///
-    /// [`Error::NoLeader`], and [`Error::Refused`] if the node is unknown or leads, or if the others would have no quorum.
+    /// Those of [`begin_removal`](Self::begin_removal) and [`settle`](Self::settle).
     pub async fn remove(&self, node: NodeId) -> Result<(), Error> {
-        self.run(|shared| shared.command(Change::Remove(node)))
+        self.begin_removal(node).await?;
+        self.settle().await
+    }
+
+    /// The same without waiting.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::NoLeader`], and [`Error::Refused`] if the node is unknown or leads, if the others would have no quorum, or if they cannot
+    /// take its replicas.
+    pub async fn begin_removal(&self, node: NodeId) -> Result<(), Error> {
+        if node == self.id() {
+            return members::refused("a node does not remove itself: run this on another one");
+        }
+        self.run(|shared| async move { shared.request(&Change::Remove(node)).await })
             .await
     }
 
-    /// Changes the mode of all databases, while writes go on. Until this is called, a cluster has a quorum from its third node on.
+    /// Waits until no [step](Status::steps) is under way.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Refused`] if none has made progress for 30 seconds. The cluster keeps trying.
+    pub async fn settle(&self) -> Result<(), Error> {
+        self.run(Shared::settle).await
+    }
+
+    /// Changes the mode of all databases that have none [of their own](crate::Wish::mode), while writes go on. Until this is called, a cluster has a quorum from its third node on.
     ///
     /// # Errors
     ///
@@ -268,6 +326,7 @@ impl Shared {
             mesh: Arc::new(mesh),
             writer: Writer::start()?,
             own: Arc::new(note_entry),
+            throttle: Arc::default(),
         };
         Ok(Arc::new_cyclic(|this| Self {
             this: this.clone(),
@@ -280,14 +339,22 @@ impl Shared {
             groups: Mutex::default(),
             failed: Mutex::default(),
             listing: tokio::sync::Mutex::default(),
+            followed: AtomicU64::new(databases::NOT_FOLLOWED),
+            known: Mutex::default(),
+            selector: Mutex::default(),
+            routes: routes::Routes::default(),
+            steering: steering::Steering::default(),
+            roster: Mutex::default(),
             changing: tokio::sync::Mutex::default(),
             writing_file: Mutex::default(),
             forwarded: Semaphore::new(FORWARDED_MAX),
+            forwarded_reads: Semaphore::new(FORWARDED_MAX / 2),
             lease: lease::Lease::default(),
             peers: greeting::Peers::default(),
             messages: messages::Messages::default(),
             invitations: Mutex::default(),
             tasks: Mutex::default(),
+            is_stopping: AtomicBool::new(false),
             is_stopped: AtomicBool::new(false),
             runtime: runtime.clone(),
         }))
@@ -317,6 +384,7 @@ impl Shared {
         let mut listing = self.listing.lock().await;
         let mut tasks = std::mem::take(&mut *lock(&self.tasks));
         tasks.shutdown().await;
+        let _ = self.blocking(Self::note_elsewhere).await; // Otherwise commands take a new database for a lost one.
         self.stop_groups(&mut listing).await;
         self.common.mesh.close();
         self.common.mesh.wait_closed().await;
@@ -334,6 +402,11 @@ impl Shared {
 
     fn is_stopped(&self) -> bool {
         self.is_stopped.load(Ordering::Acquire)
+    }
+
+    /// Whether this node may be given replicas and the lead of groups.
+    fn is_fit(&self) -> bool {
+        self.holds_lease() && !self.is_stopping.load(Ordering::Acquire)
     }
 
     fn epoch(&self) -> EpochId {

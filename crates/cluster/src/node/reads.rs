@@ -9,8 +9,8 @@ use bonsaidb_core::keyvalue::Timestamp;
 use bonsaidb_local::replication::Call;
 use tokio::time::sleep;
 
-use super::databases::Running;
 use super::requests::Ask;
+use super::running::Running;
 use super::{ADMIN_GROUP, RETRY, Shared};
 use crate::mesh::encode;
 use crate::{Error, lock};
@@ -41,6 +41,14 @@ impl Running {
 }
 
 impl Shared {
+    /// Whether reads are answered here. Otherwise they go to another node.
+    pub(super) fn holds(&self, running: &Running) -> bool {
+        let has_arrived = !running.is_arriving() || self.lease.is_cut_off();
+        running.id == ADMIN_GROUP
+            || running.group.leader() == Some(self.id) && !running.group.is_over()
+            || has_arrived && self.known().is_for(running.id, self.id) && running.has_copy(self.id)
+    }
+
     /// Whether a read needs no word from the leader.
     pub(super) fn may_read(&self, running: &Running, call: &Call) -> bool {
         if running.group.voters().iter().eq([&self.id]) && !running.group.is_over() {
@@ -50,12 +58,20 @@ impl Shared {
         match call.level.unwrap_or_else(|| running.level()) {
             ReadLevel::OwnWrites => {
                 let brought = Some(call.bookmark).filter(|mark| mark.epoch == running.epoch.into());
-                let needed = running
+                let needed = self
+                    .routes
+                    .get(running.id)
                     .written
                     .load(Ordering::Acquire)
                     .max(brought.map_or(0, |mark| mark.index));
                 // Which writes went through this node before it started, only the leader knows.
-                (running.barrier.passed().is_some() || self.lease.is_cut_off())
+                (running.barrier.passed().is_some()
+                    || self.lease.is_cut_off()
+                    || running
+                        .group
+                        .voters()
+                        .iter()
+                        .all(|node| self.peers.is_down(*node)))
                     && running.has_copy(self.id)
                     && running
                         .group
@@ -93,10 +109,10 @@ impl Shared {
             (running.group.read_index().await?, Timestamp::now())
         } else {
             let ask = Ask::ReadIndex {
-                group: running.id,
+                group: crate::epoch::channel(running.id, running.floor.term),
                 from: self.id,
             };
-            self.ask_leader(running, &encode(&ask)?).await?
+            self.ask_leader(running.id, &encode(&ask)?).await?
         };
         self.lease.note_clock(time);
         Ok(index)

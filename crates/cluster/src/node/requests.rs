@@ -7,17 +7,17 @@ use bonsaidb_core::keyvalue::Timestamp;
 use bonsaidb_local::replication::{Request, Response};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 
-use super::databases::Running;
 use super::lease::LEASE;
 use super::members::Change;
 use super::messages::Delivery;
-use super::{ADMIN_GROUP, RETRY, Shared};
+use super::{ADMIN_GROUP, Shared};
 use crate::mesh::{Purpose, Stream, encode};
 use crate::{Error, NodeId};
 
 /// A request. A node that cannot answer it ends the stream. New kinds go to the end.
+/// A field `group` has the [channel](crate::epoch::channel).
 #[derive(Serialize, Deserialize)]
 pub(super) enum Ask<'a> {
     /// Answered with the read index of a group, and the time by the leader's clock.
@@ -35,6 +35,18 @@ pub(super) enum Ask<'a> {
     /// Answered with why not, if it is refused.
     Change(Change),
     Deliver(Cow<'a, Delivery>),
+    /// Answered with the term and index of a committed entry, if the node is no member of the group.
+    Release {
+        group: u64,
+        from: NodeId,
+    },
+    /// Answered with the last index that is applied, when that is behind this one or after a while.
+    Watch {
+        group: u64,
+        after: u64,
+    },
+    /// Answered with what a forced failover of the group to the node would keep.
+    Fork(u64),
 }
 
 impl Shared {
@@ -48,26 +60,6 @@ impl Shared {
             .mesh
             .call(node, Purpose::Ask, &encode(ask)?)
             .await?)
-    }
-
-    /// Asks another node that leads a group, and waits for as long as that one leads and answers greetings.
-    pub(super) async fn ask_leader<A: DeserializeOwned>(
-        &self,
-        running: &Running,
-        ask: &[u8],
-    ) -> Result<A, Error> {
-        let leader = running.group.leader().filter(|leader| *leader != self.id);
-        let leader = leader.ok_or(Error::NoLeader)?;
-        let gone = async {
-            while running.group.leader() == Some(leader) && !self.peers.is_down(leader) {
-                sleep(RETRY * 2).await;
-            }
-        };
-        tokio::select! {
-            biased;
-            () = gone => Err(Error::NoLeader),
-            answer = self.common.mesh.call(leader, Purpose::Ask, ask) => answer.map_err(|_| Error::NoLeader),
-        }
     }
 
     /// Answers other nodes until this one stops.
@@ -95,8 +87,14 @@ impl Shared {
         match purpose {
             Purpose::Join => self.take_in(certificate, stream).await,
             Purpose::Greet => self.answer_greeting(stream).await,
-            Purpose::Copy(id) => Ok(self.group(id)?.receive(stream).await?),
-            Purpose::Group(id) => Ok(self.group(id)?.group.answer(purpose, stream).await?),
+            Purpose::Read(channel) => self.answer_read(channel, stream).await,
+            Purpose::Copy(channel) => Ok(self.called(channel).await?.receive(stream).await?),
+            Purpose::Group(channel) => Ok(self
+                .called(channel)
+                .await?
+                .group
+                .answer(purpose, stream)
+                .await?),
             Purpose::Ask => {
                 let answer = self.reply(stream.read_last().await?).await?;
                 Ok(stream.write(&answer).await?)
@@ -107,16 +105,16 @@ impl Shared {
     async fn reply(&self, ask: Ask<'static>) -> Result<Vec<u8>, Error> {
         Ok(match ask {
             Ask::ReadIndex { group, from } => {
-                if group == ADMIN_GROUP {
+                let running = self.led(group).await?;
+                if running.id == ADMIN_GROUP {
                     self.lease.grant(from);
                 }
-                let running = self.group(group)?;
                 running.group.hurry();
                 let index = running.group.read_index().await?;
                 encode(&(index, Timestamp::now()))?
             }
             Ask::Forward { group, request } => {
-                let running = self.group(group)?;
+                let running = self.led(group).await?;
                 let _turn = self.forwarded.acquire().await;
                 let led = self.blocking(move |shared| {
                     let response: Response = shared.storage.lead(&running.database, &request);
@@ -136,6 +134,9 @@ impl Shared {
                 Err(Error::NoLeader) => return Err(Error::NoLeader),
                 changed => encode(&changed.map_err(|error| error.to_string()))?,
             },
+            Ask::Release { group, from } => self.answer_release(group, from).await?,
+            Ask::Watch { group, after } => encode(&self.answer_watch(group, after).await?)?,
+            Ask::Fork(group) => encode(&self.fork(group)?)?,
             Ask::Deliver(delivery) => {
                 self.receive(&delivery);
                 Vec::new()

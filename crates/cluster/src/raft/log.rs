@@ -87,6 +87,15 @@ pub(crate) fn group_of(replica: &Replica) -> Option<u64> {
     Some(Saved::of(replica).ok()??.group)
 }
 
+/// The last term that a replica has taken part in.
+pub(crate) fn term_of(replica: &Replica) -> u64 {
+    let vote = Saved::of(replica)
+        .ok()
+        .flatten()
+        .and_then(|saved| saved.vote);
+    vote.map_or(0, |vote| vote.term)
+}
+
 /// Has a replica belong to a group. Returns false if it belongs to another one.
 pub(crate) fn claim(replica: &Replica, group: u64) -> io::Result<bool> {
     if let Some(saved) = Saved::of(replica)? {

@@ -81,6 +81,9 @@ impl Current {
     }
 
     fn install(&self, copy: ReceivedCopy) -> Result<(), Error> {
+        // The old file and its memory are freed after the lock is released: threads of the runtime wait for that.
+        let old = self.get();
+        let _file = old.pin_file();
         let mut replica = self.replica.write().unwrap_or_else(PoisonError::into_inner);
         self.store.install(copy)?;
         *replica = Self::replica(&self.store, &self.name, &self.propose)?;
@@ -94,7 +97,7 @@ pub(crate) enum Copied {
     /// To be read.
     Read(Box<Copy>),
     /// To be installed.
-    Received(ReceivedCopy),
+    Received(Box<ReceivedCopy>),
 }
 
 pub(crate) struct Machine {
@@ -109,13 +112,14 @@ impl Machine {
         let _running = self.current.lock_running().await?;
         let replica = self.current.get();
         let index = entry_id(Some(&last)).index;
-        if !replica.is_leading() {
+        let was_leading = replica.is_leading();
+        if !was_leading && !replica.is_quick_to_apply(index) {
             let own = Arc::clone(&self.own);
             return blocking(move || replica.apply(index, &*own)).await;
         }
         // That is quick: the rows are in memory.
         replica.apply(index, &*self.own).map_err(io::Error::other)?;
-        if !replica.is_leading() {
+        if was_leading && !replica.is_leading() {
             self.interrupted.notify_one();
         }
         Ok(())
@@ -190,7 +194,7 @@ impl RaftStateMachine<Types> for Machine {
         }
         let _running = self.current.lock_running().await?;
         let current = self.current.clone();
-        blocking(move || current.install(copy)).await
+        blocking(move || current.install(*copy)).await
     }
 
     async fn get_current_snapshot(&mut self) -> io::Result<Option<Snapshot>> {

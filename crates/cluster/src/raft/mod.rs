@@ -2,11 +2,15 @@
 //!
 //! It counts entries from 0, we count from 1.
 
+mod activity;
+mod chunks;
+mod copy;
 mod log;
 mod machine;
 mod message;
 mod network;
 mod pacing;
+mod throttle;
 pub(crate) mod transport;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,10 +24,13 @@ use serde::{Deserialize, Serialize};
 #[cfg(not(test))]
 use {openraft::TokioRuntime as Runtime, tokio::task::spawn_blocking};
 
-pub(crate) use self::log::{LogStore, Writer, claim, forget_vote, found, group_of};
+pub(crate) use self::activity::Activity;
+pub(crate) use self::copy::Copies;
+pub(crate) use self::log::{LogStore, Writer, claim, forget_vote, found, group_of, term_of};
 pub(crate) use self::machine::{Current, Machine, Own};
-pub(crate) use self::network::{Network, answer, receive};
+pub(crate) use self::network::{Network, answer};
 pub(crate) use self::pacing::Pacing;
+pub(crate) use self::throttle::Throttle;
 use crate::mesh::{decode, encode};
 #[cfg(test)]
 use crate::simulation::runtime::{Runtime, spawn_blocking};

@@ -5,9 +5,8 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bonsaidb_store::{CopiedState, EntryId, LogIndex, Sequence};
+use bonsaidb_store::EntryId;
 use futures_util::Stream;
-use openraft::async_runtime::WatchReceiver;
 use openraft::base::{BoxFuture, BoxStream};
 use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::{RPCOption, stream_append_sequential};
@@ -17,43 +16,41 @@ use openraft::raft::{
 };
 use openraft::{RaftNetworkFactory, RaftNetworkV2};
 use serde::{Deserialize, Serialize};
-use tokio::sync::Notify;
 use tokio::time::timeout;
 
 use super::log::StoredVote;
 use super::machine::Copied;
 use super::message::{Appended, Request, Voted, id_at, place};
 use super::transport::{Messages, Transport};
-use super::{
-    Current, Pacing, Raft, Types, Vote, blocking, encode_members, entry_id, stored_members,
-};
+use super::{Activity, Copies, Pacing, Raft, Types, Vote, entry_id};
 use crate::mesh::{Purpose, decode, encode};
 use crate::{Member, NodeId};
 
 type Snapshot = openraft::alias::SnapshotOf<Types, Copied>;
 type Sent<T> = Result<T, RPCError<Types>>;
-type Meta = openraft::alias::SnapshotMetaOf<Types>;
 
 /// For how long an answer may take that needs no disk.
 const QUICK: Duration = Duration::from_millis(250);
 /// For how long it may take to write entries.
 const WRITTEN: Duration = Duration::from_secs(10);
-/// For how long a part of a copy may take.
-const PART: Duration = Duration::from_secs(30);
 
 /// The other nodes of a group.
 pub(crate) struct Network {
     pub mesh: Arc<dyn Transport>,
+    pub copies: Arc<Copies>,
     pub group: u64,
     pub pacing: Arc<Pacing>,
+    pub activity: Arc<Activity>,
 }
 
 /// The way to one of them.
 pub(crate) struct Peer {
     mesh: Arc<dyn Transport>,
+    copies: Arc<Copies>,
     group: u64,
     node: NodeId,
     pacing: Arc<Pacing>,
+    activity: Arc<Activity>,
     stream: Option<Box<dyn Messages>>,
 }
 
@@ -63,9 +60,11 @@ impl RaftNetworkFactory<Types> for Network {
     async fn new_client(&mut self, node: NodeId, _: &Member) -> Peer {
         Peer {
             mesh: Arc::clone(&self.mesh),
+            copies: Arc::clone(&self.copies),
             group: self.group,
             node,
             pacing: Arc::clone(&self.pacing),
+            activity: Arc::clone(&self.activity),
             stream: None,
         }
     }
@@ -108,13 +107,20 @@ impl RaftNetworkV2<Types> for Peer {
         request: AppendEntriesRequest<Types>,
         _: RPCOption,
     ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
-        let time = if request.entries.is_empty() {
-            QUICK
-        } else {
-            WRITTEN
-        };
-        let appended = self.ask::<Appended>(Request::Append(request), time).await?;
-        Ok(appended.into())
+        let has_entries = !request.entries.is_empty();
+        if !has_entries && self.activity.is_muted() {
+            return Err(RPCError::Unreachable(Unreachable::new(&io::Error::other(
+                "no quorum answers",
+            ))));
+        }
+        let time = if has_entries { WRITTEN } else { QUICK };
+        let appended = self.ask::<Appended>(Request::Append(request), time).await;
+        if appended.is_err() {
+            self.activity.back_off().await;
+        } else if has_entries {
+            self.activity.note(); // The follower expects heartbeats now.
+        }
+        Ok(appended?.into())
     }
 
     fn stream_append<S>(
@@ -154,11 +160,18 @@ impl RaftNetworkV2<Types> for Peer {
         cancel: impl Future<Output = ReplicationClosed> + Send + 'static,
         _: RPCOption,
     ) -> Result<SnapshotResponse<Types>, StreamingError<Types>> {
+        let sent = async {
+            let mut stream = self.mesh.open(self.node, Purpose::Copy(self.group)).await?;
+            self.copies.send(vote, snapshot, &mut *stream).await
+        };
         let sent = tokio::select! {
             biased;
             closed = cancel => return Err(StreamingError::Closed(closed)),
-            sent = self.send(vote, snapshot) => sent,
+            sent = sent => sent,
         };
+        if sent.is_err() {
+            self.activity.back_off().await;
+        }
         let vote = sent.map_err(|error| StreamingError::Unreachable(Unreachable::new(&error)))?;
         Ok(SnapshotResponse::new(vote))
     }
@@ -216,11 +229,22 @@ impl From<Taken> for TransferLeaderResponse<Types> {
 /// Answers the messages of another node, until it has no more.
 pub(crate) async fn answer(
     raft: &Raft,
+    activity: &Activity,
+    floor: EntryId,
     may_campaign: impl Fn() -> bool,
     mut stream: impl Messages,
 ) -> io::Result<()> {
     while let Some(message) = stream.read().await? {
-        let answer = match Request::decode(&message)? {
+        let request = Request::decode(&message)?;
+        if !matches!(&request, Request::Append(append) if append.entries.is_empty()) {
+            activity.note();
+        }
+        let answer = match request {
+            Request::Vote(request) | Request::PreVote(request)
+                if entry_id(request.last_log_id.as_ref()) < floor =>
+            {
+                return Err(io::Error::other("the candidate lacks committed entries"));
+            }
             Request::Append(request) => {
                 let appended = raft.append_entries(request).await;
                 encode(&Appended::from(appended.map_err(io::Error::other)?))?
@@ -245,105 +269,4 @@ pub(crate) async fn answer(
         stream.write(&answer).await?;
     }
     Ok(())
-}
-
-/// What is said before the parts of a copy.
-#[derive(Serialize, Deserialize)]
-struct Begin {
-    leader: StoredVote,
-    last: (u64, u64),
-    sequence: u64,
-    is_encrypted: bool,
-    /// Who is in the group, and the entry that says so.
-    members: Option<((u64, u64), Vec<u8>)>,
-}
-
-impl Peer {
-    /// Sends a copy, part by part, and behind them an empty one. Returns the vote of the other node when it has taken it in.
-    async fn send(&self, vote: Vote, snapshot: Snapshot) -> io::Result<Vote> {
-        let Copied::Read(mut copy) = snapshot.snapshot else {
-            return Err(io::Error::other("a copy that cannot be read"));
-        };
-        let members = &snapshot.meta.last_membership;
-        let begin = Begin {
-            leader: (&vote).into(),
-            last: place(snapshot.meta.last_log_id.as_ref()),
-            sequence: copy.state().sequence.as_u64(),
-            is_encrypted: copy.state().is_encrypted,
-            members: Some((
-                place(members.log_id().as_ref()),
-                encode_members(members.membership())?,
-            )),
-        };
-        let mut stream = self.mesh.open(self.node, Purpose::Copy(self.group)).await?;
-        stream.write(&encode(&begin)?).await?;
-        while let (Some(part), rest) = blocking(move || Ok((copy.next_part()?, copy))).await? {
-            copy = rest;
-            timeout(PART, stream.write(&part)).await??;
-        }
-        stream.write(&[]).await?;
-        let answer = timeout(PART, stream.read()).await??;
-        let answer = answer.ok_or(io::ErrorKind::UnexpectedEof)?;
-        Ok(decode::<StoredVote>(&answer)?.into())
-    }
-}
-
-/// Takes in a copy that another node sends. `superseded` ends an earlier transfer, whose sender may be gone.
-pub(crate) async fn receive(
-    raft: &Raft,
-    current: &Current,
-    superseded: &Notify,
-    mut stream: impl Messages,
-) -> io::Result<()> {
-    let begin = stream.read().await?.ok_or(io::ErrorKind::UnexpectedEof)?;
-    let begin = decode::<Begin>(&begin)?;
-    if begin.leader.term < raft.server_metrics().borrow_watched().vote.leader_id.term {
-        return Err(io::Error::other("a copy from a former leader"));
-    }
-    superseded.notify_waiters();
-    let mut superseded = std::pin::pin!(superseded.notified());
-    let last = id_at(begin.last);
-    let state = CopiedState {
-        last: entry_id(last.as_ref()),
-        sequence: Sequence::from(begin.sequence),
-        is_encrypted: begin.is_encrypted,
-    };
-    let members = begin.members.map(|((term, index), members)| {
-        let index = LogIndex::from(index);
-        (EntryId { term, index }, members)
-    });
-    let current = current.clone();
-    let mut copy = blocking(move || current.receive(state)).await?;
-    loop {
-        let part = tokio::select! {
-            biased;
-            () = &mut superseded => return Err(io::ErrorKind::Interrupted.into()),
-            part = timeout(PART, stream.read()) => part??.ok_or(io::ErrorKind::UnexpectedEof)?,
-        };
-        if part.is_empty() {
-            break;
-        }
-        copy = blocking(move || copy.write(&part)).await?;
-    }
-    let snapshot = Snapshot {
-        meta: Meta {
-            last_log_id: last,
-            last_membership: stored_members(members)?,
-        },
-        snapshot: Copied::Received(copy),
-    };
-    // The library's progress would go backwards with a copy that ends before the entries of this node. If the node has the last entry of
-    // the copy, this commits it, and the library ignores the copy.
-    let commit = AppendEntriesRequest {
-        vote: begin.leader.into(),
-        prev_log_id: last,
-        entries: Vec::new(),
-        leader_commit: last,
-    };
-    raft.append_entries(commit)
-        .await
-        .map_err(io::Error::other)?;
-    let installed = raft.install_full_snapshot(begin.leader.into(), snapshot);
-    let vote = installed.await.map_err(io::Error::other)?.vote;
-    stream.write(&encode(&StoredVote::from(&vote))?).await
 }

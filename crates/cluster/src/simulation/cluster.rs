@@ -53,12 +53,21 @@ impl Cluster {
                 return leader;
             }
             assert!(begin.elapsed() < PROGRESS, "4: no node leads");
+            self.wake();
             sleep(Duration::from_millis(10)).await;
+        }
+    }
+
+    /// Each node has a request.
+    fn wake(&self) {
+        for group in self.nodes.iter().filter_map(Node::group) {
+            group.note_use();
         }
     }
 
     /// Submits transactions to each node that admits them.
     pub fn write(&mut self, count: usize) {
+        self.wake();
         for node in &mut self.nodes {
             for _ in 0..count {
                 node.write(&mut self.history);

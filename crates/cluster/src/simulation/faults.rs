@@ -58,6 +58,9 @@ pub(super) async fn run(faults: usize) -> Cluster {
             let (state, id) = (cluster.describe(), cluster.nodes[node].id);
             eprintln!("{state}\n{:?}: {fault:?}, node {id}", begin.elapsed());
         }
+        if chance(20) {
+            cluster.pass(up_to_ms(5_000)).await; // The group may fall asleep.
+        }
         cluster.inject(fault, node).await;
         cluster.work(&[3, 30, 300, 1_500]).await;
         if chance(50) {

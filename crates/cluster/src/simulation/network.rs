@@ -32,7 +32,9 @@ pub(super) struct Links {
     pub delay_ms_max: u64,
     /// How much longer the messages of a copy take.
     pub copy_delay: Duration,
-    /// How many copies were answered.
+    /// Whether the message behind the parts of a copy is lost.
+    pub loses_copy_ends: bool,
+    /// How often a receiver has asked for the rest of a copy.
     pub copies: usize,
     /// Of all messages, in their order.
     pub digest: DefaultHasher,
@@ -101,12 +103,13 @@ struct End {
 impl Messages for End {
     fn write<'a>(&'a mut self, message: &'a [u8]) -> Io<'a, ()> {
         let mut links = self.network.links();
-        let is_lost = links.cuts.contains(&self.link) || chance(links.loss_percent);
+        let mut is_lost = links.cuts.contains(&self.link) || chance(links.loss_percent);
         let is_late = chance(links.loss_percent);
         let mut delay = up_to_ms(if is_late { 2_000 } else { links.delay_ms_max });
         if self.is_copy {
             delay += links.copy_delay;
-            links.copies += usize::from(self.is_answering);
+            is_lost |= links.loses_copy_ends && !self.is_answering && message.is_empty();
+            links.copies += usize::from(self.is_answering && message.is_empty());
         }
         (self.link, delay, message).hash(&mut links.digest);
         let _ = self

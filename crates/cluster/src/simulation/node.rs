@@ -109,6 +109,7 @@ impl Node {
             mesh: Arc::new(Port(network.clone(), self.id)),
             writer: Writer::new(move |flush| _ = sender.send(flush)),
             own: Arc::new(history::own),
+            throttle: Arc::default(),
         };
         let sync_time = self.sync_time;
         tokio::spawn(async move {
@@ -250,7 +251,12 @@ async fn start_group(
     id: usize,
     first_term: u64,
 ) -> std::io::Result<Arc<Group>> {
-    let group = Arc::new(Group::start(shared, id as u64, DATABASES[id], first_term).await?);
+    let floor = bonsaidb_store::EntryId {
+        term: first_term,
+        index: 0.into(),
+    };
+    let group = Arc::new(Group::start(shared, id as u64, DATABASES[id], floor, true).await?);
+    group.note_use();
     let mut links = shared.mesh.0.links();
     links
         .groups

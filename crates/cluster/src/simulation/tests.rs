@@ -108,27 +108,66 @@ fn a_slow_quorum_leaves_no_write_undecided() {
 }
 
 #[test]
-fn a_node_does_not_lead_before_it_has_an_entry_of_its_first_term() {
+fn a_node_neither_leads_nor_votes_below_its_floor() {
     simulate(0, async {
-        let mut cluster = Cluster::start(|node| {
-            node.first_term = [0, 1, 1 << 32][usize::try_from(node.id).unwrap() - 1];
-        })
-        .await;
-        assert_eq!(cluster.leader(), Some(0));
+        let mut cluster =
+            Cluster::start(|node| node.first_term = if node.id == 3 { 1 << 20 } else { 0 }).await;
         cluster.load(2, 1).await;
-        let _ = cluster.nodes[0].group().unwrap().hand_over(3).await;
-        cluster.load(2, 0).await;
-        cluster.crash(0).await;
-        assert_eq!(cluster.wait_for_leader().await, 1);
-        // Not as the only voter either.
-        cluster.change_members(BTreeSet::from([2]));
-        cluster.load(5, 0).await;
-        cluster.crash(1).await;
-        cluster.nodes[1].first_term = 1 << 32;
-        cluster.nodes[1].start(&cluster.network).await;
-        cluster.load(30, 0).await;
-        assert_eq!(cluster.nodes[1].group().unwrap().members().1.len(), 1);
+        let leader = cluster.wait_for_leader().await;
+        let _ = cluster.nodes[leader].group().unwrap().hand_over(3).await;
+        cluster.crash(leader).await;
+        cluster.load(50, 0).await;
         assert_eq!(cluster.leader(), None);
+        // Not as the only voter either.
+        cluster.heal().await;
+        let leader = cluster.wait_for_leader().await;
+        cluster.change_members(BTreeSet::from([cluster.nodes[leader].id]));
+        cluster.load(5, 0).await;
+        cluster.crash(leader).await;
+        cluster.nodes[leader].first_term = 1 << 20;
+        cluster.nodes[leader].start(&cluster.network).await;
+        cluster.load(30, 0).await;
+        assert_eq!(cluster.nodes[leader].group().unwrap().members().1.len(), 1);
+        assert_eq!(cluster.leader(), None);
+    });
+}
+
+#[test]
+fn an_idle_group_sends_nothing_and_wakes_without_an_election_or_a_refusal() {
+    with_seeds(20, |seed| {
+        simulate(seed, async {
+            let mut cluster = Cluster::start(|_| ()).await;
+            cluster.load(2, 1).await;
+            let leader = cluster.wait_for_leader().await;
+            let term = cluster.nodes[leader].replica().entries().last().term;
+            cluster.pass(Duration::from_secs(3)).await;
+            let messages = cluster.network.links().digest.finish();
+            cluster
+                .pass(Duration::from_secs(10) + up_to_ms(4_000))
+                .await;
+            assert_eq!(cluster.network.links().digest.finish(), messages);
+            cluster.nodes[leader].write(&mut cluster.history);
+            cluster.pass(Duration::from_millis(100)).await;
+            assert_eq!(cluster.history.acknowledged.len(), 3);
+            cluster.finish().await;
+            assert_eq!(cluster.nodes[leader].replica().entries().last().term, term);
+        });
+    });
+}
+
+#[test]
+fn a_leader_that_is_heard_and_hears_nothing_does_not_prevent_elections() {
+    simulate(0, async {
+        let mut cluster = Cluster::start(|_| ()).await;
+        cluster.load(3, 1).await;
+        let deaf = cluster.wait_for_leader().await;
+        let cuts = cluster
+            .ids()
+            .into_iter()
+            .map(|other| (other, cluster.nodes[deaf].id));
+        cluster.network.links().cuts.extend(cuts);
+        cluster.load(30, 0).await;
+        assert_ne!(cluster.wait_for_leader().await, deaf);
     });
 }
 
@@ -178,12 +217,51 @@ fn one_slow_copy_is_enough_under_steady_load() {
         let follower = (cluster.wait_for_leader().await + 1) % 3;
         cluster.crash(follower).await;
         cluster.load(30, 2).await;
-        cluster.network.links().copy_delay = Duration::from_secs(2);
+        cluster.network.links().copy_delay = Duration::from_secs(1);
         cluster.heal().await;
         cluster.load(70, 2).await;
         assert!(cluster.nodes[follower].group().unwrap().applied().unwrap() > 190);
         cluster.finish().await;
         assert_eq!(cluster.network.links().copies, 1);
+    });
+}
+
+#[test]
+fn a_copy_reports_progress_and_is_resumed_after_a_crash_of_both_nodes() {
+    simulate(0, async {
+        let mut cluster = Cluster::start(|_| ()).await;
+        let leader = cluster.wait_for_leader().await;
+        let follower = (leader + 1) % 3;
+        cluster.crash(follower).await;
+        cluster.load(30, 2).await;
+        cluster.network.links().copy_delay = Duration::from_millis(200);
+        cluster.heal().await;
+        let received = |cluster: &Cluster| cluster.nodes[follower].group().unwrap().received();
+        let has_begun = |cluster: &Cluster| received(cluster).is_some_and(|(done, _)| done > 0);
+        while received(&cluster).is_none() {
+            cluster.load(1, 1).await;
+        }
+        // The part arrives, and the end behind it does not.
+        cluster.network.links().loses_copy_ends = true;
+        while !has_begun(&cluster) {
+            cluster.pass(Duration::from_millis(10)).await;
+        }
+        cluster.crash(follower).await;
+        cluster.load(5, 2).await;
+        cluster.crash(leader).await;
+        cluster.network.links().loses_copy_ends = false;
+        let copies = cluster.network.links().copies;
+        cluster.heal().await;
+        while !has_begun(&cluster) {
+            cluster.load(1, 1).await;
+        }
+        assert_eq!(
+            cluster.network.links().copies,
+            copies,
+            "it has started over"
+        );
+        cluster.finish().await;
+        assert_eq!(received(&cluster), None);
     });
 }
 

@@ -42,6 +42,14 @@ fn a_node_that_has_lost_files_does_not_vote_again() {
     let [first, _second, mut third] = cluster(Mode::Quorum);
     third.kill();
     fs::remove_dir_all(third.path().join("notes")).unwrap();
+    let stopped =
+        bonsaidb_local::Storage::open(crate::machines::configuration(third.path())).unwrap();
+    assert_eq!(
+        stopped.verify().unwrap().len(),
+        1,
+        "it is taken to be on other nodes"
+    );
+    stopped.close().unwrap();
     third.start().unwrap();
     assert!(
         third

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use bonsaidb_cluster::{Error, Mode};
+use bonsaidb_cluster::{Error, Mode, Wish};
 use bonsaidb_core::connection::StorageConnection;
 use bonsaidb_core::keyvalue::KeyValue;
 use bonsaidb_core::schema::SerializedCollection;
@@ -116,4 +116,53 @@ fn of_two_nodes_that_were_promoted_one_gives_way() {
     }
     assert!(lost_writes(&low).contains(r#""number":1"#));
     assert_eq!(high.status().mode, Mode::Quorum);
+}
+
+#[test]
+fn one_database_fails_over_while_the_cluster_goes_on() {
+    let [first, mut old, mut new] = cluster(Mode::Quorum);
+    let wish = Wish::default()
+        .with_nodes([old.id(), new.id()])
+        .with_mode(Mode::Leader);
+    run(first.node().place("notes", wish)).unwrap();
+    first.settle();
+    first.push(0..3);
+    new.expect(0..3);
+    new.kill();
+    first.push([100]);
+    old.kill();
+    new.start().unwrap();
+    wait(|| first.status().leader.ok_or("no leader"));
+    run(first.node().take_over()).unwrap();
+    first.push(3..6);
+    old.start().unwrap();
+    first.settle();
+    old.expect(0..6);
+    assert_eq!(old.status().epoch, 0);
+    assert!(old.has("notes") && lost_writes(&old).contains(r#""number":100"#));
+}
+
+#[test]
+fn a_new_epoch_keeps_databases_that_its_founder_does_not_have() {
+    for is_led_by_old in [false, true] {
+        let [mut old, mut new, holder] = cluster(Mode::Leader);
+        old.move_notes(&if is_led_by_old {
+            [&old, &holder]
+        } else {
+            [&holder, &old]
+        });
+        new.push(0..3);
+        holder.expect(0..3);
+        // So that the others have to set something aside.
+        new.kill();
+        old.storage.create_user("lost").unwrap();
+        old.kill();
+        new.start().unwrap();
+        run(new.node().take_over()).unwrap();
+        new.push([3]);
+        old.start().unwrap();
+        follow(&old, &new);
+        old.expect(0..4);
+        assert!(!new.has("notes") && !lost_writes(&holder).contains("notes"));
+    }
 }

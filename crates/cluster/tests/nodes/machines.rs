@@ -49,6 +49,11 @@ pub fn wait<T, E: std::fmt::Debug>(mut look: impl FnMut() -> Result<T, E>) -> T 
     }
 }
 
+#[track_caller]
+pub fn until(is_so: impl Fn() -> bool) {
+    wait(|| is_so().then_some(()).ok_or("it has not happened"));
+}
+
 pub struct Machine {
     pub node: Option<Node>,
     pub storage: Storage,
@@ -157,7 +162,7 @@ impl Machine {
             Note::by_parity(&notes).with_key(&1).query().unwrap().len(),
             odd
         );
-        assert!(notes.verify().unwrap().is_empty());
+        assert_eq!(self.storage.verify().unwrap(), []);
     }
 
     /// Waits until all nodes are there, and no step is under way.

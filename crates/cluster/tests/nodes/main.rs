@@ -5,4 +5,5 @@ mod any_node;
 mod failover;
 mod machines;
 mod modes;
+mod placement;
 mod shards;

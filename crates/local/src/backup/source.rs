@@ -38,7 +38,16 @@ pub(super) struct Source {
 impl Source {
     /// Returns all databases, if the handle may read everything that is in them.
     pub fn list(storage: &Storage) -> Result<Vec<connection::Database>, Error> {
-        let databases = storage.list_parts(Part::name_in_backups)?;
+        let mut databases = storage.list_parts(Part::name_in_backups)?;
+        let elsewhere = storage.databases_elsewhere()?;
+        databases.retain(|database| !elsewhere.contains(shards::name::on_list(&database.name)));
+        if let Some(first) = elsewhere.first() {
+            tracing::warn!(
+                count = elsewhere.len(),
+                first,
+                "the backup lacks databases that are on other nodes"
+            );
+        }
         for database in &databases {
             let check = |needs: Needs<'_>| {
                 needs.check(storage.session(), shards::name::plain(&database.name))
@@ -84,10 +93,9 @@ impl Source {
     }
 
     fn take(database: Database) -> Result<Self, Error> {
-        let database = match database.routed_read() {
-            Some(routed) => routed.read(|here| Ok(here.clone()))?,
-            None => database,
-        };
+        if let Some(routed) = database.routed_read() {
+            return routed.read_own_copy(&|here| Ok(Self::take(here.clone())))?;
+        }
         let data = &database.data;
         Ok(Self {
             moment: data.key_value.whole_moment(data)?,

@@ -36,6 +36,9 @@ pub enum BackupsCommand {
         /// The number of the backup, as listed; the last one without
         #[arg(long, value_name = "NUMBER")]
         backup: Option<u32>,
+        /// The backups of other nodes of a cluster. Each database comes from the newest one that has it
+        #[arg(long, value_name = "FOLDER", num_args = 1.., conflicts_with_all = ["backup", "until"])]
+        with: Vec<PathBuf>,
         /// The only database that is restored
         #[arg(long, value_name = "DATABASE")]
         only: Option<String>,
@@ -101,6 +104,7 @@ impl BackupsCommand {
             Self::Restore {
                 folder,
                 backup,
+                with,
                 only,
                 until,
                 name,
@@ -115,6 +119,13 @@ impl BackupsCommand {
                     if let Some(name) = &name {
                         options = options.rename(database, name);
                     }
+                }
+                if !with.is_empty() {
+                    let others = with
+                        .into_iter()
+                        .map(|folder| Ok(BackupSeries::new(storage, existing(folder)?)));
+                    return series
+                        .restore_together(&others.collect::<Result<Vec<_>, Error>>()?, &options);
                 }
                 let number = if let Some(number) = backup {
                     number

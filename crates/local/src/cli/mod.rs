@@ -78,6 +78,14 @@ impl StorageCommand {
     ///
     /// Those of the command.
     pub fn execute_on(self, storage: &Storage) -> Result<(), Error> {
+        if matches!(
+            self,
+            Self::Backup(_) | Self::Backups(BackupsCommand::Add { .. })
+        ) {
+            for name in storage.databases_elsewhere()? {
+                eprintln!("database `{name}` is left out: other nodes have it");
+            }
+        }
         match self {
             Self::Backup(location) => location.backup(storage),
             Self::Restore(location) => location.restore(storage),

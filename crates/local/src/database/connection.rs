@@ -11,7 +11,7 @@ use bonsaidb_store::Pending;
 
 use crate::database::access::Access;
 use crate::guard::seen;
-use crate::replication::Routed;
+use crate::replication::{Read, Routed, encode};
 use crate::{Database, Storage};
 
 impl Database {
@@ -121,6 +121,19 @@ impl Database {
     }
 }
 
+/// A read in a cluster.
+macro_rules! read {
+    (follow_transactions, $name:ident, $routed:ident, $id:ident $collection:ident $wait:ident) => {
+        $routed.$name($id, $collection.as_ref(), $wait)
+    };
+    ($other:ident, $name:ident, $routed:ident, $($argument:ident)*) => {
+        $routed.read(
+            |here| here.$name($(Clone::clone(&$argument)),*),
+            || Ok(Read::Operation(stringify!($name).to_owned(), encode(&($(&$argument,)*))?)),
+        )
+    };
+}
+
 /// Where an operation runs. `$check` is its guard; in a cluster, that is asked when the node has the permissions of now.
 macro_rules! route {
     (apply_transaction, $name:ident, $this:ident, $check:expr, $pass:ident $transaction:ident) => {
@@ -134,7 +147,7 @@ macro_rules! route {
     // Reads, and compaction, which each node does for itself.
     ($other:ident, $name:ident, $this:ident, $check:expr, $($pass:ident $argument:ident)*) => {{
         if let Some(routed) = $this.routed_read() {
-            return routed.read(|here| here.$name($(Clone::clone(&$argument)),*));
+            return read!($name, $name, routed, $($argument)*);
         }
         $check?;
         Ok($this.access().$name($($argument),*)?)

@@ -13,6 +13,7 @@ use bonsaidb_core::schema::{CollectionName, ViewName};
 use bonsaidb_store::Snapshot;
 
 use crate::documents::List;
+use crate::replication::Read;
 use crate::views::{Reads, ViewIndex, ViewSnapshot};
 use crate::{Database, Error, Pages};
 
@@ -56,8 +57,10 @@ impl Database {
             return sharded.list_headers_in_pages(&ids, order, limit, collection);
         }
         if let Some(routed) = self.routed_read() {
-            return routed
-                .read(|here| here.list_headers_in_pages(ids.clone(), order, limit, collection));
+            return routed.read_pages(
+                |here| here.list_headers_in_pages(ids.clone(), order, limit, collection),
+                || Read::HeaderPages(ids.clone(), order, limit, collection.clone()),
+            );
         }
         let snapshot = self.begin_list(DocumentAction::ListHeaders, collection)?;
         let (mut list, collection) = (List::new(ids, order, limit), collection.clone());
@@ -132,7 +135,10 @@ impl Database {
             return sharded.select_in_pages(&selection);
         }
         if let Some(routed) = self.routed_read() {
-            return routed.read(|here| here.select_in_pages(selection.clone()));
+            return routed.read_pages(
+                |here| here.select_in_pages(selection.clone()),
+                || Read::Pages(selection.clone()),
+            );
         }
         match selection {
             Selection::Documents {

@@ -87,6 +87,7 @@ impl Database {
         if self.sharded().is_some() {
             return self.storage.inspect(self.name())?.unreadable_documents();
         }
+        self.storage.check_here(self.name())?;
         let inspection = Inspection {
             shards: Vec::new(),
             storage: self.storage.clone(),

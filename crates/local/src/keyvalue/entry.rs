@@ -23,7 +23,7 @@ const EXPIRES: u8 = 4;
 const COMPRESSED: u8 = 8;
 
 /// What a key has.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub(crate) struct Entry {
     pub value: Value,
     pub expiration: Option<Timestamp>,

@@ -25,6 +25,11 @@ impl Database {
         };
         let action = DatabaseAction::KeyValue(KeyValueAction::ExecuteOperation);
         Needs::action(action, Resource::Key(&operation)).check(self.session(), self.name())?;
+        if let Some(routed) = self.routed() {
+            return Ok(routed
+                .entry(&operation, || Ok(()))?
+                .and_then(|entry| entry.expiration));
+        }
         if self.data.store.is_replicated() {
             let data = self.here()?.data;
             let entry = data.key_value.committed(&data, &operation)?;

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 
 use bonsaidb_core::circulate::Relay;
+use bonsaidb_core::connection::{AccessPolicy, Sort};
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_store::{self as store, Entry, Plan, Scope, TableId};
 
@@ -76,6 +77,37 @@ impl Storage {
             data.prepare()?;
             data.key_value.remove_expired(&data)?;
         }
+        Ok(())
+    }
+
+    /// Builds the lazy views of a new replica, so that its first queries need not wait for that.
+    ///
+    /// # Errors
+    ///
+    /// Those of opening the database. A view that fails tells those who query it.
+    #[doc(hidden)]
+    pub fn build_lazy_views(&self, database: &str) -> Result<(), Error> {
+        let here = self.named_here(database)?.here()?;
+        for view in here.data.views().filter(|view| !view.policy.is_eager()) {
+            let _ = here.access().query_by_name(
+                &view.name,
+                None,
+                Sort::Ascending,
+                Some(1),
+                AccessPolicy::UpdateBefore,
+            );
+        }
+        Ok(())
+    }
+
+    /// Has those who wait for the next commit of a database look again.
+    ///
+    /// # Errors
+    ///
+    /// Those of opening the database.
+    #[doc(hidden)]
+    pub fn wake_readers(&self, database: &str) -> Result<(), Error> {
+        self.named_here(database)?.data.commits.notify();
         Ok(())
     }
 

@@ -75,9 +75,13 @@ impl Routed<'_> {
             let recorded = documents::refuse(data, write, refusal.err());
             return recorded.map_err(told);
         }
-        self.cluster
+        let is_confirmed = self
+            .cluster
             .catch_up(&data.name, &Call::current(), deadline())?;
-        if data.store.writes_of_others() == writes_of_others && !data.store.is_replaced() {
+        if is_confirmed
+            && data.store.writes_of_others() == writes_of_others
+            && !data.store.is_replaced()
+        {
             return refusal;
         }
         Err(core::Error::unavailable("the leader has changed"))

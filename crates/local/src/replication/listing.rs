@@ -22,7 +22,7 @@ pub struct Listed {
     /// The name of the database.
     pub name: String,
     schema: SchemaName,
-    /// See [`Cluster::origin`]. Empty for a database that is older than its cluster.
+    /// See [`Cluster::origins`]. Empty for a database that is older than its cluster.
     #[serde(default)]
     pub origin: Bytes,
 }
@@ -37,16 +37,19 @@ impl Listed {
         is_filled: bool,
         is_encrypted: bool,
     ) -> Result<Vec<Self>, Error> {
-        let parts = Part::all(shards).map(|part| {
-            let name = part.name(name);
-            let origin = cluster.origin(is_filled, is_encrypted)?.into();
-            Ok(Self {
+        let names = Part::all(shards)
+            .map(|part| part.name(name))
+            .collect::<Vec<_>>();
+        let origins = cluster.origins(name, names.len(), is_filled, is_encrypted)?;
+        Ok(names
+            .into_iter()
+            .zip(origins)
+            .map(|(name, origin)| Self {
                 name,
                 schema: schema.clone(),
-                origin,
+                origin: origin.into(),
             })
-        });
-        parts.collect()
+            .collect())
     }
 }
 
@@ -72,6 +75,19 @@ impl Storage {
                 && names.insert(one.name.to_lowercase())
         });
         Ok(listed)
+    }
+
+    /// The databases that other nodes of the cluster have instead of this one. Its backups and verifications leave them out.
+    ///
+    /// # Errors
+    ///
+    /// Those of listing databases.
+    pub fn databases_elsewhere(&self) -> Result<std::collections::BTreeSet<String>, Error> {
+        core::connection::StorageConnection::list_databases(self)?; // For its guard.
+        let names = self.listed()?.into_iter().map(|(_, listed)| listed.name);
+        Ok(names
+            .filter(|name| matches!(self.check_here(name), Err(Error::Elsewhere(_))))
+            .collect())
     }
 
     /// Puts a database on the list of the cluster. Returns false if it is there.

@@ -1,7 +1,7 @@
 //! A storage as a node of a cluster. This crate decides where an operation runs; a [`Cluster`] reaches the other nodes.
 //!
 //! ```text
-//! read     catch up as far as the level asks -> guard -> answer from this node
+//! read     catch up as far as the level asks -> guard -> answer from this node, or from one that has the database
 //! write    guard -> token -> plan on the leader, here or forwarded -> repeat under the same token until it is decided
 //! ```
 //!
@@ -9,6 +9,7 @@
 
 mod export;
 mod follower;
+mod forwarded;
 mod leader;
 mod listing;
 mod routed;
@@ -24,6 +25,8 @@ use bonsaidb_core::transaction::{Transaction, WriteToken};
 use serde::{Deserialize, Serialize};
 
 pub use self::follower::note_entry;
+pub use self::forwarded::{Answered, ForwardedRead};
+pub(crate) use self::forwarded::{Read, encode};
 pub use self::listing::Listed;
 pub(crate) use self::routed::Routed;
 pub(crate) use self::tokens::Tokens;
@@ -33,6 +36,14 @@ const PATIENCE: Duration = Duration::from_secs(5);
 
 pub(crate) fn deadline() -> Instant {
     Instant::now() + PATIENCE
+}
+
+/// A file with a line for each database that a node has no part in. So a stopped node tells those from databases whose files are lost.
+pub const ELSEWHERE_FILE: &str = "_elsewhere";
+
+/// Whether a name on the list is this database, or one of its shards.
+pub fn is_part_of(listed: &str, database: &str) -> bool {
+    listed == database || crate::shards::name::plain(listed) == database
 }
 
 /// The other nodes, as a storage needs them. Methods with a deadline block, and fail as [unavailable](Error::is_unavailable).
@@ -47,8 +58,23 @@ pub trait Cluster: Send + Sync {
     /// Waits until every node has what `_admin` has here, or has no lease. Called on the leader.
     fn spread(&self) -> Result<(), Error>;
 
-    /// Waits until this node may answer a read.
-    fn catch_up(&self, database: &str, call: &Call, deadline: Instant) -> Result<(), Error>;
+    /// Makes the files that handles need, which are empty where the database is on other nodes.
+    fn provide(&self, database: &str) -> Result<(), Error>;
+
+    /// Whether this node has a whole replica of a database, however old.
+    fn has_copy(&self, database: &str) -> bool;
+
+    /// Whether other nodes have a database instead of this one.
+    fn is_elsewhere(&self, database: &str) -> bool;
+
+    /// Waits until this node may answer a read. Returns false if another one has to.
+    fn catch_up(&self, database: &str, call: &Call, deadline: Instant) -> Result<bool, Error>;
+
+    /// Sends a read to a node that may have the database, once.
+    fn forward_read(&self, database: &str, read: &ForwardedRead) -> Result<Answered, Error>;
+
+    /// Has [`wake_readers`](crate::Storage::wake_readers) called after the next commit, if that is on other nodes. It does not wait.
+    fn watch(&self, database: &str);
 
     /// Sends a request to the leader, once. It fails where no other node is known to lead.
     fn forward(&self, database: &str, request: &Request) -> Response;
@@ -56,8 +82,15 @@ pub trait Cluster: Send + Sync {
     /// What a client has to bring to another node to see what it wrote through this one.
     fn bookmark(&self, database: &str) -> Bookmark;
 
-    /// Returns what tells each node how the group of a new database begins: empty, or with what this node has filled in.
-    fn origin(&self, is_filled: bool, is_encrypted: bool) -> Result<Vec<u8>, Error>;
+    /// Chooses the nodes of a new database and its shards. Returns what tells them how each group begins: empty, or with what this node has
+    /// filled in.
+    fn origins(
+        &self,
+        database: &str,
+        parts: usize,
+        is_filled: bool,
+        is_encrypted: bool,
+    ) -> Result<Vec<Vec<u8>>, Error>;
 
     /// Hands a message to the subscribers on all nodes, this one included, once for each token. It does not wait.
     fn publish(

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bonsaidb_core::admin::{self, ADMIN_DATABASE_NAME};
-use bonsaidb_core::connection::{Bookmark, HasSession, ReadLevel};
+use bonsaidb_core::connection::{Bookmark, Connection, HasSession, ReadLevel};
 use bonsaidb_core::keyvalue::Command;
 #[allow(clippy::wildcard_imports)] // the names in the tables' rows
 use bonsaidb_core::operations::*;
@@ -12,19 +12,20 @@ use bonsaidb_core::permissions::bonsai::BonsaiAction;
 use bonsaidb_core::schema::Collection;
 use bonsaidb_core::transaction::WriteToken;
 
-use super::{Call, Cluster, Request, Response, Routing, Write, deadline};
+use super::{Call, Cluster, Read, Request, Response, Routing, Write, deadline, encode};
 use crate::Database;
 use crate::database::DELETE_ATTEMPTS_MAX;
 use crate::documents::ABSENT;
+use crate::keyvalue::Entry;
 
 /// When a request is sent again that has found no leader.
-const RETRY: Duration = Duration::from_millis(10);
+pub(super) const RETRY: Duration = Duration::from_millis(10);
 
 /// One operation on a database of a cluster.
 pub(crate) struct Routed<'a> {
     pub(super) database: &'a Database,
     pub(super) cluster: Arc<dyn Cluster>,
-    call: Call,
+    pub(super) call: Call,
 }
 
 impl Database {
@@ -125,17 +126,26 @@ impl Routed<'_> {
         is_ready.then(|| Database::new(data, self.database.storage.clone()))
     }
 
-    /// Has `read` answer from this node, when that has what the level asks for.
-    pub fn read<T>(&self, read: impl Fn(&Database) -> Result<T, Error>) -> Result<T, Error> {
-        let until = deadline();
-        self.cluster.await_lease(self.call.level, until)?;
-        // The lease stands for `_admin`, unless more is asked for.
-        if self.name() != ADMIN_DATABASE_NAME || self.call.level.is_some() {
-            self.cluster.catch_up(self.name(), &self.call, until)?;
-        }
+    /// Has `read` answer from this node, when that has what the level asks for. Returns `None` if it does not have the database.
+    pub fn read_here<T>(
+        &self,
+        read: &dyn Fn(&Database) -> Result<T, Error>,
+    ) -> Result<Option<T>, Error> {
+        let (mut until, mut call) = (deadline(), self.call);
+        self.cluster.await_lease(call.level, until)?;
         let mut prepared: Option<Response> = None;
         loop {
+            let before = self.database.data.newest();
+            // The lease stands for `_admin`, unless more is asked for.
+            if (self.name() != ADMIN_DATABASE_NAME || call.level.is_some())
+                && !self.cluster.catch_up(self.name(), &call, until)?
+            {
+                return Ok(None);
+            }
             let here = self.database.here()?;
+            if before.store.is_replaced() && !here.data.store.is_replaced() {
+                continue; // The database may have moved away meanwhile.
+            }
             let answer = if here.data.transactions == ABSENT {
                 let name = self.name();
                 Err(Error::unavailable(format_args!(
@@ -151,26 +161,78 @@ impl Routed<'_> {
                         return Err(prepared.err().unwrap_or(error));
                     }
                     prepared = Some(self.send(Request::Prepare));
-                    self.cluster
-                        .catch_up(self.name(), &Call::current(), deadline())?;
+                    (until, call) = (deadline(), Call::current());
                 }
-                answer => return answer,
+                answer => return answer.map(Some),
             }
         }
+    }
+
+    /// Reads the replica of this node. If the database is moving away or has lost its quorum, that is read as it is.
+    pub fn read_own_copy<T>(
+        &self,
+        read: &dyn Fn(&Database) -> Result<T, Error>,
+    ) -> Result<T, Error> {
+        let error = match self.read_here(read) {
+            Ok(Some(answer)) => return Ok(answer),
+            Ok(None) => crate::Error::Elsewhere(self.name().to_owned()).into(),
+            Err(error) if error.is_unavailable() && self.cluster.has_lease() => error,
+            Err(error) => return Err(error),
+        };
+        let here = self.database.here()?;
+        if !self.cluster.has_copy(self.name()) {
+            return Err(error);
+        }
+        tracing::warn!(
+            db.namespace = self.name(),
+            "this replica may lack the last writes"
+        );
+        read(&here)
+    }
+
+    /// Waits until a leader has confirmed its lead, on whichever node.
+    pub fn await_leader(&self) -> Result<(), Error> {
+        self.read(|_| Ok(()), || Ok(Read::Nothing))
+    }
+
+    /// Fails if the database was deleted: its handles must not reach the next one of its name.
+    pub(super) fn present(&self) -> Result<Database, Error> {
+        let here = self.database.here()?;
+        match here.data.store.snapshot_if_open() {
+            Err(gone) if !here.data.is_outdated() => Err(crate::Error::from(gone).into()),
+            _ => Ok(here),
+        }
+    }
+
+    /// The waiting is done on this node, wherever the database is.
+    pub fn follow_transactions(
+        &self,
+        id: u64,
+        collection: Option<&CollectionName>,
+        wait: bool,
+    ) -> Result<TransactionsAfter, Error> {
+        let next = wait.then(|| self.database.data.commits.next());
+        let page = self.read(
+            |here| here.follow_transactions(id, collection.cloned(), false),
+            || {
+                self.cluster.watch(self.name());
+                Ok(Read::Operation(
+                    "follow_transactions".to_owned(),
+                    encode(&(id, collection, false))?,
+                ))
+            },
+        )?;
+        if let Some(next) = next.filter(|_| page.newest == id) {
+            let _ = next.recv();
+        }
+        Ok(page)
     }
 
     /// Has the leader carry out a request, whichever node that is or becomes.
     fn send(&self, mut request: Request) -> Response {
         let mut until = None;
         loop {
-            let here = self.database.here()?;
-            // A handle on a deleted database must not write to the next one of its name.
-            if let Err(gone) = here.data.store.snapshot_if_open()
-                && !here.data.is_outdated()
-            {
-                return Err(crate::Error::from(gone).into());
-            }
-            let response = if here.data.store.takes_writes() {
+            let response = if self.present()?.data.store.takes_writes() {
                 self.lead(&request)
             } else {
                 self.cluster.forward(self.name(), &request)
@@ -248,10 +310,7 @@ impl Routed<'_> {
         check: impl Fn() -> Result<(), Error>,
     ) -> Result<Output, Error> {
         if let Command::Get { delete: false } = operation.command {
-            let entry = self.read(|here| {
-                check()?;
-                Ok(here.data.key_value.committed(&here.data, operation)?)
-            })?;
+            let entry = self.entry(operation, &check)?;
             if !entry
                 .as_ref()
                 .is_some_and(|entry| entry.expires_soon(self.cluster.now()))
@@ -269,18 +328,34 @@ impl Routed<'_> {
         Ok(output.ok_or(crate::Error::InternalCommunication)?)
     }
 
+    /// The entry of a key, also if it has expired.
+    pub fn entry(
+        &self,
+        operation: &KeyOperation,
+        check: impl Fn() -> Result<(), Error>,
+    ) -> Result<Option<Entry>, Error> {
+        let here = |here: &Database| {
+            check()?;
+            Ok(here.data.key_value.committed(&here.data, operation)?)
+        };
+        self.read(here, || check().map(|()| Read::Entry(operation.clone())))
+    }
+
     pub fn list_keys_in(
         &self,
         range: &KeyRange,
         check: impl Fn() -> Result<(), Error>,
     ) -> Result<Vec<String>, Error> {
-        self.read(|here| {
-            check()?;
-            Ok(here
-                .data
-                .key_value
-                .list_at(&here.data, range, self.cluster.now())?)
-        })
+        self.read(
+            |here| {
+                check()?;
+                Ok(here
+                    .data
+                    .key_value
+                    .list_at(&here.data, range, self.cluster.now())?)
+            },
+            || check().map(|()| Read::Keys(range.clone())),
+        )
     }
 
     /// Finds the documents here, and has the leader delete them unless one has changed since.
@@ -295,8 +370,10 @@ impl Routed<'_> {
         let mut attempts = 0;
         loop {
             attempts += 1;
-            let deletions =
-                self.read(|here| Ok(here.access().deletions(view, key.as_ref(), policy)?))?;
+            let deletions = self.read(
+                |here| Ok(here.access().deletions(view, key.as_ref(), policy)?),
+                || Ok(Read::Deletions(view.clone(), key.clone(), policy)),
+            )?;
             match self.apply_transaction(deletions) {
                 Err(Error::DocumentConflict(..) | Error::DocumentNotFound(..))
                     if attempts < DELETE_ATTEMPTS_MAX => {}

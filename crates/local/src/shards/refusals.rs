@@ -79,7 +79,7 @@ pub(crate) fn no_history(database: &str) -> Error {
 
 pub(crate) fn incomplete_backup(database: &str, missing: &str) -> Error {
     refusal(format!(
-        "the backup lacks part `{missing}` of database `{database}`: restore each part by its name (`only`), from a backup that has it"
+        "the backup lacks part `{missing}` of database `{database}`: restore it together with those of other nodes (`backups restore --with`), or name what to restore (`RestoreOptions::only`)"
     ))
 }
 

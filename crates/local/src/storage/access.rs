@@ -188,7 +188,8 @@ impl Storage {
 }
 
 /// What else is, or is going to be, in the folder of a storage.
-const RESERVED_NAMES: [&str; 10] = [
+const RESERVED_NAMES: [&str; 11] = [
+    crate::replication::ELSEWHERE_FILE,
     "_cluster",
     "_lost",
     "cluster-node",

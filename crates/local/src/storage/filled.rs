@@ -9,7 +9,7 @@ use std::sync::Arc;
 use bonsaidb_core::schema::SchemaName;
 
 use crate::database::{Data, update_tables};
-use crate::replication::{Call, Listed, deadline};
+use crate::replication::{Call, Listed};
 use crate::shards::Part;
 use crate::storage::found;
 use crate::storage::shared::Place;
@@ -78,7 +78,8 @@ impl Storage {
         }
         for part in listed {
             // Until a quorum has a copy, however long that takes.
-            while let Err(error) = cluster.catch_up(&part.name, &Call::current(), deadline()) {
+            let database = self.named(&part.name)?.with_call(Call::current());
+            while let Some(Err(error)) = database.routed().map(|routed| routed.await_leader()) {
                 if !(error.is_unavailable() && cluster.has_lease()) {
                     return Err(error.into());
                 }

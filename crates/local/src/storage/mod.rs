@@ -270,6 +270,10 @@ impl Storage {
         self.shared.cluster()
     }
 
+    pub(crate) fn check_here(&self, database: &str) -> Result<(), Error> {
+        self.shared.check_here(database)
+    }
+
     pub(crate) fn tokens(&self) -> &Tokens {
         &self.shared.tokens
     }

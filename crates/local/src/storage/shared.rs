@@ -24,7 +24,7 @@ use crate::jobs::Jobs;
 #[cfg(feature = "password-hashing")]
 use crate::passwords::Passwords;
 use crate::protection::Protection;
-use crate::replication::{Cluster, Tokens};
+use crate::replication::{Cluster, ELSEWHERE_FILE, Tokens};
 use crate::shards::{self, Layout, Part, refusals};
 use crate::statistics::Counters;
 use crate::storage::StorageId;
@@ -284,7 +284,7 @@ impl Shared {
     pub fn data(
         &self,
         name: &str,
-        schema: impl FnOnce() -> Result<SchemaName, Error>,
+        schema: impl Fn() -> Result<SchemaName, Error>,
     ) -> Result<Arc<Data>, Error> {
         let place = self.place(name);
         let mut slot = lock(&place.slot);
@@ -294,13 +294,19 @@ impl Shared {
             return Ok(Arc::clone(data));
         }
         let schematic = self.schema_of(name, &schema()?)?;
-        if self.cluster().is_some()
-            && !(self.store.database_exists(name)? && self.store.database(name)?.is_replicated())
-        {
-            let text = format!(
-                "this node has no copy of database `{name}`: its log and `cluster status` say why"
-            );
-            return Err(core::Error::unavailable(text).into());
+        match self.cluster() {
+            Some(cluster)
+                if !(self.store.database_exists(name)?
+                    && self.store.database(name)?.is_replicated()) =>
+            {
+                drop(slot);
+                cluster
+                    .provide(name)
+                    .or_else(|error| schema().and(Err(error.into())))?;
+                return self.data(name, schema);
+            }
+            Some(_) => {}
+            None => self.check_here(name)?,
         }
         // Its files were there before it was noted, so they are lost and not to be made anew.
         if !self.store.database_exists(name)? {
@@ -332,6 +338,7 @@ impl Shared {
         if !is_listed()? {
             return Err(core::Error::DatabaseNotFound(name.to_owned()).into());
         }
+        self.check_here(name)?;
         if !self.store.database_exists(name)? {
             let path = self.path.join(name);
             return Err(Error::MissingDatabase { path });
@@ -448,6 +455,26 @@ impl Shared {
 
     pub fn cluster(&self) -> Option<Arc<dyn Cluster>> {
         lock(&self.cluster).as_ref()?.upgrade()
+    }
+
+    /// Fails if other nodes have a database instead of this one. A node that does not run goes by its files.
+    pub fn check_here(&self, name: &str) -> Result<(), Error> {
+        let is_elsewhere = match self.cluster() {
+            Some(cluster) => cluster.is_elsewhere(name),
+            None if name == ADMIN_DATABASE_NAME || !self.first_admin().store.is_replicated() => {
+                false
+            }
+            None if self.store.database_exists(name)? => {
+                self.store.database(name)?.snapshot()?.index().as_u64() == 0
+            }
+            None => std::fs::read_to_string(self.path.join(ELSEWHERE_FILE))
+                .is_ok_and(|names| names.lines().any(|line| line == name)),
+        };
+        if is_elsewhere {
+            Err(Error::Elsewhere(name.to_owned()))
+        } else {
+            Ok(())
+        }
     }
 
     /// Checks all views of `data` in the background, if the configuration asks for it.

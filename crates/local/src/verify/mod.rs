@@ -71,6 +71,7 @@ impl Storage {
                     let (schematic, listener) = self.verification(&database.schema);
                     problems.extend(verify(name, &stored, schematic.as_deref(), listener)?);
                 }
+                Err(error @ Error::Elsewhere(_)) => tracing::warn!(%error, "it is not verified"),
                 Err(error) => problems.push(Problem {
                     database: name.clone(),
                     collection: None,
@@ -101,6 +102,7 @@ impl Database {
     /// [`Error::Store`] if it is closed or deleted. Damage is not an error here.
     pub fn verify(&self) -> Result<Vec<Problem>, Error> {
         check_permission(self, self.name())?;
+        self.storage.check_here(self.name())?;
         let data = self.here()?.data;
         let mut problems = verify(
             self.name(),
@@ -167,7 +169,14 @@ fn verify(
     for problem in found.problems {
         check.add_stored(problem);
     }
-    check.all()?;
+    // A replica that waits for its first copy has views, and no documents.
+    if !stored.is_replicated()
+        || snapshot
+            .tables()
+            .any(|(_, table)| table.scope() == store::Scope::Replicated)
+    {
+        check.all()?;
+    }
     let (rows, problems) = (check.rows, check.problems);
     reporter.tell(progress(rows, true));
     Ok(problems)

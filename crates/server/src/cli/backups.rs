@@ -42,13 +42,13 @@ impl Backups {
         };
         server.shared.tasks.add_backups_to(folder.clone());
         loop {
-            // One node of a cluster makes them.
+            // One node of a cluster makes them, as long as each has all databases.
             #[cfg(feature = "cluster")]
             while server
                 .shared
                 .cluster
                 .node()
-                .is_some_and(|node| !node.is_leading())
+                .is_some_and(|node| !node.is_leading() && node.has_full_replication())
             {
                 tokio::select! {
                     () = server.shared.shutdown.begun() => return Ok(()),
@@ -114,7 +114,7 @@ fn back_up_if_due(
 }
 
 /// Reads a time such as `30m`.
-fn parse_time(text: &str) -> Result<Duration, String> {
+pub(super) fn parse_time(text: &str) -> Result<Duration, String> {
     let wrong = || "write a number and s, m, h or d, as in 30m".to_owned();
     let unit = text.chars().last().ok_or_else(wrong)?;
     let seconds = match unit {

@@ -23,11 +23,15 @@ pub(super) async fn ready<B: Backend>(server: &CustomServer<B>) -> Response<Http
         .shared
         .cluster
         .node()
-        .map(|node| node.last_status().leader)
+        .map(|node| (node.last_status().leader, node.has_failed_database()))
     {
         None => (lines, is_ready),
-        Some(Some(_)) => (lines + "cluster: ok\n", is_ready),
-        Some(None) => (
+        Some((_, true)) => (
+            lines + "cluster: has a database that this node cannot open\n",
+            false,
+        ),
+        Some((Some(_), _)) => (lines + "cluster: ok\n", is_ready),
+        Some((None, _)) => (
             lines + "cluster: has no leader that this node reaches\n",
             false,
         ),

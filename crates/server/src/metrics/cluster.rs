@@ -29,6 +29,22 @@ const LAG: Metric = gauge(
     "bonsaidb_cluster_node_lag_entries",
     "Committed entries that a node lacks",
 );
+const BYTES: Metric = gauge(
+    "bonsaidb_cluster_node_bytes",
+    "The size of the replicas of a node",
+);
+const LEADERS: Metric = gauge(
+    "bonsaidb_cluster_node_leaders",
+    "How many databases a node leads",
+);
+const STEPS: Metric = gauge(
+    "bonsaidb_cluster_steps",
+    "How many databases and nodes are being changed",
+);
+const WITHOUT_QUORUM: Metric = gauge(
+    "bonsaidb_cluster_databases_without_quorum",
+    "How many databases take no writes since nodes are missing",
+);
 
 pub(crate) fn text(status: &Status) -> String {
     let mut text = Exposition::default();
@@ -38,6 +54,14 @@ pub(crate) fn text(status: &Status) -> String {
         .add(&[], u8::from(status.leader == Some(status.node)));
     text.begin(VOTERS).add(&[], status.voters.len());
     text.begin(EPOCH).add(&[], status.epoch);
+    text.begin(STEPS).add(&[], status.steps().len());
+    text.begin(WITHOUT_QUORUM).add(
+        &[],
+        status
+            .databases()
+            .filter(|name| !status.has_quorum(name))
+            .count(),
+    );
     let mut of_nodes = |metric, value: &dyn Fn(NodeId) -> Option<u64>| {
         let mut samples = text.begin(metric);
         for (id, node) in &status.nodes {
@@ -51,5 +75,9 @@ pub(crate) fn text(status: &Status) -> String {
     };
     of_nodes(UP, &|node| Some(status.nodes.get(&node)?.is_up.into()));
     of_nodes(LAG, &|node| status.lag(node));
+    of_nodes(BYTES, &|node| Some(status.nodes.get(&node)?.load().bytes));
+    of_nodes(LEADERS, &|node| {
+        Some(status.nodes.get(&node)?.load().leaders)
+    });
     text.into_text()
 }

@@ -67,9 +67,15 @@ fn cluster(status: &crate::cluster::Status) -> Value {
             "version": node.version,
         })
     });
+    let is_elsewhere = |name: &&str| {
+        !status
+            .replica(status.node, name)
+            .is_some_and(|replica| replica.has_copy)
+    };
     json!({
         "mode": status.mode.to_string(),
         "epoch": status.epoch,
+        "elsewhere": status.databases().filter(is_elsewhere).collect::<Vec<_>>(),
         "problem": status.problem(),
         "nodes": nodes.collect::<Vec<_>>(),
     })

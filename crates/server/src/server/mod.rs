@@ -226,7 +226,7 @@ impl<B: Backend> CustomServer<B> {
         let storage = storage.map_err(|error| crate::cluster::advise(folder.as_deref(), error));
         let storage = storage?;
         #[cfg(feature = "cluster")]
-        let cluster = Cluster::open(&storage).await?;
+        let cluster = Cluster::open(&storage, configuration.selector).await?;
         #[cfg(feature = "cluster")]
         let node = cluster.node().map(crate::cluster::Node::id);
         #[cfg(not(feature = "cluster"))]

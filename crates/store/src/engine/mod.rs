@@ -16,6 +16,7 @@ mod layout;
 mod live;
 mod page_file;
 mod pages;
+mod ranges;
 pub(crate) mod rows;
 pub(crate) mod scan;
 mod sorted;

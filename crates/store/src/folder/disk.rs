@@ -148,6 +148,11 @@ impl Backing for DiskFile {
         Ok(self.file.metadata()?.len())
     }
 
+    fn allocated_bytes(&self) -> io::Result<u64> {
+        let blocks = std::os::unix::fs::MetadataExt::blocks(&self.file.metadata()?);
+        Ok(blocks.saturating_mul(512))
+    }
+
     fn read(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
         std::os::unix::fs::FileExt::read_exact_at(&self.file, buffer, offset)
     }

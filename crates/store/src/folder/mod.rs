@@ -6,6 +6,7 @@
 
 mod deferred;
 mod disk;
+mod incremental;
 mod memory;
 mod overlay;
 
@@ -16,6 +17,7 @@ use std::sync::Arc;
 
 pub(crate) use self::deferred::Deferred;
 pub use self::disk::DiskFolder;
+pub(crate) use self::incremental::IncrementalSync;
 pub use self::memory::MemoryFolder;
 pub(crate) use self::overlay::Overlay;
 
@@ -120,6 +122,15 @@ pub trait Backing: Debug + Send + Sync + 'static {
     ///
     /// What the medium reports.
     fn length(&self) -> io::Result<u64>;
+
+    /// Returns the length without holes, where those are known.
+    ///
+    /// # Errors
+    ///
+    /// What the medium reports.
+    fn allocated_bytes(&self) -> io::Result<u64> {
+        self.length()
+    }
 
     /// Fills `buffer` with the bytes from `offset` on.
     ///

@@ -273,6 +273,14 @@ impl Pipeline {
         lock(&self.state).is_in_use()
     }
 
+    /// Whether the published state is held, or an earlier one of the same file.
+    pub(crate) fn is_read(&self) -> bool {
+        let published = &lock(&self.state).published;
+        Arc::strong_count(published) > 1
+            || Arc::strong_count(&published.stored) > 1
+            || Arc::strong_count(&published.stored.engine) > 1
+    }
+
     /// Gives up the rows of the file, unless the database is in use or has something in memory alone.
     pub(crate) fn suspend(&self) -> Option<Arc<Stored>> {
         let mut state = lock(&self.state);

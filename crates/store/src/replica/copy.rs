@@ -1,28 +1,25 @@
 //! Copies of a replicated database, for nodes that lack entries which others have given up.
 //!
-//! A copy has what entries have changed, and nothing that a node keeps for itself. It is written to a file of its own, which takes the place
-//! of the one there is when it is whole; a crash leaves either.
+//! A copy has what entries have changed, and nothing that a node keeps for itself. This is the sending side: it reads a snapshot in key
+//! order, and leaves out the blocks that the [receiver](super::ReceivedCopy) has from an earlier attempt.
 
+use std::collections::VecDeque;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use super::Members;
 use super::entry::EntryId;
+use super::part::{BlockHash, push_pair, take_pair};
 use crate::catalog::NEXT_TABLE_KEY;
-use crate::engine::Engine;
 use crate::engine::rows::split_row_key;
 use crate::error::Error;
-use crate::ids::{Progress, Sequence, Stream, TableId};
-use crate::import::Import;
-use crate::load::{ENTRIES_KEY, NAME_KEY, progress_rows};
-use crate::log::{encode_replicated, for_each_write};
+use crate::ids::{Sequence, TableId};
 use crate::published::Published;
 use crate::replica::{MEMBERS_KEY, TERM_KEY};
 use crate::stored_range::Row;
-use crate::writes::{Effect, Writes};
 
-/// How long the keys and values of a part are, unless one alone is longer.
-const PART_BYTES: usize = 1 << 20;
+/// A part takes no more rows when it has this length.
+const PART_BYTES: usize = 256 << 10;
 
 /// The state that a copy has.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -39,9 +36,19 @@ pub struct CopiedState {
 pub struct Copy {
     published: Arc<Published>,
     state: CopiedState,
-    /// The key of the last row that was read.
-    after: Option<Vec<u8>>,
-    is_read: bool,
+    /// Rows up to this key are read.
+    after: Vec<u8>,
+    /// The ranges that follow.
+    wanted: VecDeque<Wanted>,
+}
+
+/// A key range that begins behind the one before.
+#[derive(Default)]
+struct Wanted {
+    /// Empty if the range has no end.
+    through: Vec<u8>,
+    /// Of the rows that the receiver has in it.
+    digest: Option<(BlockHash, [u8; 32])>,
 }
 
 /// Whether a row is part of the data, and not what a node says of its own file.
@@ -49,7 +56,7 @@ fn is_copied(published: &Published, table: TableId, key: &[u8]) -> bool {
     match table {
         TableId::META => [NEXT_TABLE_KEY, TERM_KEY, MEMBERS_KEY].contains(&key),
         TableId::CATALOG => true,
-        _ => table < TableId::NODE_FIRST && published.catalog.contains(table),
+        _ => published.catalog.contains(table),
     }
 }
 
@@ -63,8 +70,8 @@ impl Copy {
                 sequence,
                 is_encrypted,
             },
-            after: None,
-            is_read: false,
+            after: Vec::new(),
+            wanted: [Wanted::default()].into(),
         }
     }
 
@@ -82,48 +89,83 @@ impl Copy {
         super::members(&self.published)
     }
 
-    /// Returns the next part, about a mebibyte unless a value alone is longer.
+    /// Takes the [next digests](super::ReceivedCopy::next_digests) of the receiver. The next parts are those of their blocks that differ;
+    /// or all the rest, if `digests` is empty. Returns `None` if the bytes are no digests.
+    #[must_use]
+    pub fn compare(&mut self, mut digests: &[u8], hash: BlockHash) -> Option<()> {
+        self.wanted.clear();
+        if digests.is_empty() {
+            self.wanted.push_back(Wanted::default());
+        }
+        let mut last = &self.after[..];
+        while !digests.is_empty() {
+            let (through, digest) = take_pair(&mut digests)?;
+            last = (through > last).then_some(through)?;
+            self.wanted.push_back(Wanted {
+                through: through.to_vec(),
+                digest: Some((hash, digest.try_into().ok()?)),
+            });
+        }
+        Some(())
+    }
+
+    /// Returns the next part, up to 256 KiB and one more row.
     ///
     /// # Errors
     ///
     /// Those of reading. A damaged copy would be of use to none.
     pub fn next_part(&mut self) -> Result<Option<Vec<u8>>, Error> {
-        if self.is_read {
-            return Ok(None);
+        while let Some(Wanted {
+            mut through,
+            digest,
+        }) = self.wanted.pop_front()
+        {
+            let mut rows = Vec::new();
+            if let Some(last) = self.read(&through, &mut rows)? {
+                self.wanted.push_front(Wanted {
+                    through,
+                    digest: None,
+                });
+                through = last;
+            } else if digest.is_some_and(|(hash, digest)| hash(&rows) == digest) {
+                self.after = through;
+                continue;
+            }
+            let mut range = Vec::new();
+            push_pair(&self.after, &through, &mut range);
+            rows.splice(..0, range);
+            self.after = through;
+            return Ok(Some(rows));
         }
+        Ok(None)
+    }
+
+    /// Reads the next rows up to a key. Returns the key of the last one if the others do not fit into the part.
+    fn read(&self, through: &[u8], rows: &mut Vec<u8>) -> Result<Option<Vec<u8>>, Error> {
         let published = &*self.published;
-        let mut writes = Writes::default();
-        let (mut end, mut failed) = (None, None);
-        let mut rows = published.all_rows(self.after.as_deref())?;
-        let _ = rows.visit(|row| {
-            let (row_key, value) = match row {
-                Row::Whole(row_key, value) => (row_key, value),
-                Row::Damaged { table, key, .. } => {
-                    failed = Some(published.damaged(table, key));
-                    return ControlFlow::Break(());
-                }
-                Row::Lost(lost) => {
-                    failed = Some(published.lost(lost));
-                    return ControlFlow::Break(());
+        let node_tables = TableId::NODE_FIRST.as_u32().to_be_bytes();
+        let is_beyond =
+            |key: &[u8]| key >= &node_tables[..] || (!through.is_empty() && key > through);
+        let (mut last, mut outcome) = (Vec::new(), Ok(None));
+        let _ = published.all_rows(Some(&self.after))?.visit(|row| {
+            outcome = match row {
+                Row::Lost(page) => Err(published.lost(page)),
+                _ if is_beyond(row.place()) => Ok(None),
+                Row::Damaged { table, key, .. } => Err(published.damaged(table, key)),
+                Row::Whole(..) if rows.len() >= PART_BYTES => Ok(Some(last.clone())),
+                Row::Whole(row_key, value) => {
+                    if split_row_key(row_key)
+                        .is_some_and(|(table, key)| is_copied(published, table, key))
+                    {
+                        push_pair(row_key, value, rows);
+                        row_key.clone_into(&mut last);
+                    }
+                    return ControlFlow::Continue(());
                 }
             };
-            if let Some((table, key)) = split_row_key(row_key)
-                && is_copied(published, table, key)
-            {
-                writes.set(table, key.to_vec(), Effect::Put(value.to_vec().into()));
-            }
-            if writes.bytes() < PART_BYTES {
-                return ControlFlow::Continue(());
-            }
-            end = Some(row_key.to_vec());
             ControlFlow::Break(())
         })?;
-        if let Some(error) = failed {
-            return Err(error);
-        }
-        self.is_read = end.is_none();
-        self.after = end;
-        Ok(Some(encode_replicated(&writes)))
+        outcome
     }
 }
 
@@ -133,41 +175,4 @@ impl std::fmt::Debug for Copy {
             .field("state", &self.state)
             .finish_non_exhaustive()
     }
-}
-
-/// Writes a part to a file that has those before it. Returns false if it cannot be one.
-pub(super) fn write_part(fresh: &Engine, part: &[u8]) -> Result<bool, Error> {
-    let mut rows = Import::default();
-    let read = for_each_write(part, |row_key, value| {
-        if let (Some((table, key)), Some(value)) = (split_row_key(row_key), value) {
-            rows.put(
-                table,
-                |bytes| bytes.extend_from_slice(key),
-                |bytes| bytes.extend_from_slice(value),
-            );
-        }
-    });
-    Ok(read.is_some() && fresh.import(&rows)?.is_continue())
-}
-
-/// Writes what a node says of its file, at last. `group` is what it must not forget of its group.
-pub(super) fn write_end(
-    fresh: &Engine,
-    database: &str,
-    state: CopiedState,
-    group: &[u8],
-) -> Result<(), Error> {
-    let progress = Progress {
-        records: 0,
-        index: state.last.index,
-        sequence: state.sequence,
-    };
-    let mut writes = progress_rows(Stream::pick(), progress);
-    let mut put = |table, key: &[u8], value: Vec<u8>| {
-        writes.set(table, key.to_vec(), Effect::Put(value.into()));
-    };
-    put(TableId::META, NAME_KEY, database.as_bytes().to_vec());
-    let entries = Stream::pick().as_u64().to_be_bytes();
-    put(TableId::NODE_META, ENTRIES_KEY, [&entries, group].concat());
-    fresh.write([&writes]).map(drop)
 }

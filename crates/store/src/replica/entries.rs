@@ -11,10 +11,10 @@
 //! 6. A full disk takes no record back. Records stay queued in their order, since other nodes may have committed the entries.
 
 use std::collections::VecDeque;
-use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, OnceLock};
 
 use super::entry::{Content, Entry, EntryId};
+use super::received::Receiving;
 use crate::encryption::MasterKeys;
 use crate::error::Error;
 use crate::files::Files;
@@ -39,7 +39,7 @@ pub struct Entries {
     keys: OnceLock<MasterKeys>,
     kept: Mutex<Kept>,
     /// Whether a copy of the database is being received.
-    pub(super) is_receiving: AtomicBool,
+    pub(super) receiving: Mutex<Receiving>,
 }
 
 /// What there is of a group in the log.
@@ -238,7 +238,7 @@ impl Entries {
             stream,
             keys: OnceLock::new(),
             kept: Mutex::new(kept),
-            is_receiving: AtomicBool::new(false),
+            receiving: Mutex::new(Receiving::Nothing),
         }
     }
 

@@ -18,6 +18,8 @@ mod entries;
 mod entry;
 mod group;
 mod opening;
+mod part;
+mod received;
 
 use std::sync::Arc;
 
@@ -28,7 +30,8 @@ pub use self::entry::{Content, Entry, EntryId, WriteSet};
 use self::entry::{MEMBERS_KEY, TERM_KEY};
 pub(crate) use self::entry::{is_catalog, set_members};
 pub(crate) use self::group::Group;
-pub use self::opening::ReceivedCopy;
+pub use self::part::BlockHash;
+pub use self::received::ReceivedCopy;
 use crate::checkpoint;
 use crate::database::Inner;
 use crate::error::Error;
@@ -108,6 +111,27 @@ impl Replica {
         members(&*self.inner.published()?)
     }
 
+    /// Estimates the size of the database: what its file takes on the disk, and its memtables. A suspended database stays so.
+    pub fn bytes(&self) -> u64 {
+        let file = self.inner.files.handle();
+        let stored = file.and_then(|file| file.allocated_bytes().ok());
+        stored.unwrap_or(0) + self.inner.pipeline.last_published().memtable_bytes() as u64
+    }
+
+    /// Whether a reader holds a snapshot or a copy, after idle ones were asked to release theirs. A running checkpoint counts as well.
+    pub fn is_read(&self) -> bool {
+        if let Some(let_go) = self.inner.on_idle.get() {
+            let_go();
+        }
+        self.inner.pipeline.is_read() || self.inner.files.open_count() > 1
+    }
+
+    /// Keeps the present file allocated until the result is dropped. Freeing a large file takes long, so hold this beyond any lock under
+    /// which a copy is [installed](crate::Store::install).
+    pub fn pin_file(&self) -> impl Send + use<> {
+        self.inner.files.handle()
+    }
+
     /// Whether transactions are admitted.
     pub fn is_leading(&self) -> bool {
         self.group().is_leading()
@@ -183,6 +207,18 @@ impl Replica {
         applied
     }
 
+    /// Whether [`apply`](Self::apply) is likely to take less time than handing it to another thread: there are a few short entries, the
+    /// file is open, and no checkpoint holds memory.
+    pub fn is_quick_to_apply(&self, up_to: LogIndex) -> bool {
+        let (pipeline, after) = (&self.inner.pipeline, self.group().committed());
+        let is_short = |entry: &Entry| matches!(&entry.content, Content::Writes(set) if set.bytes() <= 2 << 10);
+        up_to.as_u64() <= after + 4
+            && !(pipeline.is_suspended()
+                || pipeline.is_full()
+                || pipeline.last_published().frozen.is_some())
+            && self.entries.read(after.into(), up_to).iter().all(is_short)
+    }
+
     /// Writes all that is applied to the file, so that it needs no log. The group must have stopped for good: what is queued is undone.
     ///
     /// # Errors
@@ -247,12 +283,14 @@ impl Replica {
     }
 
     /// Lets the log remove entries that were given up, and applied ones that hold back its oldest segments. The latter stay in memory.
-    /// Call it regularly, also for an idle database. One sync at most.
+    /// Call it regularly, also for an idle database. One sync at most. It also removes an interrupted copy that is no longer needed.
     ///
     /// # Errors
     ///
     /// Those of [`Entries::sync`].
     pub fn trim_log(&self) -> Result<(), Error> {
+        self.inner
+            .discard_interrupted_copy(Some(self.entries.last()));
         let stored = self.inner.stored_index();
         let (record, index) = self.entries.overdue();
         if stored < index {

@@ -5,8 +5,14 @@
 mod bonsai;
 mod etcd;
 mod etcd_client;
+mod latencies;
+pub mod many;
 mod measure;
+pub mod moving;
+mod open_loop;
+mod scenario;
 mod table;
+mod usage;
 mod workload;
 
 use std::io::Write;

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use bonsaidb::client::url::Url;
 
 use super::command::{PATIENCE, output, retry};
@@ -38,6 +38,24 @@ impl Server {
         self.enter_namespace(&mut command);
         self.name_program(&mut command);
         output(command.arg(&self.folder).args(arguments.split_whitespace()))
+    }
+
+    /// Runs a command without a time limit. What it prints goes to standard error.
+    pub fn run_long(&self, arguments: &str) -> Result<()> {
+        let mut command = Command::new("env");
+        self.enter_namespace(&mut command);
+        self.name_program(&mut command);
+        command.arg(&self.folder).args(arguments.split_whitespace());
+        let status = command
+            .stdin(Stdio::null())
+            .stdout(std::io::stderr())
+            .status()?;
+        ensure!(status.success(), "`{arguments}`: {status}");
+        Ok(())
+    }
+
+    pub fn process_id(&self) -> Result<u32> {
+        Ok(self.process.as_ref().context("the server is stopped")?.id())
     }
 
     pub fn start(&mut self) -> Result<()> {
@@ -76,8 +94,7 @@ impl Server {
 
     /// Sends a signal, such as `STOP`.
     pub fn signal(&self, signal: &str) -> Result<()> {
-        let process = self.process.as_ref().context("the server is stopped")?;
-        let kill = format!("kill -{signal} {}", process.id());
+        let kill = format!("kill -{signal} {}", self.process_id()?);
         output(Command::new("sh").args(["-c", &kill])).map(drop)
     }
 

@@ -50,8 +50,10 @@ pub fn check_available(events: &[Event], timeline: &Timeline) -> Result<String> 
     let failed = failed.collect::<Vec<_>>();
     for (fault, time) in &timeline.faults {
         let mut during = failed.iter().filter(|event| time.contains(&event.begin));
-        if matches!(fault, Fault::Upgrade | Fault::Mode | Fault::Promote)
-            && let Some(first) = during.next()
+        if matches!(
+            fault,
+            Fault::Upgrade | Fault::Mode | Fault::Promote | Fault::Move
+        ) && let Some(first) = during.next()
         {
             let count = during.count() + 1;
             bail!("{count} requests failed during {fault:?}, first {first:?}");

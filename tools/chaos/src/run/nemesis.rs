@@ -11,6 +11,7 @@ use fastrand::Rng;
 
 use super::history::History;
 use crate::cluster::{Cluster, Server, retry};
+use crate::schema::DATABASE;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Fault {
@@ -38,6 +39,10 @@ pub enum Fault {
     Mode,
     /// Restart one node after the other with a new release
     Upgrade,
+    /// Move the database between nodes twice, and back to all
+    Move,
+    /// The same, while nodes are killed or paused
+    BrokenMove,
 }
 
 impl Fault {
@@ -119,6 +124,9 @@ impl Nemesis<'_> {
                 let leader = self.cluster.wait_until_healthy()?;
                 self.command(leader, "cluster mode quorum")
             }
+            Fault::Move | Fault::BrokenMove => {
+                self.move_database(nodes, fault == Fault::BrokenMove)
+            }
             Fault::Upgrade => nodes.iter().rev().try_for_each(|node| self.upgrade(*node)),
         }
     }
@@ -179,6 +187,28 @@ impl Nemesis<'_> {
         self.each("reset the clock on", &nodes, |server| {
             server.offset_clock(0)
         })
+    }
+
+    fn move_database(&mut self, mut nodes: Vec<usize>, is_broken: bool) -> Result<()> {
+        for _ in 0..2 {
+            self.random.shuffle(&mut nodes);
+            let ids = nodes[1..].iter().take(3).map(|node| self.cluster.id(*node));
+            let ids = ids.collect::<Result<Vec<_>>>()?.join(",");
+            self.command(
+                nodes[0],
+                &format!("cluster move {DATABASE} --to {ids} --force --no-wait"),
+            )?;
+            if is_broken {
+                self.hold(0..800);
+                self.random.shuffle(&mut nodes);
+                match self.random.usize(..=nodes.len()) {
+                    0 => self.pause(&nodes[..1], 2500..4500)?,
+                    count => self.kill(&nodes[..count], false)?,
+                }
+            }
+            self.cluster.wait_until_healthy()?;
+        }
+        self.command(nodes[0], &format!("cluster place {DATABASE} --reset"))
     }
 
     fn upgrade(&mut self, node: usize) -> Result<()> {

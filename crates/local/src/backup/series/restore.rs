@@ -11,9 +11,9 @@ use bonsaidb_core::shown;
 use super::archive::Archive;
 use super::manifest::{Manifest, StoredDatabase};
 use super::run::Merged;
-use crate::backup::RestoreOptions;
 use crate::backup::missing::Missing;
 use crate::backup::restore::{Filling, Stored, restore_all};
+use crate::backup::{BackupLocation, BackupSeries, RestoreOptions};
 use crate::changeset::{KEYS, State, split_key};
 use crate::keyvalue::{Entry, split_row_key};
 use crate::shards::{self, refusals};
@@ -28,6 +28,50 @@ pub(super) fn restore(
 ) -> Result<(), Error> {
     let databases = Manifest::load(archive, number)?.databases;
     restore_databases(storage, archive, databases, options, None)
+}
+
+impl<L: BackupLocation> BackupSeries<L> {
+    /// Restores the last backups of this series and of `others`, which other nodes of a cluster have made. Each database and each shard
+    /// comes from the newest one that has it.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`restore_backup`](Self::restore_backup), and [`Error::NoBackup`] if a series is empty.
+    pub fn restore_together(&self, others: &[Self], options: &RestoreOptions) -> Result<(), Error> {
+        let last = |archive: Archive<'_>| {
+            Manifest::load(archive, archive.backups()?.pop().ok_or(Error::NoBackup)?)
+        };
+        let backups = others
+            .iter()
+            .chain([self])
+            .map(|series| Ok((series, series.read(last)?)));
+        let mut backups = backups.collect::<Result<Vec<_>, Error>>()?;
+        backups.sort_by_key(|(_, backup)| backup.made_at_ms);
+        let mut newest = BTreeMap::new();
+        for (series, backup) in backups {
+            newest.extend(
+                backup
+                    .databases
+                    .into_iter()
+                    .map(|database| (database.name.clone(), (series, database))),
+            );
+        }
+        let databases = newest.into_iter().map(|(name, contents)| Stored {
+            schema: contents.1.schema.clone(),
+            name,
+            contents,
+        });
+        let mut missing = Missing::default();
+        restore_all(
+            &self.storage,
+            databases.collect(),
+            options,
+            |(series, database), filling| {
+                series.read(|archive| fill(archive, database, None, filling, &mut missing))
+            },
+        )?;
+        missing.check()
+    }
 }
 
 /// Restores a database as it was after a transaction, under another name.

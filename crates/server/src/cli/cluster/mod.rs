@@ -1,6 +1,8 @@
 //! Commands for servers that take over from each other. The process that has the folder open carries them out.
 
 mod addresses;
+mod placement;
+mod progress;
 mod report;
 mod socket;
 
@@ -14,9 +16,11 @@ use clap::Subcommand;
 use tokio::time::timeout;
 
 pub(super) use self::addresses::client_port;
+pub use self::placement::PlacementCommand;
+pub use self::progress::Waiting;
 pub(crate) use self::socket::Listening;
 use self::socket::{Asked, ask};
-use crate::cluster::{Invitation, Mode, Node, NodeError, NodeId, Status};
+use crate::cluster::{Invitation, Mode, Node, NodeError, NodeId, Status, Wish};
 use crate::{Error, ServerConfiguration};
 
 /// Commands for servers that take over from each other.
@@ -44,11 +48,17 @@ pub enum Command {
     },
     /// Show the nodes and how far they are; fails if one is missing or a change is under way
     Status,
-    /// Remove a node for good
+    /// Move the databases of a node to others, and then remove it for good
     Remove {
         /// Its id, as `status` shows it
         #[arg(value_parser = parse_node)]
         node: NodeId,
+        /// Have a node stay that is still being emptied
+        #[arg(long)]
+        cancel: bool,
+        /// Whether to wait
+        #[command(flatten)]
+        waiting: Waiting,
     },
     /// Have another node take over, without losing a write
     Promote {
@@ -62,8 +72,11 @@ pub enum Command {
         #[arg(long, requires = "leader_is_off")]
         yes: bool,
     },
-    /// Choose between one leader with replicas and a quorum, for all databases
+    /// Choose between one leader with replicas and a quorum
+    #[command(allow_missing_positional = true)]
     Mode {
+        /// A database; otherwise all that have no mode of their own
+        database: Option<String>,
         /// `leader`: one disk commits, and failover is by hand. `quorum`: most disks commit, and failover is automatic
         #[arg(value_name = "leader|quorum", value_parser = parse_mode)]
         mode: Mode,
@@ -71,6 +84,9 @@ pub enum Command {
         #[arg(long)]
         force: bool,
     },
+    /// Where databases are
+    #[command(flatten)]
+    Placement(PlacementCommand),
 }
 
 fn parse_node(text: &str) -> Result<NodeId, String> {
@@ -83,7 +99,7 @@ fn parse_mode(text: &str) -> Result<Mode, String> {
     let mode = [Mode::Leader, Mode::Quorum]
         .into_iter()
         .find(|mode| mode.to_string() == text);
-    mode.ok_or_else(|| "the modes are `leader` and `quorum`, for all databases".to_owned())
+    mode.ok_or_else(|| "the modes are `leader` and `quorum`".to_owned())
 }
 
 impl Command {
@@ -105,20 +121,18 @@ impl Command {
                 reached_at,
             } => return join(configuration.storage, &address, &token, reached_at).await,
             Self::Status => {
-                let asked = timeout(
-                    Duration::from_secs(10),
-                    ask::<Status>(&folder, &Asked::Status),
-                )
-                .await;
-                let status = asked.or_else(|_| {
-                    refuse("the server of this folder does not answer: is it paused?")
-                })??;
+                let status = status(&folder).await?;
                 print(&report::status(&status))?;
                 return status.problem().map_or(Ok(()), refuse);
             }
             Self::Init { address } => Asked::Init(address),
             Self::Add => Asked::Add,
-            Self::Remove { node } => Asked::Remove(node),
+            Self::Placement(command) => return command.execute(&folder).await,
+            Self::Remove {
+                node,
+                cancel,
+                waiting,
+            } => return remove(&folder, node, cancel, waiting).await,
             Self::Promote {
                 node,
                 leader_is_off: true,
@@ -128,19 +142,64 @@ impl Command {
                 Asked::TakeOver
             }
             Self::Promote { node, .. } => Asked::Promote(node),
-            Self::Mode { mode, force } => {
-                if mode == Mode::Leader
-                    && !force
-                    && ask::<Status>(&folder, &Asked::Status).await?.mode == Mode::Quorum
+            Self::Mode {
+                database,
+                mode,
+                force,
+            } => {
+                let status = status(&folder).await?;
+                let is_meant = |name: &String, wish: &Wish| {
+                    database
+                        .as_ref()
+                        .map_or(wish.mode.is_none(), |database| database == name)
+                };
+                let mut meant = status
+                    .placements
+                    .iter()
+                    .filter(|(name, one)| is_meant(name, &one.wish));
+                if mode == Mode::Leader && !force && meant.any(|(_, one)| one.goal.voters.len() > 1)
                 {
                     return refuse(
                         "without a quorum, no node takes over by itself, and the loss of the leader can lose writes: add `--force`",
                     );
                 }
+                if let Some(database) = database {
+                    let change = |wish: &mut Wish| wish.mode = Some(mode);
+                    return placement::change_wish(
+                        &folder,
+                        &database,
+                        change,
+                        true,
+                        Waiting::default(),
+                    )
+                    .await;
+                }
                 Asked::Mode(mode)
             }
         };
         print(&ask::<String>(&folder, &asked).await?)
+    }
+}
+
+async fn status(folder: &Path) -> Result<Status, Error> {
+    let asked = timeout(Duration::from_secs(10), ask(folder, &Asked::Status)).await;
+    asked.or_else(|_| refuse("the server of this folder does not answer: is it paused?"))?
+}
+
+async fn remove(folder: &Path, node: NodeId, cancel: bool, waiting: Waiting) -> Result<(), Error> {
+    let asked = if cancel {
+        Asked::CancelRemoval(node)
+    } else {
+        Asked::Remove(node)
+    };
+    match waiting.carry_out(folder, asked, |_| true).await? {
+        Some(status) if status.nodes.contains_key(&node) => {
+            print(&format!("Node {node:016x} stays."))
+        }
+        Some(_) => print(&format!(
+            "Node {node:016x} is removed. You can delete its folder."
+        )),
+        None => Ok(()),
     }
 }
 
@@ -195,6 +254,11 @@ async fn join(
         "Joined as node {id:016x}, which others reach at {own}. Copying the databases..."
     ))?;
     let copied = node.wait_for_data().await;
+    if !node.has_full_replication() {
+        print(
+            "Some databases are on chosen nodes. Once this one runs, `cluster balance --apply` gives it its share.",
+        )?;
+    }
     node.stop().await;
     storage.close().await?;
     copied?;

@@ -1,6 +1,8 @@
 //! The state of a cluster, for people.
 
-use crate::cluster::Status;
+use std::collections::BTreeMap;
+
+use crate::cluster::{Labels, NodeId, Plan, Replicas, Settings, Status};
 
 /// Lines up columns.
 fn table<const N: usize>(heads: [&str; N], rows: impl Iterator<Item = [String; N]>) -> String {
@@ -23,38 +25,211 @@ fn or_dash(value: Option<impl ToString>) -> String {
     value.map_or_else(|| "-".to_owned(), |value| value.to_string())
 }
 
-pub(super) fn status(status: &Status) -> String {
-    let nodes = status.nodes.iter().map(|(id, node)| {
-        let version = Some(&node.version).filter(|version| !version.is_empty());
+fn list(items: impl Iterator<Item = String>, separator: &str) -> String {
+    or_dash(Some(items.collect::<Vec<_>>().join(separator)).filter(|text| !text.is_empty()))
+}
+
+fn ids<'a>(nodes: impl IntoIterator<Item = &'a NodeId>) -> String {
+    list(nodes.into_iter().map(|id| format!("{id:016x}")), ",")
+}
+
+pub(super) fn labels(labels: &Labels) -> String {
+    list(
+        labels.iter().map(|(name, value)| format!("{name}={value}")),
+        ",",
+    )
+}
+
+fn size(bytes: u64) -> String {
+    let (tenths, unit) = if bytes < 1_000_000_000 {
+        (bytes.div_ceil(100_000), "MB")
+    } else {
+        (bytes / 100_000_000, "GB")
+    };
+    format!("{}.{} {unit}", tenths / 10, tenths % 10)
+}
+
+fn time(seconds: u64) -> String {
+    let units = [(86_400, 'd'), (3_600, 'h'), (60, 'm')];
+    let (length, unit) = units
+        .into_iter()
+        .find(|(length, _)| seconds >= *length && seconds.is_multiple_of(*length))
+        .unwrap_or((1, 's'));
+    format!("{}{unit}", seconds / length)
+}
+
+pub(super) fn settings(settings: &Settings) -> String {
+    let or_never = |text: Option<String>| text.unwrap_or_else(|| "never".to_owned());
+    let rows = [
+        ("--replicas", settings.replicas.to_string()),
+        ("--spread-by", settings.spread_by.clone()),
+        (
+            "--maintenance",
+            or_never(settings.maintenance.map(|hours| format!("{hours} UTC"))),
+        ),
+        (
+            "--replace-after",
+            or_never(settings.replace_after.map(|after| time(after.as_secs()))),
+        ),
+        (
+            "--copy-rate",
+            format!("{} MB a second", settings.copy_bytes_per_second / 1_000_000),
+        ),
+    ];
+    table(
+        ["SETTING", "VALUE"],
+        rows.into_iter()
+            .map(|(name, value)| [name.to_owned(), value]),
+    )
+}
+
+pub(super) fn plan(plan: &Plan, status: &Status) -> String {
+    let change = |before: String, after: String| {
+        if before == after {
+            before
+        } else {
+            format!("{before} -> {after}")
+        }
+    };
+    let loads = plan
+        .before
+        .iter()
+        .zip(plan.after.values())
+        .map(|((id, before), after)| {
+            [
+                ids([id]),
+                change(size(before.bytes), size(after.bytes)),
+                change(before.replicas.to_string(), after.replicas.to_string()),
+                change(before.leaders.to_string(), after.leaders.to_string()),
+            ]
+        });
+    let mut loads = table(["NODE", "SIZE", "DATABASES", "LEADER OF"], loads)
+        + "\nEach database counts as 1 MB at least.";
+    if status.settings.replicas == Replicas::All && status.nodes.len() > 3 {
+        loads += "\n\nDatabases are on every node by default: `cluster set --replicas 3` shares them out.";
+    }
+    if plan.moves.is_empty() {
+        return format!("{loads}\n\nNo move would make this more even.");
+    }
+    let mut received = BTreeMap::<NodeId, u64>::new();
+    let (listed, led): (Vec<_>, Vec<_>) = plan
+        .moves
+        .iter()
+        .partition(|one| one.from.nodes != one.to.nodes || plan.moves.len() <= 20);
+    let moves = listed.iter().map(|one| {
+        let (from, to) = (
+            &one.from.nodes - &one.to.nodes,
+            &one.to.nodes - &one.from.nodes,
+        );
+        for node in &to {
+            *received.entry(*node).or_default() += one.bytes;
+        }
+        let leader = one.to.leader.filter(|_| one.to.leader != one.from.leader);
         [
-            format!("{id:016x}"),
-            node.address.clone(),
-            or_dash(version),
-            or_dash(status.lag(*id)),
-            status.state(*id),
+            one.database.clone(),
+            size(one.bytes),
+            ids(&from),
+            ids(&to),
+            ids(&leader),
         ]
     });
-    let databases = status.databases().map(|name| {
-        let leader = status.leader.and(status.leader_of(name));
+    let moves = table(["DATABASE", "SIZE", "FROM", "TO", "NEW LEADER"], moves);
+    let moves = match (listed.len(), led.len()) {
+        (_, 0) => moves,
+        (0, count) => format!("{count} databases get another leader."),
+        (_, count) => format!("{moves}\n{count} more get another leader."),
+    };
+    let cost = received
+        .values()
+        .max()
+        .map_or("Nothing is copied.".to_owned(), |most| {
+            let seconds = most.div_ceil(status.settings.copy_bytes_per_second.max(1));
+            let rounded = if seconds > 120 {
+                seconds.next_multiple_of(60)
+            } else {
+                seconds
+            };
+            format!(
+                "Up to {} are copied, which takes about {} at the copy rate.",
+                size(received.values().sum()),
+                time(rounded)
+            )
+        });
+    format!("{moves}\n\n{loads}\n\n{cost}")
+}
+
+pub(super) fn databases(status: &Status) -> String {
+    let rows = status.placements.iter().map(|(name, one)| {
+        let leader = status
+            .leader
+            .and(status.leader_of(name))
+            .filter(|_| status.has_quorum(name));
         let replica = leader
-            .map(|(_, replica)| replica)
-            .or(status.replica(status.node, name));
+            .or(status.newest_of(name))
+            .map(|(_, replica)| replica);
+        let stuck = match status.newest_of(name) {
+            None => Some("no node with a replica answers"),
+            _ if !status.has_quorum(name) => Some("no quorum"),
+            _ if one.unmet.is_some() => Some("too few nodes for its wish"),
+            _ => (!status.is_placed(name)).then_some("waiting for a missing node"),
+        };
         [
-            name.to_owned(),
-            or_dash(leader.map(|(id, _)| format!("{id:016x}"))),
+            name.clone(),
+            or_dash(leader.map(|(id, _)| ids([&id]))),
             or_dash(replica.map(|replica| replica.voters.len())),
             or_dash(replica.map(|replica| replica.applied)),
             or_dash(leader.and_then(|(_, replica)| replica.lag.values().max())),
-            or_dash(status.step(name)),
+            or_dash(status.bytes(name).map(size)),
+            if one.goal.nodes.len() == status.nodes.len() {
+                "all".to_owned()
+            } else {
+                ids(&one.goal.nodes)
+            },
+            list(one.wish.to_string().split(' ').map(str::to_owned), ","),
+            or_dash(status.step(name).as_deref().or(stuck)),
+        ]
+    });
+    table(
+        [
+            "DATABASE", "LEADER", "VOTERS", "ENTRIES", "LAG", "SIZE", "NODES", "WISH", "STEP",
+        ],
+        rows,
+    )
+}
+
+pub(super) fn status(status: &Status) -> String {
+    let nodes = status.nodes.iter().map(|(id, node)| {
+        let (version, load) = (
+            Some(&node.version).filter(|version| !version.is_empty()),
+            node.load(),
+        );
+        [
+            ids([id]),
+            node.address.clone(),
+            or_dash(version),
+            or_dash(status.lag(*id)),
+            size(load.bytes),
+            load.replicas.to_string(),
+            labels(&node.labels),
+            status.state(*id),
         ]
     });
     let mut parts = vec![
         format!("Mode {}, epoch {}.", status.mode, status.epoch),
-        table(["NODE", "ADDRESS", "VERSION", "LAG", "STATE"], nodes),
         table(
-            ["DATABASE", "LEADER", "VOTERS", "ENTRIES", "LAG", "STEP"],
-            databases,
+            [
+                "NODE",
+                "ADDRESS",
+                "VERSION",
+                "LAG",
+                "SIZE",
+                "DATABASES",
+                "LABELS",
+                "STATE",
+            ],
+            nodes,
         ),
+        databases(status),
     ];
     if status.voters.len() == 2 && !status.is_changing {
         parts.push("Two nodes vote, so writes need both: add a third one, or choose `cluster mode leader --force`.".to_owned());
@@ -70,15 +245,14 @@ pub(super) fn status(status: &Status) -> String {
 
 /// What a forced failover to the node that was asked may lose.
 pub(super) fn loss(status: &Status) -> String {
-    let last = |node, database| {
-        status
-            .replica(node, database)
-            .map_or(0, |replica| replica.last)
-    };
+    let sources = status
+        .databases()
+        .filter_map(|name| Some((name, status.source_of(name)?)))
+        .collect::<BTreeMap<_, _>>();
     let mut notes = Vec::new();
     let rows = status.nodes.iter().filter(|(id, _)| **id != status.node).map(|(id, node)| {
         let ahead = node.replicas.iter().filter_map(|(name, replica)| {
-            let more = replica.last.saturating_sub(last(status.node, name));
+            let more = replica.last.saturating_sub(status.replica(*sources.get(name.as_str())?, name)?.last);
             (more > 0).then(|| format!("{more} of {name}"))
         });
         let ahead = ahead.collect::<Vec<_>>().join(", ");
@@ -94,19 +268,42 @@ pub(super) fn loss(status: &Status) -> String {
         [format!("{id:016x}"), node.address.clone(), heard, ahead]
     });
     let others = table(
-        ["NODE", "ADDRESS", "HEARD", "ENTRIES THAT THIS NODE LACKS"],
+        ["NODE", "ADDRESS", "HEARD", "ENTRIES THAT WILL BE LOST"],
         rows,
     );
-    let empty = status
-        .databases()
-        .filter(|name| last(status.node, name) == 0);
-    notes.extend(
-        empty.map(|name| format!("This node has NO COPY of database `{name}`: it will be empty.")),
-    );
+    for (name, source) in sources
+        .iter()
+        .filter(|(_, source)| status.leader.is_some() || **source != status.node)
+    {
+        notes.push(format!(
+            "Database `{name}` has no quorum, and will go on from node {source:016x}."
+        ));
+    }
+    notes.extend(unreachable(status));
     notes.push(
-        "Writes that this node lacks will be lost, also acknowledged ones. A node that has some keeps them in its folder _lost.\n\
+        "Writes that the new leader lacks will be lost, also acknowledged ones. A node that has some keeps them in its folder _lost.\n\
          If the old leader is only cut off, clients that reach no other node can write there until it hears of this. That is lost too."
             .to_owned(),
     );
     format!("{others}\n\n{}\n", notes.join("\n"))
+}
+
+fn unreachable(status: &Status) -> impl Iterator<Item = String> {
+    let names = status
+        .databases()
+        .filter(|name| status.newest_of(name).is_none());
+    names.map(|name| format!("No node that answers has database `{name}`. It stays unavailable until one is back, or you delete it."))
+}
+
+pub(super) fn after_failover(status: &Status) -> String {
+    let leader = if status.leader == Some(status.node) {
+        "This node leads"
+    } else {
+        "The cluster goes on"
+    };
+    let done = format!(
+        "{leader}, in epoch {}. The others follow when they are back; `cluster remove` those that are lost.",
+        status.epoch
+    );
+    list([done].into_iter().chain(unreachable(status)), "\n")
 }

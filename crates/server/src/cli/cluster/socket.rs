@@ -10,18 +10,17 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::UnixStream;
-use tokio::sync::SetOnce;
 use tokio::task::JoinSet;
 
 use super::{addresses, refuse};
 use crate::Error;
-use crate::cluster::{Mode, Node, NodeError, NodeId};
+use crate::cluster::{Labels, Mode, Node, NodeError, NodeId, Place, Plan, Settings, Wish};
 use crate::listen::bind_socket;
 
 /// The socket in the folder of a storage.
 const SOCKET: &str = "_cluster";
 
-/// What the process is asked. The first two are answered with a status, the others with a text to print.
+/// What the process is asked. It answers with what the method of its node returns, or with a text to print.
 #[derive(Serialize, Deserialize)]
 pub(super) enum Asked {
     Status,
@@ -32,6 +31,12 @@ pub(super) enum Asked {
     Promote(NodeId),
     TakeOver,
     Mode(Mode),
+    CancelRemoval(NodeId),
+    Place(String, Wish),
+    Label(NodeId, Labels),
+    Configure(Settings),
+    PlanBalance,
+    Apply(Plan),
 }
 
 async fn write(stream: &mut UnixStream, value: &impl Serialize) -> io::Result<()> {
@@ -65,7 +70,7 @@ pub(super) async fn ask<A: DeserializeOwned>(folder: &Path, asked: &Asked) -> Re
 pub(crate) struct Listening(OnceLock<JoinSet<()>>);
 
 impl Listening {
-    pub fn begin(&self, storage: &AsyncStorage, node: &Arc<SetOnce<Node>>) {
+    pub fn begin(&self, storage: &AsyncStorage, node: &Arc<Place>) {
         self.0.get_or_init(|| {
             let (storage, node, mut task) = (storage.clone(), Arc::clone(node), JoinSet::new());
             task.spawn(async move {
@@ -78,12 +83,12 @@ impl Listening {
     }
 }
 
-async fn listen(storage: &AsyncStorage, node: &Arc<SetOnce<Node>>) -> io::Result<()> {
+async fn listen(storage: &AsyncStorage, node: &Arc<Place>) -> io::Result<()> {
     let listener = bind_socket(&storage.path().join(SOCKET), 0o600).await?;
     let mut commands = JoinSet::new();
     loop {
         let (mut stream, _) = listener.accept().await?;
-        let (storage, is_node, node) = (storage.clone(), node.initialized(), Arc::clone(node));
+        let (storage, is_node, node) = (storage.clone(), node.node.initialized(), Arc::clone(node));
         commands.spawn(async move {
             let answer = answer(read(&mut stream).await?, &storage, &node).await;
             write(&mut stream, &answer.map_err(|error| error.to_string())).await
@@ -95,14 +100,11 @@ async fn listen(storage: &AsyncStorage, node: &Arc<SetOnce<Node>>) -> io::Result
     }
 }
 
-async fn answer(
-    asked: Asked,
-    storage: &AsyncStorage,
-    place: &SetOnce<Node>,
-) -> Result<Value, NodeError> {
+async fn answer(asked: Asked, storage: &AsyncStorage, place: &Place) -> Result<Value, NodeError> {
     let refused = |text: &str| NodeError::Refused(text.to_owned());
     let node = || {
         place
+            .node
             .get()
             .ok_or_else(|| refused("this server is no cluster yet: `cluster init` makes it one"))
     };
@@ -114,7 +116,7 @@ async fn answer(
             ));
         }
         Asked::CheckTakeOver(_) => return Ok(json!(node()?.check_take_over().await?)),
-        Asked::Init(Some(address)) if place.initialized() => {
+        Asked::Init(Some(address)) if place.node.initialized() => {
             node()?.set_host(addresses::host(&address)).await?;
             founded(&node()?.address())
         }
@@ -124,7 +126,7 @@ async fn answer(
                 .into_iter()
                 .next()
                 .ok_or_else(addresses::none_free)?;
-            let _ = place.set(Node::found(storage.as_blocking(), &address).await?);
+            place.fill(Node::found(storage.as_blocking(), &address).await?);
             founded(&address)
         }
         Asked::Add => {
@@ -133,20 +135,24 @@ async fn answer(
                 "On the other machine, with a new folder:\n\n  cluster join {address} {token}\n  serve"
             )
         }
-        Asked::Remove(other) => {
-            node()?.remove(other).await?;
-            format!("Node {other:016x} is removed. Its data stays in its folder.")
+        Asked::Remove(other) => return node()?.begin_removal(other).await.map(Value::from),
+        Asked::CancelRemoval(other) => return node()?.cancel_removal(other).await.map(Value::from),
+        Asked::Place(database, wish) => {
+            return node()?.place(&database, wish).await.map(Value::from);
         }
+        Asked::Label(other, labels) => {
+            return node()?.set_labels(other, labels).await.map(Value::from);
+        }
+        Asked::Configure(settings) => return node()?.configure(settings).await.map(Value::from),
+        Asked::Apply(plan) => return node()?.apply(plan).await.map(Value::from),
+        Asked::PlanBalance => return Ok(json!(node()?.plan_balance().await?)),
         Asked::Promote(other) => {
             node()?.promote(other).await?;
             format!("Node {other:016x} leads.")
         }
         Asked::TakeOver => {
             node()?.take_over().await?;
-            let epoch = node()?.last_status().epoch;
-            format!(
-                "This node leads, in epoch {epoch}. The others follow it when they are back; `cluster remove` those that are lost."
-            )
+            super::report::after_failover(&node()?.status().await?)
         }
         Asked::Mode(mode) => {
             node()?.set_mode(mode).await?;

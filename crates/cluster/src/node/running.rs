@@ -1,0 +1,75 @@
+//! A group that runs on this node.
+
+use std::io;
+use std::sync::Mutex;
+use std::time::{Duration, Instant};
+
+use bonsaidb_store::EntryId;
+use tokio::time::sleep;
+
+use super::reads::Barrier;
+use crate::epoch::EpochId;
+use crate::group::Group;
+use crate::mesh::{Purpose, Stream};
+use crate::{NodeId, lock};
+
+pub(super) struct Running {
+    pub id: u64,
+    pub database: String,
+    pub epoch: EpochId,
+    /// Earlier entries are of another generation, or of a former time of this node in the group.
+    pub floor: EntryId,
+    pub group: Group,
+    pub started: Instant,
+    /// Whether the replica was empty then.
+    pub is_new: bool,
+    pub barrier: Barrier,
+    /// Turns for the reads of other nodes.
+    pub forwarded_reads: tokio::sync::Semaphore,
+    /// Why the last copy could not be written.
+    pub copy_error: Mutex<Option<String>>,
+}
+
+/// For how long a node waits before it takes another copy, when it could not write the last one.
+const COPY_AGAIN: Duration = Duration::from_secs(15);
+
+impl Running {
+    /// Takes in a copy from the leader.
+    pub async fn receive(&self, stream: Stream) -> io::Result<()> {
+        if lock(&self.copy_error).is_some() {
+            sleep(COPY_AGAIN).await;
+        }
+        let received = self.group.answer(Purpose::Copy(self.id), stream).await;
+        let cause = received
+            .as_ref()
+            .err()
+            .and_then(|error| error.get_ref()?.downcast_ref());
+        *lock(&self.copy_error) = match cause {
+            None | Some(bonsaidb_store::Error::CopyUnderWay { .. }) => None,
+            Some(error) => {
+                let error = if error.is_disk_full() {
+                    "the disk is full".to_owned()
+                } else {
+                    error.to_string()
+                };
+                tracing::error!(
+                    db.namespace = self.database,
+                    error,
+                    "a copy of the database cannot be written"
+                );
+                Some(error)
+            }
+        };
+        received
+    }
+
+    /// Whether this node has the database as of some moment since it became a member.
+    pub fn has_copy(&self, node: NodeId) -> bool {
+        self.group.progress().0 >= self.floor && self.group.is_member(node)
+    }
+
+    /// Whether a new replica still lacks what was written while it was copied.
+    pub fn is_arriving(&self) -> bool {
+        self.is_new && self.barrier.passed().is_none()
+    }
+}

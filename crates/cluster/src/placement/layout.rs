@@ -1,0 +1,155 @@
+//! All that a cluster has decided about its nodes and databases, and what follows from it for each group.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use super::{Labels, Nodes, Replicas, Settings, Wish};
+use crate::epoch::Fork;
+use crate::member::VOTERS_MAX;
+use crate::{Mode, NodeId};
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Layout {
+    /// The mode of the cluster. Without one, it has a quorum from three nodes on.
+    pub mode: Option<Mode>,
+    pub settings: Settings,
+    pub nodes: BTreeMap<NodeId, NodeRecord>,
+    /// By the ids of their groups. `_admin` is not among them.
+    pub databases: BTreeMap<u64, Listing>,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct NodeRecord {
+    pub labels: Labels,
+    /// Whether it is removed as soon as it is in no group.
+    pub is_leaving: bool,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Listing {
+    pub name: String,
+    pub placement: Placement,
+}
+
+/// The nodes that were chosen for a database. By default, its group follows that of `_admin`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Placement {
+    pub wish: Wish,
+    /// `None` for all.
+    pub nodes: Option<Nodes>,
+    pub leader: Option<NodeId>,
+    /// Dead nodes among more than can vote. They are the last to do so.
+    pub dead: Nodes,
+    pub failover: Option<Failover>,
+}
+
+/// The last forced failover of one database: its group begins anew from the log of one node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Failover {
+    pub first_term: u64,
+    pub source: NodeId,
+    pub fork: Fork,
+}
+
+/// The group of `_admin`, as it is now.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct AdminGroup {
+    pub nodes: Nodes,
+    pub voters: Nodes,
+    pub leader: Option<NodeId>,
+}
+
+/// The nodes that a database has when no step is left.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Goal {
+    /// Those with a replica.
+    pub nodes: Nodes,
+    /// Those of them that vote.
+    pub voters: Nodes,
+    /// The voter that leads while it runs.
+    pub leader: Option<NodeId>,
+}
+
+impl Placement {
+    pub fn includes(&self, node: NodeId) -> bool {
+        self.nodes
+            .as_ref()
+            .is_none_or(|nodes| nodes.contains(&node))
+    }
+
+    /// Whether the voters are those of `_admin`.
+    pub fn has_admins_voters(&self) -> bool {
+        self.nodes.is_none() && self.wish.mode.is_none()
+    }
+}
+
+impl Layout {
+    pub fn is_leaving(&self, node: NodeId) -> bool {
+        self.nodes
+            .get(&node)
+            .is_some_and(|record| record.is_leaving)
+    }
+
+    pub fn labels(&self, node: NodeId) -> &Labels {
+        static NONE: Labels = Labels::new();
+        self.nodes.get(&node).map_or(&NONE, |record| &record.labels)
+    }
+
+    /// How many replicas a database is to have.
+    pub fn replicas(&self, name: &str, wish: &Wish) -> Replicas {
+        match wish.replicas {
+            _ if !wish.nodes.is_empty() => Replicas::Count(wish.nodes.len()),
+            Some(replicas) => replicas,
+            // Every server needs its own databases.
+            None if name.starts_with('_') => Replicas::All,
+            None => self.settings.replicas,
+        }
+    }
+
+    pub fn goal(&self, placement: &Placement, admin: &AdminGroup) -> Goal {
+        let nodes = match &placement.nodes {
+            Some(nodes) => nodes & &admin.nodes,
+            None => admin
+                .nodes
+                .iter()
+                .copied()
+                .filter(|node| !self.is_leaving(*node))
+                .collect(),
+        };
+        let preferred = |among: &Nodes| {
+            [placement.leader, admin.leader]
+                .into_iter()
+                .flatten()
+                .find(|node| among.contains(node))
+        };
+        if placement.has_admins_voters() {
+            let voters = &admin.voters & &nodes;
+            return Goal {
+                leader: preferred(&voters),
+                nodes,
+                voters,
+            };
+        }
+        let count = match (placement.wish.mode.or(self.mode), nodes.len()) {
+            (Some(Mode::Leader), _) | (None, ..3) => 1,
+            // Four are as safe as three, and then any of them may lead.
+            (_, count) => count.min(VOTERS_MAX),
+        };
+        let leader = preferred(&nodes).or(nodes.first().copied());
+        let others = nodes
+            .difference(&placement.dead)
+            .chain(nodes.intersection(&placement.dead))
+            .copied()
+            .filter(|node| Some(*node) != leader);
+        let voters = leader.into_iter().chain(others).take(count).collect();
+        Goal {
+            nodes,
+            voters,
+            leader,
+        }
+    }
+}

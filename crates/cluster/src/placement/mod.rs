@@ -1,0 +1,30 @@
+//! Which nodes have which database. All of it is pure: nodes store the decisions and carry them out.
+//!
+//! ```text
+//! wish        what an operator or a program asks for: three replicas in a region
+//! placement   the nodes that were chosen for it; stored in `_admin`
+//! goal        the members, voters and leader that follow from that
+//! step        what the leader of the group does next to get there
+//! ```
+
+mod balance;
+mod layout;
+mod planner;
+mod requests;
+#[cfg(test)]
+mod scale;
+mod settings;
+mod step;
+#[cfg(test)]
+mod tests;
+mod wish;
+
+pub use self::balance::{Load, Move, Plan};
+pub use self::layout::Goal;
+pub(crate) use self::layout::{AdminGroup, Failover, Layout, Listing, NodeRecord, Placement};
+pub(crate) use self::planner::{Health, Planner};
+pub use self::settings::{Hours, Settings};
+pub(crate) use self::step::{Actual, Step};
+pub use self::wish::{Labels, Replicas, SelectNodes, Wish};
+
+pub(crate) type Nodes = std::collections::BTreeSet<crate::NodeId>;

@@ -1,0 +1,278 @@
+//! Chooses nodes for wishes. It moves as little as it can: a replica stays where it is for as long as it may.
+
+use std::collections::BTreeMap;
+
+use super::{AdminGroup, Layout, Listing, Load, Nodes, Placement, Replicas, Wish};
+use crate::NodeId;
+use crate::member::VOTERS_MAX;
+
+/// What a replica counts for at least, so that empty databases are spread as well.
+const REPLICA_BYTES_MIN: u64 = 1 << 20;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Health {
+    Up,
+    Missing,
+    /// Missing for so long that it is replaced.
+    Dead,
+}
+
+/// Why a node may get a replica, the best reason first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Claim {
+    Named,
+    HasIt,
+    Fits,
+    /// It should give it up, and no other node can take it.
+    HasItStill,
+    FitsWhenBack,
+}
+
+/// A layout that is being changed.
+pub(crate) struct Planner {
+    pub layout: Layout,
+    pub admin: AdminGroup,
+    pub(super) health: BTreeMap<NodeId, Health>,
+    /// The size of each database that has a quorum. Others cannot move.
+    pub(super) bytes: BTreeMap<u64, u64>,
+    pub(super) loads: BTreeMap<NodeId, Load>,
+    /// What the placements were that have changed.
+    pub(super) former: BTreeMap<u64, Placement>,
+}
+
+impl Planner {
+    pub fn new(
+        layout: Layout,
+        admin: AdminGroup,
+        health: impl Fn(NodeId) -> Health,
+        bytes: BTreeMap<u64, u64>,
+    ) -> Self {
+        let mut planner = Self {
+            health: admin
+                .nodes
+                .iter()
+                .map(|node| (*node, health(*node)))
+                .collect(),
+            loads: admin
+                .nodes
+                .iter()
+                .map(|node| (*node, Load::default()))
+                .collect(),
+            former: BTreeMap::new(),
+            layout,
+            admin,
+            bytes,
+        };
+        for id in planner.ids() {
+            planner.count(id, u64::saturating_add);
+        }
+        planner
+    }
+
+    pub fn ids(&self) -> Vec<u64> {
+        self.layout.databases.keys().copied().collect()
+    }
+
+    /// The placement of a database of the layout.
+    pub fn placement(&self, id: u64) -> &Placement {
+        &self.layout.databases[&id].placement
+    }
+
+    pub fn changes(&self) -> impl Iterator<Item = (u64, &Placement)> {
+        let changed = self
+            .former
+            .iter()
+            .filter(|(id, former)| self.placement(**id) != *former);
+        changed.map(|(id, _)| (*id, self.placement(*id)))
+    }
+
+    pub fn change(&mut self, id: u64, change: impl FnOnce(&mut Placement)) {
+        self.count(id, u64::saturating_sub);
+        if let Some(Listing { placement, .. }) = self.layout.databases.get_mut(&id) {
+            self.former.entry(id).or_insert_with(|| placement.clone());
+            change(placement);
+        }
+        self.count(id, u64::saturating_add);
+    }
+
+    fn count(&mut self, id: u64, combine: fn(u64, u64) -> u64) {
+        let (goal, bytes) = (
+            self.layout.goal(self.placement(id), &self.admin),
+            self.weight(id),
+        );
+        for node in goal.nodes {
+            let load = self.loads.entry(node).or_default();
+            load.bytes = combine(load.bytes, bytes);
+            load.replicas = combine(load.replicas, 1);
+            load.leaders = combine(load.leaders, (goal.leader == Some(node)).into());
+        }
+    }
+
+    pub(super) fn weight(&self, id: u64) -> u64 {
+        self.bytes
+            .get(&id)
+            .copied()
+            .unwrap_or(0)
+            .max(REPLICA_BYTES_MIN)
+    }
+
+    /// Whether a node may have a database with this wish.
+    pub fn fits(&self, node: NodeId, wish: &Wish) -> bool {
+        self.admin.nodes.contains(&node)
+            && !self.layout.is_leaving(node)
+            && wish.allows(self.layout.labels(node))
+    }
+
+    /// Gives other nodes to each database whose wish is not met, as far as there are any.
+    pub fn repair(&mut self) {
+        for id in self.bytes.keys().copied().collect::<Vec<_>>() {
+            self.place(id);
+        }
+    }
+
+    pub fn place(&mut self, id: u64) {
+        let Listing { name, placement } = &self.layout.databases[&id];
+        let chosen = self.choose(name, placement);
+        if chosen != *placement {
+            self.change(id, |placement| *placement = chosen);
+        }
+    }
+
+    /// The next call prefers other nodes, however full they are: shards are made to be apart.
+    pub fn choose_for_new(&mut self, name: &str, wish: Wish) -> Placement {
+        let placement = self.choose(
+            name,
+            &Placement {
+                wish,
+                nodes: Some(Nodes::new()),
+                ..Placement::default()
+            },
+        );
+        for (node, load) in self
+            .loads
+            .iter_mut()
+            .filter(|(node, _)| placement.includes(**node))
+        {
+            load.bytes = load.bytes.saturating_add(1 << 50);
+            load.leaders += u64::from(placement.leader == Some(*node));
+        }
+        placement
+    }
+
+    fn choose(&self, name: &str, present: &Placement) -> Placement {
+        let (wish, mut chosen) = (&present.wish, present.clone());
+        chosen.nodes = match self.layout.replicas(name, wish) {
+            Replicas::All if wish.labels.is_empty() => None,
+            Replicas::All => Some(
+                self.admin
+                    .nodes
+                    .iter()
+                    .copied()
+                    .filter(|node| self.fits(*node, wish))
+                    .collect(),
+            ),
+            Replicas::Count(count) => Some(self.choose_nodes(present, count)),
+        };
+        if chosen.nodes.as_ref().is_some_and(Nodes::is_empty) {
+            return present.clone();
+        }
+        chosen.dead.clear();
+        let nodes = chosen.nodes.as_ref().unwrap_or(&self.admin.nodes);
+        if nodes.len() > VOTERS_MAX && !chosen.has_admins_voters() {
+            chosen.dead.extend(
+                nodes
+                    .iter()
+                    .filter(|node| self.health[node] == Health::Dead),
+            );
+        }
+        let may_lead = |node: &NodeId| {
+            !chosen.dead.contains(node)
+                && chosen.includes(*node)
+                && self.health.contains_key(node)
+                && !self.layout.is_leaving(*node)
+        };
+        let mut leader = present
+            .leader
+            .into_iter()
+            .chain(wish.nodes.first().copied())
+            .find(may_lead);
+        if leader.is_none() && !chosen.has_admins_voters() {
+            let nodes = self.admin.nodes.iter().copied().filter(may_lead);
+            leader = nodes.min_by_key(|node| {
+                (
+                    self.health[node],
+                    !present.includes(*node),
+                    self.loads[node].leaders,
+                )
+            });
+        }
+        Placement { leader, ..chosen }
+    }
+
+    fn choose_nodes(&self, present: &Placement, count: usize) -> Nodes {
+        let best = if present.wish.nodes.is_empty() {
+            Claim::HasIt
+        } else {
+            Claim::Named
+        };
+        if let Some(nodes) = &present.nodes
+            && nodes.len() == count
+            && nodes
+                .iter()
+                .all(|node| self.claim(*node, present) == Some(best))
+        {
+            return nodes.clone();
+        }
+        let claims = self
+            .admin
+            .nodes
+            .iter()
+            .filter_map(|node| Some((self.claim(*node, present)?, self.health[node], *node)));
+        let (claims, mut chosen) = (claims.collect::<Vec<_>>(), Nodes::new());
+        for _ in 0..count.min(claims.len()) {
+            let free = claims.iter().filter(|(.., node)| !chosen.contains(node));
+            let next = free.min_by_key(|(claim, health, node)| {
+                (
+                    *claim,
+                    *health,
+                    self.neighbours(*node, &chosen),
+                    self.loads[node].bytes,
+                )
+            });
+            chosen.extend(next.map(|(.., node)| *node));
+        }
+        chosen
+    }
+
+    fn claim(&self, node: NodeId, present: &Placement) -> Option<Claim> {
+        let (has_it, fits) = (present.includes(node), self.fits(node, &present.wish));
+        let health = *self.health.get(&node)?;
+        let is_named = present.wish.nodes.contains(&node);
+        match (fits && health != Health::Dead, has_it) {
+            (true, _)
+                if is_named && (has_it || health == Health::Up || present.leader.is_none()) =>
+            {
+                Some(Claim::Named)
+            }
+            (true, true) => Some(Claim::HasIt),
+            (true, false) if health == Health::Up => Some(Claim::Fits),
+            (_, true) if !self.layout.is_leaving(node) => Some(Claim::HasItStill),
+            _ => fits.then_some(Claim::FitsWhenBack),
+        }
+    }
+
+    /// How many of `others` fail together with a node.
+    pub(super) fn neighbours(&self, node: NodeId, others: &Nodes) -> usize {
+        let zone = |node| {
+            self.layout
+                .labels(node)
+                .get(&self.layout.settings.spread_by)
+        };
+        zone(node).map_or(0, |own| {
+            others
+                .iter()
+                .filter(|other| zone(**other) == Some(own))
+                .count()
+        })
+    }
+}

@@ -1,0 +1,166 @@
+//! What an operator asks of the planner. A refusal says why.
+
+use super::{Health, Labels, Move, Nodes, Planner, Replicas, Wish};
+use crate::{Mode, NodeId};
+
+impl Planner {
+    pub fn set_wish(&mut self, id: u64, wish: Wish) -> Result<(), String> {
+        self.check(&self.layout.databases[&id].name, &wish)?;
+        let present = self.placement(id);
+        if let Some(node) = wish
+            .nodes
+            .iter()
+            .find(|node| !self.is_up(**node) && !present.includes(**node))
+        {
+            return Err(format!("node {node:016x} is missing: see `cluster status`"));
+        }
+        let leader = wish
+            .nodes
+            .first()
+            .copied()
+            .or(self.layout.goal(present, &self.admin).leader);
+        self.change(id, |placement| {
+            (placement.wish, placement.leader) = (wish, leader);
+        });
+        self.place(id);
+        if self.placement(id).has_admins_voters() {
+            self.change(id, |placement| placement.leader = None);
+        }
+        Ok(())
+    }
+
+    pub fn set_labels(&mut self, node: NodeId, labels: Labels) -> Result<(), String> {
+        self.layout.nodes.entry(node).or_default().labels = labels;
+        for id in self.ids() {
+            let count = |planner: &Self| planner.placement(id).nodes.as_ref().map_or(0, Nodes::len);
+            let before = count(self);
+            self.place(id);
+            if (1..before.min(3)).contains(&count(self)) {
+                let name = &self.layout.databases[&id].name;
+                return Err(format!(
+                    "database `{name}` would lose a replica: label another node first, or `cluster place` it elsewhere"
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    /// A node that runs leaves only if others can take all its replicas.
+    pub fn set_leaving(&mut self, node: NodeId, is_leaving: bool) -> Result<(), String> {
+        self.layout.nodes.entry(node).or_default().is_leaving = is_leaving;
+        for id in self.ids() {
+            if !is_leaving || !self.placement(id).includes(node) {
+                continue;
+            }
+            let count = |planner: &Self| {
+                planner
+                    .placement(id)
+                    .nodes
+                    .iter()
+                    .flatten()
+                    .filter(|other| **other != node)
+                    .count()
+            };
+            let others = count(self);
+            self.place(id);
+            let (name, placement) = (&self.layout.databases[&id].name, self.placement(id));
+            if !self.bytes.contains_key(&id) {
+                return Err(format!(
+                    "database `{name}` has no quorum: bring its nodes back, force a failover, or delete it"
+                ));
+            }
+            let is_counted = self.layout.replicas(name, &placement.wish) != Replicas::All
+                && self.health[&node] == Health::Up;
+            if placement.nodes.is_some() && count(self) <= if is_counted { others } else { 0 } {
+                return Err(format!(
+                    "no other node can take its replica of database `{name}`: add one, or ask for fewer replicas"
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    pub fn prefer_leader(&mut self, node: NodeId) {
+        for id in self.ids() {
+            if self.placement(id).includes(node) {
+                self.change(id, |placement| {
+                    placement.leader = (!placement.has_admins_voters()).then_some(node);
+                });
+            }
+        }
+    }
+
+    pub fn begin_move(&mut self, id: u64, one: Move) -> Result<(), String> {
+        let placement = self.placement(id);
+        let nodes = self.layout.goal(placement, &self.admin).nodes;
+        // It may be sent again after a change of the leader.
+        let is_current = nodes == one.from.nodes || nodes == one.to.nodes;
+        if !is_current
+            || !(&one.to.nodes - &nodes)
+                .iter()
+                .all(|node| self.fits(*node, &placement.wish))
+        {
+            return Err(format!(
+                "the plan for database `{}` is out of date: make another one",
+                one.database
+            ));
+        }
+        self.change(id, |placement| {
+            placement.nodes = placement.nodes.as_ref().map(|_| one.to.nodes);
+            placement.leader = one.to.leader;
+        });
+        Ok(())
+    }
+
+    /// Says why the nodes cannot meet a wish.
+    pub fn check(&self, name: &str, wish: &Wish) -> Result<(), String> {
+        let labels = Wish {
+            labels: wish.labels.clone(),
+            ..Wish::default()
+        };
+        let such = if wish.labels.is_empty() {
+            String::new()
+        } else {
+            format!(" with {labels}")
+        };
+        if let Some(node) = wish.nodes.iter().find(|node| {
+            self.admin.nodes.contains(node) && !wish.allows(self.layout.labels(**node))
+        }) {
+            return Err(format!(
+                "database `{name}` is for nodes{such}, and {node:016x} is none: `cluster place` changes that"
+            ));
+        }
+        if let Some(node) = wish.nodes.iter().find(|node| !self.fits(**node, wish)) {
+            return Err(format!(
+                "there is no node {node:016x}, or it is leaving: `cluster status` lists them"
+            ));
+        }
+        let fitting = self
+            .admin
+            .nodes
+            .iter()
+            .filter(|node| self.fits(**node, wish))
+            .count();
+        let count = match self.layout.replicas(name, wish) {
+            Replicas::Count(count) if wish.replicas.is_some() || !wish.labels.is_empty() => count,
+            Replicas::Count(count) => count.min(fitting),
+            Replicas::All => fitting,
+        };
+        Err(match count {
+            _ if fitting == 0 => format!(
+                "there is no node{such} for database `{name}`: `cluster label` gives labels"
+            ),
+            _ if wish.nodes.iter().copied().collect::<Nodes>().len() < wish.nodes.len() => {
+                "a node is named twice".to_owned()
+            }
+            0 => format!("database `{name}` needs one replica at least"),
+            _ if count > fitting => format!(
+                "database `{name}` cannot have {count} replicas: the number of nodes{such} is {fitting}"
+            ),
+            1 | 2 if wish.mode == Some(Mode::Quorum) => {
+                format!("a quorum takes three replicas, and database `{name}` would have {count}")
+            }
+            _ => return Ok(()),
+        })
+    }
+}

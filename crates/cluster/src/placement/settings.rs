@@ -1,0 +1,124 @@
+//! What an operator chooses for the whole cluster.
+
+use std::fmt;
+use std::str::FromStr;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::Replicas;
+use crate::Error;
+
+const DAY_MINUTES: u64 = 24 * 60;
+
+/// How a cluster places and moves its databases.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+#[serde(default)]
+pub struct Settings {
+    /// How many nodes have a database whose [wish](crate::Wish) does not say, and whose name does not begin with `_`. Defaults to all.
+    pub replicas: Replicas,
+    /// The label of nodes that fail together. The replicas of a database get different values of it, where there are enough. Defaults to `zone`.
+    pub spread_by: String,
+    /// When the cluster balances itself. Defaults to never.
+    pub maintenance: Option<Hours>,
+    /// After this time, other nodes take over the replicas and the vote of a missing one. Defaults to 15 minutes.
+    pub replace_after: Option<Duration>,
+    /// How fast each node sends copies of databases, and receives them. Defaults to 50 MB a second; the least is 1 MB.
+    pub copy_bytes_per_second: u64,
+}
+
+impl Default for Settings {
+    fn default() -> Self {
+        Self {
+            replicas: Replicas::All,
+            spread_by: "zone".to_owned(),
+            maintenance: None,
+            replace_after: Some(Duration::from_secs(15 * 60)),
+            copy_bytes_per_second: 50_000_000,
+        }
+    }
+}
+
+/// A part of each day, in UTC. It is written as `22:00-04:30`; the whole day is `00:00-24:00`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Hours {
+    from_minute: u64,
+    to_minute: u64,
+}
+
+impl Hours {
+    pub(crate) fn contain(self, unix_seconds: u64) -> bool {
+        let minute = unix_seconds / 60 % DAY_MINUTES;
+        if self.from_minute < self.to_minute {
+            (self.from_minute..self.to_minute).contains(&minute)
+        } else {
+            !(self.to_minute..self.from_minute).contains(&minute)
+        }
+    }
+}
+
+impl FromStr for Hours {
+    type Err = Error;
+
+    fn from_str(text: &str) -> Result<Self, Error> {
+        let minute = |time: &str| {
+            let (hour, minute) = time.split_once(':')?;
+            let (hour, minute) = (hour.parse::<u8>().ok()?, minute.parse::<u8>().ok()?);
+            Some(u64::from(hour) * 60 + u64::from(minute))
+                .filter(|sum| minute < 60 && *sum <= DAY_MINUTES)
+        };
+        match text
+            .split_once('-')
+            .map(|(from, to)| (minute(from), minute(to)))
+        {
+            Some((Some(from_minute @ ..DAY_MINUTES), Some(to_minute)))
+                if from_minute != to_minute =>
+            {
+                Ok(Self {
+                    from_minute,
+                    to_minute,
+                })
+            }
+            _ => Err(Error::Refused(
+                "write two times of the day in UTC, as in 22:00-04:30".to_owned(),
+            )),
+        }
+    }
+}
+
+impl fmt::Display for Hours {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (from, to) = (self.from_minute, self.to_minute);
+        write!(
+            f,
+            "{:02}:{:02}-{:02}:{:02}",
+            from / 60,
+            from % 60,
+            to / 60,
+            to % 60
+        )
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn hours_may_span_midnight() {
+        let within = |text: &str| {
+            let hours = text.parse::<Hours>().unwrap();
+            assert_eq!(hours.to_string(), text);
+            (0..24)
+                .filter(|hour| hours.contain((48 + hour) * 3_600))
+                .collect::<Vec<_>>()
+        };
+        assert_eq!(within("02:00-04:00"), [2, 3]);
+        assert_eq!(within("22:30-01:01"), [0, 1, 23]);
+        assert_eq!(within("00:00-24:00").len(), 24);
+        for wrong in ["", "2-4", "02:00-02:00", "02:60-04:00", "01:00-24:01"] {
+            wrong.parse::<Hours>().unwrap_err();
+        }
+    }
+}

@@ -1,0 +1,161 @@
+//! The next step of a group towards its goal. It depends on nothing but the group, so any leader goes on after a crash.
+//!
+//! Invariants:
+//! 1. A replica is removed only when all nodes of the goal have theirs, so a move never leaves fewer than before.
+//! 2. A node gets a vote or the lead only when it has caught up, and most of the new voters have.
+//! 3. A leader keeps its vote until it has handed over.
+
+use super::{Goal, Nodes};
+use crate::NodeId;
+
+/// A group, as its leader sees it.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Actual {
+    pub leader: NodeId,
+    pub nodes: Nodes,
+    pub voters: Nodes,
+    /// The nodes that run, and can write.
+    pub up: Nodes,
+    /// Those that have caught up.
+    pub ready: Nodes,
+    /// Those without a replica that counts: they have none yet, or the operator has given them up.
+    pub empty: Nodes,
+    /// Whether a change of members is half done.
+    pub is_changing: bool,
+}
+
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Step {
+    /// These nodes begin to get a replica, without a vote.
+    Add(Nodes),
+    SetVoters(Nodes),
+    HandOver(NodeId),
+    Remove(Nodes),
+    /// The change that is half done.
+    Finish,
+}
+
+impl Actual {
+    /// Returns `None` at the goal, and while a node has to be waited for.
+    pub fn step(&self, goal: &Goal) -> Option<Step> {
+        if self.is_changing {
+            return Some(Step::Finish);
+        }
+        let added = &(&goal.nodes - &self.nodes) & &self.up;
+        if !added.is_empty() {
+            return Some(Step::Add(added));
+        }
+        let is_complete = !goal.voters.is_empty()
+            && self.voters == goal.voters
+            && goal.nodes.is_subset(&(&self.ready | &self.voters));
+        let mut removed = &(&self.nodes - &goal.nodes) - &self.voters;
+        removed.retain(|node| is_complete || self.empty.contains(node));
+        if !removed.is_empty() {
+            return Some(Step::Remove(removed));
+        }
+        let has_quorum = 2 * (&goal.voters & &self.ready).len() > goal.voters.len();
+        let voters = &goal.voters | &Nodes::from([self.leader]);
+        if voters != self.voters {
+            let is_safe = has_quorum && (&voters - &self.voters).is_subset(&self.ready);
+            return is_safe.then_some(Step::SetVoters(voters));
+        }
+        let mut leaders = goal.leader.iter().chain([&self.leader]).chain(&goal.voters);
+        let next = *leaders.find(|node| goal.voters.contains(node) && self.ready.contains(node))?;
+        (next != self.leader).then_some(Step::HandOver(next))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    /// A group, and the nodes that have a whole replica.
+    type State = (Actual, Nodes);
+
+    fn stepped((actual, whole): &State, goal: &Goal) -> Option<State> {
+        let (mut next, mut whole) = (actual.clone(), whole.clone());
+        next.ready = &whole & &next.up;
+        next.empty = &(&next.nodes - &whole) & &next.up;
+        match next.step(goal)? {
+            Step::Finish => next.is_changing = false,
+            Step::Add(nodes) => next.nodes.extend(nodes),
+            Step::SetVoters(voters) => next.voters = voters,
+            Step::HandOver(node) => next.leader = node,
+            Step::Remove(nodes) => (next.nodes, whole) = (&next.nodes - &nodes, &whole - &nodes),
+        }
+        (next.ready, next.empty) = Default::default();
+        Some((next, whole))
+    }
+
+    /// Every order of steps, finished copies, crashes, elections and changes of mind, for three replicas on six nodes.
+    #[test]
+    fn no_history_has_fewer_whole_replicas_and_each_can_reach_its_goal() {
+        let all = (1..=6).collect::<Nodes>();
+        let goals = [
+            ([1, 2, 3], 3),
+            ([4, 2, 3], 3),
+            ([4, 5, 6], 3),
+            ([5, 1, 4], 1),
+            ([5, 2, 6], 1),
+        ]
+        .map(|(nodes, voters)| Goal {
+            nodes: nodes.into(),
+            voters: nodes.into_iter().take(voters).collect(),
+            leader: Some(nodes[0]),
+        });
+        let nodes = goals[0].nodes.clone();
+        let first = Actual {
+            leader: 1,
+            nodes: nodes.clone(),
+            voters: nodes.clone(),
+            up: all.clone(),
+            ready: Nodes::new(),
+            empty: Nodes::new(),
+            is_changing: true,
+        };
+        let (mut open, mut seen) = (vec![(first, nodes)], BTreeSet::new());
+        while let Some(state) = open.pop() {
+            if !seen.insert(state.clone()) {
+                continue;
+            }
+            let (actual, whole) = &state;
+            assert!(whole.len() >= 3, "1: {state:?}");
+            assert!(actual.voters.is_subset(whole), "2: {state:?}");
+            assert!(actual.voters.contains(&actual.leader), "3: {state:?}");
+            open.extend(goals.iter().filter_map(|goal| stepped(&state, goal)));
+            for &node in &actual.nodes {
+                let (mut next, one) = (actual.clone(), Nodes::from([node]));
+                open.push((next.clone(), whole | &one));
+                if node != actual.leader {
+                    open.push((
+                        Actual {
+                            up: &all - &one,
+                            ..actual.clone()
+                        },
+                        whole.clone(),
+                    ));
+                }
+                if actual.voters.contains(&node) {
+                    (next.leader, next.up) = (node, all.clone());
+                    open.push((next, whole.clone()));
+                }
+            }
+        }
+        assert!(seen.len() > 1_000);
+        for (actual, _) in seen.iter().filter(|(actual, _)| actual.up == all) {
+            for goal in &goals {
+                let next = |now: &Actual| Some(stepped(&(now.clone(), now.nodes.clone()), goal)?.0);
+                let end = std::iter::successors(Some(actual.clone()), next)
+                    .take(8)
+                    .last()
+                    .unwrap();
+                assert_eq!(
+                    (&end.nodes, &end.voters, Some(end.leader)),
+                    (&goal.nodes, &goal.voters, goal.leader)
+                );
+            }
+        }
+    }
+}

@@ -1,0 +1,67 @@
+//! When a group was last used, and whether it sleeps: then it sends no heartbeats and begins no elections.
+//!
+//! Sleep stops timers and nothing else. A group that sleeps answers every message, so the safety of Raft does not depend on it.
+
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use tokio::sync::Notify;
+use tokio::time::{Instant, timeout};
+
+use crate::lock;
+
+/// When a group that sleeps tries a node again that it has not reached.
+const PROBE: Duration = Duration::from_secs(60);
+
+/// A group begins asleep.
+#[derive(Default)]
+pub(crate) struct Activity {
+    /// `None` while it sleeps.
+    used_at: Mutex<Option<Instant>>,
+    woken: Notify,
+    /// Whether a leader holds back its heartbeats.
+    is_muted: AtomicBool,
+}
+
+impl Activity {
+    /// Takes note of a use. Returns whether that has woken the group.
+    pub fn note(&self) -> bool {
+        let was_asleep = lock(&self.used_at).replace(Instant::now()).is_none();
+        if was_asleep {
+            self.woken.notify_waiters();
+        }
+        was_asleep
+    }
+
+    pub fn is_asleep(&self) -> bool {
+        lock(&self.used_at).is_none()
+    }
+
+    /// Has the group sleep if it was idle for so long. Returns whether it does.
+    pub fn sleep_after(&self, idle: Duration) -> bool {
+        let mut used_at = lock(&self.used_at);
+        used_at.take_if(|at| at.elapsed() >= idle);
+        used_at.is_none()
+    }
+
+    pub async fn awake(&self) {
+        let woken = self.woken.notified();
+        if self.is_asleep() {
+            woken.await;
+        }
+    }
+
+    /// Waits after a message has failed. Otherwise a thousand idle groups would keep calling a dead node.
+    pub(super) async fn back_off(&self) {
+        let _ = timeout(PROBE, self.awake()).await;
+    }
+
+    pub fn set_muted(&self, is_muted: bool) {
+        self.is_muted.store(is_muted, Ordering::Relaxed);
+    }
+
+    pub(super) fn is_muted(&self) -> bool {
+        self.is_muted.load(Ordering::Relaxed)
+    }
+}

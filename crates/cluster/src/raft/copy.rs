@@ -1,0 +1,227 @@
+//! Sending and receiving the copy of a database, on a stream of its own.
+//!
+//! ```text
+//! sender                          receiver
+//! Begin                       ->
+//!                             <-  digests of rows from earlier attempts  } as long as
+//! the parts that differ, end  ->                                         } it has any
+//!                             <-  no digests
+//! all further parts, end      ->
+//!                             <-  its vote, when the copy is installed
+//! ```
+
+use std::io;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, Weak};
+
+use aws_lc_rs::digest::{SHA256, digest};
+use bonsaidb_store::{CopiedState, EntryId, LogIndex, ReceivedCopy, Sequence};
+use openraft::async_runtime::WatchReceiver;
+use openraft::raft::AppendEntriesRequest;
+use serde::{Deserialize, Serialize};
+use tokio::sync::Notify;
+
+use super::chunks::Chunks;
+use super::log::StoredVote;
+use super::machine::Copied;
+use super::message::{id_at, place};
+use super::transport::Messages;
+use super::{
+    Current, Raft, Throttle, Types, Vote, blocking, encode_members, entry_id, stored_members,
+};
+use crate::lock;
+use crate::mesh::{decode, encode};
+
+type Snapshot = openraft::alias::SnapshotOf<Types, Copied>;
+type Meta = openraft::alias::SnapshotMetaOf<Types>;
+
+/// What the throttle counts for one message of digests. Rows that are only read and hashed count a quarter.
+const COMPARISON_BYTES: usize = ReceivedCopy::COMPARED_BYTES / 4;
+
+/// The copies that one group sends and receives on this node.
+pub(crate) struct Copies {
+    current: Current,
+    throttle: Arc<Throttle>,
+    /// Ends a transfer when another one begins: its sender may be gone.
+    superseded: Notify,
+    /// The transfer that is being received owns it.
+    progress: Mutex<Weak<Progress>>,
+}
+
+struct Progress {
+    done_bytes: AtomicU64,
+    estimated_bytes: u64,
+}
+
+/// What is said before the parts of a copy.
+#[derive(Serialize, Deserialize)]
+struct Begin {
+    leader: StoredVote,
+    last: (u64, u64),
+    sequence: u64,
+    is_encrypted: bool,
+    /// Who is in the group, and the entry that says so.
+    members: ((u64, u64), Vec<u8>),
+    estimated_bytes: u64,
+}
+
+impl Copies {
+    pub fn new(current: Current, throttle: Arc<Throttle>) -> Self {
+        Self {
+            current,
+            throttle,
+            superseded: Notify::new(),
+            progress: Mutex::default(),
+        }
+    }
+
+    /// The bytes that are done and their estimated total, while a copy is received.
+    pub fn received(&self) -> Option<(u64, u64)> {
+        let progress = lock(&self.progress).upgrade()?;
+        let done = progress.done_bytes.load(Ordering::Relaxed);
+        Some((done, progress.estimated_bytes.max(done)))
+    }
+
+    /// Sends a copy. Returns the vote of the other node when it has taken it in.
+    pub(super) async fn send(
+        &self,
+        vote: Vote,
+        snapshot: Snapshot,
+        stream: &mut dyn Messages,
+    ) -> io::Result<Vote> {
+        let Copied::Read(mut copy) = snapshot.snapshot else {
+            return Err(io::Error::other("a copy that cannot be read"));
+        };
+        let (members, replica) = (&snapshot.meta.last_membership, self.current.get());
+        let begin = Begin {
+            leader: (&vote).into(),
+            last: place(snapshot.meta.last_log_id.as_ref()),
+            sequence: copy.state().sequence.as_u64(),
+            is_encrypted: copy.state().is_encrypted,
+            members: (
+                place(members.log_id().as_ref()),
+                encode_members(members.membership())?,
+            ),
+            estimated_bytes: blocking(move || Ok(replica.bytes())).await?,
+        };
+        let bucket = &self.throttle.sending;
+        let mut stream = Chunks { stream, bucket };
+        stream.write(&encode(&begin)?).await?;
+        loop {
+            let digests = stream.read().await?;
+            copy.compare(&digests, hash)
+                .ok_or(io::ErrorKind::InvalidData)?;
+            loop {
+                let part;
+                (part, copy) = blocking(move || Ok((copy.next_part()?, copy))).await?;
+                let Some(part) = part else { break };
+                stream.write(&part).await?;
+            }
+            stream.write(&[]).await?;
+            if digests.is_empty() {
+                break;
+            }
+            bucket.take(COMPARISON_BYTES).await;
+        }
+        // It may be the last holder of memtables, which take a while to free.
+        blocking(move || {
+            drop(copy);
+            Ok(())
+        })
+        .await?;
+        Ok(decode::<StoredVote>(&stream.read().await?)?.into())
+    }
+
+    /// Takes in a copy that another node sends.
+    pub async fn receive(&self, raft: &Raft, mut stream: impl Messages) -> io::Result<()> {
+        let mut stream = Chunks {
+            stream: &mut stream,
+            bucket: &self.throttle.receiving,
+        };
+        let begin = decode::<Begin>(&stream.read().await?)?;
+        if begin.leader.term < raft.server_metrics().borrow_watched().vote.leader_id.term {
+            return Err(io::Error::other("a copy from a former leader"));
+        }
+        self.superseded.notify_waiters();
+        let superseded = self.superseded.notified();
+        let state = CopiedState {
+            last: entry_id(id_at(begin.last).as_ref()),
+            sequence: Sequence::from(begin.sequence),
+            is_encrypted: begin.is_encrypted,
+        };
+        let current = self.current.clone();
+        let copy = blocking(move || current.receive(state)).await?;
+        let progress = Arc::new(Progress {
+            done_bytes: AtomicU64::new(0),
+            estimated_bytes: begin.estimated_bytes,
+        });
+        *lock(&self.progress) = Arc::downgrade(&progress);
+        let copy = tokio::select! {
+            biased;
+            () = superseded => return Err(io::ErrorKind::Interrupted.into()),
+            copy = fill(copy, &mut stream, &progress.done_bytes) => copy?,
+        };
+        let vote = install(raft, begin, copy).await?;
+        stream.write(&encode(&StoredVote::from(&vote))?).await
+    }
+}
+
+/// Receives all parts.
+async fn fill(
+    mut copy: ReceivedCopy,
+    stream: &mut Chunks<'_>,
+    done_bytes: &AtomicU64,
+) -> io::Result<ReceivedCopy> {
+    loop {
+        let digests;
+        (copy, digests) = blocking(move || copy.next_digests(hash)).await?;
+        stream.write(&digests).await?;
+        loop {
+            done_bytes.store(copy.done_bytes(), Ordering::Relaxed);
+            let part = stream.read().await?;
+            if part.is_empty() {
+                break;
+            }
+            copy = blocking(move || copy.write(part)).await?;
+        }
+        if digests.is_empty() {
+            return Ok(copy);
+        }
+        stream.bucket.take(COMPARISON_BYTES).await;
+    }
+}
+
+/// Hands a whole copy to the library, and returns the vote of this node.
+async fn install(raft: &Raft, begin: Begin, copy: ReceivedCopy) -> io::Result<Vote> {
+    let last = id_at(begin.last);
+    let ((term, index), members) = begin.members;
+    let index = LogIndex::from(index);
+    let members = Some((EntryId { term, index }, members));
+    let snapshot = Snapshot {
+        meta: Meta {
+            last_log_id: last,
+            last_membership: stored_members(members)?,
+        },
+        snapshot: Copied::Received(Box::new(copy)),
+    };
+    // The library's progress would go backwards with a copy that ends before the entries of this node. If the node has the last entry of
+    // the copy, this commits it, and the library ignores the copy.
+    let commit = AppendEntriesRequest {
+        vote: begin.leader.into(),
+        prev_log_id: last,
+        entries: Vec::new(),
+        leader_commit: last,
+    };
+    raft.append_entries(commit)
+        .await
+        .map_err(io::Error::other)?;
+    let installed = raft.install_full_snapshot(begin.leader.into(), snapshot);
+    Ok(installed.await.map_err(io::Error::other)?.vote)
+}
+
+/// Clients choose the rows, so a weaker hash would let them make replicas differ.
+fn hash(block: &[u8]) -> [u8; 32] {
+    let mut hash = [0; 32];
+    hash.copy_from_slice(digest(&SHA256, block).as_ref());
+    hash
+}

@@ -1,0 +1,112 @@
+//! What a node has of each database, with versions. A greeting carries only what has changed, so idle databases cost no traffic.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use crate::ReplicaStatus;
+
+/// That of this node, or a copy of another one's.
+#[derive(Debug, Default)]
+pub(crate) struct Roster {
+    version: u64,
+    /// The last version that removed a database. An older copy is replaced as a whole.
+    removed_at: u64,
+    replicas: BTreeMap<String, (u64, ReplicaStatus)>,
+}
+
+/// What brings a copy from one version to another.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Changes {
+    from: u64,
+    to: u64,
+    replicas: BTreeMap<String, ReplicaStatus>,
+}
+
+impl Roster {
+    pub fn version(&self) -> u64 {
+        self.version
+    }
+
+    pub fn get(&self, database: &str) -> Option<&ReplicaStatus> {
+        Some(&self.replicas.get(database)?.1)
+    }
+
+    pub fn all(&self) -> BTreeMap<String, ReplicaStatus> {
+        self.since(0).replicas
+    }
+
+    pub fn set(&mut self, database: &str, status: ReplicaStatus) {
+        if self.get(database) != Some(&status) {
+            self.version += 1;
+            self.replicas
+                .insert(database.to_owned(), (self.version, status));
+        }
+    }
+
+    pub fn retain(&mut self, stays: impl Fn(&str) -> bool) {
+        let count = self.replicas.len();
+        self.replicas.retain(|name, _| stays(name));
+        if self.replicas.len() < count {
+            self.version += 1;
+            self.removed_at = self.version;
+        }
+    }
+
+    pub fn since(&self, version: u64) -> Changes {
+        let from = if version < self.removed_at {
+            0
+        } else {
+            version
+        };
+        let changed = self.replicas.iter().filter(|(_, (at, _))| *at > from);
+        Changes {
+            from,
+            to: self.version,
+            replicas: changed
+                .map(|(name, (_, status))| (name.clone(), status.clone()))
+                .collect(),
+        }
+    }
+
+    /// Changes that are late, or leave a gap, are ignored.
+    pub fn apply(&mut self, changes: Changes) {
+        if (changes.from..changes.to).contains(&self.version) {
+            if changes.from == 0 {
+                self.replicas.clear();
+            }
+            self.version = changes.to;
+            self.replicas.extend(
+                changes
+                    .replicas
+                    .into_iter()
+                    .map(|(name, status)| (name, (changes.to, status))),
+            );
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_copy_gets_only_what_has_changed_and_never_goes_back() {
+        let at = |applied| ReplicaStatus {
+            applied,
+            ..ReplicaStatus::default()
+        };
+        let (mut own, mut copy) = (Roster::default(), Roster::default());
+        own.set("a", at(1));
+        own.set("b", at(1));
+        let late = own.since(0);
+        copy.apply(own.since(0));
+        own.set("a", at(1));
+        own.set("b", at(2));
+        assert!(own.since(copy.version()).replicas.keys().eq(["b"]));
+        own.retain(|name| name != "a");
+        copy.apply(own.since(copy.version()));
+        copy.apply(late);
+        assert_eq!(copy.all(), [("b".to_owned(), at(2))].into());
+    }
+}

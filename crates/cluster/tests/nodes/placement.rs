@@ -1,0 +1,345 @@
+//! Databases that are on some of the nodes, and move.
+
+#![allow(clippy::many_single_char_names)] // those of machines
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bonsaidb_cluster::{Labels, Mode, NodeId, Replicas, SelectNodes, Settings, Wish};
+use bonsaidb_core::connection::{Connection, Range, Sort, StorageConnection};
+use bonsaidb_core::keyvalue::KeyValue;
+use bonsaidb_core::schema::{Collection, SerializedCollection};
+
+use crate::machines::{Machine, Note, cluster, note, run, until};
+
+impl Machine {
+    pub fn id(&self) -> NodeId {
+        self.node().id()
+    }
+
+    /// Whether any of a database is on its disk.
+    pub fn has(&self, database: &str) -> bool {
+        let store = self.storage.store();
+        let index = || {
+            store
+                .database(database)?
+                .snapshot()
+                .map(|snapshot| snapshot.index().as_u64())
+        };
+        store.database_exists(database).unwrap() && index().is_ok_and(|index| index > 0)
+    }
+
+    pub fn begin_move(&self, to: &[&Self]) {
+        run(self.node().place(
+            "notes",
+            Wish::default().with_nodes(to.iter().map(|machine| machine.id())),
+        ))
+        .unwrap();
+    }
+
+    pub fn move_notes(&self, to: &[&Self]) {
+        self.begin_move(to);
+        self.settle();
+        until(|| to.iter().all(|machine| machine.has("notes")));
+    }
+
+    pub fn configure(&self, change: impl FnOnce(&mut Settings)) {
+        let mut settings = self.status().settings;
+        change(&mut settings);
+        run(self.node().configure(settings)).unwrap();
+    }
+
+    fn fill_for_a_slow_copy(&self) {
+        self.notes()
+            .set_binary_key("large", &vec![7; 3 << 20])
+            .execute()
+            .unwrap();
+        self.push(0..5);
+        self.configure(|settings| settings.copy_bytes_per_second = 1_000_000);
+    }
+
+    fn create(&self, names: impl Iterator<Item = u64>) {
+        for name in names {
+            note(name)
+                .push_into(
+                    &self
+                        .storage
+                        .create_database::<Note>(&name.to_string(), false)
+                        .unwrap(),
+                )
+                .unwrap();
+        }
+    }
+
+    fn expect_created(&self, names: impl Iterator<Item = u64>) {
+        for name in names {
+            let notes = Note::all(&self.storage.database::<Note>(&name.to_string()).unwrap())
+                .query()
+                .unwrap();
+            assert_eq!(notes[0].contents.number, name);
+        }
+    }
+}
+
+#[test]
+fn a_database_moves_away_and_back_without_a_failed_request() {
+    let [a, b, c, d, e] = &cluster(Mode::Quorum);
+    let handle = b.notes();
+    let count = a.under_load(|| {
+        std::thread::scope(|scope| {
+            let moves = scope.spawn(|| {
+                c.move_notes(&[a, b, c]);
+                c.move_notes(&[e, d, c]);
+                until(|| !a.has("notes") && !b.has("notes"));
+                assert_eq!(a.status().leader_of("notes").unwrap().0, e.id());
+                c.move_notes(&[b, a, d]);
+            });
+            let mut seen = 0;
+            while !moves.is_finished() {
+                let now = Note::all(&handle).count().unwrap();
+                assert!(now >= std::mem::replace(&mut seen, now));
+            }
+        });
+    });
+    for machine in [a, b, c, d, e] {
+        machine.expect(0..count);
+    }
+}
+
+#[test]
+fn a_move_waits_for_its_target_and_goes_on_after_all_nodes_have_crashed() {
+    let mut machines = cluster::<4>(Mode::Quorum);
+    let [a, b, c, d] = &mut machines;
+    a.move_notes(&[a, b, c]);
+    a.fill_for_a_slow_copy();
+    a.begin_move(&[d, b, c]);
+    until(|| {
+        a.status()
+            .step("notes")
+            .is_some_and(|step| step.contains("of about"))
+    });
+    d.kill();
+    a.push([5]);
+    until(|| a.status().step("notes").is_none());
+    assert!(a.has("notes") && !a.status().is_placed("notes"));
+    machines[..3].iter_mut().for_each(Machine::kill);
+    for machine in &mut machines {
+        machine.start().unwrap();
+    }
+    machines[0].settle();
+    until(|| !machines[0].has("notes"));
+    machines[3].expect(0..6);
+}
+
+#[test]
+fn streams_and_followers_of_changes_outlast_a_move() {
+    let [a, b] = &cluster(Mode::Leader);
+    a.push(0..3);
+    b.expect(0..3);
+    let notes = b.notes();
+    let mut pages = notes
+        .list_in_pages(
+            Range::default(),
+            Sort::Ascending,
+            None,
+            &Note::collection_name(),
+        )
+        .unwrap();
+    let last = notes.last_transaction_id().unwrap().unwrap();
+    let follower = std::thread::spawn(move || {
+        while notes
+            .follow_transactions(last, None, true)
+            .unwrap()
+            .executed
+            .is_empty()
+        {}
+    });
+    a.begin_move(&[a]);
+    until(|| a.status().is_placed("notes"));
+    a.push([3]);
+    until(|| follower.is_finished());
+    follower.join().unwrap();
+    until(|| a.status().leader_of("notes").unwrap().1.is_asleep);
+    assert_eq!(pages.next(1 << 20).unwrap().len(), 3);
+    until(|| !b.has("notes"));
+    assert!(b.storage.databases_elsewhere().unwrap().contains("notes"));
+    let backup = tempfile::tempdir().unwrap();
+    b.storage.backup(&backup.path().to_owned()).unwrap();
+    let restored = Machine::new();
+    restored.storage.restore(&backup.path().to_owned()).unwrap();
+    restored
+        .storage
+        .database::<Note>("notes")
+        .expect_err("an empty database in its place");
+}
+
+#[test]
+fn a_program_keeps_databases_in_their_region() {
+    struct ByName;
+    impl SelectNodes for ByName {
+        fn select_nodes(&self, database: &str, _: &BTreeMap<NodeId, Labels>) -> Wish {
+            Wish::default().with_label("region", database)
+        }
+    }
+    let [a, b, c] = &cluster(Mode::Quorum);
+    run(a
+        .node()
+        .set_labels(c.id(), [("region".to_owned(), "1".to_owned())].into()))
+    .unwrap();
+    b.node().set_selector(Arc::new(ByName));
+    b.create(1..2);
+    a.expect_created(1..2);
+    assert_eq!(
+        [a, b, c].map(|machine| machine.has("1")),
+        [false, false, true]
+    );
+    let error = b.storage.create_database::<Note>("2", false).unwrap_err();
+    assert!(
+        error.to_string().contains("no node with region=2"),
+        "{error}"
+    );
+    let error = run(a.node().remove(c.id())).unwrap_err();
+    assert!(
+        error.to_string().contains("no other node can take"),
+        "{error}"
+    );
+    let deleted = a.storage.database::<Note>("1").unwrap();
+    b.storage.delete_database("1").unwrap();
+    b.create(1..2);
+    Note::all(&deleted).count().unwrap_err();
+}
+
+#[test]
+fn a_new_node_fills_up_and_a_removed_one_empties_first() {
+    let [a, b, c] = &cluster(Mode::Quorum);
+    a.configure(|settings| settings.replicas = Replicas::Count(3));
+    b.create(0..7);
+    let d = Machine::new().join(a);
+    d.settle();
+    let load = || d.status().nodes[&d.id()].load();
+    let plan = run(d.node().plan_balance()).unwrap();
+    assert_eq!(load().replicas, 0);
+    run(d.node().apply(plan.clone())).unwrap();
+    d.settle();
+    assert!(
+        load().replicas >= 5 && load().leaders == plan.after[&d.id()].leaders,
+        "{plan:?}"
+    );
+    run(d.node().promote(d.id())).unwrap();
+    run(d.node().remove(c.id())).unwrap();
+    assert_eq!((load().replicas, d.status().nodes.len()), (8, 3));
+    until(|| !c.has("0"));
+    d.expect_created(0..7);
+}
+
+#[test]
+fn maintenance_hours_even_out_leaders() {
+    let [a, _b, _c] = &cluster(Mode::Quorum);
+    a.create(0..5);
+    a.configure(|settings| settings.maintenance = "00:00-24:00".parse().ok());
+    until(|| {
+        a.status()
+            .nodes
+            .values()
+            .all(|node| node.load().leaders == 2)
+    });
+}
+
+#[test]
+fn a_dead_node_is_replaced_and_gives_up_its_replica_when_it_is_back() {
+    let [mut a, b, c, d] = cluster(Mode::Quorum);
+    a.move_notes(&[&a, &b, &c]);
+    run(a.node().place("notes", Wish::default().with_replicas(3))).unwrap();
+    a.configure(|settings| settings.replace_after = Some(Duration::from_secs(3)));
+    a.push(0..3);
+    a.kill();
+    let others = [b.id(), c.id(), d.id()].into();
+    until(|| d.status().voters == others && d.status().is_placed("notes") && d.has("notes"));
+    d.push([3]);
+    a.start().unwrap();
+    a.expect(0..4);
+    until(|| !a.has("notes"));
+}
+
+#[test]
+fn a_database_that_has_slept_through_the_loss_of_its_leader_takes_writes() {
+    let [a, mut b, c, d] = cluster(Mode::Quorum);
+    a.move_notes(&[&b, &c, &d]);
+    a.push([0]);
+    until(|| {
+        a.status()
+            .nodes
+            .values()
+            .filter_map(|node| node.replicas.get("notes"))
+            .all(|replica| replica.is_asleep)
+    });
+    b.kill();
+    a.push([1]);
+    b.start().unwrap();
+    a.settle();
+    assert_eq!(a.status().leader_of("notes").unwrap().0, b.id());
+    b.expect(0..2);
+}
+
+/// It was taken to be empty as soon as it did not answer.
+#[test]
+fn a_leaving_node_with_the_only_replica_stays_while_it_is_missing() {
+    let [a, mut b] = cluster(Mode::Leader);
+    a.move_notes(&[&b]);
+    a.fill_for_a_slow_copy();
+    let leaving = b.id();
+    run(a.node().begin_removal(leaving)).unwrap();
+    b.kill();
+    assert_eq!(a.status().left_on(leaving), 1);
+    b.start().unwrap();
+    a.settle();
+    assert_eq!(a.status().nodes.len(), 1);
+    a.expect(0..5);
+}
+
+#[test]
+fn shards_go_to_different_nodes_whose_backups_are_restored_together() {
+    use bonsaidb_local::{BackupSeries, RestoreOptions};
+
+    #[derive(Debug, serde::Serialize, serde::Deserialize, Collection)]
+    #[collection(name = "readings")]
+    struct Reading(u64);
+
+    let ([a, b], restored) = (&cluster(Mode::Leader), Machine::new());
+    for machine in [a, b, &restored] {
+        machine.storage.register_schema::<Reading>().unwrap();
+    }
+    a.configure(|settings| settings.replicas = Replicas::Count(1));
+    let readings = b
+        .storage
+        .create_sharded_database::<Reading>("readings", 4, false)
+        .unwrap();
+    for id in 0..20 {
+        Reading(id).insert_into(&id, &readings).unwrap();
+    }
+    a.settle();
+    let folder = tempfile::tempdir().unwrap();
+    let [first, second] = [a, b].map(|machine| {
+        let path = folder.path().join(machine.id().to_string());
+        BackupSeries::new(&machine.storage, path.clone())
+            .add()
+            .unwrap();
+        BackupSeries::new(&restored.storage, path)
+    });
+    let options = RestoreOptions::default();
+    assert!(
+        first
+            .restore_together(&[], &options)
+            .unwrap_err()
+            .to_string()
+            .contains("lacks part")
+    );
+    first.restore_together(&[second], &options).unwrap();
+    assert_eq!(
+        Reading::all(&restored.storage.database::<Reading>("readings").unwrap())
+            .count()
+            .unwrap(),
+        20
+    );
+}

@@ -1,0 +1,290 @@
+//! Commands that say where databases are.
+
+use std::path::Path;
+use std::time::Duration;
+
+use bonsaidb_local::replication::is_part_of;
+use clap::{Args, Subcommand};
+
+use super::socket::{Asked, ask};
+use super::{Waiting, parse_node, print, refuse, report, status};
+use crate::Error;
+use crate::cli::backups::parse_time;
+use crate::cluster::{Hours, Labels, NodeError, NodeId, Plan, Replicas, Status, Wish};
+
+/// With fewer replicas, the loss of one node stops a database.
+const SAFE_REPLICAS: usize = 3;
+
+/// Commands that say where databases are.
+#[derive(Subcommand, Debug)]
+#[allow(missing_docs)] // the help is that of the options
+pub enum PlacementCommand {
+    /// Say how many nodes have a database, and of what kind. The cluster chooses them
+    Place {
+        /// Its name
+        database: String,
+        /// How many nodes have it
+        #[arg(long, value_name = "NUMBER|all")]
+        replicas: Option<Replicas>,
+        /// Only nodes with this label; `NAME=` drops the condition
+        #[arg(long = "label", value_name = "NAME=VALUE", value_parser = parse_label)]
+        labels: Vec<(String, String)>,
+        /// Forget all that was said of it before
+        #[arg(long)]
+        reset: bool,
+        /// Go down to fewer than three replicas
+        #[arg(long)]
+        force: bool,
+        #[command(flatten)]
+        waiting: Waiting,
+    },
+    /// Move a database to these nodes, and keep it there until `place`
+    Move {
+        /// Its name
+        database: String,
+        /// All nodes that are to have it; the first one leads
+        #[arg(long, required = true, value_name = "NODE,NODE,...", value_delimiter = ',', value_parser = parse_node)]
+        to: Vec<NodeId>,
+        /// Go down to fewer than three replicas
+        #[arg(long)]
+        force: bool,
+        #[command(flatten)]
+        waiting: Waiting,
+    },
+    /// Say where a node is, for example `region=eu zone=eu-1`
+    Label {
+        /// Its id, as `status` shows it
+        #[arg(value_parser = parse_node)]
+        node: NodeId,
+        /// `NAME=` removes one
+        #[arg(required = true, value_name = "NAME=VALUE", value_parser = parse_label)]
+        labels: Vec<(String, String)>,
+    },
+    /// Print the moves that even out bytes and leaders
+    Balance {
+        /// Make them
+        #[arg(long)]
+        apply: bool,
+        #[command(flatten)]
+        waiting: Waiting,
+    },
+    /// Show or change how databases are placed and moved
+    Set(Set),
+}
+
+/// `None` for `never`.
+type OrNever<T> = Option<T>;
+
+#[derive(Args, Debug)]
+pub struct Set {
+    /// How many nodes have each database, unless `place` says otherwise
+    #[arg(long, value_name = "NUMBER|all")]
+    replicas: Option<Replicas>,
+    /// The label of nodes that fail together
+    #[arg(long, value_name = "NAME")]
+    spread_by: Option<String>,
+    /// When the cluster balances itself, in UTC, as in 02:00-04:00
+    #[arg(long, value_name = "FROM-TO|never", value_parser = |text: &str| or_never(text, str::parse::<Hours>))]
+    maintenance: Option<OrNever<Hours>>,
+    /// When a missing node is replaced, as in 15m
+    #[arg(long, value_name = "TIME|never", value_parser = |text: &str| or_never(text, parse_time))]
+    replace_after: Option<OrNever<Duration>>,
+    /// How many megabytes of copies each node sends in a second, and receives
+    #[arg(long, value_name = "MB")]
+    copy_rate: Option<u32>,
+    /// Go down to fewer than three replicas
+    #[arg(long)]
+    force: bool,
+    #[command(flatten)]
+    waiting: Waiting,
+}
+
+fn or_never<T, E>(text: &str, parse: fn(&str) -> Result<T, E>) -> Result<OrNever<T>, E> {
+    (text != "never").then(|| parse(text)).transpose()
+}
+
+fn parse_label(text: &str) -> Result<(String, String), &'static str> {
+    let is_word = |text: &str| {
+        text.chars()
+            .all(|c| c.is_alphanumeric() || "-_./".contains(c))
+    };
+    let label = text
+        .split_once('=')
+        .filter(|(name, value)| !name.is_empty() && is_word(name) && is_word(value));
+    label
+        .map(|(name, value)| (name.to_owned(), value.to_owned()))
+        .ok_or("write one name and one value, as in region=eu")
+}
+
+fn change_labels(labels: &mut Labels, changes: &[(String, String)]) {
+    labels.extend(changes.iter().cloned());
+    labels.retain(|_, value| !value.is_empty());
+}
+
+impl PlacementCommand {
+    pub(super) async fn execute(self, folder: &Path) -> Result<(), Error> {
+        match self {
+            Self::Place {
+                database,
+                replicas,
+                labels,
+                reset,
+                force,
+                waiting,
+            } => {
+                let change = |wish: &mut Wish| {
+                    if reset {
+                        *wish = Wish::default();
+                    }
+                    let pinned = std::mem::take(&mut wish.nodes).len();
+                    wish.replicas = replicas
+                        .or((pinned > 0).then_some(Replicas::Count(pinned)))
+                        .or(wish.replicas);
+                    change_labels(&mut wish.labels, &labels);
+                };
+                change_wish(folder, &database, change, force, waiting).await
+            }
+            Self::Move {
+                database,
+                to,
+                force,
+                waiting,
+            } => {
+                change_wish(
+                    folder,
+                    &database,
+                    |wish| wish.nodes.clone_from(&to),
+                    force,
+                    waiting,
+                )
+                .await
+            }
+            Self::Label {
+                node,
+                labels: changes,
+            } => {
+                let mut labels = status(folder)
+                    .await?
+                    .nodes
+                    .remove(&node)
+                    .ok_or(NodeError::UnknownNode(node))?
+                    .labels;
+                change_labels(&mut labels, &changes);
+                ask::<()>(folder, &Asked::Label(node, labels.clone())).await?;
+                print(&format!(
+                    "Labels of node {node:016x}: {}",
+                    report::labels(&labels)
+                ))
+            }
+            Self::Balance { apply, waiting } => balance(folder, apply, waiting).await,
+            Self::Set(set) => set.execute(folder).await,
+        }
+    }
+}
+
+pub(super) async fn change_wish(
+    folder: &Path,
+    database: &str,
+    change: impl Fn(&mut Wish),
+    force: bool,
+    waiting: Waiting,
+) -> Result<(), Error> {
+    let status = status(folder).await?;
+    let Some(present) = status.placements.get(database) else {
+        return refuse(format!(
+            "there is no database `{database}`: `cluster status` lists them"
+        ));
+    };
+    let mut wish = present.wish.clone();
+    change(&mut wish);
+    check_replicas(replicas(&status, &wish), present.goal.nodes.len(), force)?;
+    let asked = Asked::Place(database.to_owned(), wish.clone());
+    let done = waiting
+        .carry_out(folder, asked, |name| is_part_of(name, database))
+        .await?;
+    done.map_or(Ok(()), |status| match status.placements.get(database) {
+        Some(now) if now.wish == wish => print(&report::databases(&status)),
+        Some(_) => refuse(format!(
+            "another command has placed database `{database}` meanwhile: see `cluster status`"
+        )),
+        None => refuse(format!("database `{database}` was deleted meanwhile")),
+    })
+}
+
+/// How many replicas a wish comes to.
+fn replicas(status: &Status, wish: &Wish) -> usize {
+    let fitting = status
+        .nodes
+        .values()
+        .filter(|node| wish.allows(&node.labels))
+        .count();
+    match (wish.replicas, status.settings.replicas) {
+        _ if !wish.nodes.is_empty() => wish.nodes.len(),
+        (Some(Replicas::Count(count)), _) | (None, Replicas::Count(count)) => count,
+        _ => fitting,
+    }
+}
+
+fn check_replicas(after: usize, before: usize, force: bool) -> Result<(), Error> {
+    if !force && (1..before.min(SAFE_REPLICAS)).contains(&after) {
+        return refuse(format!(
+            "that leaves {after} of {before} replicas, and deletes the others. It takes three to go on after the loss of a node: add `--force` if you mean it"
+        ));
+    }
+    Ok(())
+}
+
+async fn balance(folder: &Path, apply: bool, waiting: Waiting) -> Result<(), Error> {
+    let plan = ask::<Plan>(folder, &Asked::PlanBalance).await?;
+    print(&report::plan(&plan, &status(folder).await?))?;
+    if plan.moves.is_empty() {
+        return Ok(());
+    } else if !apply {
+        return print("Nothing was changed: `cluster balance --apply` does it.");
+    }
+    let moved = plan
+        .moves
+        .iter()
+        .map(|one| one.database.clone())
+        .collect::<std::collections::BTreeSet<_>>();
+    let done = waiting
+        .carry_out(folder, Asked::Apply(plan), |name| moved.contains(name))
+        .await?;
+    done.map_or(Ok(()), |_| print("Done."))
+}
+
+impl Set {
+    async fn execute(self, folder: &Path) -> Result<(), Error> {
+        let status = status(folder).await?;
+        if let Some(Replicas::Count(count)) = self.replicas {
+            check_replicas(count, replicas(&status, &Wish::default()), self.force)?;
+        }
+        if let Some(label) = &self.spread_by
+            && status
+                .nodes
+                .values()
+                .all(|node| !node.labels.contains_key(label))
+        {
+            return refuse(format!(
+                "no node has the label `{label}`: `cluster label` gives it"
+            ));
+        }
+        let mut settings = status.settings.clone();
+        settings.replicas = self.replicas.unwrap_or(settings.replicas);
+        settings.spread_by = self.spread_by.unwrap_or(settings.spread_by);
+        settings.maintenance = self.maintenance.unwrap_or(settings.maintenance);
+        settings.replace_after = self.replace_after.unwrap_or(settings.replace_after);
+        settings.copy_bytes_per_second = self
+            .copy_rate
+            .map_or(settings.copy_bytes_per_second, |rate| {
+                u64::from(rate) * 1_000_000
+            });
+        let asked = Asked::Configure(settings.clone());
+        if settings.replicas != status.settings.replicas {
+            self.waiting.carry_out(folder, asked, |_| true).await?;
+        } else if settings != status.settings {
+            ask::<()>(folder, &asked).await?;
+        }
+        print(&report::settings(&settings))
+    }
+}

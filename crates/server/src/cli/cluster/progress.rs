@@ -1,0 +1,87 @@
+//! Commands that move databases only store a decision. Then they watch the cluster carry it out.
+
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use clap::Args;
+use tokio::time::sleep;
+
+use super::socket::{Asked, ask};
+use super::{print, refuse, status};
+use crate::Error;
+use crate::cluster::Status;
+
+const LOOK: Duration = Duration::from_millis(250);
+const TELL: Duration = Duration::from_secs(2);
+/// After this time without progress, the command ends.
+const STUCK: Duration = Duration::from_secs(60);
+
+/// Whether a command waits until databases have moved.
+#[derive(Args, Clone, Copy, Debug, Default)]
+pub struct Waiting {
+    /// Do not wait for it. Databases move whether this command runs or not
+    #[arg(long)]
+    no_wait: bool,
+}
+
+impl Waiting {
+    /// Prints the progress of the databases that are meant, and returns the status at the end.
+    pub(super) async fn carry_out(
+        self,
+        folder: &Path,
+        asked: Asked,
+        is_meant: impl Fn(&str) -> bool,
+    ) -> Result<Option<Status>, Error> {
+        ask::<()>(folder, &asked).await?;
+        if self.no_wait {
+            return print("It has begun. `cluster status` shows how far it is.").map(|()| None);
+        }
+        let (mut last, mut changed, mut told) = (Vec::new(), Instant::now(), Instant::now());
+        loop {
+            let status = status(folder).await;
+            let mut status = status.or_else(|error| {
+                refuse(format!(
+                    "{error}. The change is stored, and the other nodes go on with it"
+                ))
+            })?;
+            let count = status.placements.len();
+            status.placements.retain(|name, _| is_meant(name));
+            if status.placements.len() < count {
+                status
+                    .nodes
+                    .values_mut()
+                    .for_each(|node| node.is_leaving = false);
+            }
+            let left = left(&status);
+            let Some(first) = left.first() else {
+                return Ok(Some(status));
+            };
+            if left != last {
+                changed = Instant::now();
+            } else if changed.elapsed() > STUCK {
+                return refuse(format!(
+                    "no progress for a minute ({first}). The cluster keeps trying: see `cluster status`"
+                ));
+            }
+            if changed > told && told.elapsed() > TELL {
+                told = Instant::now();
+                print(&if left.len() == 1 {
+                    first.clone()
+                } else {
+                    format!("{first}; {} more to do", left.len() - 1)
+                })?;
+            }
+            last = left;
+            sleep(LOOK).await;
+        }
+    }
+}
+
+fn left(status: &Status) -> Vec<String> {
+    let mut left = status.steps();
+    let waiting = status
+        .databases()
+        .filter(|name| !status.is_placed(name) && status.step(name).is_none());
+    left.extend(waiting.map(|name| format!("database `{name}`: waiting for a missing node")));
+    left
+}

@@ -1,0 +1,62 @@
+//! The file for a copy from another node.
+
+use std::sync::Arc;
+
+use super::{COPY_FILE, DATA_FILE, Files};
+use crate::encryption;
+use crate::engine::Engine;
+use crate::error::Error;
+use crate::folder::{Backing, IncrementalSync, OpenMode};
+
+/// Each page is used once, and a node receives many copies at a time.
+const CACHE_BYTES: usize = 4 << 20;
+
+impl Files {
+    /// Makes an empty one.
+    pub(crate) fn create_copy(&self, is_encrypted: bool) -> Result<Arc<Engine>, Error> {
+        self.remove_if_there(COPY_FILE)?;
+        let path = self.path(COPY_FILE);
+        let created = self.copy_file(OpenMode::Create).and_then(|file| {
+            self.io("sync", &self.database, self.folder.sync(&self.database))?;
+            self.engine_with_cache(self.begin(&path, file, is_encrypted)?, CACHE_BYTES)
+        });
+        created.inspect_err(|_| self.remove_copy())
+    }
+
+    /// Opens that of an earlier attempt, if it can be used.
+    pub(crate) fn open_copy(&self, is_encrypted: bool) -> Option<Arc<Engine>> {
+        let file = self.copy_file(OpenMode::Write).ok()?;
+        if encryption::is_encrypted(&*file).ok()? != is_encrypted {
+            return None;
+        }
+        let file = self.decrypted(&self.path(COPY_FILE), file).ok()?;
+        let engine = self.engine_with_cache(file, CACHE_BYTES).ok()?;
+        engine.rows().is_ok().then_some(engine)
+    }
+
+    fn copy_file(&self, mode: OpenMode) -> Result<Arc<dyn Backing>, Error> {
+        let path = self.path(COPY_FILE);
+        let file = self.io("open", &path, self.folder.open(&path, mode))?;
+        Ok(Arc::new(IncrementalSync::new(file)))
+    }
+
+    /// Whether there may be one.
+    pub(crate) fn has_copy(&self) -> bool {
+        self.exists(COPY_FILE).unwrap_or(true)
+    }
+
+    /// Has it need the current master key alone: keys may have been renewed since it was created.
+    pub(crate) fn renew_copy_key(&self) -> Result<(), Error> {
+        self.renew_keys_of(&[COPY_FILE])
+    }
+
+    /// Puts it, when it is closed, in the place of the file of the database.
+    pub(crate) fn adopt_copy(&self) -> Result<(), Error> {
+        self.rename(COPY_FILE, DATA_FILE)
+    }
+
+    /// Removes it. If that fails, it is found again when the database is opened.
+    pub(crate) fn remove_copy(&self) {
+        let _ = self.remove_if_there(COPY_FILE);
+    }
+}

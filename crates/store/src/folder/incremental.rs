@@ -1,0 +1,61 @@
+//! A file that is synced in small steps while it is written, so that a sync of the log on the same disk never waits behind much of it.
+
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use super::Backing;
+
+const SYNC_BYTES: usize = 512 << 10;
+
+#[derive(Debug)]
+pub(crate) struct IncrementalSync {
+    file: Arc<dyn Backing>,
+    unsynced_bytes: AtomicUsize,
+}
+
+impl IncrementalSync {
+    pub(crate) fn new(file: Arc<dyn Backing>) -> Self {
+        Self {
+            file,
+            unsynced_bytes: AtomicUsize::new(0),
+        }
+    }
+}
+
+impl Backing for IncrementalSync {
+    fn length(&self) -> io::Result<u64> {
+        self.file.length()
+    }
+
+    fn read(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
+        self.file.read(offset, buffer)
+    }
+
+    fn write(&self, mut offset: u64, bytes: &[u8]) -> io::Result<()> {
+        for piece in bytes.chunks(SYNC_BYTES) {
+            if self.unsynced_bytes.load(Ordering::Relaxed) >= SYNC_BYTES {
+                // A write that reports a full disk is repeated, which would hide a failed sync.
+                self.sync().map_err(io::Error::other)?;
+            }
+            self.file.write(offset, piece)?;
+            self.unsynced_bytes
+                .fetch_add(piece.len(), Ordering::Relaxed);
+            offset += piece.len() as u64;
+        }
+        Ok(())
+    }
+
+    fn resize(&self, length: u64) -> io::Result<()> {
+        self.file.resize(length)
+    }
+
+    fn sync(&self) -> io::Result<()> {
+        self.unsynced_bytes.store(0, Ordering::Relaxed);
+        self.file.sync()
+    }
+
+    fn is_encrypted(&self) -> bool {
+        self.file.is_encrypted()
+    }
+}

@@ -1,0 +1,280 @@
+//! The receiving side of a [copy](super::Copy). It is written to a file of its own, which takes the place of the one there is when it is
+//! whole; a crash leaves either.
+//!
+//! The file of an interrupted copy stays. It does not say which snapshots its rows are from: the next attempt compares all of them with
+//! the sender's.
+
+use std::ops::ControlFlow;
+use std::sync::Arc;
+
+use super::part::{BlockHash, Part, push_pair};
+use super::{CopiedState, Entries, EntryId, Replica};
+use crate::database::Inner;
+use crate::engine::Engine;
+use crate::error::Error;
+use crate::files::Files;
+use crate::ids::{Progress, Stream, TableId};
+use crate::load::{ENTRIES_KEY, NAME_KEY, progress_rows};
+use crate::pipeline::Stop;
+use crate::store::Store;
+use crate::sync::lock;
+use crate::writes::Effect;
+
+/// How many bytes of rows have one digest. One changed row has as many sent again.
+const BLOCK_BYTES: usize = 32 << 10;
+/// How many bytes of parts are committed together. Each commit also writes a map of all pages of the file.
+const COMMIT_BYTES: usize = 4 << 20;
+
+/// Whether a replica has the file of a copy.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Receiving {
+    Nothing,
+    UnderWay,
+    /// With the last entry that the replica had when it needed the copy.
+    Interrupted(EntryId),
+}
+
+/// A [copy](Replica::copy) that comes from another node, in a file beside that of the database. If it is dropped and not
+/// [installed](Store::install), the file stays for the next attempt, until the replica gets entries again.
+pub struct ReceivedCopy {
+    database: String,
+    state: CopiedState,
+    files: Files,
+    /// Those of the database that it replaces, and the last of them in the beginning.
+    entries: Arc<Entries>,
+    last_entry: EntryId,
+    /// None when it is closed.
+    fresh: Option<Arc<Engine>>,
+    /// Whether the file is of use to another attempt.
+    is_kept: bool,
+    /// The last key that has a digest, until all have one.
+    compared: Option<Vec<u8>>,
+    /// Parts that are not committed.
+    parts: Vec<Vec<u8>>,
+    parts_bytes: usize,
+    done_bytes: u64,
+}
+
+impl ReceivedCopy {
+    /// About how many bytes of rows one call of [`next_digests`](Self::next_digests) covers.
+    pub const COMPARED_BYTES: usize = 2 << 20;
+
+    /// Returns digests of the next rows that earlier attempts have left, for [`Copy::compare`](super::Copy::compare). They are empty when
+    /// there are no more.
+    ///
+    /// # Errors
+    ///
+    /// Those of reading. Nothing stays of the copy then.
+    pub fn next_digests(mut self, hash: BlockHash) -> Result<(Self, Vec<u8>), Error> {
+        let (mut digests, mut block, mut bytes) = (Vec::new(), Vec::new(), 0);
+        let (Some(fresh), Some(after)) = (&self.fresh, self.compared.take()) else {
+            return Ok((self, digests));
+        };
+        self.is_kept = false;
+        let mut last = Vec::new();
+        fresh.visit_after(&after, |row_key, value| {
+            push_pair(row_key, value, &mut block);
+            row_key.clone_into(&mut last);
+            if block.len() >= BLOCK_BYTES {
+                push_pair(row_key, &hash(&block), &mut digests);
+                bytes += block.len();
+                block.clear();
+            }
+            if bytes < Self::COMPARED_BYTES {
+                ControlFlow::Continue(())
+            } else {
+                ControlFlow::Break(())
+            }
+        })?;
+        if !block.is_empty() {
+            push_pair(&last, &hash(&block), &mut digests);
+        }
+        self.is_kept = true;
+        self.done_bytes += (bytes + block.len()) as u64;
+        self.compared = (!digests.is_empty()).then_some(last);
+        Ok((self, digests))
+    }
+
+    /// Writes the next part, in the place of all rows in its key range.
+    ///
+    /// # Errors
+    ///
+    /// Those of writing, and [`Error::Corrupted`] if it is no part of a copy. Nothing stays of the copy then.
+    pub fn write(mut self, part: Vec<u8>) -> Result<Self, Error> {
+        let is_first = !std::mem::take(&mut self.is_kept);
+        let fresh = self.fresh.as_ref().ok_or(Error::Closed)?;
+        let Some(is_last) = Part::decode(&part).map(|part| part.is_last()) else {
+            return Err(fresh.identity.corrupted("a part of the copy".to_owned()));
+        };
+        if self.compared.is_none() {
+            self.done_bytes += part.len() as u64;
+        }
+        // A short part may remove a whole block.
+        self.parts_bytes += part.len().max(BLOCK_BYTES);
+        self.parts.push(part);
+        // A file that is kept has at least one commit.
+        if is_first || is_last || self.parts_bytes >= COMMIT_BYTES {
+            let parts = self.parts.iter().filter_map(|part| Part::decode(part));
+            fresh.replace(parts.map(|part| (part.range(), part.rows())))?;
+            self.parts.clear();
+            self.parts_bytes = 0;
+        }
+        self.is_kept = true;
+        Ok(self)
+    }
+
+    /// How many bytes of rows were compared, or received behind those.
+    pub fn done_bytes(&self) -> u64 {
+        self.done_bytes
+    }
+}
+
+impl Drop for ReceivedCopy {
+    fn drop(&mut self) {
+        let mut left = Receiving::Nothing;
+        if self.fresh.take().is_some() {
+            let _ = self.files.close(false, false);
+            if self.is_kept && !self.entries.contains(self.state.last) {
+                left = Receiving::Interrupted(self.last_entry);
+            } else {
+                self.files.remove_copy();
+            }
+        }
+        *lock(&self.entries.receiving) = left;
+    }
+}
+
+impl std::fmt::Debug for ReceivedCopy {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("ReceivedCopy")
+            .field("database", &self.database)
+            .field("state", &self.state)
+            .finish_non_exhaustive()
+    }
+}
+
+impl Store {
+    /// Begins or resumes to receive a [copy](Replica::copy) from another node, beside a replicated database that is in use. The copy of a
+    /// state without entries is empty, and needs no parts.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`replica`](Self::replica) and of writing, and [`Error::CopyUnderWay`].
+    pub fn receive(&self, name: &str, state: CopiedState) -> Result<ReceivedCopy, Error> {
+        let Replica { inner, entries, .. } = self.replica(name)?;
+        let database = name.to_owned();
+        // All copies of a database have the same file name.
+        let before = std::mem::replace(&mut *lock(&entries.receiving), Receiving::UnderWay);
+        if before == Receiving::UnderWay {
+            return Err(Error::CopyUnderWay { database });
+        }
+        let mut received = ReceivedCopy {
+            database,
+            state,
+            files: self.shared.files(name),
+            last_entry: entries.last(),
+            entries,
+            fresh: None,
+            is_kept: false,
+            compared: None,
+            parts: Vec::new(),
+            parts_bytes: 0,
+            done_bytes: 0,
+        };
+        let is_encrypted = state.is_encrypted || inner.files.is_encrypted();
+        if state.last != EntryId::default()
+            && let Some(fresh) = received.files.open_copy(is_encrypted)
+        {
+            received.fresh = Some(fresh);
+            received.compared = Some(Vec::new());
+            received.is_kept = true;
+        } else {
+            received.fresh = Some(received.files.create_copy(is_encrypted)?);
+        }
+        Ok(received)
+    }
+
+    /// Puts a copy in the place of the database, whose entries end before the first that others have. What this node kept in tables of its
+    /// own is gone, and has to be made again. Handles that are open answer with [`Error::Closed`] afterwards: open the database again.
+    /// The copy must have all its parts, and nothing may be [saved](Entries::save) meanwhile.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`replica`](Self::replica) and of writing. The database is as before then, or has to be opened with the whole
+    /// store again.
+    pub fn install(&self, mut received: ReceivedCopy) -> Result<(), Error> {
+        let name = received.database.clone();
+        let inner = self.database(&name)?.inner();
+        let is_the_same = |entries: &&Arc<Entries>| Arc::ptr_eq(entries, &received.entries);
+        let Some(entries) = inner.entries.get().filter(is_the_same) else {
+            return Err(Error::DatabaseNotFound(name));
+        };
+        let slot = self.shared.slot(&name)?;
+        let mut slot = lock(&slot);
+        self.shared.check_open()?;
+        received.is_kept = false;
+        if let Some(fresh) = &received.fresh {
+            write_end(fresh, &name, received.state, &entries.saved())?;
+        }
+        received.files.close(false, true)?;
+        received.files.renew_copy_key()?;
+        received.fresh = None;
+        entries.end();
+        // Nothing of the old file is needed, so it does not matter if the disk has no room for closing it.
+        let _ = inner.close(Stop::Closed);
+        received.files.adopt_copy()?;
+        if let Some(log) = &self.shared.log {
+            log.forget(inner.stream);
+        }
+        entries.forget();
+        *slot = None;
+        Ok(())
+    }
+}
+
+impl Inner {
+    /// Looks for the file of an interrupted copy, when the database is opened.
+    pub(crate) fn find_interrupted_copy(&self) {
+        match self.entries.get() {
+            _ if self.read_only || !self.files.has_copy() => {}
+            Some(entries) => *lock(&entries.receiving) = Receiving::Interrupted(entries.last()),
+            None => self.files.remove_copy(),
+        }
+    }
+
+    /// Removes that file, unless it is needed by a replica that has `last_entry`: one that has got no entry since.
+    pub(crate) fn discard_interrupted_copy(&self, last_entry: Option<EntryId>) {
+        let Some(entries) = self.entries.get() else {
+            return;
+        };
+        let mut receiving = lock(&entries.receiving);
+        if let Receiving::Interrupted(then) = *receiving
+            && last_entry.is_none_or(|now| (now.term, now.index) > (then.term, then.index))
+        {
+            self.files.remove_copy();
+            *receiving = Receiving::Nothing;
+        }
+    }
+}
+
+/// Writes what a node says of its file, at last. `group` is what it must not forget of its group.
+fn write_end(
+    fresh: &Engine,
+    database: &str,
+    state: CopiedState,
+    group: &[u8],
+) -> Result<(), Error> {
+    let progress = Progress {
+        records: 0,
+        index: state.last.index,
+        sequence: state.sequence,
+    };
+    let mut writes = progress_rows(Stream::pick(), progress);
+    let mut put = |table, key: &[u8], value: Vec<u8>| {
+        writes.set(table, key.to_vec(), Effect::Put(value.into()));
+    };
+    put(TableId::META, NAME_KEY, database.as_bytes().to_vec());
+    let entries = Stream::pick().as_u64().to_be_bytes();
+    put(TableId::NODE_META, ENTRIES_KEY, [&entries, group].concat());
+    fresh.write([&writes]).map(drop)
+}

@@ -1,0 +1,193 @@
+//! Copies that are interrupted, and what a replica says of its size and its readers.
+
+use std::sync::Arc;
+
+use bonsaidb_store::{
+    CopiedState, EntryId, Error, Folder, LogIndex, OpenMode, ReceivedCopy, Replica, Scope, Step,
+    Store,
+};
+use bonsaidb_testkit::disk::{Faults, FaultyFolder, Random};
+
+use super::common::{open_with, small};
+use super::{Up, alone, append_empty, copy, own};
+
+const FILE: &str = "test/data.redb.copy";
+
+fn hash(bytes: &[u8]) -> [u8; 32] {
+    let mut hash = [0; 32];
+    hash[..16].copy_from_slice(&twox_hash::XxHash3_128::oneshot(bytes).to_le_bytes());
+    hash
+}
+
+/// Sends parts until there are no more, or `bytes_max` are sent. Returns how many were.
+pub fn transfer(
+    from: &Replica,
+    to: &Store,
+    bytes_max: usize,
+) -> Result<(ReceivedCopy, usize), Error> {
+    let mut copy = from.copy()?;
+    let (mut received, mut sent) = (to.receive("test", copy.state())?, 0);
+    loop {
+        let digests;
+        (received, digests) = received.next_digests(hash)?;
+        copy.compare(&digests, hash).unwrap();
+        while sent < bytes_max
+            && let Some(part) = copy.next_part()?
+        {
+            sent += part.len();
+            received = received.write(part)?;
+        }
+        if digests.is_empty() || sent >= bytes_max {
+            return Ok((received, sent));
+        }
+    }
+}
+
+pub fn assert_equal(first: &Up, second: &Up) {
+    let [first_parts, second_parts] = [first, second].map(|up| {
+        let mut copy = up.replica.copy().unwrap();
+        std::iter::from_fn(|| copy.next_part().unwrap()).collect::<Vec<_>>()
+    });
+    assert!(first_parts == second_parts, "the rows differ");
+    assert!(second.database.verify().unwrap().is_sound());
+}
+
+/// Gives keys a value of 10 kB, or deletes them.
+fn set(up: &Up, keys: impl Iterator<Item = u32>, byte: Option<u8>) {
+    let keys = keys.collect::<Vec<_>>();
+    let pending = up.database.submit(|plan| {
+        let table = plan.table("large", Scope::Replicated)?;
+        for key in keys.iter().map(|key| key.to_be_bytes().to_vec()) {
+            match byte {
+                Some(byte) => plan.put(table, key, vec![byte; 10_000]),
+                None => plan.delete(table, key),
+            }
+        }
+        Ok::<_, Error>(())
+    });
+    let pending = pending.unwrap();
+    let step = Step::Proposed(up.proposals.lock().unwrap().pop_front().unwrap());
+    let entries = up.replica.entries();
+    let index = LogIndex::from(entries.last().index.as_u64() + 1);
+    entries
+        .append([(EntryId { term: 1, index }, step)])
+        .unwrap();
+    entries.sync().unwrap();
+    up.replica.apply(index, &own).unwrap();
+    pending.wait().unwrap();
+}
+
+/// A leader whose keys are multiples of 100, all in a memtable.
+fn source(rows: u32) -> Up {
+    let options = small().memtable_bytes_max(64 << 20).manual_checkpoints();
+    let (store, _) = open_with(&Arc::new(FaultyFolder::new(1)), options).unwrap();
+    store.replicate("test", None).unwrap();
+    let up = Up::of(store);
+    up.replica
+        .apply(append_empty(up.replica.entries(), 1, 1), &own)
+        .unwrap();
+    assert!(up.replica.lead(1));
+    set(&up, (0..rows).map(|row| row * 100), Some(1));
+    up
+}
+
+/// A node that has lost power after receiving some bytes.
+fn interrupted(source: &Up, bytes: usize) -> (Arc<FaultyFolder>, Up) {
+    let folder = Arc::new(FaultyFolder::new(2));
+    let up = alone(&folder, 0);
+    let received = transfer(&source.replica, &up.store, bytes).unwrap();
+    folder.power_off();
+    drop((received, up));
+    let folder = Arc::new(folder.restart(3));
+    let up = Up::open(&folder, &mut Random::new(1));
+    up.replica.trim_log().unwrap();
+    assert!(folder.exists(FILE).unwrap());
+    (folder, up)
+}
+
+#[test]
+fn a_resumed_copy_of_a_newer_snapshot_sends_only_what_differs() {
+    let source = source(500);
+    let (_, up) = interrupted(&source, 4_700_000);
+    set(&source, [700, 30_000].into_iter(), Some(2));
+    set(&source, 1_001..1_040, Some(3));
+    set(&source, (100..150).map(|row| row * 100), None);
+    let (received, sent) = transfer(&source.replica, &up.store, usize::MAX).unwrap();
+    assert!(sent < 1_200_000, "{sent}");
+    assert_eq!(received.done_bytes() / 100_000, 50);
+    up.store.install(received).unwrap();
+    assert_equal(&source, &Up::of(up.store));
+}
+
+#[test]
+fn a_resumed_copy_loses_the_rows_behind_the_last_of_the_sender() {
+    let source = source(40);
+    let (_, up) = interrupted(&source, usize::MAX);
+    set(&source, (5..40).map(|row| row * 100), None);
+    copy(&source.replica, &up.store).unwrap();
+    assert_equal(&source, &Up::of(up.store));
+}
+
+#[test]
+fn a_damaged_partial_copy_fails_one_attempt_at_most() {
+    let source = source(40);
+    for start in [0, 4_096, 100_000] {
+        let (folder, up) = interrupted(&source, usize::MAX);
+        let file = folder.open(FILE, OpenMode::Write).unwrap();
+        for offset in (start..file.length().unwrap() - 8).step_by(50_000) {
+            file.write(offset, b"damaged!").unwrap();
+        }
+        let attempt = || copy(&source.replica, &up.store);
+        attempt().or_else(|_| attempt()).unwrap();
+        assert_equal(&source, &Up::of(up.store));
+    }
+}
+
+#[test]
+fn a_partial_copy_is_removed_on_a_full_disk() {
+    let source = source(200);
+    let (folder, up) = interrupted(&source, 1);
+    folder.set_faults(Faults {
+        room_bytes: Some(100_000),
+        ..Faults::default()
+    });
+    copy(&source.replica, &up.store).unwrap_err();
+    assert!(!folder.exists(FILE).unwrap());
+}
+
+#[test]
+fn a_partial_copy_is_removed_when_the_replica_gets_entries() {
+    let (folder, up) = interrupted(&source(40), 1);
+    append_empty(up.replica.entries(), 1, 2);
+    up.replica.trim_log().unwrap();
+    assert!(!folder.exists(FILE).unwrap());
+}
+
+#[test]
+fn an_empty_copy_has_nothing_of_a_partial_one() {
+    let (folder, up) = interrupted(&source(40), 1);
+    let empty = up.store.receive("test", CopiedState::default()).unwrap();
+    up.store.install(empty).unwrap();
+    assert!(!folder.exists(FILE).unwrap());
+    assert_eq!(super::common::count_tables(&Up::of(up.store).database), 0);
+}
+
+#[test]
+fn the_size_of_a_replica_includes_its_memtables() {
+    let up = source(1);
+    let before = up.replica.bytes();
+    set(&up, 1..11, Some(1));
+    assert!(up.replica.bytes() >= before + 100_000);
+}
+
+#[test]
+fn a_replica_is_read_as_long_as_an_old_snapshot_is_held() {
+    let up = source(1);
+    let snapshot = up.database.snapshot().unwrap();
+    set(&up, 1..2, Some(1));
+    assert!(up.replica.is_read());
+    up.replica.complete_file().unwrap();
+    assert!(up.replica.is_read());
+    drop(snapshot);
+    assert!(!up.replica.is_read());
+}

@@ -1,0 +1,49 @@
+//! The memory and processor time of servers, from `/proc`.
+
+use std::fs;
+use std::time::Duration;
+
+use anyhow::{Context, Result};
+
+use crate::cluster::Server;
+
+/// The unit of times in `/proc`.
+const TICK: Duration = Duration::from_millis(10);
+
+pub struct Usage {
+    pub cpu: Duration,
+    pub rss_mib: u32,
+    pub peak_rss_mib: u32,
+}
+
+impl Usage {
+    pub fn of(server: &Server) -> Result<Self> {
+        let process = server.process_id()?;
+        let stat = fs::read_to_string(format!("/proc/{process}/stat"))?;
+        let (_, fields) = stat.rsplit_once(')').context("a process has no name")?;
+        let user_and_system = fields.split_whitespace().skip(11).take(2);
+        let ticks = user_and_system
+            .map(str::parse::<u32>)
+            .sum::<Result<u32, _>>()?;
+        let status = fs::read_to_string(format!("/proc/{process}/status"))?;
+        let mib = |name| {
+            let kib = status
+                .split_whitespace()
+                .skip_while(|word| *word != name)
+                .nth(1);
+            anyhow::Ok(kib.context("a server has ended")?.parse::<u32>()? / 1024)
+        };
+        Ok(Self {
+            cpu: TICK * ticks,
+            rss_mib: mib("VmRSS:")?,
+            peak_rss_mib: mib("VmHWM:")?,
+        })
+    }
+
+    pub fn reset_peak(server: &Server) -> Result<()> {
+        Ok(fs::write(
+            format!("/proc/{}/clear_refs", server.process_id()?),
+            "5",
+        )?)
+    }
+}
