@@ -112,14 +112,13 @@ impl Machine {
         let _running = self.current.lock_running().await?;
         let replica = self.current.get();
         let index = entry_id(Some(&last)).index;
-        let was_leading = replica.is_leading();
-        if !was_leading && !replica.is_quick_to_apply(index) {
+        if !replica.is_leading() {
             let own = Arc::clone(&self.own);
             return blocking(move || replica.apply(index, &*own)).await;
         }
         // That is quick: the rows are in memory.
         replica.apply(index, &*self.own).map_err(io::Error::other)?;
-        if was_leading && !replica.is_leading() {
+        if !replica.is_leading() {
             self.interrupted.notify_one();
         }
         Ok(())

@@ -16,8 +16,6 @@ use crate::lock;
 
 /// For how long a message may wait. Timers add up to a millisecond.
 const LINGER: Duration = Duration::from_millis(2);
-/// The same for one that only tells of a commit. Where writers are spread over many groups, each has longer pauses.
-const COMMIT_LINGER: Duration = Duration::from_millis(10);
 /// For how long none does after a follower has asked for a read index.
 const HURRY: Duration = Duration::from_millis(500);
 
@@ -56,7 +54,7 @@ impl Pacing {
             // The next request goes on from the same entry, and tells of the commit as well.
             if request.entries.is_empty()
                 && pacing.may_linger()
-                && let Ok(Some(next)) = timeout(COMMIT_LINGER, requests.next()).await
+                && let Ok(Some(next)) = timeout(LINGER, requests.next()).await
             {
                 request = next;
             }

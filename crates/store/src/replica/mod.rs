@@ -207,18 +207,6 @@ impl Replica {
         applied
     }
 
-    /// Whether [`apply`](Self::apply) is likely to take less time than handing it to another thread: there are a few short entries, the
-    /// file is open, and no checkpoint holds memory.
-    pub fn is_quick_to_apply(&self, up_to: LogIndex) -> bool {
-        let (pipeline, after) = (&self.inner.pipeline, self.group().committed());
-        let is_short = |entry: &Entry| matches!(&entry.content, Content::Writes(set) if set.bytes() <= 2 << 10);
-        up_to.as_u64() <= after + 4
-            && !(pipeline.is_suspended()
-                || pipeline.is_full()
-                || pipeline.last_published().frozen.is_some())
-            && self.entries.read(after.into(), up_to).iter().all(is_short)
-    }
-
     /// Writes all that is applied to the file, so that it needs no log. The group must have stopped for good: what is queued is undone.
     ///
     /// # Errors
