@@ -533,6 +533,7 @@ impl Shared {
             open_databases: Arc::clone(&self.open),
             on_idle: OnceLock::new(),
         });
+        inner.find_interrupted_copy()?;
         if inner.files.is_encrypted() {
             inner.pipeline.encrypt(inner.files.keys()?);
             if let Some(entries) = inner.entries.get() {
@@ -551,7 +552,6 @@ impl Shared {
         if !inner.read_only && was_replayed {
             inner.request_checkpoint();
         }
-        inner.find_interrupted_copy();
         inner.start_sweep();
         self.open.add(&inner.this);
         Ok(inner)

@@ -40,9 +40,8 @@ impl Files {
         Ok(Arc::new(IncrementalSync::new(file)))
     }
 
-    /// Whether there may be one.
-    pub(crate) fn has_copy(&self) -> bool {
-        self.exists(COPY_FILE).unwrap_or(true)
+    pub(crate) fn has_copy(&self) -> Result<bool, Error> {
+        self.exists(COPY_FILE)
     }
 
     /// Has it need the current master key alone: keys may have been renewed since it was created.

@@ -234,12 +234,13 @@ impl Store {
 
 impl Inner {
     /// Looks for the file of an interrupted copy, when the database is opened.
-    pub(crate) fn find_interrupted_copy(&self) {
+    pub(crate) fn find_interrupted_copy(&self) -> Result<(), Error> {
         match self.entries.get() {
-            _ if self.read_only || !self.files.has_copy() => {}
+            _ if self.read_only || !self.files.has_copy()? => {}
             Some(entries) => *lock(&entries.receiving) = Receiving::Interrupted(entries.last()),
             None => self.files.remove_copy(),
         }
+        Ok(())
     }
 
     /// Removes that file, unless it is needed by a replica that has `last_entry`: one that has got no entry since.
