@@ -81,9 +81,8 @@ impl Current {
     }
 
     fn install(&self, copy: ReceivedCopy) -> Result<(), Error> {
-        // The old file and its memory are freed after the lock is released: threads of the runtime wait for that.
-        let old = self.get();
-        let _file = old.pin_file();
+        // Its memory is freed after the lock is released: threads of the runtime wait for that.
+        let _old = self.get();
         let mut replica = self.replica.write().unwrap_or_else(PoisonError::into_inner);
         self.store.install(copy)?;
         *replica = Self::replica(&self.store, &self.name, &self.propose)?;

@@ -6,7 +6,7 @@ use super::{COPY_FILE, DATA_FILE, Files};
 use crate::encryption;
 use crate::engine::Engine;
 use crate::error::Error;
-use crate::folder::{Backing, IncrementalSync, OpenMode};
+use crate::folder::{Backing, IncrementalSync, OpenMode, reclaim};
 
 /// Each page is used once, and a node receives many copies at a time.
 const CACHE_BYTES: usize = 4 << 20;
@@ -49,9 +49,14 @@ impl Files {
         self.renew_keys_of(&[COPY_FILE])
     }
 
-    /// Puts it, when it is closed, in the place of the file of the database.
+    /// Puts it in the place of the file of the database. Both must be closed.
     pub(crate) fn adopt_copy(&self) -> Result<(), Error> {
-        self.rename(COPY_FILE, DATA_FILE)
+        let old = self.folder.open(&self.path(DATA_FILE), OpenMode::Write);
+        self.rename(COPY_FILE, DATA_FILE)?;
+        if let Ok(old) = old {
+            reclaim(old);
+        }
+        Ok(())
     }
 
     /// Removes it. If that fails, it is found again when the database is opened.

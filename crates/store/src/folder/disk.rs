@@ -168,6 +168,11 @@ impl Backing for DiskFile {
     fn sync(&self) -> io::Result<()> {
         self.file.sync_data()
     }
+
+    fn is_unlinked(&self) -> bool {
+        let metadata = self.file.metadata();
+        metadata.is_ok_and(|metadata| std::os::unix::fs::MetadataExt::nlink(&metadata) == 0)
+    }
 }
 
 /// Where reading and writing at a position is not to be had, one thread at a time seeks.

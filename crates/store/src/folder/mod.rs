@@ -9,6 +9,7 @@ mod disk;
 mod incremental;
 mod memory;
 mod overlay;
+mod reclaim;
 
 use std::fmt::Debug;
 use std::io;
@@ -20,6 +21,7 @@ pub use self::disk::DiskFolder;
 pub(crate) use self::incremental::IncrementalSync;
 pub use self::memory::MemoryFolder;
 pub(crate) use self::overlay::Overlay;
+pub(crate) use self::reclaim::reclaim;
 
 /// How [`Folder::open`] opens a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -159,6 +161,11 @@ pub trait Backing: Debug + Send + Sync + 'static {
     ///
     /// What the medium reports. What is durable is unknown then, also after a later success.
     fn sync(&self) -> io::Result<()>;
+
+    /// Whether the file is known to have no name any more.
+    fn is_unlinked(&self) -> bool {
+        false
+    }
 
     /// Whether a changed byte makes others around it random.
     fn is_encrypted(&self) -> bool {

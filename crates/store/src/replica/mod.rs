@@ -126,12 +126,6 @@ impl Replica {
         self.inner.pipeline.is_read() || self.inner.files.open_count() > 1
     }
 
-    /// Keeps the present file allocated until the result is dropped. Freeing a large file takes long, so hold this beyond any lock under
-    /// which a copy is [installed](crate::Store::install).
-    pub fn pin_file(&self) -> impl Send + use<> {
-        self.inner.files.handle()
-    }
-
     /// Whether transactions are admitted.
     pub fn is_leading(&self) -> bool {
         self.group().is_leading()
