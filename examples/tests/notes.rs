@@ -294,7 +294,7 @@ fn commands_go_to_the_server_that_has_the_folder_open() {
     subscriber.wait().unwrap();
 
     folder.text(&["backup", "path", "copies"]);
-    folder.fails(&["certificate", "install-self-signed"], 6, "stop it before");
+    folder.fails(&["certificate", "install-self-signed"], 6, "stop it, then");
     drop(server);
     let other = Folder::new();
     let copies = folder.path().join("copies");
@@ -334,7 +334,7 @@ fn an_import_names_the_first_bad_line_and_goes_on_from_there() {
     assert_eq!(other.text(&["export", "notes"]), exported);
     let (status, error) = other.error(&["import", "notes"], &exported);
     assert!(
-        status == 4 && error.contains("line 1: there is document 1"),
+        status == 4 && error.contains("line 1: conflict on document 1"),
         "{error}"
     );
     other.text_of(&["import", "notes", "--existing", "skip"], &exported);
@@ -413,7 +413,7 @@ fn a_login_is_kept_for_a_server_elsewhere() {
         "secret\n",
     );
     assert!(create.contains("ada"));
-    folder.text(&["admin", "group", "create", "administrators"]);
+    folder.text(&["admin", "group", "create", "administrators", "--allow-all"]);
     folder.text(&["admin", "user", "add-group", "ada", "administrators"]);
     folder.text(&["add", "notes", WATER]);
     folder.fails(&["login", "home"], 2, "--url");
@@ -561,6 +561,53 @@ fn a_series_of_backups_brings_back_what_was_deleted() {
         1,
         "the folder of this storage",
     );
+}
+
+/// An existing database would limit the size of the restore.
+#[test]
+fn restoring_does_not_create_the_database_first() {
+    let folder = Folder::new();
+    folder.text(&["add", "notes", WATER]);
+    folder.text(&["backups", "add", "copies"]);
+    fs::create_dir(folder.path().join("new")).unwrap();
+    folder.text(&["new", "backups", "list", "copies"]);
+    folder.error(&["new", "restore", "path", "nowhere"], "");
+    folder.error(&["new", "backups", "restore", "nowhere"], "");
+    assert!(!folder.path().join("new/notes").exists());
+    folder.text(&["new", "backups", "restore", "copies"]);
+    assert_eq!(folder.text(&["new", "get", "notes", "1"]).trim_end(), WATER);
+}
+
+#[test]
+fn a_database_is_deleted() {
+    let folder = Folder::new();
+    folder.text(&["add", "notes", WATER]);
+    folder.text(&["delete-database", "notes"]);
+    folder.fails(&["delete-database", "notes"], 3, "notes");
+    assert_eq!(folder.text(&["list", "notes"]), "");
+}
+
+#[test]
+fn a_new_group_needs_its_permissions_named() {
+    Folder::new().fails(&["admin", "group", "create", "readers"], 2, "--allow");
+}
+
+#[test]
+fn the_environment_sets_the_log_level() {
+    let folder = Folder::new();
+    // The server ends, since its port is taken.
+    let taken = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = taken.local_addr().unwrap().to_string();
+    for (levels, is_logged) in [
+        ("", true),
+        ("warn", false),
+        ("warn,bonsaidb_server=info", true),
+    ] {
+        let mut serve = folder.command(&["serve", "--http", &address]);
+        let output = serve.env("RUST_LOG", levels).output().unwrap();
+        let log = String::from_utf8(output.stderr).unwrap();
+        assert_eq!(log.contains("serving by QUIC"), is_logged, "{log}");
+    }
 }
 
 #[test]

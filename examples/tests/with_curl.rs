@@ -84,7 +84,7 @@ impl Server {
             .unwrap();
         assert!(create.wait().unwrap().success());
         for arguments in [
-            &["admin", "group", "create", "administrators"][..],
+            &["admin", "group", "create", "administrators", "--allow-all"][..],
             &["admin", "user", "add-group", "ada", "administrators"],
         ] {
             assert!(notes(folder, arguments).status().unwrap().success());

@@ -33,18 +33,32 @@
 //! # fn main() {}
 //! ```
 //!
-//! This crate is a front for the others:
+//! # Features
 //!
-//! | module | feature | what it is |
-//! |---|---|---|
-//! | [`core`] | always | keys, documents, schemas, views, transactions, permissions, the connection traits |
-//! | `local` | `local` (default) | the database itself, on this machine |
-//! | | `async`, `local-full` | its async half, on the threads of a Tokio runtime |
-//! | `server` | `server`, `server-full` | a storage that others reach over a network |
-//! | `client` | `client`, `client-full` | the same traits for those others |
-//! | `cli` | `cli` with `server` and `client` | a command line for programs, and the binary `bonsaidb` |
-//! | `files` | `files` | files in a database, on any of these connections |
-//! | `keystorage::s3` | `keystorage-s3` | the key of an encrypted storage, and backups, on S3 |
+//! This crate is a front for the others. [`core`] is always there: keys, documents, schemas, views, transactions, permissions and the
+//! connection traits.
+//!
+//! | feature | adds |
+//! |---|---|
+//! | `local` (default) | the module `local`: the database in your process |
+//! | `server` | the module `server`: QUIC and Unix sockets. Turns on `local`, `async` and both kinds of login |
+//! | `client` | the module `client`: the same traits over a network |
+//! | `cluster` | `server::cluster`: replication, failover and placement. Turns on `server` |
+//! | `files` | the module `files`: large files in a database |
+//! | `cli` | with `server` and `client`, the module `cli` and the binary `bonsaidb` |
+//! | `keystorage-s3` | `keystorage::s3`: vault keys and backups on S3 |
+//! | `async` | async handles of `local` and `files`, on Tokio |
+//! | `compression` | LZ4 for stored values |
+//! | `encryption` | encryption at rest |
+//! | `password-hashing`, `token-authentication` | logins by password, and by token |
+//! | `instrument` | a `tracing` span, at the level `TRACE`, around each blocking operation of `local` |
+//! | `uuid` | `Uuid` as a key |
+//! | `websockets` | WebSockets for `server` and `client` |
+//! | `http` | with `server`: the JSON API, the console and metrics |
+//! | `hyper` | with `server` and `websockets`: `upgrade_websocket` for your own HTTP server |
+//! | `acme`, `pem` | with `server`: certificates by ACME, and from PEM files |
+//! | `local-full`, `server-full`, `client-full` | that module with its options, without `cluster` |
+//! | `full` | everything but `keystorage-s3` and `uuid` |
 //!
 //! # Where to read on
 //!

@@ -170,7 +170,8 @@ fn names_that_are_not_there_or_taken_have_statuses_of_their_own() {
     fails("admin group delete readers", 3, "no group `readers`");
     fails("admin role add-group robots readers", 3, "no role `robots`");
     for kind in ["user", "group", "role"] {
-        let create = ["admin", kind, "create", "ada"];
+        let mut create = vec!["admin", kind, "create", "ada"];
+        create.extend((kind == "group").then_some("--allow-all"));
         lines(folder, &create, "");
         fails(&create.join(" "), 4, &format!("a {kind} `ada` already"));
     }
@@ -360,4 +361,62 @@ async fn commands_and_clients_create_and_use_sharded_databases() {
             .concat()
             .contains(r#""shards":3"#)
     );
+}
+
+#[cfg(all(feature = "cluster", unix))]
+mod cluster {
+    use super::*;
+
+    /// Leaves a stopped cluster of one node.
+    async fn create_node(configuration: ServerConfiguration) {
+        let server = Server::open(configuration).await.unwrap();
+        let socket = std::net::UdpSocket::bind("127.0.0.1:0").unwrap();
+        let address = socket.local_addr().unwrap().to_string();
+        drop(socket);
+        server.init_cluster(&address).await.unwrap();
+        server.close().await.unwrap();
+    }
+
+    #[test]
+    fn a_forced_failover_without_a_terminal_needs_yes() {
+        let folder = tempfile::tempdir().unwrap();
+        let mut promote = vec!["cluster", "promote", "810f90f8caab533f", "--leader-is-off"];
+        assert!(error(folder.path(), &promote, "y\n").contains("pass `--yes`"));
+        promote.push("--yes");
+        assert!(error(folder.path(), &promote, "").contains("no server runs"));
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_stopped_node_installs_a_certificate() {
+        let folder = tempfile::tempdir().unwrap();
+        let folder = folder.path();
+        create_node(ServerConfiguration::new(folder.join("db.bonsaidb"))).await;
+        let install = ["certificate", "install-self-signed"];
+        lines(folder, &install, "");
+        let again = String::from_utf8(run(folder, &install, "").stderr).unwrap();
+        assert!(again.contains("there is a certificate"), "{again}");
+        assert!(error(folder, &["backups", "list", "copies"], "").contains("an empty folder"));
+    }
+
+    #[cfg(feature = "encryption")]
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_folder_alone_gives_no_invitation_if_the_vault_key_is_elsewhere() {
+        use bonsaidb::local::vault::LocalVaultKeyStorage;
+
+        let folder = tempfile::tempdir().unwrap();
+        let folder = folder.path();
+        let configuration = || {
+            let keys = LocalVaultKeyStorage::new(folder.join("keys")).unwrap();
+            ServerConfiguration::new(folder.join("db.bonsaidb")).vault_key_storage(keys)
+        };
+        create_node(configuration()).await;
+        let server = Server::open(configuration()).await.unwrap();
+        while !folder.join("db.bonsaidb/_cluster").exists() {
+            tokio::task::yield_now().await;
+        }
+        for command in ["init", "add"] {
+            assert!(error(folder, &["cluster", command], "").contains("--allow-invitations"));
+        }
+        server.close().await.unwrap();
+    }
 }

@@ -62,10 +62,10 @@ impl Registry for Configuration {
 }
 
 mod memory {
-    bonsaidb_testkit::conformance!(asynchronous, crate::Local::in_memory());
+    bonsaidb_testkit::conformance!(asynchronous, crate::local_async::Local::in_memory());
 }
 
 mod disk {
-    bonsaidb_testkit::conformance!(asynchronous, crate::Local::on_disk());
-    bonsaidb_testkit::durability!(asynchronous, crate::Local::on_disk());
+    bonsaidb_testkit::conformance!(asynchronous, crate::local_async::Local::on_disk());
+    bonsaidb_testkit::durability!(asynchronous, crate::local_async::Local::on_disk());
 }

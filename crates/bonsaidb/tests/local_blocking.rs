@@ -73,12 +73,12 @@ impl Registry for Configuration {
 }
 
 mod memory {
-    bonsaidb_testkit::conformance!(blocking, crate::Local::in_memory());
+    bonsaidb_testkit::conformance!(blocking, crate::local_blocking::Local::in_memory());
 }
 
 mod disk {
-    bonsaidb_testkit::conformance!(blocking, crate::Local::on_disk());
-    bonsaidb_testkit::durability!(blocking, crate::Local::on_disk());
+    bonsaidb_testkit::conformance!(blocking, crate::local_blocking::Local::on_disk());
+    bonsaidb_testkit::durability!(blocking, crate::local_blocking::Local::on_disk());
 }
 
 /// Every write is forwarded, and every read is answered from what was replicated.
@@ -109,12 +109,12 @@ mod replica {
     mod elsewhere {
         bonsaidb_testkit::conformance!(
             blocking,
-            crate::Local {
-                cluster: Some(crate::replica::Cluster {
+            crate::local_blocking::Local {
+                cluster: Some(crate::local_blocking::replica::Cluster {
                     is_elsewhere: true,
                     ..Default::default()
                 }),
-                ..crate::Local::on_disk()
+                ..crate::local_blocking::Local::on_disk()
             }
         );
     }
@@ -147,9 +147,9 @@ mod replica {
 
     bonsaidb_testkit::conformance!(
         blocking,
-        crate::Local {
-            cluster: Some(crate::replica::Cluster::default()),
-            ..crate::Local::on_disk()
+        crate::local_blocking::Local {
+            cluster: Some(crate::local_blocking::replica::Cluster::default()),
+            ..crate::local_blocking::Local::on_disk()
         }
     );
 }

@@ -1,6 +1,6 @@
 //! What programs are told when something goes wrong: `docs/errors.md` is made here, of errors that happened.
 //!
-//! After a change: `WRITE_ERRORS=1 cargo test -p bonsaidb --all-features --test messages`, then read the page as a reader would who
+//! After a change: `WRITE_ERRORS=1 cargo test -p bonsaidb --all-features messages::`, then read the page as a reader would who
 //! does not know this code.
 
 use std::collections::BTreeSet;
@@ -182,6 +182,7 @@ fn every_message_says_what_happened_and_what_to_do() {
     backups(&mut page, &folder.path().join("backups"));
     networks(&mut page);
     rare(&mut page);
+    clusters(&mut page);
     let all = (1..=28).collect::<BTreeSet<_>>();
     assert_eq!(
         page.codes, all,
@@ -668,4 +669,22 @@ fn rare(page: &mut Page) {
     ] {
         page.say(what, &error);
     }
+}
+
+fn clusters(page: &mut Page) {
+    use bonsaidb::server::cluster::NodeError;
+
+    page.section("Clusters");
+    page.say(
+        "A cluster is changed while it has no leader.",
+        &NodeError::NoLeader,
+    );
+    page.say("A removed node is started.", &NodeError::Removed);
+    page.say(
+        "A failover is forced without need.",
+        &NodeError::LeaderIsThere,
+    );
+    page.text.push_str(
+        "\nSee also [the errors of an unavailable cluster](cluster.md#clients), and [what shards refuse](shards.md#what-is-refused).\n",
+    );
 }

@@ -1,10 +1,9 @@
 //! Whom clients believe that it is the server.
 
-mod remote;
-
 use std::net::Ipv4Addr;
 use std::process::Command;
 
+use crate::remote::{Way, open_to_all, reach};
 use bonsaidb_client::fabruic::KeyPair;
 use bonsaidb_client::url::Url;
 use bonsaidb_client::{AsyncClient, Error};
@@ -12,7 +11,6 @@ use bonsaidb_core as core;
 use bonsaidb_core::connection::AsyncStorageConnection;
 use bonsaidb_server::Server;
 use data_encoding::BASE64;
-use remote::{Way, open_to_all, reach};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
@@ -157,7 +155,7 @@ async fn without_a_pinned_certificate_the_authorities_of_the_system_count() {
     while TcpStream::connect(address).await.is_err() {
         tokio::task::yield_now().await;
     }
-    let this = "without_a_pinned_certificate_the_authorities_of_the_system_count";
+    let this = "certificates::without_a_pinned_certificate_the_authorities_of_the_system_count";
     for scheme in ["bonsaidb", "wss"] {
         for (trusted, name) in [
             (true, "localhost"),

@@ -1,25 +1,32 @@
 //! Clients have to do what a storage in the process does, whatever is between them and the server.
 
-mod remote;
-
 use std::sync::LazyLock;
 
+use crate::remote::{Remote, Way};
 use bonsaidb_client::{BlockingClient, BlockingRemoteDatabase};
 use bonsaidb_core::permissions::Permissions;
 use bonsaidb_testkit::suite::{AsyncWorld, Schemas, World};
-use remote::{Remote, Way};
 use tokio::runtime::Runtime;
 
 mod pipe {
-    bonsaidb_testkit::conformance!(asynchronous, crate::Remote::by(crate::Way::Pipe));
+    bonsaidb_testkit::conformance!(
+        asynchronous,
+        crate::conformance::Remote::by(crate::conformance::Way::Pipe)
+    );
 }
 
 mod quic {
-    bonsaidb_testkit::conformance!(asynchronous, crate::Remote::by(crate::Way::Quic));
+    bonsaidb_testkit::conformance!(
+        asynchronous,
+        crate::conformance::Remote::by(crate::conformance::Way::Quic)
+    );
 }
 
 mod websocket {
-    bonsaidb_testkit::conformance!(asynchronous, crate::Remote::by(crate::Way::WebSocket));
+    bonsaidb_testkit::conformance!(
+        asynchronous,
+        crate::conformance::Remote::by(crate::conformance::Way::WebSocket)
+    );
 }
 
 /// The same for blocking programs, whose server runs beside them.
@@ -48,6 +55,8 @@ impl World for Blocking {
 mod blocking {
     bonsaidb_testkit::conformance!(
         blocking,
-        crate::Blocking(crate::Remote::by(crate::Way::Socket))
+        crate::conformance::Blocking(crate::conformance::Remote::by(
+            crate::conformance::Way::Socket
+        ))
     );
 }

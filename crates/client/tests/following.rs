@@ -1,16 +1,14 @@
 //! Following changes in quiet times. It ended with an error when there were none for as long as a request may take.
 
-mod remote;
-
 use std::time::Duration;
 
+use crate::remote::{Way, open_to_all, reach};
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::{AsyncConnection, AsyncStorageConnection, ChangesError};
 use bonsaidb_core::networking;
 use bonsaidb_core::schema::{Collection, SerializedCollection};
 use bonsaidb_local::config::Builder as _;
 use bonsaidb_server::Server;
-use remote::{Way, open_to_all, reach};
 use serde::{Deserialize, Serialize};
 use tokio::time::sleep;
 

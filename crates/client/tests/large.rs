@@ -1,7 +1,6 @@
 //! Large requests and results.
 
-mod remote;
-
+use crate::remote::{Way, open_to_all, reach};
 use bonsaidb_core::connection::{AsyncConnection, AsyncStorageConnection};
 use bonsaidb_core::document::{CollectionDocument, Emit};
 use bonsaidb_core::schema::{
@@ -10,7 +9,6 @@ use bonsaidb_core::schema::{
 use bonsaidb_core::transaction::Transaction;
 use bonsaidb_local::config::Builder as _;
 use bonsaidb_server::{Server, ServerDatabase};
-use remote::{Way, open_to_all, reach};
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Collection)]

@@ -1,7 +1,5 @@
 //! Connections that end at the worst moment: reads are answered, writes are done once, and sessions go on.
 
-mod remote;
-
 use std::io;
 use std::net::Ipv4Addr;
 use std::pin::Pin;
@@ -137,7 +135,7 @@ impl Net {
     }
 
     async fn start(&self) -> Server {
-        let configuration = remote::open_to_all(&self.folder)
+        let configuration = crate::remote::open_to_all(&self.folder)
             .with_schema::<Note>()
             .unwrap();
         let server = Server::open(configuration).await.unwrap();
@@ -339,7 +337,9 @@ fn a_client_notices_at_once_that_a_killed_server_was_started_anew() {
     let start = || {
         let runtime = tokio::runtime::Runtime::new().unwrap();
         let chain = runtime.block_on(async {
-            let server = Server::open(remote::open_to_all(&folder)).await.unwrap();
+            let server = Server::open(crate::remote::open_to_all(&folder))
+                .await
+                .unwrap();
             if server.certificate_chain().await.is_err() {
                 server.install_self_signed_certificate(true).await.unwrap();
             }
@@ -390,8 +390,10 @@ fn a_client_that_outlives_its_runtime_has_errors() {
     let runtime = tokio::runtime::Runtime::new().unwrap();
     let folder = tempfile::tempdir().unwrap();
     let client = runtime.block_on(async {
-        let server = Server::open(remote::open_to_all(&folder)).await.unwrap();
-        let client = remote::reach(&server, remote::Way::Pipe)
+        let server = Server::open(crate::remote::open_to_all(&folder))
+            .await
+            .unwrap();
+        let client = crate::remote::reach(&server, crate::remote::Way::Pipe)
             .await
             .build()
             .unwrap();
@@ -409,7 +411,9 @@ fn a_client_that_outlives_its_runtime_has_errors() {
 #[tokio::test]
 async fn clients_are_cut_off_when_nobody_has_the_server_any_more() {
     let folder = tempfile::tempdir().unwrap();
-    let server = Server::open(remote::open_to_all(&folder)).await.unwrap();
+    let server = Server::open(crate::remote::open_to_all(&folder))
+        .await
+        .unwrap();
     let (near, far) = tokio::io::duplex(1_000);
     let listening = server.clone();
     let address = (Ipv4Addr::LOCALHOST, 0).into();
@@ -418,6 +422,42 @@ async fn clients_are_cut_off_when_nobody_has_the_server_any_more() {
     drop(server);
     serving.abort();
     let _ = serving.await;
-    let _again = Server::open(remote::open_to_all(&folder)).await.unwrap();
+    let _again = Server::open(crate::remote::open_to_all(&folder))
+        .await
+        .unwrap();
     drop(near);
+}
+
+/// A session outlived its token and its password, on its connection and on the next one.
+#[tokio::test]
+async fn a_session_ends_with_its_token_or_its_password_and_does_not_go_on() {
+    let (net, client) = Net::new().await;
+    let server = net.way.server.lock().unwrap().clone().unwrap();
+    let created = server.create_first_administrator("ada", "secret".into());
+    created.await.unwrap();
+    let admin = client.admin().await;
+    let ada = core::connection::IdentityReference::user("ada").unwrap();
+    let token = core::admin::AuthenticationToken::create_async(ada, &admin);
+    let token = token.await.unwrap();
+    let by_token = client.authenticate_with_token(token.header.id, &token.contents.token);
+    let by_password = client.authenticate_with_password("ada", "secret".into());
+    let sessions = [by_token.await.unwrap(), by_password.await.unwrap()];
+    net.cut_after(0);
+    for session in &sessions {
+        session.list_databases().await.unwrap();
+        assert!(session.session().is_some());
+    }
+    token.delete_async(&admin).await.unwrap();
+    let changed = client.set_user_password("ada", "another".into());
+    changed.await.unwrap();
+    for session in &sessions {
+        let denied = session.list_databases().await;
+        assert!(matches!(denied, Err(core::Error::PermissionDenied(_))));
+    }
+    net.cut_after(0);
+    for session in &sessions {
+        // Here, clients may do everything without a login.
+        session.list_databases().await.unwrap();
+        assert!(session.session().is_none());
+    }
 }

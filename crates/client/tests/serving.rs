@@ -1,10 +1,9 @@
 //! What the program of a server has of its clients: custom APIs, callbacks, an orderly end.
 
-mod remote;
-
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use crate::remote::{Way, open_to_all, reach};
 use bonsaidb_client::{ApiCallback, ApiError, Error};
 use bonsaidb_core as core;
 use bonsaidb_core::api::Api;
@@ -12,7 +11,6 @@ use bonsaidb_core::async_trait::async_trait;
 use bonsaidb_core::connection::AsyncStorageConnection;
 use bonsaidb_server::api::{Handler, HandlerError, HandlerResult, HandlerSession};
 use bonsaidb_server::{Server, ServerConfiguration};
-use remote::{Way, open_to_all, reach};
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep, timeout};
 

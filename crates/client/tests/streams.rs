@@ -1,7 +1,5 @@
 //! Streams over a network: the server sends what the program takes, and stops when it takes no more.
 
-mod remote;
-
 use std::io;
 use std::net::Ipv4Addr;
 use std::pin::Pin;
@@ -82,7 +80,9 @@ const AHEAD: usize = (256 + 3 * 64) << 10;
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_server_sends_what_is_taken_and_little_more() {
     let folder = tempfile::tempdir().unwrap();
-    let configuration = remote::open_to_all(&folder).with_schema::<Note>().unwrap();
+    let configuration = crate::remote::open_to_all(&folder)
+        .with_schema::<Note>()
+        .unwrap();
     let server = Server::open(configuration).await.unwrap();
     let here = server.create_database::<Note>("notes", true).await.unwrap();
     let mut notes = Transaction::new();
@@ -130,7 +130,9 @@ async fn the_server_sends_what_is_taken_and_little_more() {
 async fn a_stream_goes_on_behind_a_damaged_document() {
     let folder = tempfile::tempdir().unwrap();
     let open = async || {
-        let configuration = remote::open_to_all(&folder).with_schema::<Note>().unwrap();
+        let configuration = crate::remote::open_to_all(&folder)
+            .with_schema::<Note>()
+            .unwrap();
         Server::open(configuration).await.unwrap()
     };
     let server = open().await;
@@ -155,7 +157,7 @@ async fn a_stream_goes_on_behind_a_damaged_document() {
     std::fs::write(&file, bytes).unwrap();
 
     let server = open().await;
-    let client = remote::reach(&server, remote::Way::Pipe).await;
+    let client = crate::remote::reach(&server, crate::remote::Way::Pipe).await;
     let client = client.build().unwrap();
     let there = client.database::<Note>("notes").await.unwrap();
     let mut notes = Note::all_async(&there).stream().await.unwrap();

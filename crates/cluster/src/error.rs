@@ -26,7 +26,7 @@ pub enum Error {
     )]
     NotEmpty,
     /// The text is no invitation.
-    #[error("this is no invitation: it is what `add` prints, and nothing else")]
+    #[error("invalid invitation: copy it from `cluster add`")]
     InvalidInvitation,
     /// The invitation was used, or is too old.
     #[error("the invitation is mistyped, used already, or too old: ask for another one")]
@@ -52,9 +52,9 @@ pub enum Error {
         "this node was removed from its cluster. Its data is still here; join with a new folder"
     )]
     Removed,
-    /// The node that leads is there.
+    /// The leader is reachable.
     #[error(
-        "the node that leads is there, and every database has a quorum: promote another one without `--leader-is-off`"
+        "the leader is reachable, and every database has a quorum: promote another node without `--leader-is-off`"
     )]
     LeaderIsThere,
     /// There is no such node.

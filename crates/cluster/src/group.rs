@@ -12,8 +12,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use bonsaidb_core::boxed;
 use bonsaidb_store::{EntryId, Replica, Store};
 use openraft::async_runtime::WatchReceiver;
+use openraft::errors::Fatal;
 use openraft::{Config, Instant, SnapshotPolicy};
 use tokio::sync::{Mutex, Notify, mpsc};
 use tokio::task::JoinSet;
@@ -94,6 +96,7 @@ impl Group {
     /// `floor` is an entry that every leader has: this node neither campaigns nor votes for another one without it.
     ///
     /// Fails as long as the disk has no room for what an earlier run of the group has left.
+    #[boxed]
     pub async fn start(
         shared: &Shared<impl Transport>,
         id: u64,
@@ -207,6 +210,14 @@ impl Group {
     /// Whether it was stopped or has failed, for example on a full disk. After [`stop`](Self::stop) it can be started again.
     pub fn is_over(&self) -> bool {
         self.lead.is_over.load(Ordering::Acquire)
+    }
+
+    /// Why the library has given up, if it has.
+    pub fn failure(&self) -> Option<String> {
+        match &self.raft.metrics().borrow_watched().running_state {
+            Ok(()) | Err(Fatal::Stopped) => None,
+            Err(error) => Some(error.to_string()),
+        }
     }
 
     /// The node that leads, as far as this one knows.

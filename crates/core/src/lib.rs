@@ -21,6 +21,8 @@ mod clock;
 pub mod connection;
 pub mod document;
 mod error;
+#[doc(hidden)]
+pub mod hex;
 pub mod key;
 pub mod keyvalue;
 pub mod limits;
@@ -35,6 +37,8 @@ pub mod schema;
 mod serialization;
 pub mod transaction;
 
+#[doc(hidden)]
+pub use bonsaidb_macros::boxed;
 #[doc(hidden)]
 pub use error::shown;
 pub use error::{AnyError, Error};

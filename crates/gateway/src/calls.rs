@@ -1,9 +1,9 @@
 //! Custom APIs.
 
+use crate::asked::Asked;
 use crate::message::Response;
 use crate::problem::Problem;
 use crate::query::Query;
-use crate::route::Asked;
 
 /// Has a custom API answer a request.
 pub async fn call(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {

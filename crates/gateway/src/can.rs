@@ -6,11 +6,11 @@ use bonsaidb_core::permissions::bonsai::{BonsaiAction, parse_action_name, parse_
 use bonsaidb_core::permissions::{Action, ActionName};
 use serde_json::json;
 
+use crate::asked::Asked;
 use crate::message::Response;
 use crate::named;
 use crate::problem::Problem;
 use crate::query::Query;
-use crate::route::Asked;
 use crate::statement;
 
 /// Says whether a user may do something, and which statements allow it.

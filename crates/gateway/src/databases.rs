@@ -11,12 +11,12 @@ use bonsaidb_local::{self as local, AsyncDatabase, Storage};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
+use crate::asked::Asked;
 use crate::check_knowing;
-use crate::found::{Collection, short};
+use crate::lookup::{Collection, short};
 use crate::message::Response;
 use crate::problem::Problem;
 use crate::query::Query;
-use crate::route::Asked;
 
 /// Lists the databases.
 pub async fn list(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {

@@ -7,12 +7,12 @@ use bonsaidb_core::transaction::{Operation, OperationResult, Transaction};
 use bonsaidb_local::AsyncDatabase;
 use serde_json::{Value, json};
 
-use crate::found::{Collection, is_revision};
+use crate::asked::Asked;
 use crate::import;
+use crate::lookup::{Collection, is_revision};
 use crate::message::{LINES, Request, Response};
 use crate::problem::Problem;
 use crate::query::Query;
-use crate::route::Asked;
 
 /// How often a change is tried again that other writers come before.
 const TRIES: usize = 64;

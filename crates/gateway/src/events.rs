@@ -17,11 +17,11 @@ use bonsaidb_local::{AsyncDatabase, Subscriber};
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
-use crate::found::{Collection, short};
+use crate::asked::Asked;
+use crate::lookup::{Collection, short};
 use crate::message::{Parts, Request, Response};
 use crate::problem::Problem;
 use crate::query::Query;
-use crate::route::Asked;
 use crate::server_sent::{COMMENT, QUIET, event};
 
 /// The route that answers with events itself.

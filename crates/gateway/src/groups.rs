@@ -7,11 +7,11 @@ use bonsaidb_core::schema::SerializedCollection;
 use serde::Deserialize;
 use serde_json::json;
 
+use crate::asked::Asked;
 use crate::message::Response;
 use crate::named::{self, Names};
 use crate::problem::Problem;
 use crate::query::Query;
-use crate::route::Asked;
 use crate::statement::{self, Written};
 
 /// Lists the groups.

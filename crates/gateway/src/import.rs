@@ -14,7 +14,7 @@ use serde::de::IgnoredAny;
 use serde_json::json;
 use serde_json::value::RawValue;
 
-use crate::found::Collection;
+use crate::lookup::Collection;
 use crate::message::{Request, Response};
 use crate::problem::Problem;
 use crate::query::Query;

@@ -11,10 +11,10 @@ use bonsaidb_local::Database;
 use bonsaidb_local::inspect::Contents;
 use serde_json::json;
 
+use crate::asked::Asked;
 use crate::message::Response;
 use crate::problem::Problem;
 use crate::query::Query;
-use crate::route::Asked;
 
 const PAGE: u32 = 1_000;
 

@@ -40,21 +40,21 @@
 #![doc = include_str!("routes.md")]
 
 mod about;
+mod asked;
 mod at_work;
 mod calls;
 mod can;
-mod care;
 mod databases;
 mod documents;
 mod events;
-mod facts;
-mod found;
 mod groups;
 mod import;
 mod keys;
 mod lists;
 mod live;
 mod login;
+mod lookup;
+mod maintenance;
 mod matching;
 mod message;
 mod named;
@@ -62,6 +62,7 @@ mod openapi;
 mod problem;
 mod query;
 mod route;
+mod route_docs;
 mod server_sent;
 mod shape;
 mod statement;
@@ -76,11 +77,13 @@ use std::fmt::Debug;
 
 use async_trait::async_trait;
 use bonsaidb_core::Error;
+use bonsaidb_core::boxed;
 use bonsaidb_core::connection::HasSession;
 use bonsaidb_core::permissions::bonsai::{BonsaiAction, ServerAction, bonsaidb_resource_name};
 use bonsaidb_local::AsyncStorage;
 
 pub use self::about::About;
+use self::asked::Asked;
 pub use self::live::{Answering, Live};
 pub use self::login::{LoggedIn, Logins};
 pub use self::message::{Body, EVENTS, LINES, Method, Parts, Request, Response};
@@ -132,6 +135,7 @@ fn check_knowing(storage: &AsyncStorage) -> Result<(), Error> {
 }
 
 /// Answers a request with what the handle may do.
+#[boxed]
 pub async fn answer(storage: &AsyncStorage, access: Access<'_>, request: Request) -> Response {
     match carry_out(storage, access, &request).await {
         Ok(response) => response,
@@ -181,7 +185,7 @@ async fn carry_out(
         .unwrap_or((&request.target, ""));
     let (route, names) = route::find(request.method, path)?;
     let mut query = Query::parse(query)?;
-    let asked = route::Asked {
+    let asked = Asked {
         storage,
         access,
         request,
@@ -189,7 +193,7 @@ async fn carry_out(
     };
     asked.check_database()?;
     if request.wants_events() && request.method == Method::Get && route.path != events::PATH {
-        return live::listen(asked, route).await;
+        return live::listen(asked, route.path).await;
     }
     let response = (route.carry_out)(asked, &mut query).await?;
     // A name that nothing has taken is a mistake, and not to be passed over.

@@ -9,12 +9,12 @@ use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::key::KeyLayout;
 use data_encoding::HEXLOWER;
 
-use crate::found::Collection;
+use crate::asked::Asked;
+use crate::lookup::Collection;
 use crate::matching::{Expression, Matching};
 use crate::message::{Parts, Request, Response};
 use crate::problem::Problem;
 use crate::query::Query;
-use crate::route::Asked;
 
 /// How many items a page has unless told.
 const PAGE: u32 = 100;

@@ -9,10 +9,10 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
+use crate::asked::Asked;
 use crate::message::Response;
 use crate::problem::Problem;
 use crate::query::Query;
-use crate::route::Asked;
 
 /// Logins, where a server keeps them for clients that have no connection of their own.
 #[async_trait]

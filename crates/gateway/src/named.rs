@@ -5,9 +5,9 @@ use std::collections::HashMap;
 use bonsaidb_core::admin::{PermissionGroup, Role, User};
 use bonsaidb_core::document::CollectionDocument;
 use bonsaidb_core::schema::{NamedCollection, SerializedCollection};
-use bonsaidb_local::AsyncDatabase;
+use bonsaidb_local::{AsyncDatabase, delete_with_references_async};
 
-use crate::found::{OTHERS_MAX, there_are};
+use crate::lookup::{OTHERS_MAX, there_are};
 use crate::message::Response;
 use crate::problem::Problem;
 
@@ -105,9 +105,9 @@ pub async fn put<C: Named>(admin: &AsyncDatabase, contents: C) -> Result<Respons
     Ok(Response::done())
 }
 
-/// Deletes the one that has this name.
+/// Deletes the one that has this name, and what refers to it.
 pub async fn delete<C: Named>(admin: &AsyncDatabase, name: &str) -> Result<Response, Problem> {
-    find::<C>(admin, name).await?.delete_async(admin).await?;
+    delete_with_references_async(&find::<C>(admin, name).await?, admin).await?;
     Ok(Response::done())
 }
 

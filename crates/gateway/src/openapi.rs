@@ -2,13 +2,14 @@
 
 use serde_json::{Map, Value, json};
 
+use crate::asked::Asked;
 use crate::events;
-use crate::facts::{Parameter, Use};
 use crate::live::is_live;
 use crate::message::{EVENTS, LINES, Method, Response};
 use crate::problem::Problem;
 use crate::query::Query;
-use crate::route::{Asked, NAMES, ROUTES, Route, name_of};
+use crate::route::{NAMES, ROUTES, Route, name_of};
+use crate::route_docs::{Parameter, Use};
 use crate::shape::{self, example, schema};
 
 /// What a problem looks like.
@@ -150,7 +151,7 @@ fn responses(route: &Route) -> Value {
     let mut done = json!({ "description": "Done" });
     if let Some(answer) = answer {
         done["content"] = content(&answer, false, facts.gives_lines);
-        if route.method == Method::Get && (is_live(route) || route.path == events::PATH) {
+        if route.method == Method::Get && (is_live(route.path) || route.path == events::PATH) {
             let about = "The answer of now, and another one whenever it changes";
             done["content"][EVENTS] =
                 json!({ "schema": { "type": "string", "description": about } });

@@ -3,65 +3,18 @@
 use std::future::Future;
 use std::pin::Pin;
 
-use bonsaidb_core::Error;
-use bonsaidb_core::schema::json;
-use bonsaidb_local::{AsyncDatabase, AsyncStorage};
-use serde::de::DeserializeOwned;
-use serde::{Deserialize, Deserializer};
 use serde_json::Value;
 
-#[allow(clippy::wildcard_imports)] // they are for the table
-use crate::facts::*;
+use crate::asked::Asked;
 use crate::message::{Method, Request, Response};
 use crate::problem::Problem;
 use crate::query::{Query, decode};
+#[allow(clippy::wildcard_imports)] // they are for the table
+use crate::route_docs::*;
 use crate::{
-    Access, calls, can, care, databases, documents, events, groups, keys, lists, login, openapi,
+    calls, can, databases, documents, events, groups, keys, lists, login, maintenance, openapi,
     shape, status, tasks, tokens, transactions, users, views,
 };
-
-/// A request on its way to the function of its route.
-pub struct Asked<'a> {
-    pub storage: &'a AsyncStorage,
-    pub access: Access<'a>,
-    pub request: &'a Request,
-    /// What stands in the places of the path that have names.
-    pub names: Vec<String>,
-}
-
-impl Asked<'_> {
-    pub fn name(&self, place: usize) -> &str {
-        self.names.get(place).map_or("", String::as_str)
-    }
-
-    /// Fails if the path is within a hidden database, whose name comes first.
-    pub fn check_database(&self) -> Result<(), Problem> {
-        let name = self.name(0);
-        if self.request.target.starts_with("/db/") && self.access.hidden.contains(&name) {
-            return Err(Error::DatabaseNotFound(name.to_owned()).into());
-        }
-        Ok(())
-    }
-
-    /// Reads the body. An error names the field at fault.
-    pub fn body<T: DeserializeOwned>(&self) -> Result<T, Problem> {
-        Ok(json::parse(&self.request.body)?)
-    }
-
-    /// The database, whose name comes first.
-    pub async fn database(&self) -> Result<AsyncDatabase, Problem> {
-        Ok(self.storage.database_by_name(self.name(0)).await?)
-    }
-}
-
-/// Reads a field of a body that is there: `null` is no value, and would be passed over.
-pub fn given<'de, T, D>(from: D) -> Result<Option<T>, D::Error>
-where
-    T: Deserialize<'de>,
-    D: Deserializer<'de>,
-{
-    T::deserialize(from).map(Some)
-}
 
 type Answering<'a> = Pin<Box<dyn Future<Output = Result<Response, Problem>> + Send + 'a>>;
 type CarryOut = for<'a> fn(Asked<'a>, &'a mut Query) -> Answering<'a>;
@@ -232,7 +185,7 @@ routes! {
     Delete "/db/{database}/kv/{key}" "Delete a key" => keys::delete {
         query: &[NAMESPACE]
     };
-    Post "/db/{database}/compact" "Give space back that is not used any more" => care::compact;
+    Post "/db/{database}/compact" "Give space back that is not used any more" => maintenance::compact;
     Get "/db/{database}/events" "Follow messages and changes" => events::follow {
         query: &[FOLLOWED], headers: &[LAST_EVENT], fails: &[410], answer: r#"{"..": {"transaction": 7}}"#, gives_lines: true
     };
@@ -292,13 +245,13 @@ routes! {
     Get "/status" "Tell how the server is doing: its databases, its disk and the slowest requests" => status::show {
         answer: STATUS
     };
-    Get "/problems" "Read everything, and list what is damaged" => care::verify {
+    Get "/problems" "Read everything, and list what is damaged" => maintenance::verify {
         answer: r#"[{"database": "notes", "collection": {"..": "notes"}, "view": {"..": null}, "detail": "document 42 is damaged"}]"#
     };
-    Post "/backup" "Copy all databases to a folder of the server's machine" => care::back_up {
+    Post "/backup" "Copy all databases to a folder of the server's machine" => maintenance::back_up {
         body: r#"{"path": "/backups/notes"}"#
     };
-    Post "/restore" "Bring back the databases of a backup" => care::restore {
+    Post "/restore" "Bring back the databases of a backup" => maintenance::restore {
         body: r#"{"path": "/backups/notes"}"#, fails: &[404, 409]
     };
 }

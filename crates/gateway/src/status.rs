@@ -10,10 +10,10 @@ use bonsaidb_local::inspect::key_json;
 use bonsaidb_local::statistics::{DatabaseStatistics, Writing};
 use serde_json::{Map, Value, json};
 
+use crate::asked::Asked;
 use crate::message::Response;
 use crate::problem::Problem;
 use crate::query::Query;
-use crate::route::Asked;
 
 /// A server that says how it is doing.
 pub trait Watched: Debug + Sync {

@@ -19,11 +19,11 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use tokio::runtime::Handle;
 
-use crate::care;
+use crate::asked::{Asked, given};
+use crate::maintenance;
 use crate::message::Response;
 use crate::problem::Problem;
 use crate::query::Query;
-use crate::route::{Asked, given};
 
 /// How many run at once.
 const RUNNING_MAX: usize = 4;
@@ -214,7 +214,10 @@ impl Task {
             json["detail"] = json!(detail);
         }
         if let (Kind::Verify, Some(Ok(problems))) = (self.order.name, ended.map(|e| &e.outcome)) {
-            let listed = problems.iter().take(PROBLEMS_MAX).map(care::problem_json);
+            let listed = problems
+                .iter()
+                .take(PROBLEMS_MAX)
+                .map(maintenance::problem_json);
             json["problems"] = listed.collect();
         }
         json
@@ -295,7 +298,7 @@ pub async fn begin(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem>
     let order = asked.body::<Order>()?;
     let backups = tasks.0.backups.get();
     match (order.name, &order.path) {
-        (Kind::Backup, Some(_)) => care::check_folders(&asked)?,
+        (Kind::Backup, Some(_)) => maintenance::check_folders(&asked)?,
         (Kind::Backup, None) if backups.is_none() => {
             let detail = "this server has no folder for backups: name a `path`, or serve with `--backups FOLDER`";
             return Err(Problem::invalid(detail));

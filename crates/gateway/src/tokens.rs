@@ -9,11 +9,11 @@ use bonsaidb_core::schema::SerializedCollection;
 use serde::Deserialize;
 use serde_json::json;
 
+use crate::asked::{Asked, given};
 use crate::message::Response;
 use crate::named::{self, Names};
 use crate::problem::Problem;
 use crate::query::Query;
-use crate::route::{Asked, given};
 use crate::status::rfc3339;
 
 /// Lists the tokens, without their secrets.

@@ -9,12 +9,12 @@ use serde::Deserialize;
 use serde_json::Value;
 use serde_json::value::RawValue;
 
+use crate::asked::Asked;
 use crate::documents::written;
-use crate::found::{Collection, is_revision};
+use crate::lookup::{Collection, is_revision};
 use crate::message::Response;
 use crate::problem::Problem;
 use crate::query::Query;
-use crate::route::Asked;
 
 /// A change. One of the first five names its collection.
 #[derive(Deserialize)]

@@ -8,11 +8,11 @@ use bonsaidb_local::{AsyncDatabase, AsyncStorage};
 use serde::Deserialize;
 use serde_json::json;
 
+use crate::asked::{Asked, given};
 use crate::message::Response;
 use crate::named::{self, Names};
 use crate::problem::Problem;
 use crate::query::Query;
-use crate::route::{Asked, given};
 
 /// Lists the users.
 pub async fn list(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {

@@ -12,12 +12,12 @@ use bonsaidb_core::schema::view::map::Serialized;
 use bonsaidb_local::inspect::{Contents, key_json};
 use serde_json::{Value, json};
 
-use crate::found::{Collection, View};
+use crate::asked::Asked;
 use crate::lists::{Item, Items, Part, take_range};
+use crate::lookup::{Collection, View};
 use crate::message::Response;
 use crate::problem::Problem;
 use crate::query::Query;
-use crate::route::Asked;
 
 /// Queries a view.
 pub async fn query(asked: Asked<'_>, query: &mut Query) -> Result<Response, Problem> {

@@ -1,14 +1,12 @@
 //! Following messages and changes: what comes, and going on where a client was.
 
-mod streams;
-
 use std::collections::BTreeSet;
 
 use bonsaidb_core::connection::AsyncConnection;
 use bonsaidb_gateway::Method;
 use serde_json::{Value, json};
 
-use self::streams::{CARTS, ORDERS, World, request, stream};
+use crate::streams::{CARTS, ORDERS, World, request, stream};
 
 const CHANGES: &str = "/db/shop/events?changes=orders";
 

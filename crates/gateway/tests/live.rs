@@ -1,7 +1,5 @@
 //! Live answers: when there is another one, who gets it, and what that costs.
 
-mod streams;
-
 use std::time::Duration;
 
 use bonsaidb_core::admin::PermissionGroup;
@@ -15,7 +13,7 @@ use bonsaidb_gateway::{Access, Method, answer};
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
-use self::streams::{CARTS, ORDERS, PATIENCE, World, stream};
+use crate::streams::{CARTS, ORDERS, PATIENCE, World, stream};
 
 const TOTAL: &str = "/db/shop/views/orders/by-status?reduce";
 

@@ -63,7 +63,7 @@ pub enum Error {
         bytes: usize,
     },
     /// Bytes in the key-value store were to be changed as a number.
-    #[error("the key holds bytes, which cannot be counted up or down")]
+    #[error("the key holds bytes, which cannot be counted up or down: set it by `set_numeric_key`")]
     NotANumber,
     /// Too many logins wait for an answer: of one account, after wrong passwords, or of all.
     #[error("too many logins wait for an answer; try again in a minute")]
@@ -100,6 +100,10 @@ pub enum Error {
     /// A place for backups has failed.
     #[error("{0}")]
     Backup(Box<dyn core::AnyError>),
+    /// A command could not read a password.
+    #[cfg(all(feature = "cli", feature = "password-hashing"))]
+    #[error("password: {0}")]
+    CommandLinePassword(#[from] crate::cli::ReadPasswordError),
     /// There is nothing in the place that a backup is to be restored from.
     #[error(
         "there is no backup in this place: give the folder that one was made to, and not one above or below it"
@@ -120,13 +124,13 @@ pub enum Error {
         stored: Vec<String>,
     },
     /// Something is damaged in the storage that a backup was made of: documents, keys, records or databases. The backup is there, and has
-    /// everything else.
+    /// everything else. Or series that are restored together lack databases, and everything else was restored.
     #[error(
-        "everything was copied but {count} damaged documents, keys, records or databases, of which there may be an earlier state: \
+        "everything was copied but {count} damaged or missing documents, keys, records or databases, of which there may be an earlier state: \
          `Storage::verify` lists what is damaged in a storage. The first: {first}"
     )]
     IncompleteBackup {
-        /// How many are damaged.
+        /// How many are damaged or missing.
         count: u64,
         /// What is wrong with the first one.
         first: String,
@@ -152,7 +156,7 @@ pub enum Error {
         database: String,
     },
     /// The file with the storage's id does not hold one.
-    #[error("{} does not hold the id of a storage: put it back from a backup", path.display())]
+    #[error("{} does not hold the id of a storage: restore it from a copy of the file, or restore a backup into a new folder", path.display())]
     InvalidStorageId {
         /// The file.
         path: PathBuf,
@@ -437,7 +441,12 @@ fn to_core(error: &Error) -> core::Error {
         Error::Store(store::Error::InvalidName(name)) => {
             core::Error::InvalidDatabaseName(name.clone())
         }
-        Error::Store(full) if full.is_disk_full() => core::Error::DiskFull(with_sources(full)),
+        // Room alone does not help a database that is poisoned.
+        Error::Store(full)
+            if full.is_disk_full() && !matches!(full, store::Error::Poisoned { .. }) =>
+        {
+            core::Error::DiskFull(with_sources(full))
+        }
         Error::Store(
             store::Error::NotLeading { .. }
             | store::Error::Displaced { .. }
@@ -468,6 +477,20 @@ fn with_sources(error: &dyn std::error::Error) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// A database that had to be opened again was said to need nothing but room.
+    #[test]
+    fn a_poisoned_database_is_not_reported_as_a_full_disk() {
+        let cause = Arc::new(store::Error::Io {
+            action: "write",
+            path: "data.redb".into(),
+            source: io::ErrorKind::StorageFull.into(),
+        });
+        let database = "garden".to_owned();
+        let error = core::Error::from(Error::Store(store::Error::Poisoned { database, cause }));
+        assert!(!matches!(error, core::Error::DiskFull(_)), "{error}");
+        assert!(error.to_string().contains("open the storage again"));
+    }
 
     #[test]
     fn an_error_shared_by_many_is_the_same_for_all() {

@@ -34,6 +34,8 @@ macro_rules! guarded {
         ) -> $output:ty; $($needs:tt)*
     })*) => {
         $($(#[$cfg])* fn $name<$($generics)*>(&self, $($argument: $param),*) -> Result<$output, Error> {
+            #[cfg(feature = "instrument")]
+            let _span = tracing::trace_span!(stringify!($name)).entered();
             let $this = self;
             $(let $argument = $crate::guard::passed!($pass $argument);)*
             {

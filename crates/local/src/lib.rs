@@ -57,10 +57,14 @@ pub use asynchronous::{AsyncDatabase, AsyncPages, AsyncStorage};
 pub use backup::FileName;
 pub use backup::{BackupLocation, BackupSeries, RestoreOptions, SeriesBackup, UnreadableBackup};
 pub use bonsaidb_core as core;
+#[doc(hidden)]
+pub use bonsaidb_store::write_secret;
 pub use database::{Database, DatabaseNonBlocking, Subscriber};
 pub use error::Error;
 pub use pages::Pages;
 pub use recovery::{RecoveredCollection, RecoveredDatabase};
+#[doc(hidden)]
+pub use storage::{Proof, delete_with_references, delete_with_references_async};
 pub use storage::{Storage, StorageId, StorageNonBlocking};
 pub use verify::Problem;
 pub use watch::{Position, Watch};

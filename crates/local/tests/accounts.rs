@@ -2,8 +2,8 @@
 #![cfg(feature = "password-hashing")]
 
 use bonsaidb_core::Error;
-use bonsaidb_core::admin::User;
-use bonsaidb_core::connection::StorageConnection;
+use bonsaidb_core::admin::{PermissionGroup, Role, User};
+use bonsaidb_core::connection::{IdentityReference, StorageConnection};
 use bonsaidb_core::permissions::Permissions;
 use bonsaidb_core::schema::SerializedCollection;
 use bonsaidb_local::Storage;
@@ -77,4 +77,81 @@ fn there_is_one_first_administrator() {
     let login = storage.authenticate_with_password(name, "secret".into());
     login.unwrap().create_user("ana").unwrap();
     assert_eq!(users.len(), 1);
+}
+
+/// Whoever had stolen a password stayed in after it was changed.
+#[test]
+fn a_new_password_ends_all_sessions_but_the_one_that_sets_it() {
+    let folder = tempfile::tempdir().unwrap();
+    let storage = open(&folder);
+    let created = storage.create_first_administrator("ada", "former".into());
+    assert!(created.unwrap().is_some());
+    let log_in = || storage.authenticate_with_password("ada", "former".into());
+    let (own, other) = (log_in().unwrap(), log_in().unwrap());
+    let assumed = other.assume_identity(IdentityReference::user("ada").unwrap());
+    own.set_user_password("ada", "new".into()).unwrap();
+    own.list_databases().unwrap();
+    for ended in [other, assumed.unwrap()] {
+        let denied = ended.list_databases();
+        assert!(matches!(denied, Err(Error::PermissionDenied(_))));
+    }
+    storage.set_user_password("ada", "third".into()).unwrap();
+    assert!(own.list_databases().is_err());
+}
+
+#[test]
+fn a_password_has_at_most_4096_bytes() {
+    let folder = tempfile::tempdir().unwrap();
+    let storage = open(&folder);
+    storage.create_user("ada").unwrap();
+    let set = |bytes| storage.set_user_password("ada", "p".repeat(bytes).into());
+    let log_in = |bytes| storage.authenticate_with_password("ada", "p".repeat(bytes).into());
+    set(4_096).unwrap();
+    assert!(set(4_097).is_err());
+    assert!(log_in(4_096).is_ok());
+    assert!(matches!(log_in(4_097), Err(Error::InvalidCredentials)));
+}
+
+/// After a restore, the id went to a new user, whom the old token proved.
+#[cfg(feature = "token-authentication")]
+#[test]
+fn tokens_are_deleted_with_their_user_or_role() {
+    use bonsaidb_core::admin::AuthenticationToken;
+
+    let folder = tempfile::tempdir().unwrap();
+    let storage = open(&folder);
+    let admin = storage.admin();
+    storage.create_user("ada").unwrap();
+    let role = Role::named("mate").push_into(&admin).unwrap();
+    for identity in [
+        IdentityReference::user("ada"),
+        IdentityReference::role("mate"),
+    ] {
+        AuthenticationToken::create(&identity.unwrap(), &admin).unwrap();
+    }
+    let tokens = || AuthenticationToken::all(&admin).count().unwrap();
+    storage.delete_user("ada").unwrap();
+    assert_eq!(tokens(), 1);
+    bonsaidb_local::delete_with_references(&role, &admin).unwrap();
+    assert_eq!(tokens(), 0);
+}
+
+#[test]
+fn memberships_are_deleted_with_their_group_or_role() {
+    let folder = tempfile::tempdir().unwrap();
+    let storage = open(&folder);
+    let admin = storage.admin();
+    let ada = storage.create_user("ada").unwrap();
+    let group = PermissionGroup::named("crew").push_into(&admin).unwrap();
+    let role = Role::named("mate").with_group_ids([group.header.id]);
+    let role = role.push_into(&admin).unwrap().header.id;
+    storage.add_permission_group_to_user(ada, "crew").unwrap();
+    storage.add_role_to_user(ada, "mate").unwrap();
+    let user = || User::get(&ada, &admin).unwrap().unwrap().contents;
+    bonsaidb_local::delete_with_references(&group, &admin).unwrap();
+    assert_eq!((user().groups, user().roles), (vec![], vec![role]));
+    let role = Role::get(&role, &admin).unwrap().unwrap();
+    assert!(role.contents.groups.is_empty());
+    bonsaidb_local::delete_with_references(&role, &admin).unwrap();
+    assert!(user().roles.is_empty());
 }

@@ -1,14 +1,12 @@
 //! Backups hold what the storage has at one moment, and restoring them brings it back as a whole or not at all.
 
-mod backups;
-
 use std::io;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Barrier, Mutex};
 use std::thread;
 
-use backups::{Memory, copy_folder};
+use crate::backups::{Memory, copy_folder};
 use bonsaidb_core::Error as CoreError;
 use bonsaidb_core::admin::{PermissionGroup, User};
 use bonsaidb_core::connection::StorageConnection;

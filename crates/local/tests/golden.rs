@@ -5,7 +5,7 @@
 //! those of this build, named for the version in `BONSAIDB_GOLDEN`:
 //!
 //! ```sh
-//! BONSAIDB_GOLDEN=v6 cargo test -p bonsaidb-local --test golden write_fixtures
+//! BONSAIDB_GOLDEN=vN cargo test -p bonsaidb-local golden::write_fixtures
 //! ```
 //!
 //! A fixture is never changed or removed. The file is a list of files: the length of the name, 2

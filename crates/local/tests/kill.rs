@@ -130,7 +130,7 @@ fn what_a_killed_process_acknowledged_is_there() {
     for round in 0..rounds {
         let is_small = round % 2 == 1;
         let mut child = Command::new(std::env::current_exe().unwrap())
-            .args(["--exact", "writer", "--nocapture", "--test-threads=1"])
+            .args(["--exact", "kill::writer", "--nocapture", "--test-threads=1"])
             .env(FOLDER, folder.path())
             .envs(is_small.then_some((SMALL, "1")))
             .stdout(Stdio::piped())

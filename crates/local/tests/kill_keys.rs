@@ -89,7 +89,12 @@ fn keys_of_a_killed_process_are_as_they_were_at_one_moment() {
         let folder = tempfile::tempdir().unwrap();
         for round in 0..rounds {
             let mut child = Command::new(std::env::current_exe().unwrap())
-                .args(["--exact", "writer", "--nocapture", "--test-threads=1"])
+                .args([
+                    "--exact",
+                    "kill_keys::writer",
+                    "--nocapture",
+                    "--test-threads=1",
+                ])
                 .env(FOLDER, folder.path())
                 .env(WAY, way.to_string())
                 .stdout(Stdio::piped())

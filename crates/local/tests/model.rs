@@ -23,6 +23,8 @@ use bonsaidb_core::schema::{
 use bonsaidb_core::transaction::{Command, Operation, OperationResult, Transaction};
 use bonsaidb_local::Database;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
+use bonsaidb_testkit::disk::Random;
+use bonsaidb_testkit::seeds::with_seeds;
 use serde::{Deserialize, Serialize};
 use tempfile::TempDir;
 
@@ -159,20 +161,12 @@ fn views() -> [ViewName; 6] {
     ]
 }
 
-/// Random numbers by splitmix64.
-struct Random(u64);
+/// Choices that follow from a seed.
+struct Dice(Random);
 
-impl Random {
-    fn next(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut z = self.0;
-        z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        z ^ (z >> 31)
-    }
-
+impl Dice {
     fn below(&mut self, bound: u64) -> u64 {
-        self.next() % bound
+        self.0.number() % bound
     }
 
     fn one_in(&mut self, bound: u64) -> bool {
@@ -444,7 +438,7 @@ fn is_within<T: Ord>(range: &Range<T>, value: &T) -> bool {
 
 /// The database under test, what it must be like, and the dice.
 struct Run {
-    random: Random,
+    random: Dice,
     model: Model,
     folder: TempDir,
     is_in_memory: bool,
@@ -464,7 +458,7 @@ impl Run {
         let folder = tempfile::tempdir().unwrap();
         let db = open(&folder, is_in_memory);
         Self {
-            random: Random(seed),
+            random: Dice(Random::new(seed)),
             model: Model::new(),
             folder,
             is_in_memory,
@@ -517,7 +511,7 @@ impl Run {
 
     fn contents(&mut self, collection: &CollectionName) -> Bytes {
         let random = &mut self.random;
-        let text = |random: &mut Random| -> String {
+        let text = |random: &mut Dice| -> String {
             let letters = random.below(4);
             (0..letters)
                 .map(|_| *random.pick(&['a', 'b', '\0', 'é']))
@@ -924,31 +918,24 @@ fn same_mappings(
     }
 }
 
-/// Runs `steps` steps for each of the seeds.
-fn run(seeds: std::ops::Range<u64>, steps: usize, is_in_memory: bool) {
-    for seed in seeds {
-        let outcome = std::panic::catch_unwind(|| {
-            let mut run = Run::new(seed, is_in_memory);
-            for _ in 0..steps {
-                run = run.step();
-            }
-            run.compare_executed();
-            run.model.executed.len()
-        });
-        let executed = outcome.unwrap_or_else(|panic| {
-            eprintln!("seed {seed} went wrong");
-            std::panic::resume_unwind(panic)
-        });
-        assert!(executed > steps / 8, "seed {seed} did next to nothing");
+fn run(seed: u64, steps: usize, is_in_memory: bool) {
+    let mut run = Run::new(seed, is_in_memory);
+    for _ in 0..steps {
+        run = run.step();
     }
+    run.compare_executed();
+    assert!(
+        run.model.executed.len() > steps / 8,
+        "it did next to nothing"
+    );
 }
 
 #[test]
 fn in_memory() {
-    run(0..8, 300, true);
+    with_seeds(8, |seed| run(seed, 300, true));
 }
 
 #[test]
 fn on_disk_with_reopening() {
-    run(100..103, 150, false);
+    with_seeds(3, |seed| run(seed + 100, 150, false));
 }

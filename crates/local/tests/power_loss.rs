@@ -3,8 +3,7 @@
 //!
 //! Each seed runs transactions and queries until the power fails at some sync, restarts the disk
 //! with a random part of what was pending, opens the database (losing power once more in half of
-//! the seeds) and compares. `POWER_LOSS_SEED=n` replays one seed,
-//! `POWER_LOSS_SEEDS=n` runs that many.
+//! the seeds) and compares.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -21,6 +20,7 @@ use bonsaidb_core::transaction::{Operation, Transaction};
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use bonsaidb_local::{Database, Storage};
 use bonsaidb_testkit::disk::{Faults, FaultyFolder, Random};
+use bonsaidb_testkit::seeds::with_seeds;
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Collection)]
@@ -280,13 +280,7 @@ fn replay(before: &Model, transaction: Transaction) -> Model {
 
 #[test]
 fn acknowledged_transactions_survive_and_views_match_their_documents() {
-    if let Ok(seed) = std::env::var("POWER_LOSS_SEED") {
-        return run(seed.parse().unwrap());
-    }
-    let seeds = std::env::var("POWER_LOSS_SEEDS").map_or(100, |seeds| seeds.parse().unwrap());
-    for seed in 0..seeds {
-        run(seed * 10);
-    }
+    with_seeds(100, |seed| run(seed * 10));
 }
 
 #[test]

@@ -14,6 +14,7 @@ use bonsaidb_core::transaction::{Operation, OperationResult, Transaction, WriteT
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use bonsaidb_local::{Database, Storage};
 use bonsaidb_testkit::disk::{Faults, FaultyFolder, Random};
+use bonsaidb_testkit::seeds::with_seeds;
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Collection)]
@@ -354,13 +355,7 @@ fn lose_power(seed: u64) {
 
 #[test]
 fn a_write_that_is_repeated_after_a_loss_of_power_is_there_once() {
-    if let Ok(seed) = std::env::var("POWER_LOSS_SEED") {
-        return lose_power(seed.parse().unwrap());
-    }
-    let seeds = std::env::var("POWER_LOSS_SEEDS").map_or(100, |seeds| seeds.parse().unwrap());
-    for seed in 0..seeds {
-        lose_power(seed * 100);
-    }
+    with_seeds(100, |seed| lose_power(seed * 100));
 }
 
 /// What a slot has seen.
@@ -448,10 +443,5 @@ fn compare_with_model(seed: u64) {
 
 #[test]
 fn any_order_of_repetitions_and_reopenings_leaves_what_each_write_did_once() {
-    if let Ok(seed) = std::env::var("MODEL_SEED") {
-        return compare_with_model(seed.parse().unwrap());
-    }
-    for seed in 0..40 {
-        compare_with_model(seed);
-    }
+    with_seeds(40, compare_with_model);
 }

@@ -1,14 +1,12 @@
 //! Series of backups: each one brings back the moment that it was made at, and adds what has changed alone.
 
-mod backups;
-
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::{fs, io, slice};
 
-use backups::{Memory, copy_folder};
+use crate::backups::{Memory, copy_folder};
 use bonsaidb_core::admin::{ADMIN_DATABASE_NAME, PermissionGroup, User};
 use bonsaidb_core::connection::{
     Bound, Connection, LowLevelConnection, Range, Sort, StorageConnection,
@@ -22,6 +20,7 @@ use bonsaidb_core::transaction::{Operation, Transaction};
 use bonsaidb_local::config::{Builder, KeyValuePersistence, StorageConfiguration};
 use bonsaidb_local::{BackupLocation, BackupSeries, Database, Error, RestoreOptions, Storage};
 use bonsaidb_testkit::disk::Random;
+use bonsaidb_testkit::seeds::with_seeds;
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Collection)]
@@ -254,10 +253,7 @@ fn check_random_changes(seed: u64) {
 
 #[test]
 fn every_backup_brings_back_its_moment() {
-    let seeds = std::env::var("BACKUP_SEEDS").map_or(6, |seeds| seeds.parse().unwrap());
-    for seed in 0..seeds {
-        check_random_changes(seed);
-    }
+    with_seeds(6, check_random_changes);
 }
 
 /// About a megabyte each, which cannot be compressed.
@@ -1154,4 +1150,136 @@ fn a_storage_that_is_to_be_encrypted_has_no_plain_backups() {
     let error = series.add().unwrap_err().to_string();
     assert!(error.contains("vault_key_storage"), "{error}");
     assert_eq!(series.list().unwrap(), []);
+}
+
+/// Backups have tokens and private keys, and every user of the machine could read them.
+#[test]
+#[cfg(unix)]
+fn backups_are_for_their_owner_alone() {
+    use std::os::unix::fs::PermissionsExt;
+
+    let folder = tempfile::tempdir().unwrap();
+    let storage = open(&folder.path().join("storage"));
+    let backups = folder.path().join("backups");
+    BackupSeries::new(&storage, backups.clone()).add().unwrap();
+    let mut paths = vec![backups];
+    while let Some(path) = paths.pop() {
+        let mode = fs::metadata(&path).unwrap().permissions().mode();
+        assert_eq!(mode & 0o077, 0, "{}", path.display());
+        if path.is_dir() {
+            let entries = fs::read_dir(&path).unwrap();
+            paths.extend(entries.map(|entry| entry.unwrap().path()));
+        }
+    }
+}
+
+/// Collects the fields of warnings.
+#[derive(Clone, Default)]
+struct Warnings(Arc<Mutex<Vec<String>>>);
+
+impl tracing::Subscriber for Warnings {
+    fn enabled(&self, metadata: &tracing::Metadata<'_>) -> bool {
+        *metadata.level() == tracing::Level::WARN
+    }
+
+    fn event(&self, event: &tracing::Event<'_>) {
+        let mut fields = Vec::new();
+        event.record(
+            &mut |_: &tracing::field::Field, value: &dyn std::fmt::Debug| {
+                fields.push(format!("{value:?}"));
+            },
+        );
+        self.0.lock().unwrap().push(fields.join(" "));
+    }
+
+    fn new_span(&self, _: &tracing::span::Attributes<'_>) -> tracing::Id {
+        tracing::Id::from_u64(1)
+    }
+
+    fn record(&self, _: &tracing::Id, _: &tracing::span::Record<'_>) {}
+
+    fn record_follows_from(&self, _: &tracing::Id, _: &tracing::Id) {}
+
+    fn enter(&self, _: &tracing::Id) {}
+
+    fn exit(&self, _: &tracing::Id) {}
+}
+
+/// How many warnings of this thread have all these words while it does something.
+fn count_warnings(words: &[&str], work: impl FnOnce()) -> usize {
+    // With one subscriber alone, a thread without any can turn a warning off for all.
+    let _second = tracing::Dispatch::new(Warnings::default());
+    let warnings = Warnings::default();
+    tracing::subscriber::with_default(warnings.clone(), work);
+    let warnings = warnings.0.lock().unwrap();
+    let has_words = |warning: &&String| words.iter().all(|word| warning.contains(word));
+    warnings.iter().filter(has_words).count()
+}
+
+/// Its documents were left out of backups, and of what was restored, without a word.
+#[test]
+fn a_collection_that_the_schema_lacks_is_warned_of_once() {
+    #[derive(Debug, Schema)]
+    #[schema(name = "office", collections = [Note])]
+    struct WithoutTags;
+
+    let folder = tempfile::tempdir().unwrap();
+    let path = |name: &str| folder.path().join(name);
+    let without_tags = |name: &str| {
+        let configuration = StorageConfiguration::new(path(name)).with_schema::<WithoutTags>();
+        Storage::open(configuration.unwrap()).unwrap()
+    };
+    let storage = open(&path("storage"));
+    let db = storage.create_database::<Office>("work", false).unwrap();
+    for id in ["a", "b"] {
+        Tag(1).insert_into(&id.to_owned(), &db).unwrap();
+    }
+    BackupSeries::new(&storage, path("whole")).add().unwrap();
+    storage.close().unwrap();
+
+    let series = BackupSeries::new(&without_tags("restored"), path("whole"));
+    let restore = || series.restore().unwrap();
+    assert_eq!(
+        count_warnings(&["not restored", "work", "tags"], restore),
+        1
+    );
+    let series = BackupSeries::new(&without_tags("storage"), path("part"));
+    let add = || drop(series.add().unwrap());
+    assert_eq!(count_warnings(&["backup lacks", "work", "tags"], add), 1);
+}
+
+/// The other shards were left empty without a word.
+#[test]
+fn restoring_one_shard_is_warned_of() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = |name: &str| folder.path().join(name);
+    let storage = open(&path("storage"));
+    storage
+        .create_sharded_database::<Tag>("tags", 2, false)
+        .unwrap();
+    let backup = BackupSeries::new(&storage, path("backups")).add().unwrap();
+    let series = BackupSeries::new(&open(&path("restored")), path("backups"));
+    let options = RestoreOptions::default().only("tags_1of2");
+    let restore = || series.restore_backup(backup.number, &options).unwrap();
+    assert_eq!(count_warnings(&["other shards", "tags"], restore), 1);
+}
+
+/// The newest backup was taken without a word, also of a node that was behind.
+#[test]
+fn a_later_transaction_in_an_older_backup_is_warned_of() {
+    let folder = tempfile::tempdir().unwrap();
+    let restored = open(&folder.path().join("restored"));
+    let [ahead, behind] = [("ahead", 2), ("behind", 1)].map(|(name, notes)| {
+        let storage = open(&folder.path().join(name));
+        let db = storage.create_database::<Office>("work", false).unwrap();
+        for _ in 0..notes {
+            note("text").push_into(&db).unwrap();
+        }
+        let backups = folder.path().join(format!("{name}-backups"));
+        BackupSeries::new(&storage, backups.clone()).add().unwrap();
+        BackupSeries::new(&restored, backups)
+    });
+    let options = RestoreOptions::default().only("work");
+    let restore = || behind.restore_together(&[ahead], &options).unwrap();
+    assert_eq!(count_warnings(&["later transaction", "work"], restore), 1);
 }

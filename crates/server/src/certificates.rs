@@ -5,6 +5,7 @@ use std::sync::{Arc, OnceLock, PoisonError, RwLock};
 #[cfg(feature = "gateway")]
 use std::time::SystemTime;
 
+use bonsaidb_core::boxed;
 use bonsaidb_core::connection::AsyncConnection;
 use bonsaidb_core::schema::{Collection, Schema, SerializedCollection};
 use bonsaidb_local::{AsyncDatabase, AsyncStorage, StorageNonBlocking};
@@ -64,6 +65,7 @@ pub(crate) struct Certificates {
 }
 
 impl Certificates {
+    #[boxed]
     pub async fn open(
         database: AsyncDatabase,
         storage: &AsyncStorage,
@@ -88,6 +90,7 @@ impl Certificates {
 
     /// Uses the certificate of another host from now on, if there is one. Fails if another one was named before.
     #[cfg(feature = "cli")]
+    #[boxed]
     pub async fn name_host(&self, host: &str) -> Result<(), Error> {
         if self.named_host.get_or_init(|| host.to_owned()) != host {
             let text = format!("this server is `{}` already", self.host());
@@ -97,6 +100,7 @@ impl Certificates {
     }
 
     /// Uses the certificate that is stored.
+    #[boxed]
     pub async fn load(&self) -> Result<(), Error> {
         match self.stored().await? {
             Some(stored) => self.present(&stored.into_pair())?,
@@ -115,6 +119,7 @@ impl Certificates {
     }
 
     /// Returns the certificate that is used now.
+    #[boxed]
     pub async fn chain(&self) -> Result<CertificateChain, Error> {
         let stored = self.stored().await?;
         let stored = stored.ok_or_else(|| {
@@ -127,6 +132,7 @@ impl Certificates {
     }
 
     /// Returns a secret of this server, which stays the same when its certificate is replaced.
+    #[boxed]
     pub async fn secret(&self) -> Result<Zeroizing<[u8; 32]>, Error> {
         let stored = self.stored().await?;
         let mut secret = Zeroizing::new(stored.map_or([0; 32], |stored| stored.secret));
@@ -139,6 +145,7 @@ impl Certificates {
 
     /// Returns what is known of the certificate that is used now.
     #[cfg(feature = "acme")]
+    #[boxed]
     pub async fn known(&self) -> Result<Option<Known>, Error> {
         let stored = self.stored().await?;
         Ok(stored.and_then(|stored| {
@@ -175,6 +182,7 @@ impl Certificates {
     }
 
     /// Keeps and uses a certificate of the program.
+    #[boxed]
     pub async fn install(&self, pair: KeyPair) -> Result<(), Error> {
         self.replace(pair, None).await?;
         self.installed.notify_one();
@@ -182,6 +190,7 @@ impl Certificates {
     }
 
     /// Forgets the certificate. There are no handshakes until there is another one.
+    #[boxed]
     pub async fn remove(&self) -> Result<(), Error> {
         let certificates = self.database.collection::<TlsCertificate>();
         if let Some(stored) = certificates.get(&self.host().to_owned()).await? {
@@ -201,6 +210,7 @@ impl Certificates {
     }
 
     /// Keeps and uses a certificate, which was ordered from `authority` or is the program's.
+    #[boxed]
     pub async fn replace(&self, pair: KeyPair, authority: Option<&str>) -> Result<(), Error> {
         pair.certified().map_err(|_| Error::TlsSigningError)?;
         let certificate = TlsCertificate {
@@ -218,6 +228,7 @@ impl Certificates {
     }
 
     /// Makes a self-signed certificate, and writes it to where clients on this machine find it.
+    #[boxed]
     pub async fn install_self_signed(&self, overwrite: bool) -> Result<(), Error> {
         if !overwrite && self.stored().await?.is_some() {
             let text = format!("there is a certificate for `{}` already", self.host());

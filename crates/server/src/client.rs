@@ -5,7 +5,7 @@ use std::fmt::{self, Debug};
 use std::net::SocketAddr;
 use std::ops::{Deref, DerefMut};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 use bonsaidb_core::api::{self, Api};
 use bonsaidb_core::connection::{HasSession, Session, SessionId};
@@ -14,6 +14,7 @@ use bonsaidb_wire::encode;
 use bonsaidb_wire::handles::ApiMessage;
 use tokio::sync::mpsc;
 
+use crate::sync::lock;
 use crate::{Backend, Error, NoBackend};
 
 /// How many messages of custom APIs may wait for a client.
@@ -111,8 +112,7 @@ impl<B: Backend> ConnectedClient<B> {
 
     /// Returns what APIs send to the client, once.
     pub(crate) fn take_messages(&self) -> Option<mpsc::Receiver<Vec<u8>>> {
-        let receiver = self.0.messages.receiver.lock();
-        receiver.unwrap_or_else(PoisonError::into_inner).take()
+        lock(&self.0.messages.receiver).take()
     }
 
     /// Locks what the program keeps for this client.
@@ -142,8 +142,7 @@ impl<B: Backend> ConnectedClient<B> {
     }
 
     pub(crate) fn sessions(&self) -> MutexGuard<'_, HashMap<u64, AsyncStorage>> {
-        let sessions = self.0.sessions.lock();
-        sessions.unwrap_or_else(PoisonError::into_inner)
+        lock(&self.0.sessions)
     }
 
     /// What requests without a session run as.

@@ -5,6 +5,7 @@
 //! server on that folder.
 
 use std::path::Path;
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -14,6 +15,7 @@ pub use bonsaidb_cluster::{
     is_node,
 };
 use bonsaidb_core as core;
+use bonsaidb_core::boxed;
 use bonsaidb_core::connection::{AsyncConnection, AsyncStorageConnection, HasSession};
 use bonsaidb_core::permissions::Permissions;
 use bonsaidb_core::permissions::bonsai::{BonsaiAction, ServerAction, bonsaidb_resource_name};
@@ -38,6 +40,9 @@ pub(crate) type Selector = Option<Arc<dyn SelectNodes>>;
 #[derive(Debug, Default)]
 pub(crate) struct Place {
     pub node: SetOnce<Node>,
+    /// Whether the commands `init` and `add` are allowed. A new node gets all data, without the vault key of this one.
+    #[cfg_attr(not(all(feature = "cli", unix)), allow(dead_code))]
+    pub allows_invitations: AtomicBool,
     selector: Selector,
 }
 
@@ -60,10 +65,16 @@ pub(crate) struct Cluster {
 
 impl Cluster {
     /// Starts the node of a storage that is part of a cluster, and waits until it can be read.
-    pub async fn open(storage: &AsyncStorage, selector: Selector) -> Result<Self, Error> {
+    #[boxed]
+    pub async fn open(
+        storage: &AsyncStorage,
+        selector: Selector,
+        keeps_vault_key_elsewhere: bool,
+    ) -> Result<Self, Error> {
         let cluster = Self {
             place: Arc::new(Place {
                 node: SetOnce::new(),
+                allows_invitations: AtomicBool::new(!keeps_vault_key_elsewhere),
                 selector,
             }),
             #[cfg(all(feature = "cli", unix))]
@@ -102,6 +113,14 @@ impl Cluster {
             removed = cluster.removed() => return Err(removed),
         }
         Ok(cluster)
+    }
+
+    /// Allows the commands `init` and `add`, wherever the vault key is.
+    #[cfg(all(feature = "cli", unix))]
+    pub fn allow_invitations(&self) {
+        use std::sync::atomic::Ordering;
+
+        self.place.allows_invitations.store(true, Ordering::Relaxed);
     }
 
     /// Takes commands about the cluster.

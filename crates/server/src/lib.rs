@@ -31,6 +31,7 @@ mod http;
 mod listen;
 #[cfg(feature = "gateway")]
 mod live;
+mod login_turns;
 #[cfg_attr(not(feature = "http"), allow(dead_code))] // They are counted all the same.
 mod metrics;
 mod outcomes;
@@ -38,6 +39,7 @@ mod resuming;
 mod server;
 mod service;
 mod shutdown;
+mod sync;
 mod web_session;
 mod writing;
 

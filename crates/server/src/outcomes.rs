@@ -6,7 +6,7 @@
 use std::cmp::Ordering;
 use std::collections::HashMap;
 use std::future::{Future, poll_fn};
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::task::Poll;
 use std::time::{Duration, Instant};
 
@@ -14,28 +14,50 @@ use bonsaidb_core::Error;
 use bonsaidb_wire::{Fault, Identity, WriteNumber};
 use tokio::sync::watch;
 
+use crate::sync::lock;
+
 /// For how long the writes of a client are remembered after the last one.
 const KEPT_FOR: Duration = Duration::from_secs(900);
-/// How many clients are remembered at most.
+/// How many clients are remembered at most, and with how many bytes: of those that have logged in, and of the others.
 const CLIENTS_MAX: usize = 10_000;
-/// An answer that is longer is not kept.
-const ANSWER_BYTES_MAX: usize = 64 << 10;
+const BYTES_MAX: usize = 64 << 20;
+/// About what a write takes beside its outcome.
+const WRITE_BYTES: usize = 512;
+/// An answer or a fault that is longer is not kept.
+const OUTCOME_BYTES_MAX: usize = 64 << 10;
 
 pub(crate) type Outcome = Result<Vec<u8>, Fault>;
 
 #[derive(Debug, Default)]
-pub(crate) struct Outcomes(Mutex<HashMap<Identity, Client>>);
+pub(crate) struct Outcomes(Arc<Mutex<Pools>>);
+
+/// Those who have not logged in take room from each other only.
+#[derive(Debug, Default)]
+struct Pools {
+    logged_in: Pool,
+    strangers: Pool,
+}
+
+#[derive(Debug, Default)]
+struct Pool {
+    clients: HashMap<Identity, Client>,
+    /// Those of all its clients.
+    bytes: usize,
+}
 
 #[derive(Debug)]
 struct Client {
     /// The last write of each slot.
     slots: HashMap<u16, Write>,
     seen: Instant,
+    /// Those of all its writes.
+    bytes: usize,
 }
 
 #[derive(Debug)]
 struct Write {
     number: u64,
+    bytes: usize,
     outcome: watch::Receiver<Option<Outcome>>,
 }
 
@@ -44,14 +66,19 @@ impl Outcomes {
     pub async fn once(
         &self,
         client: Identity,
+        is_logged_in: bool,
         write: WriteNumber,
         work: impl Future<Output = Outcome> + Send + 'static,
     ) -> Outcome {
-        match self.begin(client, write) {
+        match self.begin(client, is_logged_in, write) {
             Ok(sender) => {
+                let pools = Arc::clone(&self.0);
                 let work = async move {
                     let outcome = work.await;
-                    sender.send_replace(Some(kept(&outcome)));
+                    let kept = kept(&outcome);
+                    let bytes = size(&kept);
+                    sender.send_replace(Some(kept));
+                    lock(&pools).of(client, false).charge(client, write, bytes);
                     outcome
                 };
                 to_the_end(work).await.unwrap_or_else(|| Err(unknown()))
@@ -71,17 +98,20 @@ impl Outcomes {
     /// a later one.
     fn begin(
         &self,
-        client: Identity,
+        identity: Identity,
+        is_logged_in: bool,
         write: WriteNumber,
     ) -> Result<watch::Sender<Option<Outcome>>, Option<watch::Receiver<Option<Outcome>>>> {
-        let mut clients = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if !clients.contains_key(&client) {
-            make_room(&mut clients);
+        let mut pools = lock(&self.0);
+        let pool = pools.of(identity, is_logged_in);
+        if !pool.clients.contains_key(&identity) && pool.clients.len().is_power_of_two() {
+            pool.forget_idle();
         }
         let now = Instant::now();
-        let client = clients.entry(client).or_insert_with(|| Client {
+        let client = pool.clients.entry(identity).or_insert_with(|| Client {
             slots: HashMap::new(),
             seen: now,
+            bytes: 0,
         });
         client.seen = now;
         if let Some(last) = client.slots.get(&write.slot) {
@@ -92,30 +122,82 @@ impl Outcomes {
             }
         }
         let (sender, outcome) = watch::channel(None);
-        let number = write.number;
-        client.slots.insert(write.slot, Write { number, outcome });
+        let new = Write {
+            number: write.number,
+            bytes: 0,
+            outcome,
+        };
+        if let Some(last) = client.slots.insert(write.slot, new) {
+            client.bytes -= last.bytes;
+            pool.bytes -= last.bytes;
+        }
+        pool.charge(identity, write, WRITE_BYTES);
         Ok(sender)
     }
 }
 
-fn make_room(clients: &mut HashMap<Identity, Client>) {
-    if clients.len().is_power_of_two() || clients.len() >= CLIENTS_MAX {
-        clients.retain(|_, client| client.seen.elapsed() < KEPT_FOR);
+impl Pools {
+    /// The pool of a client. One that has logged in stays with those that have: it may ask again without a session.
+    fn of(&mut self, identity: Identity, is_logged_in: bool) -> &mut Pool {
+        if is_logged_in && let Some(client) = self.strangers.remove(identity) {
+            self.logged_in.bytes += client.bytes;
+            self.logged_in.clients.insert(identity, client);
+        }
+        if is_logged_in || self.logged_in.clients.contains_key(&identity) {
+            &mut self.logged_in
+        } else {
+            &mut self.strangers
+        }
     }
-    if clients.len() >= CLIENTS_MAX
-        && let Some((&oldest, _)) = clients.iter().min_by_key(|(_, client)| client.seen)
-    {
-        clients.remove(&oldest);
+}
+
+impl Pool {
+    /// Counts more bytes for a write that is still remembered. The clients that were not seen for longest make room.
+    fn charge(&mut self, identity: Identity, write: WriteNumber, bytes: usize) {
+        if let Some(client) = self.clients.get_mut(&identity)
+            && let Some(last) = client.slots.get_mut(&write.slot)
+            && last.number == write.number
+        {
+            last.bytes += bytes;
+            client.bytes += bytes;
+            self.bytes += bytes;
+        }
+        while self.bytes > BYTES_MAX || self.clients.len() > CLIENTS_MAX {
+            let oldest = self.clients.iter().min_by_key(|(_, client)| client.seen);
+            let Some((&oldest, _)) = oldest else { break };
+            self.remove(oldest);
+        }
+    }
+
+    fn remove(&mut self, identity: Identity) -> Option<Client> {
+        let client = self.clients.remove(&identity)?;
+        self.bytes -= client.bytes;
+        Some(client)
+    }
+
+    fn forget_idle(&mut self) {
+        let clients = &mut self.clients;
+        clients.retain(|_, client| client.seen.elapsed() < KEPT_FOR);
+        self.bytes = clients.values().map(|client| client.bytes).sum();
+    }
+}
+
+fn size(outcome: &Outcome) -> usize {
+    match outcome {
+        Ok(answer) => answer.len(),
+        Err(fault) => fault.text.len() + fault.detail.len(),
     }
 }
 
 fn kept(outcome: &Outcome) -> Outcome {
-    match outcome {
-        Ok(answer) if answer.len() > ANSWER_BYTES_MAX => Err(fault(
-            "this was done, but its answer is too long to be kept",
-        )),
-        outcome => outcome.clone(),
+    if size(outcome) <= OUTCOME_BYTES_MAX {
+        return outcome.clone();
     }
+    Err(fault(if outcome.is_ok() {
+        "this was done, but its answer is too long to be kept"
+    } else {
+        "this has failed, and its error is too long to be kept"
+    }))
 }
 
 fn fault(text: &str) -> Fault {
@@ -141,7 +223,6 @@ pub(crate) async fn to_the_end<T: Send + 'static>(
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
     use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
     use super::*;
@@ -165,23 +246,28 @@ mod tests {
         };
         // The second one comes while the first is under way.
         let both = tokio::join!(
-            outcomes.once(CLIENT, write(0, 1), work()),
-            outcomes.once(CLIENT, write(0, 1), work())
+            outcomes.once(CLIENT, false, write(0, 1), work()),
+            outcomes.once(CLIENT, false, write(0, 1), work())
         );
         assert_eq!(both, (Ok(vec![0]), Ok(vec![0])));
         assert_eq!(
-            outcomes.once(CLIENT, write(1, 1), work()).await,
+            outcomes.once(CLIENT, false, write(1, 1), work()).await,
             Ok(vec![1])
         );
         assert_eq!(
-            outcomes.once([2; 16], write(0, 1), work()).await,
+            outcomes.once([2; 16], false, write(0, 1), work()).await,
             Ok(vec![2])
         );
         assert_eq!(
-            outcomes.once(CLIENT, write(0, 2), work()).await,
+            outcomes.once(CLIENT, false, write(0, 2), work()).await,
             Ok(vec![3])
         );
-        assert!(outcomes.once(CLIENT, write(0, 1), work()).await.is_err());
+        assert!(
+            outcomes
+                .once(CLIENT, false, write(0, 1), work())
+                .await
+                .is_err()
+        );
         assert_eq!(done.load(Relaxed), 4);
     }
 
@@ -194,11 +280,35 @@ mod tests {
         };
         let first = tokio::spawn({
             let outcomes = Arc::clone(&outcomes);
-            async move { outcomes.once(CLIENT, write(0, 1), work).await }
+            async move { outcomes.once(CLIENT, false, write(0, 1), work).await }
         });
         tokio::task::yield_now().await;
         first.abort();
-        let again = outcomes.once(CLIENT, write(0, 1), async { Ok(vec![8]) });
+        let again = outcomes.once(CLIENT, false, write(0, 1), async { Ok(vec![8]) });
+        assert_eq!(again.await, Ok(vec![7]));
+    }
+
+    #[test]
+    fn a_long_fault_is_not_kept() {
+        let long = Err(fault(&"x".repeat(500 << 10)));
+        assert!(size(&kept(&long)) < 1_024);
+    }
+
+    #[tokio::test]
+    async fn strangers_have_a_budget_and_take_no_room_from_those_who_have_logged_in() {
+        let outcomes = Outcomes::default();
+        let first = outcomes.once(CLIENT, true, write(0, 1), async { Ok(vec![7]) });
+        first.await.unwrap();
+        for stranger in 2..20 {
+            for slot in 0..100 {
+                let work = async { Ok(vec![0; OUTCOME_BYTES_MAX]) };
+                let done = outcomes.once([stranger; 16], false, write(slot, 1), work);
+                done.await.unwrap();
+            }
+        }
+        let bytes = lock(&outcomes.0).strangers.bytes;
+        assert!((BYTES_MAX / 2..=BYTES_MAX).contains(&bytes));
+        let again = outcomes.once(CLIENT, false, write(0, 1), async { Ok(vec![8]) });
         assert_eq!(again.await, Ok(vec![7]));
     }
 }

@@ -3,16 +3,19 @@
 //! In a cluster they go on with any node. What is stored decides there, and says which node has the session and ends it.
 
 use std::collections::HashMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 use aws_lc_rs::digest;
 use bonsaidb_core::Error;
+use bonsaidb_core::boxed;
 use bonsaidb_core::connection::{Identity, IdentityReference, ReadLevel, Session};
 use bonsaidb_core::schema::{Collection, NamedReference, SerializedCollection};
-use bonsaidb_local::AsyncDatabase;
+use bonsaidb_local::{AsyncDatabase, Proof};
 use bonsaidb_wire::handles::Secret;
 use serde::{Deserialize, Serialize};
+
+use crate::sync::lock;
 
 /// For how long a session can go on after its connection, or the server, has ended.
 const KEPT_FOR: Duration = Duration::from_secs(600);
@@ -29,6 +32,7 @@ pub(crate) struct Resuming {
 #[derive(Debug)]
 struct Kept {
     identity: IdentityReference<'static>,
+    proof: Proof,
     /// The connection that has the session now.
     connection: u64,
     ended: Option<Instant>,
@@ -45,13 +49,14 @@ impl Kept {
 }
 
 impl From<StoredSession> for Kept {
-    fn from(StoredSession { identity, node, .. }: StoredSession) -> Self {
+    fn from(stored: StoredSession) -> Self {
         Self {
-            identity,
+            identity: stored.identity,
+            proof: stored.proof,
             is_logged_out: false,
             connection: 0,
             ended: Some(Instant::now()),
-            node,
+            node: stored.node,
         }
     }
 }
@@ -65,6 +70,9 @@ pub(crate) struct StoredSession {
     identity: IdentityReference<'static>,
     #[serde(default)]
     node: Option<u64>,
+    /// The token or the password without which it does not go on.
+    #[serde(default)]
+    proof: Proof,
 }
 
 /// What stands for a secret, and does not tell it.
@@ -76,6 +84,7 @@ pub(crate) fn fingerprint(secret: &[u8]) -> u128 {
 
 impl Resuming {
     /// Takes over the sessions of the last server.
+    #[boxed]
     pub async fn open(database: AsyncDatabase, node: Option<u64>) -> Result<Self, Error> {
         let stored = StoredSession::all_async(&database).await?.into_iter();
         let own = stored.filter(|session| node.is_none() || session.contents.node == node);
@@ -87,15 +96,17 @@ impl Resuming {
     }
 
     fn lock(&self) -> MutexGuard<'_, HashMap<u128, Kept>> {
-        self.kept.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.kept)
     }
 
     /// Keeps a session that has begun on a connection. Returns its secret, or zeros if it cannot go on.
+    #[boxed]
     pub async fn keep(
         &self,
         node: Option<u64>,
         connection: u64,
         session: &Session,
+        proof: Proof,
     ) -> Result<Secret, Error> {
         let Some(identity) = session.identity().and_then(reference) else {
             return Ok(Secret::default());
@@ -106,6 +117,7 @@ impl Resuming {
             secret: fingerprint(&secret),
             identity: identity.clone(),
             node,
+            proof,
         };
         let expired = {
             let mut kept = self.lock();
@@ -121,6 +133,7 @@ impl Resuming {
                 stored.secret,
                 Kept {
                     identity,
+                    proof,
                     connection,
                     ended,
                     is_logged_out: false,
@@ -153,6 +166,7 @@ impl Resuming {
     }
 
     /// Takes a session over from the node that has it, or forgets one that has ended there.
+    #[boxed]
     pub async fn fetch(&self, node: u64, secret: &Secret) -> Result<(), Error> {
         let (secret, database) = (fingerprint(secret), self.database.clone());
         let current = database.with_read_level(ReadLevel::Current);
@@ -200,18 +214,23 @@ impl Resuming {
         Ok(())
     }
 
-    /// Returns who has the session, which goes on on another connection.
-    pub fn resume(&self, secret: &Secret, connection: u64) -> Option<IdentityReference<'static>> {
+    /// Returns who has the session, which goes on on another connection, and what has proven that.
+    pub fn resume(
+        &self,
+        secret: &Secret,
+        connection: u64,
+    ) -> Option<(IdentityReference<'static>, Proof)> {
         let mut sessions = self.lock();
         let kept = sessions.get_mut(&fingerprint(secret))?;
         if kept.is_over() {
             return None;
         }
         (kept.connection, kept.ended) = (connection, None);
-        Some(kept.identity.clone())
+        Some((kept.identity.clone(), kept.proof))
     }
 
     /// Forgets a session that was logged out.
+    #[boxed]
     pub async fn forget(&self, secret: &Secret) {
         let secret = fingerprint(secret);
         let forgotten = self.lock().remove(&secret);
@@ -275,12 +294,13 @@ mod tests {
             authentication: SessionAuthentication::Identity(Arc::new(identity)),
             ..Session::default()
         };
-        let secret = resuming.keep(None, 1, &session).await.unwrap();
+        let proof = Proof::default();
+        let secret = resuming.keep(None, 1, &session, proof).await.unwrap();
         assert!(resuming.resume(&[1; 16], 2).is_none());
         let who = resuming.resume(&secret, 2);
         assert!(matches!(
             who,
-            Some(IdentityReference::User(NamedReference::Key(7)))
+            Some((IdentityReference::User(NamedReference::Key(7)), _))
         ));
         // The first connection ends later than the second one began.
         resuming.disconnected(1, [secret].into_iter());
@@ -294,7 +314,8 @@ mod tests {
         assert!(next.resume(&secret, 3).is_none());
         let next = Resuming::open(database, None).await.unwrap();
         assert!(next.resume(&secret, 3).is_none());
-        let secret = next.keep(None, 1, &Session::default()).await.unwrap();
+        let nobody = Session::default();
+        let secret = next.keep(None, 1, &nobody, proof).await.unwrap();
         assert_eq!(secret, [0; 16]);
     }
 }

@@ -599,3 +599,33 @@ async fn a_token_ends_with_its_user() {
     world.server.delete_user(id).await.unwrap();
     assert_eq!(who().await.status, 401);
 }
+
+/// Any page could connect to a server on the machine of the one who looked at it.
+#[tokio::test(flavor = "multi_thread")]
+async fn pages_of_other_sites_get_a_websocket_only_if_they_are_allowed() {
+    let world = World::new().await;
+    let site = "https://notes.example.org";
+    let http = world.server.http().allow_origin(site);
+    for (host, origin, is_refused) in [
+        ("db.internal", None, false),
+        ("db.internal", Some(site), false),
+        ("localhost:5645", Some("http://localhost:5645"), false),
+        ("localhost:5645", Some("https://example.org"), true),
+        ("localhost:5645", Some("null"), true),
+        ("evil.example:5645", Some("http://evil.example:5645"), true),
+    ] {
+        let mut upgrade = ask(&http, &Method::GET, "/")
+            .with("host", host)
+            .with("connection", "upgrade")
+            .with("upgrade", "websocket")
+            .with("sec-websocket-protocol", "bonsaidb.1")
+            .with("sec-websocket-version", "13")
+            .with("sec-websocket-key", "dGhlIHNhbXBsZSBub25jZQ==");
+        if let Some(origin) = origin {
+            upgrade = upgrade.with("origin", origin);
+        }
+        let status = upgrade.response().await.status().as_u16();
+        let expected = if is_refused { 403 } else { 101 };
+        assert_eq!(status, expected, "{host} {origin:?}");
+    }
+}

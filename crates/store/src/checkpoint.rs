@@ -11,6 +11,7 @@
 //! 1. A thread that writes to the file holds `maintenance` of its database.
 //! 2. For a frozen memtable a checkpoint is under way or due, or the pipeline is poisoned.
 
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
@@ -33,13 +34,20 @@ impl Inner {
         let Some(inner) = self.this.upgrade().filter(|_| !self.manual_checkpoints) else {
             return false;
         };
-        self.read_only
-            || self.checkpointer.start(move || {
-                // A failure stalls or poisons the pipeline, and those who write report it.
-                while let Ok(Some(written)) = step(&inner) {
-                    release(written);
-                }
-            })
+        self.read_only || self.checkpointer.start(move || write_all_frozen(&inner))
+    }
+}
+
+/// What the thread does. A failure stalls or poisons the pipeline, and those who write report it.
+fn write_all_frozen(inner: &Inner) {
+    let steps = AssertUnwindSafe(|| {
+        while let Ok(Some(written)) = step(inner) {
+            release(written);
+        }
+    });
+    if catch_unwind(steps).is_err() {
+        // Otherwise writers would wait for room for ever.
+        drop(inner.poison(Error::Panicked));
     }
 }
 

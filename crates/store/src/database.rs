@@ -15,9 +15,9 @@ use crate::pipeline::{Kind, Pipeline, Stop};
 use crate::plan::Plan;
 use crate::rekey;
 use crate::replica::{Entries, Group};
+use crate::shared::Shared;
 use crate::snapshot::Snapshot;
 use crate::statistics::Counters;
-use crate::store::Shared;
 use crate::suspend::OpenDatabases;
 use crate::sync::lock;
 use crate::verify::{self, Verification};
@@ -346,6 +346,13 @@ impl Database {
         progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
     ) -> Result<Verification, Error> {
         verify::verify(&self.inner, progress)
+    }
+
+    /// Returns how often submitted transactions were taken back, as when the disk is full.
+    ///
+    /// Where two plans get the same number, the transaction submitted later is not committed without the earlier one.
+    pub fn undos(&self) -> u64 {
+        self.inner.pipeline.undos()
     }
 }
 

@@ -7,6 +7,9 @@ use std::sync::Arc;
 
 use crate::ids::TableId;
 
+/// The action of an [`Error::Io`] that is a failed sync.
+pub(crate) const SYNC: &str = "sync";
+
 /// An error of the storage engine.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
@@ -85,7 +88,7 @@ pub enum Error {
     },
     /// A file of the log is damaged, in more than what was being written when the power failed.
     #[error(
-        "{} is damaged: {detail}. Put its folder back from a backup, or move that folder away and accept that what was written \
+        "{} is damaged: {detail}. Restore a backup into a new folder, or move the folder of the log away and accept that what was written \
          last is lost (`accept_missing_log`)",
         path.display()
     )]
@@ -152,10 +155,7 @@ pub enum Error {
     /// When [the disk was full](Error::is_disk_full), it did not happen, and the next one is tried
     /// as if it were the first. Otherwise, whether it happened is known only after reopening: it
     /// did so as a whole, or not at all. Every later write fails with [`Error::Poisoned`] then.
-    #[error(
-        "a commit to database `{database}` failed{}",
-        remedy(cause, "try again")
-    )]
+    #[error("a commit to database `{database}` failed{}", outcome(cause))]
     CommitFailed {
         /// The database.
         database: String,
@@ -166,7 +166,7 @@ pub enum Error {
     /// An earlier commit or checkpoint failed, so writes are refused until the store is reopened.
     #[error(
         "database `{database}` refuses writes since a commit failed{}",
-        remedy(cause, "open the storage again")
+        remedy(cause)
     )]
     Poisoned {
         /// The database.
@@ -175,6 +175,9 @@ pub enum Error {
         #[source]
         cause: Arc<Error>,
     },
+    /// A thread panicked while it wrote. This is the cause of an [`Error::CommitFailed`] or [`Error::Poisoned`].
+    #[error("a thread panicked while it was writing")]
+    Panicked,
     /// The database is replicated, and another node takes its transactions.
     #[error("another node leads database `{database}`: send writes there")]
     NotLeading {
@@ -302,23 +305,32 @@ impl Display for Between {
 impl Error {
     /// Whether the reason, however deep, is a full disk or an exceeded quota.
     ///
-    /// Nothing is lost then: free some space and try again. Only if the error is [`Error::Poisoned`], because
-    /// a sync had failed, the store has to be reopened.
+    /// Nothing is lost then: free some space and try again. Only if the error is [`Error::Poisoned`], the
+    /// store has to be reopened. An [`Error::Io`] of a sync never counts: what that has written is unknown.
     pub fn is_disk_full(&self) -> bool {
         match self {
-            Self::Io { source, .. } => is_full(source),
+            Self::Io { action, source, .. } => *action != SYNC && is_full(source),
             Self::CommitFailed { cause, .. } | Self::Poisoned { cause, .. } => cause.is_disk_full(),
             _ => false,
         }
     }
 }
 
-/// What to do after a commit has failed: `then`, if all it takes is room.
-fn remedy(cause: &Error, then: &str) -> String {
+/// What became of a commit that has failed, and what to do.
+fn outcome(cause: &Error) -> &'static str {
     if cause.is_disk_full() {
-        format!(" because the disk is full: free some space, then {then}")
+        " because the disk is full: free some space, then try again"
     } else {
-        "; open the storage again".to_owned()
+        ", and whether it happened is unknown; open the storage again"
+    }
+}
+
+/// What to do when writes are refused.
+fn remedy(cause: &Error) -> &'static str {
+    if cause.is_disk_full() {
+        " because the disk is full: free some space, then open the storage again"
+    } else {
+        "; open the storage again"
     }
 }
 

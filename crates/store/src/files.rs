@@ -9,13 +9,15 @@
 //! 4. What is written in the place of an encrypted file is encrypted.
 
 mod copy;
+mod damaged;
+mod keys;
 
 use std::io;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 
-use crate::encryption::{self, MasterKeys};
+use crate::encryption::MasterKeys;
 use crate::engine::{Engine, Identity, was_closed};
 use crate::error::Error;
 use crate::folder::{Backing, Folder, OpenMode, Overlay, parent};
@@ -33,9 +35,6 @@ const COMPACT_FILE: &str = "data.redb.compact";
 const COPY_FILE: &str = "data.redb.copy";
 /// A database that is being deleted.
 const DELETED_FILE: &str = "data.redb.deleted";
-
-/// What a damaged file is called once another one has taken its place; a number follows from the second on.
-const DAMAGED_FILE: &str = "data.redb.damaged";
 
 /// How much is copied at once.
 const PIECE_BYTES: usize = 16 << 10;
@@ -115,108 +114,6 @@ impl Files {
         Ok(Some(file))
     }
 
-    /// A file as it is to be read and written, encrypted or not.
-    fn decrypted(&self, path: &str, file: Arc<dyn Backing>) -> Result<Arc<dyn Backing>, Error> {
-        if !self.io("read", path, encryption::is_encrypted(&*file))? {
-            return Ok(file);
-        }
-        self.is_encrypted.store(true, Ordering::Release);
-        let opened = self.keys()?.open_file(file);
-        opened.map_err(|source| self.key_error("read", path, source))
-    }
-
-    fn key_error(&self, action: &'static str, path: &str, source: io::Error) -> Error {
-        if source.kind() == io::ErrorKind::InvalidData {
-            return self.encrypted(source.to_string());
-        }
-        io_error(&*self.folder, action, path, source)
-    }
-
-    /// A file that was just created, encrypted if it is to be.
-    fn begin(
-        &self,
-        path: &str,
-        file: Arc<dyn Backing>,
-        is_encrypted: bool,
-    ) -> Result<Arc<dyn Backing>, Error> {
-        if !is_encrypted {
-            return Ok(file);
-        }
-        self.io("write", path, self.keys()?.create_file(file))
-    }
-
-    /// The keys, where one is needed.
-    pub(crate) fn keys(&self) -> Result<&MasterKeys, Error> {
-        let keys = self.keys.as_ref();
-        keys.ok_or_else(|| {
-            self.encrypted(
-                "the vault, which has the keys, is not open: it takes the feature `encryption`"
-                    .to_owned(),
-            )
-        })
-    }
-
-    fn encrypted(&self, detail: String) -> Error {
-        Error::Encrypted {
-            path: self.data_path(),
-            detail,
-        }
-    }
-
-    /// Decrypts what the log has of the database.
-    pub(crate) fn decrypt(&self, associated: &[u8], encrypted: &[u8]) -> Result<Vec<u8>, Error> {
-        let decrypted = self.keys()?.decrypt(associated, encrypted);
-        decrypted.map_err(|reason| self.encrypted(format!("a record of it in the log: {reason}")))
-    }
-
-    /// What is wrong with a part of an encrypted database.
-    pub(crate) fn refuse(&self, detail: &str) -> Error {
-        self.encrypted(detail.to_owned())
-    }
-
-    /// Whether the file of the database is encrypted.
-    pub(crate) fn is_encrypted(&self) -> bool {
-        self.is_encrypted.load(Ordering::Acquire)
-    }
-
-    /// Has the files need the current master key alone, if they are encrypted. For one who holds `maintenance` of an
-    /// open database, or the place of one that is not.
-    pub(crate) fn renew_keys(&self) -> Result<(), Error> {
-        // One that is being deleted may get its name back.
-        self.renew_keys_of(&[DATA_FILE, DELETED_FILE])
-    }
-
-    fn renew_keys_of(&self, names: &[&str]) -> Result<(), Error> {
-        for name in names {
-            // What has the name of a database may be any file.
-            if !self.exists(name)? {
-                continue;
-            }
-            let path = self.path(name);
-            let file = match self.folder.open(&path, OpenMode::Write) {
-                // It was deleted meanwhile.
-                Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
-                opened => self.io("open", &path, opened)?,
-            };
-            if self.io("read", &path, encryption::is_encrypted(&*file))? {
-                let renewed = self.keys()?.renew_file(&*file);
-                renewed.map_err(|source| self.key_error("write", &path, source))?;
-            }
-        }
-        Ok(())
-    }
-
-    /// Whether the file has its key twice, if it is encrypted.
-    pub(crate) fn has_whole_key(&self) -> Result<bool, Error> {
-        if !self.is_encrypted() {
-            return Ok(true);
-        }
-        let path = self.path(DATA_FILE);
-        let file = self.io("open", &path, self.folder.open(&path, OpenMode::Read))?;
-        let is_whole = self.keys()?.is_file_whole(&*file);
-        is_whole.map_err(|source| self.key_error("read", &path, source))
-    }
-
     /// Whether some of what was committed may be in the log alone, because the file was not closed.
     pub(crate) fn needs_log(&self) -> Result<bool, Error> {
         let Some(file) = self.open_existing(OpenMode::Read)? else {
@@ -288,76 +185,6 @@ impl Files {
     /// The name of the database.
     pub(crate) fn database(&self) -> &str {
         &self.database
-    }
-
-    /// Whether a damaged file was set aside, and the one that was saved of it did not take its place.
-    pub(crate) fn is_being_salvaged(&self) -> Result<bool, Error> {
-        Ok(!self.exists(DATA_FILE)? && self.exists(NEW_FILE)? && self.exists(DAMAGED_FILE)?)
-    }
-
-    /// The name that the next damaged file gets, and that of the last one.
-    fn damaged_names(&self) -> Result<(String, Option<String>), Error> {
-        let (mut name, mut last) = (DAMAGED_FILE.to_owned(), None);
-        let mut number = 1;
-        while self.exists(&name)? {
-            number += 1;
-            last = Some(std::mem::replace(
-                &mut name,
-                format!("{DAMAGED_FILE}-{number}"),
-            ));
-        }
-        Ok((name, last))
-    }
-
-    /// Opens a file that may be damaged. One that was set aside gets its place back if no other one has taken it.
-    pub(crate) fn open_damaged(&self) -> Result<Arc<dyn Backing>, Error> {
-        if self.is_being_salvaged()?
-            && let Some(last) = self.damaged_names()?.1
-        {
-            self.rename(&last, DATA_FILE)?;
-        }
-        if !self.exists(DATA_FILE)? {
-            return Err(Error::DatabaseNotFound(self.database.clone()));
-        }
-        let path = self.path(DATA_FILE);
-        let file = self.io("open", &path, self.folder.open(&path, OpenMode::Read))?;
-        let keys = self.keys.as_ref();
-        if let Some(file) = keys.and_then(|keys| keys.open_file(Arc::clone(&file)).ok()) {
-            self.is_encrypted.store(true, Ordering::Release);
-            return Ok(file);
-        }
-        // If the disk cannot read the beginning, the rest may be whole.
-        match encryption::is_encrypted(&*file) {
-            Ok(true) => self.decrypted(&path, file),
-            _ => Ok(file),
-        }
-    }
-
-    /// Makes the file that is to take the place of a damaged one.
-    pub(crate) fn create_salvaged(&self) -> Result<Arc<Engine>, Error> {
-        self.create_file(NEW_FILE, self.is_encrypted())
-    }
-
-    /// Removes that file, which was not finished. If that fails, opening does it.
-    pub(crate) fn remove_salvaged(&self) {
-        // Without the other one it says that this was set aside.
-        if matches!(self.exists(DATA_FILE), Ok(true)) {
-            let _ = self.remove_if_there(NEW_FILE);
-        }
-    }
-
-    /// Puts that file in the place of the damaged one, which gets another name. Returns where that is now.
-    pub(crate) fn adopt_salvaged(&self) -> Result<PathBuf, Error> {
-        let (name, _) = self.damaged_names()?;
-        self.rename(DATA_FILE, &name)?;
-        if let Err(error) = self.rename(NEW_FILE, DATA_FILE) {
-            if matches!(self.exists(DATA_FILE), Ok(false)) {
-                // If this fails as well, the next call does it.
-                let _ = self.rename(&name, DATA_FILE);
-            }
-            return Err(error);
-        }
-        Ok(self.folder.locate(&self.path(&name)))
     }
 
     fn data_path(&self) -> PathBuf {
@@ -460,13 +287,18 @@ impl Files {
     /// Removes what is left of a deleted database, and the folder if there is nothing else in it.
     pub(crate) fn remove(&self) -> Result<(), Error> {
         self.remove_if_there(COPY_FILE)?;
+        let deleted = self.folder.open(&self.path(DELETED_FILE), OpenMode::Write);
         self.remove_leftovers()?;
         match self.folder.remove_folder(&self.database) {
             Err(error) if error.kind() == io::ErrorKind::DirectoryNotEmpty => return Ok(()),
             removed => self.io("remove", &self.database, removed)?,
         }
         let parent = parent(&self.database);
-        self.io("sync", parent, self.folder.sync(parent))
+        self.io("sync", parent, self.folder.sync(parent))?;
+        if let Ok(deleted) = deleted {
+            crate::folder::reclaim(deleted);
+        }
+        Ok(())
     }
 
     /// Makes the file to compact into.

@@ -61,6 +61,7 @@ mod read;
 mod rekey;
 mod replica;
 mod salvage;
+mod shared;
 mod snapshot;
 mod statistics;
 mod store;
@@ -78,7 +79,7 @@ pub use self::database::Database;
 #[cfg(feature = "encryption")]
 pub use self::encryption::{MasterKeys, Unreadable, find_encrypted};
 pub use self::error::{Between, Error};
-pub use self::folder::{Backing, DiskFolder, Folder, MemoryFolder, OpenMode};
+pub use self::folder::{Backing, DiskFolder, Folder, MemoryFolder, OpenMode, write_secret};
 pub use self::histogram::{Durations, Histogram};
 pub use self::ids::{LogIndex, Scope, Sequence, TableId};
 pub use self::import::{DuplicateKey, Import};

@@ -177,7 +177,7 @@ impl<'a> Merge<'a> {
     /// Returns whether it broke.
     pub(crate) fn visit(
         &mut self,
-        mut look: impl FnMut(Row<'_>) -> ControlFlow<()>,
+        mut look: &mut dyn FnMut(Row<'_>) -> ControlFlow<()>,
     ) -> Result<ControlFlow<()>, Error> {
         while let Some(first) = self.first_layer() {
             self.read_ahead()?;

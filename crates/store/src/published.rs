@@ -245,7 +245,7 @@ impl Published {
         let mut rows = self.merged(table, (start, Bound::Unbounded), Direction::Ascending)?;
         let mut keys = Vec::new();
         if count > 0 {
-            let _ = rows.visit(|row| {
+            let _ = rows.visit(&mut |row| {
                 keys.push(row.place().to_vec());
                 if keys.len() == count {
                     ControlFlow::Break(())

@@ -132,7 +132,7 @@ impl<'a> Entries<'a> {
         }
         let published = self.merge.published();
         let mut failure = None;
-        let visited = self.merge.visit(|row| {
+        let visited = self.merge.visit(&mut |row| {
             let looked = match row {
                 Row::Whole(key, value) => look(key, Ok(value)),
                 Row::Damaged { table, key, .. } => look(key, Err(published.damaged(table, key))),

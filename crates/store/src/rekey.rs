@@ -10,7 +10,7 @@ use crate::compact;
 use crate::database::{Inner, Progress};
 use crate::error::Error;
 use crate::log::{Client, LOG_FOLDER};
-use crate::store::Shared;
+use crate::shared::Shared;
 use crate::sync::lock;
 
 /// Encrypts a database. A crash leaves it as it was, or encrypted.

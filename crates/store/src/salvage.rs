@@ -21,7 +21,8 @@ use crate::folder::Folder;
 use crate::ids::TableId;
 use crate::load::FORMAT;
 use crate::options::Options;
-use crate::store::{Store, check_name};
+use crate::shared::check_name;
+use crate::store::Store;
 use crate::suspend::OpenDatabases;
 use crate::writes::{Effect, Writes};
 

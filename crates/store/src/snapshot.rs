@@ -7,7 +7,7 @@ use crate::error::Error;
 use crate::ids::{LogIndex, Scope, Sequence, TableId};
 use crate::published::Published;
 use crate::read::{Direction, Entries, Read};
-use crate::store::Shared;
+use crate::shared::Shared;
 use crate::value::Value;
 
 /// One committed, durable state of a database.

@@ -11,7 +11,8 @@ use crate::database::Inner;
 use crate::error::Error;
 use crate::histogram::{Durations, Histogram};
 use crate::log::Log;
-use crate::store::{Shared, Store};
+use crate::shared::Shared;
+use crate::store::Store;
 
 /// Whether a store takes transactions.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

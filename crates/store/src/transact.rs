@@ -116,6 +116,26 @@ impl Inner {
         kind: Kind,
         mut plan: impl FnMut(&mut Plan<'_>) -> Result<T, E>,
     ) -> Result<Pending<(T, Option<LogIndex>), E>, Error> {
+        let mut last = None;
+        let submitted = self.plan_until_admitted(kind, &mut |planned| {
+            last = None; // The outcome of an outdated attempt may hold what this one needs.
+            last.insert(plan(planned)).is_ok()
+        })?;
+        let last = last.expect("the plan runs at least once");
+        Ok(Pending {
+            answer: last.and_then(|value| Ok((value, submitted.answer?))),
+            database: submitted.database,
+            awaited: submitted.awaited,
+            since: submitted.since,
+        })
+    }
+
+    /// What is the same for all plans, compiled once. `plan` returns whether it has succeeded.
+    fn plan_until_admitted(
+        self: &Arc<Self>,
+        kind: Kind,
+        plan: &mut dyn FnMut(&mut Plan<'_>) -> bool,
+    ) -> Result<Pending<Option<LogIndex>, Error>, Error> {
         self.check_write()?;
         self.make_room()?;
         let pending = |answer, awaited, since| Pending {
@@ -129,10 +149,16 @@ impl Inner {
         loop {
             attempts.next();
             let head = self.head()?;
-            let (value, draft) = match self.draft(&head, kind, &mut plan) {
-                Ok(planned) => planned,
-                // The error may rest on a write that is not durable yet.
-                Err(error) => return Ok(pending(Err(error), Awaited::State(head.tail), None)),
+            let draft = match self.draft(&head, kind, plan) {
+                Ok(Some(draft)) => draft,
+                // The failure may rest on a write that is not durable yet.
+                failed => {
+                    return Ok(pending(
+                        failed.map(|_| None),
+                        Awaited::State(head.tail),
+                        None,
+                    ));
+                }
             };
             let since = (kind == Kind::Transaction).then(Instant::now);
             let admission = match self.admit(draft, &head) {
@@ -141,13 +167,10 @@ impl Inner {
             };
             return Ok(match admission {
                 Admission::Admitted(ticket) => {
-                    let index = Some(ticket.index);
-                    pending(Ok((value, index)), Awaited::Writes(ticket), since)
+                    pending(Ok(Some(ticket.index)), Awaited::Writes(ticket), since)
                 }
-                Admission::Nothing(node) => pending(Ok((value, None)), Awaited::State(node), None),
-                Admission::Refused(node, error) => {
-                    pending(Err(error.into()), Awaited::State(node), None)
-                }
+                Admission::Nothing(node) => pending(Ok(None), Awaited::State(node), None),
+                Admission::Refused(node, error) => pending(Err(error), Awaited::State(node), None),
                 Admission::Conflict => {
                     self.counters.add_conflict();
                     continue;
@@ -163,19 +186,19 @@ impl Inner {
         group.is_some_and(|group| group.wait_for_lead(until)) && Instant::now() < until
     }
 
-    /// Runs the user's plan.
-    fn draft<T, E: From<Error>>(
+    /// Runs the user's plan. There is no draft if it fails.
+    fn draft(
         &self,
         head: &Head,
         kind: Kind,
-        plan: &mut impl FnMut(&mut Plan<'_>) -> Result<T, E>,
-    ) -> Result<(T, Draft), E> {
+        plan: &mut dyn FnMut(&mut Plan<'_>) -> bool,
+    ) -> Result<Option<Draft>, Error> {
         let mut planned = Plan::new(head, kind);
-        let value = {
+        let has_succeeded = {
             let _planning = Planning::begin(self);
-            plan(&mut planned)?
+            plan(&mut planned)
         };
-        Ok((value, planned.into_draft()?))
+        has_succeeded.then(|| planned.into_draft()).transpose()
     }
 }
 

@@ -209,7 +209,7 @@ fn visit(
         names.find_map(|(name, id)| (id == table).then(|| name.to_owned()))
     };
     let (mut count, mut is_cancelled) = (0, false);
-    let visited = rows.visit(|row| {
+    let visited = rows.visit(&mut |row| {
         count += 1;
         if count % ROWS_TOLD == 0 && progress(count).is_break() {
             is_cancelled = true;

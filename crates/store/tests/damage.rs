@@ -1,7 +1,5 @@
 //! Files that are not what this crate wrote: an error or no harm, never a panic, never wrong data.
 
-mod common;
-
 use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -11,7 +9,7 @@ use bonsaidb_store::{
 };
 use bonsaidb_testkit::disk::{FaultyFolder, Random};
 
-use common::{ALL, Content, content, open_in, put, with_seeds};
+use crate::support::{ALL, Content, content, open_in, put, with_seeds};
 
 const FILE: &str = "test/data.redb";
 

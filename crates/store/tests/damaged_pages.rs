@@ -1,7 +1,5 @@
 //! A page that is damaged does not hide what is behind it. In an encrypted database it is never used in part, and reading ended there, each time.
 
-mod common;
-
 use std::collections::BTreeSet;
 use std::ops::{Bound, ControlFlow};
 use std::sync::Arc;
@@ -9,7 +7,7 @@ use std::sync::Arc;
 use bonsaidb_store::{Between, Database, Direction, Error, Read, Snapshot, Store, TableId};
 use bonsaidb_testkit::disk::FaultyFolder;
 
-use common::{ALL, Content, KeyRange, content, open_with, put, small, with_keys};
+use crate::support::{ALL, Content, KeyRange, content, open_with, put, small, with_keys};
 
 const FILE: &str = "test/data.redb";
 const PAGE_BYTES: usize = 4_096;

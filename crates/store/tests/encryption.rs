@@ -1,8 +1,6 @@
 //! What is encrypted cannot be read without its key, whatever happens to the files.
 #![cfg(feature = "encryption")]
 
-mod common;
-
 use std::path::Path;
 use std::sync::Arc;
 
@@ -10,7 +8,7 @@ use bonsaidb_store::{Database, DiskFolder, Error, MasterKeys, Options, Store};
 use bonsaidb_testkit::disk::{Faults, FaultyFolder};
 use bonsaidb_testkit::files::{contents, files_with};
 
-use common::{content, get, open_with, put, small};
+use crate::support::{content, get, open_with, put, small};
 
 const MARKER: &[u8] = b"a secret of 27 characters..";
 

@@ -1,14 +1,12 @@
 //! A disk that refuses, once or for good: nothing acknowledged is lost, nothing panics, and
 //! reopening recovers.
 
-mod common;
-
 use std::sync::Arc;
 
 use bonsaidb_store::{Error, Import, Read};
 use bonsaidb_testkit::disk::{Faults, FaultyFolder, Random};
 
-use common::{content, get, is_failed_commit, open_in, put, small, try_put, with_seeds};
+use crate::support::{content, get, is_failed_commit, open_in, put, small, try_put, with_seeds};
 
 /// How many rows are imported together.
 const IMPORTED: u8 = 100;
@@ -65,7 +63,7 @@ fn check(folder: &Arc<FaultyFolder>, acknowledged: u32) {
     for number in 0..count {
         assert_eq!(found.get(&number.to_be_bytes()[..]), Some(&value(number)));
     }
-    if let Some(imported) = common::find_table(&database, "imported") {
+    if let Some(imported) = crate::support::find_table(&database, "imported") {
         let rows = content(&database, imported).len();
         let expected = usize::from(IMPORTED);
         assert!(

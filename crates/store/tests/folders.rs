@@ -1,14 +1,12 @@
 //! The folders of databases: which names they may have, what is in them besides, and what a deletion
 //! leaves that was cut short.
 
-mod common;
-
 use std::sync::Arc;
 
 use bonsaidb_store::{DiskFolder, Error, Folder, OpenMode, Store, TableId};
 use bonsaidb_testkit::disk::{Faults, FaultyFolder};
 
-use common::{get, open_in, open_with, put, small, try_put};
+use crate::support::{get, open_in, open_with, put, small, try_put};
 
 fn store(folder: &Arc<FaultyFolder>) -> Result<Store, Error> {
     Store::open(Arc::clone(folder) as Arc<dyn Folder>, small())
@@ -25,7 +23,10 @@ fn deleting_a_database_leaves_files_of_others() {
     assert_eq!(folder.list("test").unwrap(), ["letter.txt"]);
     assert!(!store.database_exists("test").unwrap());
     assert_eq!(store.databases().unwrap(), [""; 0]);
-    assert_eq!(common::count_tables(&store.database("test").unwrap()), 0);
+    assert_eq!(
+        crate::support::count_tables(&store.database("test").unwrap()),
+        0
+    );
     assert_eq!(store.databases().unwrap(), ["test"]);
 }
 

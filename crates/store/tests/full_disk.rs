@@ -1,8 +1,6 @@
 //! A disk that is full: what was refused did not happen, and writing goes on as soon as there is room,
 //! without reopening.
 
-mod common;
-
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
@@ -11,7 +9,7 @@ use std::thread;
 use bonsaidb_store::{Database, Error, LogIndex, Options, Store};
 use bonsaidb_testkit::disk::{Faults, FaultyFolder, Random};
 
-use common::{Content, content, get, open_in, open_with, put, small, try_put, with_seeds};
+use crate::support::{Content, content, get, open_in, open_with, put, small, try_put, with_seeds};
 
 fn with_room(folder: &FaultyFolder, room_bytes: Option<usize>) {
     folder.set_faults(Faults {
@@ -93,7 +91,7 @@ impl One {
     fn open(store: &Store, name: &str) -> Self {
         let database = store.database(name).unwrap();
         database.table("logged").unwrap();
-        common::node_table(&database, "derived").unwrap();
+        crate::support::node_table(&database, "derived").unwrap();
         database.settle().unwrap();
         Self {
             database,
@@ -108,7 +106,7 @@ impl One {
         let value = vec![random.number().to_le_bytes()[0]; random.below(3_000)];
         let is_derived = random.chance(30);
         let name = if is_derived { "derived" } else { "logged" };
-        let table = common::find_table(&self.database, name).unwrap();
+        let table = crate::support::find_table(&self.database, name).unwrap();
         let plan = |plan: &mut bonsaidb_store::Plan<'_>| {
             plan.put(table, key.clone(), value.clone());
             Ok::<_, Error>(())
@@ -138,14 +136,14 @@ impl One {
     }
 
     fn check(&self) {
-        let table = |name| common::find_table(&self.database, name).unwrap();
+        let table = |name| crate::support::find_table(&self.database, name).unwrap();
         assert!(content(&self.database, table("logged")) == self.logged);
         assert!(content(&self.database, table("derived")) == self.derived);
     }
 
     fn check_after_crash(&self, store: &Store, name: &str) {
         let database = store.database(name).unwrap();
-        let table = |name| common::find_table(&database, name).unwrap();
+        let table = |name| crate::support::find_table(&database, name).unwrap();
         assert!(content(&database, table("logged")) == self.logged);
         let derived = content(&database, table("derived"));
         for key in self.settled.keys() {
@@ -201,7 +199,7 @@ fn a_transaction_behind_much_that_nobody_waits_for_is_refused_and_not_tried_for_
     let folder = Arc::new(FaultyFolder::new(0));
     let (store, database) = open_with(&folder, small().group_bytes_max(1_000)).unwrap();
     let table = database.table("things").unwrap();
-    let own = common::node_table(&database, "own").unwrap();
+    let own = crate::support::node_table(&database, "own").unwrap();
     let derived = |key: &[u8]| {
         database.derive(|plan| {
             plan.put(own, key.to_vec(), vec![7; 900]);
@@ -282,7 +280,7 @@ fn threads_that_share_a_group_are_refused_together_and_try_again() {
             assert_eq!(usize::from(count), found.len());
             let tables = 2;
             assert_eq!(
-                common::index(database).as_u64(),
+                crate::support::index(database).as_u64(),
                 found.len() as u64 + tables
             );
         };

@@ -1,15 +1,13 @@
 //! A disk without room for the files of databases, while the log has some: readers and writers go on, and
 //! the files follow when there is room, without reopening.
 
-mod common;
-
 use std::sync::Arc;
 use std::thread;
 
 use bonsaidb_store::{Database, Error, Import, Options, Read, Store, TableId};
 use bonsaidb_testkit::disk::{Faults, FaultyFolder};
 
-use common::{content, get, open_in, open_with, put, small, try_put, with_seeds};
+use crate::support::{content, get, open_in, open_with, put, small, try_put, with_seeds};
 
 const DATA: &str = "data.redb";
 

@@ -1,9 +1,5 @@
 //! How transactions share syncs, and what may be seen of those that are on their way.
 
-mod common;
-#[path = "common/gate.rs"]
-mod gate;
-
 use std::collections::VecDeque;
 use std::ops::Bound;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
@@ -14,9 +10,9 @@ use bonsaidb_store::{
     Database, Direction, Error, Folder, LogIndex, Options, Plan, Read, Store, TableId,
 };
 
+use crate::gate::{GateFolder, OpenOnDrop};
+use crate::support::{ALL, entries, get, is_failed_commit, put, small, try_put};
 use bonsaidb_testkit::disk::FaultyFolder;
-use common::{ALL, entries, get, is_failed_commit, put, small, try_put};
-use gate::{GateFolder, OpenOnDrop};
 
 fn open(options: Options) -> (Arc<GateFolder>, Store, Database, TableId) {
     let folder = Arc::new(GateFolder::default());
@@ -63,7 +59,7 @@ fn all_that_arrive_during_one_sync_share_the_next() {
         assert_eq!(folder.syncs(), before.load(Ordering::SeqCst));
         folder.open();
     });
-    assert_eq!(common::index(&database), LogIndex::from(17));
+    assert_eq!(crate::support::index(&database), LogIndex::from(17));
     // The first's own was under way, and one more served all fifteen.
     assert_eq!(folder.syncs() - before.into_inner(), 1);
 }
@@ -288,7 +284,7 @@ fn threads_that_only_raise_one_key_never_plan_twice() {
 #[test]
 fn transactions_that_one_thread_submits_share_a_sync() {
     let folder = Arc::new(FaultyFolder::new(0));
-    let (_store, database) = common::open_in(&folder).unwrap();
+    let (_store, database) = crate::support::open_in(&folder).unwrap();
     let table = database.table("things").unwrap();
     put(&database, table, b"first", b"");
     let before = folder.counts().syncs;
@@ -346,4 +342,54 @@ fn a_thread_can_submit_more_than_fits_memory_before_it_waits() {
     let snapshot = database.snapshot().unwrap();
     let found = entries(&snapshot, table, ALL, Direction::Ascending);
     assert_eq!(found.len(), 500);
+}
+
+/// A leader that panicked left its group as being written, and all other writers waited for ever.
+#[test]
+fn when_the_leader_panics_everybody_waiting_hears_of_it() {
+    let (folder, _store, database, table) = open(small());
+    put(&database, table, b"before", b"1");
+    folder.close();
+    thread::scope(|scope| {
+        let _open = OpenOnDrop(&folder);
+        let first = scope.spawn(|| try_put(&database, table, b"first", b""));
+        folder.wait_until_held();
+        let second = scope.spawn(|| try_put(&database, table, b"second", b""));
+        wait_until_queued(&database, table, 3);
+        folder.open_panicking();
+        let first = first.join().unwrap().unwrap_err();
+        assert!(matches!(first, Error::CommitFailed { .. }), "{first}");
+        let second = second.join().unwrap().unwrap_err();
+        assert!(matches!(second, Error::Poisoned { .. }), "{second}");
+    });
+}
+
+/// A checkpoint that panicked counted as running, and writers waited for room for ever.
+#[test]
+fn when_a_checkpoint_panics_writes_are_refused() {
+    let options = small().memtable_bytes_max(3_000).log_segment_bytes(1_024);
+    let (folder, _store, database, table) = open(options);
+    folder.break_checkpoints();
+    let mut keys = (0..10_000_u32).map(u32::to_be_bytes);
+    let refused = keys.find_map(|key| try_put(&database, table, &key, &[0; 200]).err());
+    assert!(
+        matches!(&refused, Some(Error::Poisoned { cause, .. }) if matches!(**cause, Error::Panicked)),
+        "{refused:?}"
+    );
+}
+
+/// A commit whose sync found the disk full was said not to have happened, although it may have.
+#[test]
+fn a_commit_whose_sync_finds_the_disk_full_has_an_unknown_outcome() {
+    let (folder, _store, database, table) = open(small());
+    put(&database, table, b"before", b"1");
+    folder.open_failing_with(std::io::ErrorKind::StorageFull);
+    let error = try_put(&database, table, b"first", b"").unwrap_err();
+    assert!(!error.is_disk_full());
+    assert_eq!(
+        error.to_string(),
+        "a commit to database `test` failed, and whether it happened is unknown; open the storage again"
+    );
+    let error = try_put(&database, table, b"later", b"").unwrap_err();
+    assert!(matches!(error, Error::Poisoned { .. }), "{error}");
 }

@@ -1,14 +1,12 @@
 //! Rows that are imported: there for every later reader, as one; under whatever is written
 //! later; and only where there is nothing else.
 
-mod common;
-
 use std::sync::Arc;
 
 use bonsaidb_store::{Database, Error, Folder, Import, MemoryFolder, Read, TableId};
 use bonsaidb_testkit::disk::{FaultyFolder, Random};
 
-use common::{Content, content, get, open, open_in, open_with, put, tiny, with_seeds};
+use crate::support::{Content, content, get, open, open_in, open_with, put, tiny, with_seeds};
 
 fn rows<'a>(table: TableId, rows: impl IntoIterator<Item = (&'a [u8], &'a [u8])>) -> Import {
     let mut import = Import::default();
@@ -87,7 +85,7 @@ fn what_cannot_be_stored_or_has_no_table_is_refused() {
             "{error:?}"
         );
     }
-    let dropped = common::node_table(&database, "dropped").unwrap();
+    let dropped = crate::support::node_table(&database, "dropped").unwrap();
     database.drop_table(dropped).unwrap();
     let error = database.import(&mut rows(dropped, [(&b"a"[..], &b"1"[..])]));
     assert!(
@@ -111,7 +109,7 @@ fn what_cannot_be_stored_or_has_no_table_is_refused() {
 fn writes_from_before_do_not_come_over_imported_rows() {
     let folder = Arc::new(FaultyFolder::new(0));
     let (_store, database) = open_in(&folder).unwrap();
-    let table = common::node_table(&database, "things").unwrap();
+    let table = crate::support::node_table(&database, "things").unwrap();
     derive(&database, table, b"k", Some(b"old"));
     derive(&database, table, b"k", None);
     let mut import = rows(table, [(&b"k"[..], &b"new"[..]), (b"l", b"new")]);
@@ -141,7 +139,8 @@ fn imported_rows_behave_like_any_other() {
             (store, database)
         };
         let (mut store, mut database) = open(&mut random);
-        let tables = ["one", "other"].map(|name| common::node_table(&database, name).unwrap());
+        let tables =
+            ["one", "other"].map(|name| crate::support::node_table(&database, name).unwrap());
         let mut models = [Content::new(), Content::new()];
         for _ in 0..30 {
             match random.below(8) {
@@ -200,8 +199,9 @@ fn imported_rows_behave_like_any_other() {
 #[test]
 fn dropping_a_table_while_rows_are_imported_leaves_nothing_of_it() {
     with_seeds(20, |seed| {
-        let (store, database) = open_with(&Arc::new(MemoryFolder::new()), common::small()).unwrap();
-        let table = common::node_table(&database, "things").unwrap();
+        let (store, database) =
+            open_with(&Arc::new(MemoryFolder::new()), crate::support::small()).unwrap();
+        let table = crate::support::node_table(&database, "things").unwrap();
         std::thread::scope(|scope| {
             scope.spawn(|| {
                 for number in 0..40_u32 {

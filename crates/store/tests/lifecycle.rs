@@ -1,17 +1,13 @@
 //! Opening, closing, locking and deleting.
 
-mod common;
-#[path = "common/gate.rs"]
-mod gate;
-
 use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
 use bonsaidb_store::{Direction, DiskFolder, Error, Folder, Lock, MemoryFolder, Read, Store};
 
-use common::{ALL, get, open, open_in, put, small, try_put};
-use gate::OpenOnDrop;
+use crate::gate::OpenOnDrop;
+use crate::support::{ALL, get, open, open_in, put, small, try_put};
 
 #[test]
 fn handles_of_one_name_are_one_database() {
@@ -21,7 +17,7 @@ fn handles_of_one_name_are_one_database() {
     assert_eq!(get(&database, table, b"a").as_deref(), Some(&b"1"[..]));
     assert_eq!(other.table("things").unwrap(), table);
     let elsewhere = store.database("other").unwrap();
-    assert_eq!(common::find_table(&elsewhere, "things"), None);
+    assert_eq!(crate::support::find_table(&elsewhere, "things"), None);
 }
 
 #[test]
@@ -37,7 +33,10 @@ fn threads_that_open_one_database_get_the_same() {
             .collect::<Vec<_>>()
     });
     assert!(tables.iter().all(|table| *table == tables[0]));
-    assert_eq!(common::count_tables(&store.database("test").unwrap()), 1);
+    assert_eq!(
+        crate::support::count_tables(&store.database("test").unwrap()),
+        1
+    );
 }
 
 #[test]
@@ -51,7 +50,7 @@ fn on_a_real_disk_what_was_written_is_there_after_reopening() {
     put(&database, table, b"b", b"2");
     drop((store, database));
     let (store, database) = open_in(&folder).unwrap();
-    assert_eq!(common::find_table(&database, "things"), Some(table));
+    assert_eq!(crate::support::find_table(&database, "things"), Some(table));
     assert_eq!(get(&database, table, b"a").as_deref(), Some(&b"1"[..]));
     assert_eq!(get(&database, table, b"b").as_deref(), Some(&b"2"[..]));
     assert!(store.database_exists("test").unwrap());
@@ -87,7 +86,7 @@ fn after_close_everything_answers_that_it_is_closed() {
 
 #[test]
 fn closing_waits_for_what_is_on_its_way() {
-    let folder = Arc::new(gate::GateFolder::default());
+    let folder = Arc::new(crate::gate::GateFolder::default());
     let store = Store::open(Arc::clone(&folder) as Arc<dyn Folder>, small()).unwrap();
     let database = store.database("test").unwrap();
     let table = database.table("things").unwrap();
@@ -140,7 +139,7 @@ fn handles_of_a_deleted_database_say_so_and_a_new_one_is_empty() {
         Err(Error::DatabaseNotFound(_))
     ));
     let again = store.database("test").unwrap();
-    assert_eq!(common::count_tables(&again), 0);
+    assert_eq!(crate::support::count_tables(&again), 0);
     assert!(is_deleted(&database.snapshot().unwrap_err()));
 }
 
@@ -226,8 +225,8 @@ fn the_lock_is_held_until_the_thread_is_done_that_closes_first() {
     let temporary = tempfile::tempdir().unwrap();
     let lock = Lock::acquire(temporary.path().join("lock"), Duration::ZERO, false).unwrap();
     let path = lock.path().to_owned();
-    let folder = Arc::new(gate::GateFolder::default());
-    let (store, database) = common::open_with(&folder, small().lock(lock)).unwrap();
+    let folder = Arc::new(crate::gate::GateFolder::default());
+    let (store, database) = crate::support::open_with(&folder, small().lock(lock)).unwrap();
     let table = database.table("things").unwrap();
     put(&database, table, b"a", b"1");
     thread::scope(|scope| {

@@ -1,9 +1,5 @@
 //! The log: what is replayed, what is not, what is removed, and when writers wait.
 
-mod common;
-#[path = "common/gate.rs"]
-mod gate;
-
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -14,8 +10,8 @@ use std::time::{Duration, Instant};
 use bonsaidb_store::{Database, Error, Folder, LogIndex, Options, Read, Store, TableId};
 use bonsaidb_testkit::disk::{Faults, FaultyFolder, Random};
 
-use common::{content, get, open_in, open_with, put, small, tiny, try_put, with_seeds};
-use gate::{GateFolder, OpenOnDrop};
+use crate::gate::{GateFolder, OpenOnDrop};
+use crate::support::{content, get, open_in, open_with, put, small, tiny, try_put, with_seeds};
 
 fn key(number: u32) -> Vec<u8> {
     number.to_be_bytes().to_vec()
@@ -45,7 +41,7 @@ fn crashed(folder: &Arc<FaultyFolder>, options: Options, count: u32) -> Arc<Faul
 
 /// Checks that what is there is what was written first, and returns how much that is.
 fn count_found(database: &Database) -> u32 {
-    let Some(table) = common::find_table(database, "things") else {
+    let Some(table) = crate::support::find_table(database, "things") else {
         return 0;
     };
     let found = content(database, table);
@@ -53,7 +49,7 @@ fn count_found(database: &Database) -> u32 {
         assert_eq!(found.get(&key(number)), Some(&value(number)));
     }
     assert_eq!(
-        common::index(database),
+        crate::support::index(database),
         LogIndex::from(found.len() as u64 + 1)
     );
     u32::try_from(found.len()).unwrap()
@@ -103,7 +99,10 @@ fn closing_leaves_nothing_to_replay() {
         without.remove(&files[0]).unwrap();
         let (_store, database) = open_in(&without).unwrap();
         assert_eq!(content(&database, table).len(), 20);
-        assert_eq!(common::index(&database), LogIndex::from(20 * round + 1));
+        assert_eq!(
+            crate::support::index(&database),
+            LogIndex::from(20 * round + 1)
+        );
     }
 }
 
@@ -271,7 +270,7 @@ fn nothing_stale_is_taken_for_a_continuation() {
         copy.set_content(&file, bytes);
         let (_store, database) = open_with(&copy, options()).unwrap();
         assert_eq!(content(&database, table).len(), 6);
-        assert_eq!(common::index(&database), LogIndex::from(7));
+        assert_eq!(crate::support::index(&database), LogIndex::from(7));
     }
     // One group is missing in between, the others stand in their places.
     let copy = Arc::new(folder.fork());
@@ -314,7 +313,7 @@ fn a_deleted_database_does_not_come_back() {
         let kept_table = kept.table("things").unwrap();
         for round in 0..3 {
             let database = store.database("test").unwrap();
-            assert_eq!(common::count_tables(&database), 0);
+            assert_eq!(crate::support::count_tables(&database), 0);
             let table = database.table("things").unwrap();
             put(&database, table, &key(round), b"1");
             put(&kept, kept_table, &key(round), b"1");
@@ -327,7 +326,10 @@ fn a_deleted_database_does_not_come_back() {
         }
         let store = Store::open(Arc::clone(&folder) as Arc<dyn Folder>, small()).unwrap();
         assert!(!store.database_exists("test").unwrap());
-        assert_eq!(common::count_tables(&store.database("test").unwrap()), 0);
+        assert_eq!(
+            crate::support::count_tables(&store.database("test").unwrap()),
+            0
+        );
         let kept = store.database("kept").unwrap();
         assert_eq!(content(&kept, kept_table).len(), 3);
         store.close().unwrap();
@@ -506,7 +508,7 @@ fn derived_writes_are_durable_with_the_next_transaction_or_when_settled() {
     let (_store, database) = open_in(&folder).unwrap();
     let (logged, derived) = (
         database.table("logged").unwrap(),
-        common::node_table(&database, "derived").unwrap(),
+        crate::support::node_table(&database, "derived").unwrap(),
     );
     let derive = |value: &[u8]| {
         database
@@ -571,14 +573,14 @@ fn a_file_of_the_first_format_opens_and_gets_a_log() {
         assert_eq!(get(&database, table, b"a").as_deref(), Some(&b"1"[..]));
         assert!(database.verify().unwrap().is_sound());
         if !read_only {
-            let before = common::index(&database);
+            let before = crate::support::index(&database);
             let index = put(&database, table, b"b", b"2");
             assert_eq!(index.as_u64(), before.as_u64() + 1);
         }
         store.close().unwrap();
     }
     let (_store, database) = open_in(&disk()).unwrap();
-    assert_eq!(common::index(&database), LogIndex::from(2));
+    assert_eq!(crate::support::index(&database), LogIndex::from(2));
 }
 
 /// Every call may fail while checkpoints and changes of segments happen all the time.

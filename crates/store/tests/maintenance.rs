@@ -1,7 +1,5 @@
 //! Dropping tables and compacting, beside everything else.
 
-mod common;
-
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
@@ -12,7 +10,7 @@ use bonsaidb_store::{
 };
 use bonsaidb_testkit::disk::{Faults, FaultyFolder, Random};
 
-use common::{ALL, content, entries, get, open, open_in, put, try_put};
+use crate::support::{ALL, content, entries, get, open, open_in, put, try_put};
 
 const FILE: &str = "test/data.redb";
 
@@ -63,7 +61,7 @@ fn a_dropped_table_is_missing_at_once_and_its_name_is_free() {
         &try_put(&database, table, b"a", b"").unwrap_err()
     ));
     assert!(is_missing(&database.drop_table(table).unwrap_err()));
-    assert_eq!(common::find_table(&database, "things"), None);
+    assert_eq!(crate::support::find_table(&database, "things"), None);
     let anew = database.table("things").unwrap();
     assert_ne!(anew, table);
     assert_eq!(get(&database, anew, b"a"), None);
@@ -127,7 +125,7 @@ fn sweeping_is_resumed_after_a_crash_and_frees_the_space() {
         };
         let found = Arc::new(folder.restart(random.number()));
         let (store, database) = open_in(&found).unwrap();
-        assert_eq!(common::find_table(&database, "dropped"), None);
+        assert_eq!(crate::support::find_table(&database, "dropped"), None);
         assert_eq!(get(&database, kept, b"a").as_deref(), Some(&b"1"[..]));
         wait_until_swept(&database);
         database.compact().unwrap();
@@ -149,7 +147,7 @@ fn tables_dropped_one_after_the_other_are_all_swept() {
     }
     wait_until_swept(&database);
     assert_eq!(database.verify().unwrap().entries, 0);
-    assert_eq!(common::count_tables(&database), 0);
+    assert_eq!(crate::support::count_tables(&database), 0);
     store.close().unwrap();
 }
 
@@ -171,10 +169,10 @@ fn compacting_gives_space_back_and_keeps_everything() {
         })
         .unwrap();
     let before = content(&database, table);
-    let index = common::index(&database);
+    let index = crate::support::index(&database);
     database.compact().unwrap();
     assert_eq!(content(&database, table), before);
-    assert_eq!(common::index(&database), index);
+    assert_eq!(crate::support::index(&database), index);
     // A snapshot of the file that was replaced is still whole.
     let all = entries(&held, table, ALL, Direction::Ascending);
     assert_eq!(all.len(), 20_000);
@@ -197,8 +195,8 @@ fn compacting_gives_space_back_and_keeps_everything() {
 fn nothing_written_during_compaction_is_lost() {
     let folder = Arc::new(MemoryFolder::new());
     // Checkpoints happen between the pieces that are copied.
-    let options = common::small().memtable_bytes_max(50_000);
-    let (store, database) = common::open_with(&folder, options).unwrap();
+    let options = crate::support::small().memtable_bytes_max(50_000);
+    let (store, database) = crate::support::open_with(&folder, options).unwrap();
     let table = database.table("things").unwrap();
     let other = database.table("other").unwrap();
     // Several pieces to copy.
@@ -259,11 +257,11 @@ fn nothing_written_during_compaction_is_lost() {
         }
     };
     check(&database);
-    let index = common::index(&database);
+    let index = crate::support::index(&database);
     store.close().unwrap();
     let (_store, database) = open_in(&folder).unwrap();
     check(&database);
-    assert_eq!(common::index(&database), index);
+    assert_eq!(crate::support::index(&database), index);
 }
 
 #[test]
@@ -272,7 +270,7 @@ fn a_transaction_during_compaction_keeps_its_index() {
     for round in 1..=10_u64 {
         let (store, database) = open_in(&folder).unwrap();
         let table = database.table("things").unwrap();
-        let derived = common::node_table(&database, "derived").unwrap();
+        let derived = crate::support::node_table(&database, "derived").unwrap();
         database
             .derive(|plan| {
                 for row in 0..24_u32 {
@@ -292,14 +290,14 @@ fn a_transaction_during_compaction_keeps_its_index() {
         });
         store.close().unwrap();
         let (_store, database) = open_in(&folder).unwrap();
-        assert_eq!(common::index(&database), LogIndex::from(round + 1));
+        assert_eq!(crate::support::index(&database), LogIndex::from(round + 1));
         assert!(database.verify().unwrap().is_sound());
     }
 }
 
 #[test]
 fn deleting_and_closing_end_a_compaction() {
-    let store = Store::open(Arc::new(MemoryFolder::new()), common::small()).unwrap();
+    let store = Store::open(Arc::new(MemoryFolder::new()), crate::support::small()).unwrap();
     for closes in [false, true] {
         let database = store.database("test").unwrap();
         let table = database.table("things").unwrap();

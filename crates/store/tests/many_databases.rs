@@ -1,14 +1,12 @@
 //! More databases than files may be open.
 
-mod common;
-
 use std::sync::Arc;
 use std::thread;
 
 use bonsaidb_store::{Database, Folder, Import, Read, Store};
 use bonsaidb_testkit::disk::FaultyFolder;
 
-use common::{content, get, put, small};
+use crate::support::{content, get, put, small};
 
 const OPEN_MAX: usize = 4;
 /// Work in the background keeps a few open for a moment.

@@ -4,8 +4,6 @@
 //! 1. Every read of a plan, a snapshot or a reopened database answers as the model does.
 //! 2. A snapshot answers as the model did when it was taken, whatever was written since.
 
-mod common;
-
 use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::sync::Arc;
@@ -15,7 +13,7 @@ use bonsaidb_store::{
 };
 use bonsaidb_testkit::disk::{FaultyFolder, Random};
 
-use common::{Content, KeyRange, entries, open_with, tiny, with_seeds};
+use crate::support::{Content, KeyRange, entries, open_with, tiny, with_seeds};
 
 type Model = BTreeMap<TableId, Content>;
 

@@ -1,13 +1,11 @@
 //! What opening, closing and creating databases costs, and what a crash meanwhile leaves.
 
-mod common;
-
 use std::sync::Arc;
 
 use bonsaidb_store::{Database, Error, Folder, Scope, Store, TableId};
 use bonsaidb_testkit::disk::{Faults, FaultyFolder};
 
-use common::{content, get, open_in, put, small, try_put};
+use crate::support::{content, get, open_in, put, small, try_put};
 
 fn power_off_at(call: u64) -> Faults {
     Faults {
@@ -100,7 +98,12 @@ fn a_new_database_has_all_it_is_created_with_or_is_not_there() {
             let database = store
                 .database_or_create("test", false, |_| Err(Error::Closed))
                 .unwrap();
-            let rows = |name| content(&database, common::find_table(&database, name).unwrap());
+            let rows = |name| {
+                content(
+                    &database,
+                    crate::support::find_table(&database, name).unwrap(),
+                )
+            };
             assert_eq!((rows("things").len(), rows("node").len()), (1, 1), "{call}");
         } else {
             absent += 1;
@@ -124,5 +127,5 @@ fn a_database_that_cannot_be_filled_is_not_created() {
     assert!(matches!(refused, Err(Error::ReadOnly)));
     assert_eq!(folder.list("").unwrap(), [""; 0]);
     let database = store.database("test").unwrap();
-    assert_eq!(common::count_tables(&database), 0);
+    assert_eq!(crate::support::count_tables(&database), 0);
 }

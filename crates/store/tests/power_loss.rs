@@ -13,15 +13,13 @@
 //!    transactions that are lost.
 //! 5. Every import that returned is there, and each import is there whole or not at all.
 
-mod common;
-
 use std::sync::{Arc, Mutex};
 use std::thread;
 
 use bonsaidb_store::{Database, Error, Import, LogIndex, Read, TableId};
 use bonsaidb_testkit::disk::{Faults, FaultyFolder, Random};
 
-use common::{ALL, Content, content, entries, get, open_in, open_with, tiny, with_seeds};
+use crate::support::{ALL, Content, content, entries, get, open_in, open_with, tiny, with_seeds};
 
 /// What one thread did, and how much of it is certain.
 struct Workload {
@@ -72,13 +70,13 @@ impl Workload {
                     // Another stream in the same log.
                     let table = other.table("things")?;
                     let value = vec![7; self.random.below(2_000)];
-                    common::try_put(&other, table, b"a", &value)?;
+                    crate::support::try_put(&other, table, b"a", &value)?;
                 }
                 4 => {
                     drop(other);
                     store.delete_database("other")?;
                     other = store.database("other")?;
-                    assert_eq!(common::count_tables(&other), 0);
+                    assert_eq!(crate::support::count_tables(&other), 0);
                 }
                 5 if self.random.chance(30) => {
                     store.close()?;
@@ -93,7 +91,7 @@ impl Workload {
 
     /// Two rows that are derived together from the number of transactions.
     fn derive(&mut self, database: &Database) -> Result<(), Error> {
-        let table = common::node_table(database, "derived")?;
+        let table = crate::support::node_table(database, "derived")?;
         let snapshot = database.snapshot()?;
         let number = snapshot.index().as_u64().to_be_bytes().to_vec();
         database.derive(|plan| {
@@ -110,7 +108,7 @@ impl Workload {
 
     /// Rows that lie between those of other imports.
     fn import(&mut self, database: &Database) -> Result<(), Error> {
-        let table = common::node_table(database, "imported")?;
+        let table = crate::support::node_table(database, "imported")?;
         let mut rows = Import::default();
         for row in 0..IMPORTED_ROWS {
             let key = [row.to_be_bytes(), self.imported.to_be_bytes()].concat();
@@ -161,7 +159,7 @@ impl Workload {
     }
 
     fn drop_another_table(&mut self, database: &Database) -> Result<(), Error> {
-        let other = common::node_table(database, "other")?;
+        let other = crate::support::node_table(database, "other")?;
         let rows = self.random.below(30);
         database.derive(|plan| {
             for row in 0..rows {
@@ -192,9 +190,9 @@ impl Workload {
             found == self.states[number],
             "2: transaction {number} is half there"
         );
-        let index = common::index(&database);
+        let index = crate::support::index(&database);
         assert_eq!(index, index_of(number));
-        if let Some(derived) = common::find_table(&database, "derived") {
+        if let Some(derived) = crate::support::find_table(&database, "derived") {
             let snapshot = database.snapshot().unwrap();
             let left = snapshot.get(derived, b"left").unwrap();
             assert_eq!(left, snapshot.get(derived, b"right").unwrap(), "4");
@@ -206,7 +204,7 @@ impl Workload {
             assert_eq!(self.settled, None, "4");
         }
         self.check_imported(&database);
-        common::put(&database, table, b"after", b"crash");
+        crate::support::put(&database, table, b"after", b"crash");
         store.close().unwrap();
         // Whatever was opened is whole in its files now.
         let found_again = Arc::new(folder.restart(1));
@@ -219,7 +217,7 @@ impl Workload {
 
 impl Workload {
     fn check_imported(&self, database: &Database) {
-        let Some(table) = common::find_table(database, "imported") else {
+        let Some(table) = crate::support::find_table(database, "imported") else {
             return assert_eq!(self.imported, 0, "5");
         };
         let mut found = vec![0; self.imported + 1];

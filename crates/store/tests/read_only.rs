@@ -1,7 +1,5 @@
 //! A store opened read-only: everything can be read, nothing is written.
 
-mod common;
-
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
@@ -11,7 +9,7 @@ use std::time::Duration;
 use bonsaidb_store::{DiskFolder, Error, Folder, Lock, Options, Store};
 use bonsaidb_testkit::disk::{Faults, FaultyFolder};
 
-use common::{content, get, open_in, put, small, try_put};
+use crate::support::{content, get, open_in, put, small, try_put};
 
 const LOG_FILE: &str = "_log/0000000000000001.log";
 

@@ -12,8 +12,6 @@
 //! 3. Every transaction that was acknowledged is there, on all nodes, and none that was refused.
 //! 4. All nodes have the same marks.
 
-mod common;
-#[path = "replicas/copies.rs"]
 mod copies;
 
 use std::collections::{BTreeSet, VecDeque};
@@ -25,7 +23,7 @@ use bonsaidb_store::{
 };
 use bonsaidb_testkit::disk::{Faults, FaultyFolder, Random};
 
-use common::{ALL, entries, open_with, tiny, with_seeds};
+use crate::support::{ALL, entries, open_with, tiny, with_seeds};
 
 const NODES: usize = 3;
 const MAJORITY: usize = 2;
@@ -791,7 +789,7 @@ fn imports_go_only_into_tables_of_the_node() {
 /// The oldest segment began with entries that were replaced later. Replay took all earlier indexes for given up, and lost their entries.
 #[test]
 fn entries_that_replaced_others_survive_the_removal_of_segments() {
-    let options = || common::small().log_segment_bytes(1_024);
+    let options = || crate::support::small().log_segment_bytes(1_024);
     let folder = Arc::new(FaultyFolder::new(1));
     let (store, _) = open_with(&folder, options()).unwrap();
     store.replicate("test", None).unwrap();

@@ -1,13 +1,11 @@
 //! What a store counts, and what it says of a disk that is full.
 
-mod common;
-
 use std::sync::Arc;
 
 use bonsaidb_store::{DatabaseStatistics, Error, Statistics, Store, Writing};
 use bonsaidb_testkit::disk::{Faults, FaultyFolder};
 
-use common::{open_in, put, try_put};
+use crate::support::{open_in, put, try_put};
 
 fn of_test(statistics: &Statistics) -> &DatabaseStatistics {
     let mut databases = statistics.databases.iter();
@@ -97,7 +95,7 @@ fn databases_that_are_not_open_are_there() {
     drop(database);
     store.close().unwrap();
     let found = Arc::new(disk.restart(0));
-    let store = Store::open(found, common::small()).unwrap();
+    let store = Store::open(found, crate::support::small()).unwrap();
     let statistics = store.statistics().unwrap();
     assert!(of_test(&statistics).file_bytes > 0);
     assert_eq!(of_test(&statistics).commits, 0);

@@ -1,7 +1,5 @@
 //! What one transaction does, and what several at once do to each other.
 
-mod common;
-
 use std::ops::Bound;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Barrier};
@@ -11,7 +9,7 @@ use bonsaidb_store::{
     Direction, Error, LogIndex, MemoryFolder, Options, Read, Scope, Sequence, Store,
 };
 
-use common::{ALL, KeyRange, entries, get, open, put};
+use crate::support::{ALL, KeyRange, entries, get, open, put};
 
 #[test]
 fn a_committed_transaction_is_in_the_next_snapshot_and_in_no_earlier_one() {
@@ -93,12 +91,12 @@ fn a_plan_that_fails_or_writes_nothing_commits_nothing() {
         Err::<(), _>(Error::ReadOnly)
     });
     assert!(matches!(failed, Err(Error::ReadOnly)));
-    let before = common::index(&database);
+    let before = crate::support::index(&database);
     let (value, index) = database
         .transact(|plan| plan.get_guarded(table, b"a"))
         .unwrap();
     assert_eq!((value, index), (None, None));
-    assert_eq!(common::index(&database), before);
+    assert_eq!(crate::support::index(&database), before);
 }
 
 #[test]
@@ -309,7 +307,7 @@ fn raising_to_less_or_the_same_commits_nothing() {
 #[test]
 fn derived_writes_take_no_index_and_change_nothing_replicated() {
     let (_store, database, table) = open();
-    let derived = common::node_table(&database, "derived").unwrap();
+    let derived = crate::support::node_table(&database, "derived").unwrap();
     put(&database, table, b"a", b"1");
     database
         .derive(|plan| {
@@ -337,7 +335,7 @@ fn derived_writes_take_no_index_and_change_nothing_replicated() {
         Ok::<_, Error>(())
     });
     assert!(matches!(appended, Err(Error::AppendInDerived { .. })));
-    assert_eq!(common::count_tables(&database), 2);
+    assert_eq!(crate::support::count_tables(&database), 2);
 }
 
 #[test]

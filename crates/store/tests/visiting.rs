@@ -1,14 +1,12 @@
 //! Looking at entries where they lie: the same ones that the iterator returns.
 
-mod common;
-
 use std::ops::{Bound, ControlFlow};
 use std::sync::Arc;
 
 use bonsaidb_store::{Database, Direction, Entries, Error, MemoryFolder, Read, Store, TableId};
 use bonsaidb_testkit::disk::Random;
 
-use common::{ALL, Content, KeyRange, open, open_with, put, small, with_seeds};
+use crate::support::{ALL, Content, KeyRange, open, open_with, put, small, with_seeds};
 
 fn byte(random: &mut Random, end: u8) -> u8 {
     random.number().to_le_bytes()[0] % end

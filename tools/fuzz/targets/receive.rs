@@ -1,6 +1,6 @@
 //! Whatever bytes come, a side of a connection does not panic and keeps no more than its limits say.
 //!
-//! `RUSTC_BOOTSTRAP=1 cargo fuzz run --fuzz-dir tools/fuzz receive`
+//! `.ci/campaign fuzz`
 #![no_main]
 
 use std::time::Duration;

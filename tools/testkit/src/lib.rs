@@ -5,6 +5,7 @@
 pub mod disk;
 #[cfg(not(target_family = "wasm"))]
 pub mod files;
+pub mod seeds;
 #[allow(
     clippy::wildcard_imports, // a topic's module of behaviours uses what the file above it does
     clippy::needless_pass_by_value // what runs in threads and tasks owns what it uses

@@ -9,6 +9,7 @@ mod console;
 mod dependencies;
 mod links;
 mod modules;
+mod paths;
 mod rules;
 mod workspace;
 

@@ -26,7 +26,17 @@ pub(crate) fn check(workspace: &Workspace) -> io::Result<Vec<Finding>> {
     for folder in ["docs", "examples"] {
         collect(&workspace.root, &workspace.root.join(folder), &mut pages)?;
     }
-    Ok(judge(&pages, &|path| workspace.root.join(path).exists()))
+    let mut findings = judge(&pages, &|path| workspace.root.join(path).exists());
+    let sources = workspace.sources()?;
+    for (page, text) in &pages {
+        for name in crate::paths::missing(text, &sources) {
+            findings.push(Finding::new(
+                page.to_string_lossy(),
+                format!("there is no file `{name}`"),
+            ));
+        }
+    }
+    Ok(findings)
 }
 
 fn is_page(path: &Path) -> bool {

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use bonsaidb_core::boxed;
 use bonsaidb_gateway::{LINES, Method, Request};
 use clap::{ArgMatches, Args, Error, FromArgMatches, Subcommand};
 
@@ -46,6 +47,11 @@ enum Action {
         /// Over how many shards its documents are spread. The number never changes
         #[arg(long, default_value_t = 1, value_name = "COUNT")]
         shards: u16,
+    },
+    /// Delete a database with all its data. This cannot be undone
+    DeleteDatabase {
+        /// Its name
+        name: String,
     },
     /// Print documents
     Get {
@@ -167,6 +173,10 @@ impl DocumentCommand {
         matches!(self.action, Action::Shell)
     }
 
+    pub(super) const fn deletes_database(&self) -> bool {
+        matches!(self.action, Action::DeleteDatabase { .. })
+    }
+
     /// Whether nothing is written, so that a storage can be read whose types the program does not have.
     pub(super) const fn only_reads(&self) -> bool {
         match &self.action {
@@ -193,6 +203,7 @@ impl DocumentCommand {
         }
     }
 
+    #[boxed]
     pub(super) async fn execute(self, target: &Target) -> anyhow::Result<()> {
         let output = Output::new(self.settings.json);
         self.print(target, &output).await?;
@@ -211,6 +222,10 @@ impl DocumentCommand {
             } => {
                 let new = serde_json::json!({ "name": name, "schema": schema, "shards": shards });
                 let request = Request::new(Method::Post, ["db"]).with_body(new.to_string());
+                return target.ask(request).await.map(drop);
+            }
+            Action::DeleteDatabase { name } => {
+                let request = Request::new(Method::Delete, ["db", &name]);
                 return target.ask(request).await.map(drop);
             }
             Action::Verify => return verify(target, chosen, output).await,

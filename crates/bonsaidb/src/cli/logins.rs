@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::io::Write;
 use std::path::PathBuf;
 
 use anyhow::Context;
@@ -125,17 +126,9 @@ fn write(logins: &BTreeMap<String, Kept>) -> anyhow::Result<()> {
     let path = path()?;
     let folder = path.parent().unwrap_or(&path);
     fs::create_dir_all(folder).with_context(|| format!("cannot make {}", folder.display()))?;
-    let mut options = fs::OpenOptions::new();
-    options.write(true).create(true).truncate(true);
-    #[cfg(unix)]
-    std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
-    let new = path.with_extension("new");
-    let _ = fs::remove_file(&new); // It may have other permissions.
-    let file = options.open(&new);
-    let file = file.with_context(|| format!("cannot write {}", new.display()))?;
-    serde_json::to_writer_pretty(file, logins)?;
-    fs::rename(&new, &path)?;
-    Ok(())
+    let json = serde_json::to_vec_pretty(logins)?;
+    bonsaidb_local::write_secret(&path, |file| file.write_all(&json))
+        .with_context(|| format!("cannot write {}", path.display()))
 }
 
 /// The login that a name stands for, or an error.

@@ -74,7 +74,7 @@ pub use self::arguments::{Args, Command};
 pub use self::documents::DocumentCommand;
 pub use self::failure::exit_code;
 use self::failure::inner;
-pub use self::program::{main, run_binary};
+pub use self::program::{main, main_with, run_binary};
 use crate::AnyServerConnection;
 
 /// A program with commands for its server.

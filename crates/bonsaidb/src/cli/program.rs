@@ -1,7 +1,6 @@
 //! Whole programs: one for a schema in one line, and the binary `bonsaidb`.
 
 use std::ffi::OsString;
-use std::marker::PhantomData;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -9,19 +8,19 @@ use anyhow::Context;
 use bonsaidb_client::fabruic::Certificate;
 use bonsaidb_client::url::Url;
 use bonsaidb_core::async_trait::async_trait;
-use bonsaidb_core::connection::{AsyncStorageConnection, AuthenticationMethod};
+use bonsaidb_core::connection::{AsyncStorageConnection, AuthenticationMethod, StorageConnection};
 use bonsaidb_core::permissions::bonsai::{BonsaiAction, ServerAction};
 use bonsaidb_core::permissions::{Permissions, Statement};
-use bonsaidb_core::schema::Schema;
-use bonsaidb_local::AsyncStorage;
-use bonsaidb_local::cli::StorageCommand;
+use bonsaidb_core::schema::{Schema, SchemaName};
+use bonsaidb_local::cli::{BackupsCommand, StorageCommand};
 use bonsaidb_local::config::{Builder, StorageConfiguration};
+use bonsaidb_local::{AsyncStorage, Storage};
 use bonsaidb_server::{CustomServer, NoBackend, ServerConfiguration, cli};
 use clap::{CommandFactory, FromArgMatches};
 
 use super::arguments::Args;
 use super::failure::{Failure, NOT_FOUND, UNREACHABLE, exit_code, inner, told};
-use super::target::{Login, Target};
+use super::target::{BACKUPS_ADVICE, Login, Target};
 use super::{Command, CommandLine, NoSubcommand, logins};
 use crate::AnyServerConnection;
 
@@ -46,10 +45,43 @@ use crate::AnyServerConnection;
 ///
 /// Clients that have not logged in may connect and log in, and nothing else. `admin user create` and `admin` groups say who may do more.
 pub fn main<S: Schema>(name: &str) -> ExitCode {
-    let program = Program::<S> {
+    main_with::<S>(name, Ok)
+}
+
+/// The same program as [`main`], with a configuration of your own.
+///
+/// `configure` gets the configuration that [`main`] uses, with the folder, the schema and the permission to log in. It is called when
+/// a command needs it. It must keep the path: the command line chooses the folder.
+///
+/// ```no_run
+/// use std::process::ExitCode;
+///
+/// use bonsaidb::local::config::Builder;
+/// # type Note = ();
+///
+/// fn main() -> ExitCode {
+///     bonsaidb::cli::main_with::<Note>("notes", |configuration| {
+///         Ok(configuration.keep_history(true))
+///     })
+/// }
+/// ```
+pub fn main_with<S: Schema>(
+    name: &str,
+    configure: impl Fn(ServerConfiguration) -> anyhow::Result<ServerConfiguration>
+    + Send
+    + Sync
+    + 'static,
+) -> ExitCode {
+    let database = OwnDatabase {
         name: name.to_owned(),
-        folder: PathBuf::from(format!("{name}.bonsaidb")),
-        schema: PhantomData,
+        schema: S::schema_name(),
+        register: StorageConfiguration::register_schema::<S>,
+        open: |storage, name| storage.database::<S>(name).map(drop),
+    };
+    let program = Program {
+        database: Some(database),
+        configure: Box::new(configure),
+        ..Program::new(format!("{name}.bonsaidb").into())
     };
     run(program, name)
 }
@@ -58,10 +90,10 @@ pub fn main<S: Schema>(name: &str) -> ExitCode {
 #[doc(hidden)]
 #[must_use]
 pub fn run_binary() -> ExitCode {
-    run(Binary(PathBuf::from("db.bonsaidb")), "bonsaidb")
+    run(Program::new("db.bonsaidb".into()), "bonsaidb")
 }
 
-fn run<Cli: CommandLine + OnFolder>(program: Cli, name: &str) -> ExitCode {
+fn run(program: Program, name: &str) -> ExitCode {
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build();
@@ -77,26 +109,20 @@ fn run<Cli: CommandLine + OnFolder>(program: Cli, name: &str) -> ExitCode {
     }
 }
 
-/// A program whose storage may be in another folder.
-trait OnFolder {
-    fn folder(&self) -> PathBuf;
-    fn set_folder(&mut self, folder: &Path);
-}
-
-async fn execute<Cli: CommandLine + OnFolder>(
-    mut program: Cli,
+async fn execute(
+    mut program: Program,
     name: &str,
     mut arguments: Vec<OsString>,
 ) -> anyhow::Result<()> {
     let command = || {
         let usage = format!("{name} [FOLDER|ADDRESS|LOGIN] <COMMAND>");
-        Args::<Cli>::command()
+        Args::<Program>::command()
             .name(name.to_owned())
             .bin_name(name)
             .override_usage(usage)
     };
     // What comes before a command, and is none itself.
-    let is_command = |text: &OsString| Command::<Cli>::has_command(&text.to_string_lossy());
+    let is_command = |text: &OsString| Command::<Program>::has_command(&text.to_string_lossy());
     let is_target = |text: &OsString| !text.to_string_lossy().starts_with('-') && !is_command(text);
     let is_known =
         |text: &OsString| text.to_string_lossy().contains("://") || Path::new(text).is_dir();
@@ -109,7 +135,8 @@ async fn execute<Cli: CommandLine + OnFolder>(
         _ => None,
     };
     let matches = command().get_matches_from(arguments);
-    let arguments = Args::<Cli>::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
+    let arguments =
+        Args::<Program>::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
     let Some(target) = target else {
         return on_folder(arguments, program).await;
     };
@@ -122,7 +149,7 @@ async fn execute<Cli: CommandLine + OnFolder>(
     let folder = Path::new(&target);
     // A login may be called like any folder.
     if folder.is_dir() && (has_storage(folder) || logins::find(&text)?.is_none()) {
-        program.set_folder(Path::new(&target));
+        program.folder = folder.to_owned();
         return on_folder(arguments, program).await;
     }
     let kept = logins::expect(&text)?;
@@ -145,14 +172,12 @@ fn has_storage(folder: &Path) -> bool {
 }
 
 /// Runs a command on the folder of the program: by the server that has it open, if there is one.
-async fn on_folder<Cli: CommandLine + OnFolder>(
-    arguments: Args<Cli>,
-    program: Cli,
-) -> anyhow::Result<()> {
+async fn on_folder(arguments: Args<Program>, mut program: Program) -> anyhow::Result<()> {
+    program.creates_database = needs_database(&arguments.command);
     let running = match &arguments.url {
         Some(_) => None,
         None if is_about_cluster(&arguments.command) => None,
-        None => Target::running_on(&program.folder()),
+        None => Target::running_on(&program.folder),
     };
     let Some(running) = running else {
         let only_reads = match &arguments.command {
@@ -165,11 +190,11 @@ async fn on_folder<Cli: CommandLine + OnFolder>(
             ) => true,
             command => only_reads || is_about_cluster(command),
         };
-        if arguments.url.is_none() && !is_for_nodes && is_node(&program.folder()) {
-            return Err(is_not_served(&program.folder()).into());
+        if arguments.url.is_none() && !is_for_nodes && is_node(&program.folder) {
+            return on_stopped_node(arguments.command, program).await;
         }
-        if only_reads && arguments.url.is_none() && !has_storage(&program.folder()) {
-            let folder = program.folder();
+        if only_reads && arguments.url.is_none() && !has_storage(&program.folder) {
+            let folder = &program.folder;
             let text = format!(
                 "there is no storage {}: `add` and `import` make it",
                 folder.display()
@@ -187,9 +212,41 @@ async fn on_folder<Cli: CommandLine + OnFolder>(
     arguments.command.execute_on(target, program).await
 }
 
+/// Whether the database of the program is created before a command.
+///
+/// A restore into an existing database is one transaction, which limits its size. So the commands that lead up to a restore create none.
+const fn needs_database(command: &Command<Program>) -> bool {
+    match command {
+        Command::Server(cli::Command::Storage(StorageCommand::Restore(_))) => false,
+        Command::Server(cli::Command::Storage(StorageCommand::Backups(command))) => {
+            matches!(command, BackupsCommand::Add { .. })
+        }
+        Command::Documents(command) => !command.deletes_database(),
+        _ => true,
+    }
+}
+
+/// Runs or refuses a command that would open the folder of a cluster node for writing.
+async fn on_stopped_node(command: Command<Program>, mut program: Program) -> anyhow::Result<()> {
+    match command {
+        // A running server does not take this command, so the node runs for its duration.
+        Command::Server(cli::Command::Certificate(command)) if cfg!(feature = "cluster") => {
+            eprintln!("Starting this node for the command. The cluster needs a leader.");
+            let server = program.open_server().await?;
+            let done = command.execute(&server).await.map_err(inner);
+            server.close().await?;
+            done
+        }
+        Command::Server(cli::Command::Storage(StorageCommand::Backups(_))) => {
+            anyhow::bail!("this storage is part of a cluster. {BACKUPS_ADVICE}")
+        }
+        _ => Err(is_not_served(&program.folder).into()),
+    }
+}
+
 /// Whether the process that has the folder open takes the command otherwise.
 #[cfg_attr(not(all(feature = "cluster", unix)), allow(unused_variables))]
-const fn is_about_cluster<Cli: CommandLine>(command: &Command<Cli>) -> bool {
+const fn is_about_cluster(command: &Command<Program>) -> bool {
     #[cfg(all(feature = "cluster", unix))]
     return matches!(
         command,
@@ -201,7 +258,7 @@ const fn is_about_cluster<Cli: CommandLine>(command: &Command<Cli>) -> bool {
 
 fn is_not_served(folder: &Path) -> Failure {
     let text = format!(
-        "the storage {} is part of a cluster, and its server is off or waits for the others: start it by `serve`, or see `cluster status`",
+        "the storage {} is part of a cluster, and its server is off or waits for the others: start it by `serve`, or see `cluster status`. If it runs with `vault_key_storage`, pass `--url` and log in",
         folder.display()
     );
     Failure::new(UNREACHABLE, text)
@@ -229,93 +286,85 @@ fn strangers() -> Permissions {
     Permissions::from(statement)
 }
 
-struct Program<S> {
-    /// That of the database.
-    name: String,
+/// It has no type parameter, so the server and the commands are compiled here, and not with each build of a program.
+struct Program {
     folder: PathBuf,
-    schema: PhantomData<fn() -> S>,
+    /// None for the binary, which knows no schema.
+    database: Option<OwnDatabase>,
+    /// Whether opening the server creates that database.
+    creates_database: bool,
+    configure: Box<Configure>,
 }
 
-impl<S> OnFolder for Program<S> {
-    fn folder(&self) -> PathBuf {
-        self.folder.clone()
-    }
+type Configure = dyn Fn(ServerConfiguration) -> anyhow::Result<ServerConfiguration> + Send + Sync;
 
-    fn set_folder(&mut self, folder: &Path) {
-        folder.clone_into(&mut self.folder);
+struct OwnDatabase {
+    name: String,
+    schema: SchemaName,
+    register: fn(&mut StorageConfiguration) -> Result<(), bonsaidb_local::Error>,
+    /// Fails if the database exists with another schema.
+    open: fn(&Storage, &str) -> Result<(), bonsaidb_core::Error>,
+}
+
+impl Program {
+    fn new(folder: PathBuf) -> Self {
+        Self {
+            folder,
+            database: None,
+            creates_database: true,
+            configure: Box::new(anyhow::Ok::<ServerConfiguration>),
+        }
     }
 }
 
 #[async_trait]
-impl<S: Schema> CommandLine for Program<S> {
+impl CommandLine for Program {
     type Backend = NoBackend;
     type Subcommand = NoSubcommand;
 
     async fn open_server(&mut self) -> anyhow::Result<CustomServer> {
         let configuration = self.configuration().await?;
         let server = CustomServer::open(configuration).await.map_err(inner)?;
-        server.create_database::<S>(&self.name, true).await?;
+        if let Some(OwnDatabase {
+            name, schema, open, ..
+        }) = &self.database
+            && self.creates_database
+        {
+            server
+                .create_database_with_schema(name, schema.clone(), true)
+                .await?;
+            open(server.as_blocking(), name)?;
+        }
         Ok(server)
     }
 
     async fn open_storage(&mut self, only_reads: bool) -> anyhow::Result<AsyncStorage> {
-        if !(only_reads && is_node(&self.folder)) {
+        let (folder, is_node) = (self.folder.clone(), is_node(&self.folder));
+        // With its schema, a read may update views. What a node of a cluster has is read as it is.
+        if !only_reads || (self.database.is_some() && !is_node) {
             return Ok((*self.open_server().await?).clone());
         }
-        // What a node of a cluster has can be read without it.
-        let configuration = StorageConfiguration::new(&self.folder).with_schema::<S>()?;
-        let opened = AsyncStorage::open(configuration.read_only()).await;
+        anyhow::ensure!(folder.is_dir(), "there is no folder {}", folder.display());
+        let configuration = self.configuration().await?.storage.read_only();
+        let opened = AsyncStorage::open(configuration).await;
         opened.map_err(|error| match error.folder_in_use() {
-            Some(_) => is_not_served(&self.folder).into(),
-            None => inner::<std::convert::Infallible>(error.into()),
+            Some(_) if is_node => is_not_served(&folder).into(),
+            _ => inner::<std::convert::Infallible>(error.into()),
         })
     }
 
     async fn configuration(&mut self) -> anyhow::Result<ServerConfiguration> {
-        Ok(ServerConfiguration::new(self.folder())
-            .with_schema::<S>()?
-            .default_permissions(strangers()))
-    }
-
-    async fn execute(
-        &mut self,
-        command: NoSubcommand,
-        _: AnyServerConnection<NoBackend>,
-    ) -> anyhow::Result<()> {
-        match command {}
-    }
-}
-
-/// A storage whose schemas are not known.
-struct Binary(PathBuf);
-
-impl OnFolder for Binary {
-    fn folder(&self) -> PathBuf {
-        self.0.clone()
-    }
-
-    fn set_folder(&mut self, folder: &Path) {
-        folder.clone_into(&mut self.0);
-    }
-}
-
-#[async_trait]
-impl CommandLine for Binary {
-    type Backend = NoBackend;
-    type Subcommand = NoSubcommand;
-
-    async fn open_storage(&mut self, only_reads: bool) -> anyhow::Result<AsyncStorage> {
-        if !only_reads {
-            return Ok((*self.open_server().await?).clone());
+        let mut configuration =
+            ServerConfiguration::new(&self.folder).default_permissions(strangers());
+        if let Some(database) = &self.database {
+            (database.register)(&mut configuration.storage)?;
         }
-        anyhow::ensure!(self.0.is_dir(), "there is no folder {}", self.0.display());
-        let configuration = StorageConfiguration::new(&self.0).read_only();
-        let opened = AsyncStorage::open(configuration).await;
-        opened.map_err(|error| inner::<std::convert::Infallible>(error.into()))
-    }
-
-    async fn configuration(&mut self) -> anyhow::Result<ServerConfiguration> {
-        Ok(ServerConfiguration::new(&self.0).default_permissions(strangers()))
+        let configuration = (self.configure)(configuration)?;
+        anyhow::ensure!(
+            configuration.storage.path.as_ref() == Some(&self.folder),
+            "the configuration of `main_with` must keep its path: name the folder before the command"
+        );
+        Ok(configuration)
     }
 
     async fn execute(
@@ -324,5 +373,24 @@ impl CommandLine for Binary {
         _: AnyServerConnection<NoBackend>,
     ) -> anyhow::Result<()> {
         match command {}
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_program_configures_everything_but_its_folder() {
+        let folder = tempfile::tempdir().unwrap();
+        let mut program = Program::new(folder.path().to_owned());
+        program.configure = Box::new(|usual: ServerConfiguration| Ok(usual.server_name("notes")));
+        let server = program.open_server().await.unwrap();
+        assert_eq!(server.primary_domain(), "notes");
+        server.close().await.unwrap();
+
+        program.configure = Box::new(|usual: ServerConfiguration| Ok(usual.path("elsewhere")));
+        let error = program.open_storage(true).await.unwrap_err();
+        assert!(error.to_string().contains("keep its path"), "{error}");
     }
 }

@@ -10,6 +10,7 @@ use bonsaidb_client::{AsyncClient, GatewayBody};
 use bonsaidb_core::Error;
 use bonsaidb_core::admin::AuthenticationToken;
 use bonsaidb_core::async_trait::async_trait;
+use bonsaidb_core::boxed;
 use bonsaidb_core::connection::{AsyncStorageConnection, Authentication, SensitiveString};
 use bonsaidb_gateway::{Access, Body, Method, Parts, Problem, Request, Response, answer};
 use bonsaidb_local::AsyncStorage;
@@ -23,6 +24,9 @@ use super::serving::served_already;
 const TOKEN_SECRET: &str = "BONSAIDB_TOKEN_SECRET";
 /// Where a whole token is looked for, as `admin token create` prints it, for servers elsewhere.
 pub(super) const TOKEN: &str = "BONSAIDB_TOKEN";
+
+/// What to do where `backups` cannot open the storage.
+pub(super) const BACKUPS_ADVICE: &str = "To make backups, use `serve --backups` or `backup path`. To list, verify or restore them, create an empty folder and name it before `backups`";
 
 /// What errors of connections come from.
 const TRANSPORTS: [&str; 5] = ["host", "quic", "tls", "unix socket", "websocket"];
@@ -158,6 +162,7 @@ impl Target {
         folder.and_then(Self::running_on).unwrap_or(Err(error))
     }
 
+    #[boxed]
     pub async fn log_in(self, login: Login) -> anyhow::Result<Self> {
         Ok(match self {
             Self::Here(storage) => Self::Here(login.apply(storage).await?),
@@ -176,6 +181,7 @@ impl Target {
     }
 
     /// Sends a request that has to succeed.
+    #[boxed]
     pub async fn ask(&self, request: Request) -> anyhow::Result<Response> {
         let response = match self {
             Self::Here(storage) => {
@@ -244,9 +250,9 @@ impl Target {
                         .execute_on_async(storage)
                         .await?)
                 }
-                (StorageCommand::Backups(_), Self::There { .. }) => anyhow::bail!(
-                    "a server has this storage open, and makes such backups itself by `serve --backups`: stop it before, or use `backup path`. To restore, name a new folder before `backups`"
-                ),
+                (StorageCommand::Backups(_), Self::There { .. }) => {
+                    anyhow::bail!("a server has this storage open. {BACKUPS_ADVICE}")
+                }
                 (StorageCommand::Admin(command), Self::Here(storage)) => {
                     Ok(command.execute_async(storage).await?)
                 }
@@ -263,11 +269,11 @@ impl Target {
             (cli::Command::Serve(_), _) => Err(served_already().into()),
             #[cfg(all(feature = "cluster", unix))]
             (cli::Command::Cluster(_), _) => {
-                let text = "this is for the machine of a node, and the folder of its storage";
+                let text = "run `cluster` commands on a node, with its storage folder instead of an address";
                 Err(Failure::new(UNREACHABLE, text).into())
             }
             (cli::Command::Certificate(_), _) => {
-                let text = "a server has this storage open, which cannot do this for itself: stop it before, and run this on its folder";
+                let text = "the server is running: stop it, then run `certificate` on its folder";
                 Err(Failure::new(UNREACHABLE, text).into())
             }
         }

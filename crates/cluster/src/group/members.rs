@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::io;
 use std::time::Duration;
 
+use bonsaidb_core::boxed;
 use bonsaidb_store::EntryId;
 use openraft::ChangeMembers;
 use openraft::async_runtime::WatchReceiver;
@@ -54,6 +55,7 @@ impl Group {
     }
 
     /// Takes the next step towards these members and voters, if it is safe now. Returns whether the group has them already.
+    #[boxed]
     pub async fn step(&self, members: &MemberList, voters: &BTreeSet<NodeId>) -> io::Result<bool> {
         let (known, present) = self.members();
         let change = if let Some(next) = self.voter_sets().into_iter().nth(1) {
@@ -88,6 +90,7 @@ impl Group {
 
     /// Takes all steps, while this node leads.
     #[cfg(test)]
+    #[boxed]
     pub async fn set_members(
         &self,
         members: MemberList,
@@ -119,6 +122,7 @@ impl Group {
     }
 
     /// Takes the next step towards another leader: that becomes a member, then a voter, and takes over.
+    #[boxed]
     pub async fn step_down_for(&self, next: NodeId, others: &MemberList) -> io::Result<()> {
         let (mut members, mut voters) = self.members();
         members.extend(others.get(&next).map(|member| (next, member.clone())));
@@ -130,6 +134,7 @@ impl Group {
     }
 
     /// Has another voter take the lead.
+    #[boxed]
     pub async fn hand_over(&self, to: NodeId) -> io::Result<()> {
         self.note_use();
         let handed = self.raft.trigger().transfer_leader(to).await;
@@ -137,6 +142,7 @@ impl Group {
     }
 
     /// Begins an election without waiting for a timeout, where the group has no leader.
+    #[boxed]
     pub async fn campaign(&self) {
         if super::may_campaign(&self.current, self.lead.floor) {
             let _ = self.raft.trigger().elect(true).await; // One that has failed is started again.

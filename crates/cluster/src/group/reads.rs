@@ -2,6 +2,7 @@
 
 use std::io;
 
+use bonsaidb_core::boxed;
 use bonsaidb_store::EntryId;
 use openraft::async_runtime::WatchReceiver;
 use openraft::raft::ReadPolicy;
@@ -11,6 +12,7 @@ use crate::raft::entry_id;
 
 impl Group {
     /// Has a quorum confirm that this node leads. Returns an index that every acknowledged write is at or before. No clock is trusted.
+    #[boxed]
     pub async fn read_index(&self) -> io::Result<u64> {
         self.note_use();
         let confirmed = self.raft.ensure_linearizable(ReadPolicy::ReadIndex).await;

@@ -3,7 +3,10 @@
 //! There is one connection to each node, and in it a stream for everything that may have to wait: what one group sends does not hold up another,
 //! nor a copy the heartbeats.
 
+mod coalescing;
 mod stream;
+#[cfg(test)]
+mod tests;
 mod tls;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -13,12 +16,14 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use quinn::{Connection, ConnectionError, Endpoint, VarInt};
+use quinn::{Connection, ConnectionError, Endpoint, EndpointConfig, VarInt};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::net::lookup_host;
+use tokio::sync::Semaphore;
 use tokio::time::{sleep, timeout};
 
+use self::coalescing::Coalescing;
 pub(crate) use self::stream::Stream;
 pub(crate) use self::tls::Identity;
 use crate::epoch::EpochId;
@@ -28,6 +33,12 @@ use crate::{Member, NodeId, lock};
 const CONNECT: Duration = Duration::from_secs(2);
 /// For how long a node may be connected that was not a member when it came.
 const STRANGER: Duration = Duration::from_secs(60);
+/// How many of those may be connected. Each has one stream, which buffers up to 1.25 MB.
+const STRANGERS_MAX: usize = 64;
+/// How soon one that has become a member gets its streams.
+const RECOGNIZED: Duration = Duration::from_millis(20);
+/// How many streams a member may open.
+const STREAMS: VarInt = VarInt::from_u32(10_000);
 /// For how long others may take to hear that this node stops.
 const CLOSED: Duration = Duration::from_millis(300);
 /// What closed connections say: that this one wants nothing of the other, or that the other was removed from the cluster.
@@ -62,6 +73,7 @@ pub(crate) struct Mesh {
     removed: Mutex<BTreeSet<[u8; 32]>>,
     /// Whether another node has said that this one was removed.
     is_removed: Arc<AtomicBool>,
+    strangers: Semaphore,
     /// Each is locked by the one who connects.
     connections: Mutex<HashMap<NodeId, Arc<tokio::sync::Mutex<Option<Connection>>>>>,
 }
@@ -70,7 +82,8 @@ impl Mesh {
     /// Listens to other nodes.
     pub fn listen(identity: &Identity, address: SocketAddr) -> io::Result<Self> {
         let (server, client) = identity.configurations()?;
-        let mut endpoint = Endpoint::server(server, address)?;
+        let (socket, runtime) = (UdpSocket::bind(address)?, Arc::new(Coalescing));
+        let mut endpoint = Endpoint::new(EndpointConfig::default(), Some(server), socket, runtime)?;
         endpoint.set_default_client_config(client);
         Ok(Self {
             endpoint,
@@ -78,6 +91,7 @@ impl Mesh {
             members: Mutex::default(),
             removed: Mutex::default(),
             is_removed: Arc::default(),
+            strangers: Semaphore::new(STRANGERS_MAX),
             connections: Mutex::default(),
         })
     }
@@ -215,20 +229,10 @@ impl Mesh {
         let connection = incoming.await?;
         let certificate =
             tls::certificate_of(&connection).ok_or(io::ErrorKind::PermissionDenied)?;
-        if !self.is_member(certificate) {
-            // It may have an invitation, for which it needs one stream and some time.
-            connection.set_max_concurrent_bi_streams(VarInt::from_u32(1));
-            let (mesh, stranger) = (Arc::clone(self), connection.clone());
-            tokio::spawn(async move {
-                for _ in 0..STRANGER.as_secs() {
-                    sleep(Duration::from_secs(1)).await;
-                    if mesh.is_member(certificate) {
-                        let streams = VarInt::from_u32(tls::STREAMS);
-                        return stranger.set_max_concurrent_bi_streams(streams);
-                    }
-                }
-                stranger.close(NOT_A_MEMBER, b"not a member");
-            });
+        if self.is_member(certificate) {
+            connection.set_max_concurrent_bi_streams(STREAMS);
+        } else {
+            tokio::spawn(Arc::clone(self).watch_stranger(connection.clone(), certificate));
         }
         loop {
             let (send, receive) = connection.accept_bi().await?;
@@ -246,6 +250,22 @@ impl Mesh {
                     take(certificate, purpose, stream);
                 }
             });
+        }
+    }
+
+    /// Gives a stranger time to become a member: it may have an invitation.
+    async fn watch_stranger(self: Arc<Self>, connection: Connection, certificate: [u8; 32]) {
+        let Ok(_place) = self.strangers.try_acquire() else {
+            return connection.close(NOT_A_MEMBER, b"too many strangers are connected");
+        };
+        let admitted = async {
+            while !self.is_member(certificate) {
+                sleep(RECOGNIZED).await;
+            }
+        };
+        tokio::select! {
+            () = admitted => connection.set_max_concurrent_bi_streams(STREAMS),
+            _ = timeout(STRANGER, connection.closed()) => connection.close(NOT_A_MEMBER, b"not a member"),
         }
     }
 

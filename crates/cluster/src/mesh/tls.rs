@@ -5,7 +5,6 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ::aws_lc_rs::digest::{SHA256, digest};
 use quinn::crypto::rustls::{QuicClientConfig, QuicServerConfig};
 use quinn::{IdleTimeout, TransportConfig, VarInt};
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
@@ -15,14 +14,13 @@ use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::{DigitallySignedStruct, DistinguishedName, SignatureScheme};
 
 use crate::NodeId;
+use crate::sha256::hash;
 
 /// The name in all certificates. Nodes are told apart by their hashes.
 pub(super) const NAME: &str = "bonsaidb-node";
 const PROTOCOL: &[u8] = b"bonsaidb-cluster/3";
 /// After this time without a sound, a connection has ended.
 const SILENCE: Duration = Duration::from_secs(4);
-/// How many streams a node may open.
-pub(super) const STREAMS: u32 = 10_000;
 
 /// The certificate of a node, with its key.
 #[derive(Debug)]
@@ -94,8 +92,10 @@ impl Identity {
         let mut client = quinn::ClientConfig::new(Arc::new(client));
         let mut transport = TransportConfig::default();
         transport
-            .max_concurrent_bidi_streams(VarInt::from_u32(STREAMS))
+            // Members get more after the handshake. Streams that were granted cannot be taken back.
+            .max_concurrent_bidi_streams(VarInt::from_u32(1))
             .max_concurrent_uni_streams(VarInt::from_u32(0))
+            .datagram_receive_buffer_size(None)
             // Each copy can fill 1.25 MB of it on a slow link. When it is full, streams of any priority wait.
             .send_window(64 << 20)
             // A node that is back is found soon.
@@ -107,12 +107,6 @@ impl Identity {
         client.transport_config(transport);
         Ok((server, client))
     }
-}
-
-fn hash(certificate: &[u8]) -> [u8; 32] {
-    let mut hash = [0; 32];
-    hash.copy_from_slice(digest(&SHA256, certificate).as_ref());
-    hash
 }
 
 /// The hash of the certificate that the other side has shown.

@@ -5,16 +5,16 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use bonsaidb_local::StorageNonBlocking;
-use bonsaidb_store::CopiedState;
+use bonsaidb_store::{CopiedState, DiskFolder, Folder, write_secret};
 
 use super::Shared;
-use super::file::{mark_as_set_aside, sync_folder, write_whole};
+use super::file::mark_as_set_aside;
 use crate::Error;
 
 const LOST: &str = "_lost";
 const DATA_FILE: &str = "data.redb";
-/// What it takes beside the databases to open a storage.
-const STORAGE_FILES: [&str; 3] = ["storage-id", "master-keys", "vault-keys"];
+/// What it takes beside the databases to open a storage. One of a former version has its id in `server-id`.
+const STORAGE_FILES: [&str; 4] = ["storage-id", "server-id", "master-keys", "vault-keys"];
 
 impl Shared {
     pub(super) fn aside_folder(&self, name: &str) -> io::Result<PathBuf> {
@@ -25,7 +25,10 @@ impl Shared {
             copy(&storage.join(file), &folder.join(file))?;
         }
         mark_as_set_aside(&folder)?;
-        folder.ancestors().take(3).try_for_each(sync_folder)?;
+        folder
+            .ancestors()
+            .take(3)
+            .try_for_each(|path| DiskFolder::new(path).sync(""))?;
         Ok(folder)
     }
 
@@ -45,7 +48,10 @@ impl Shared {
         if !kept.exists() {
             fs::hard_link(self.storage.path().join(name).join(DATA_FILE), &kept)?;
         }
-        kept.ancestors().skip(1).take(2).try_for_each(sync_folder)?;
+        kept.ancestors()
+            .skip(1)
+            .take(2)
+            .try_for_each(|path| DiskFolder::new(path).sync(""))?;
         tracing::warn!(db.namespace = name, path = %kept.display(), "a database is set aside");
         self.empty(name)
     }
@@ -68,7 +74,7 @@ fn copy(from: &Path, to: &Path) -> io::Result<()> {
             copy(&from.join(&name), &to.join(&name))?;
         }
     } else if from.exists() {
-        write_whole(to, |file| {
+        write_secret(to, |file| {
             io::copy(&mut fs::File::open(from)?, file).map(drop)
         })?;
     }

@@ -7,16 +7,20 @@ use std::time::Instant;
 
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_store::EntryId;
+use tokio::time::sleep;
 
 use super::running::Running;
-use super::{ADMIN_GROUP, Shared};
+use super::{ADMIN_GROUP, LOOK, Shared};
 use crate::epoch::{channel, generation};
 use crate::group::Group;
 use crate::{Error, lock};
 
 /// Shows that the caller holds `listing`, and may start and stop groups.
 #[derive(Default)]
-pub(super) struct Turn;
+pub(super) struct Turn {
+    /// Whether the log already says that the layout cannot be read.
+    is_reported: bool,
+}
 
 /// In place of an index: the groups follow no list yet.
 pub(super) const NOT_FOLLOWED: u64 = u64::MAX;
@@ -54,17 +58,44 @@ impl Shared {
             let this = self.this.upgrade().ok_or(Error::Stopped)?;
             // In a task, so that a caller who gives up leaves no group half started.
             tokio::spawn(async move { this.start_groups(&mut *this.listing.lock().await).await })
-                .await?;
+                .await??;
         }
         Ok(())
     }
 
+    /// The same for a lease. If work on files takes long, it is enough that the layout as of `index` is in force.
+    pub(super) async fn await_layout(&self, index: u64) -> Result<(), Error> {
+        let in_force = async {
+            loop {
+                sleep(LOOK * 2).await;
+                let known = self.known();
+                if known.is_in_force.load(Ordering::Acquire)
+                    && (known.index >= index
+                        || self.blocking(Self::read_layout).await?.layout == known.layout)
+                {
+                    return Ok::<_, Error>(());
+                }
+            }
+        };
+        tokio::select! {
+            biased;
+            followed = self.follow_list() => followed,
+            result = in_force => result,
+        }
+    }
+
     /// Starts the groups that are new or have failed, and removes those of deleted databases. What fails is tried again by the next call.
-    pub(super) async fn start_groups(&self, turn: &mut Turn) {
+    /// It returns an error only if the layout cannot be read.
+    pub(super) async fn start_groups(&self, turn: &mut Turn) -> Result<(), Error> {
         self.start_group(ADMIN_GROUP, turn).await;
         if let Err(error) = self.read_list(turn).await {
-            return tracing::debug!(%error, "the list of databases is not read");
+            // A new node has nothing to read yet.
+            if self.admin()?.has_copy(self.id) && !std::mem::replace(&mut turn.is_reported, true) {
+                tracing::error!(%error, "this node cannot read the list of databases, and takes no writes until it can");
+            }
+            return Err(error);
         }
+        turn.is_reported = false;
         let (known, first_origin) = (self.known(), self.first_origin());
         for &id in known.layout.databases.keys() {
             let is_founder = self.is_founder(known.origins.get(&id).unwrap_or(&first_origin));
@@ -77,7 +108,9 @@ impl Shared {
                 self.start_group(id, turn).await;
             }
         }
+        known.is_in_force.store(true, Ordering::Release);
         self.followed.store(known.index, Ordering::Release);
+        Ok(())
     }
 
     async fn read_list(&self, _: &mut Turn) -> Result<(), Error> {
@@ -89,6 +122,8 @@ impl Shared {
         self.common
             .throttle
             .set_rate(known.layout.settings.copy_bytes_per_second);
+        // A node without a lease starts all its groups first: others trust the roster of a node that has one.
+        let mut is_in_force = self.holds_lease();
         for &id in known
             .layout
             .databases
@@ -96,16 +131,19 @@ impl Shared {
             .filter(|id| self.first_term(&former, **id) != self.first_term(&known, **id))
         {
             self.routes.forget(id); // Its indexes count anew.
+            is_in_force = false; // The old generation still runs.
         }
-        for (&id, listing) in former
-            .layout
-            .databases
-            .iter()
-            .filter(|(id, _)| known.placement(**id).is_none())
-        {
+        let mut deleted = Vec::from_iter(&former.layout.databases);
+        deleted.retain(|(id, _)| known.placement(**id).is_none());
+        for &(&id, listing) in &deleted {
             self.stop_group(id).await;
             self.routes.forget(id);
             lock(&self.failed).remove(&listing.name);
+            // Its files must not pass for those of the next database of this name.
+            is_in_force &= !known.ids.contains_key(&listing.name);
+        }
+        known.is_in_force.store(is_in_force, Ordering::Release);
+        for (&id, listing) in deleted {
             let name = listing.name.clone();
             if let Err(error) = self.blocking(move |shared| shared.delete(id, &name)).await {
                 tracing::warn!(db.namespace = listing.name, %error, "the files of a deleted database stay");
@@ -173,6 +211,11 @@ impl Shared {
             if !running.group.is_over() && generation(running.floor.term) == generation(term) {
                 return;
             }
+            if let Some(error) = running.group.failure()
+                && !lock(&self.failed).contains(database)
+            {
+                tracing::warn!(db.namespace = database, %error, "replication has failed, and is started again");
+            }
             running.group.stop().await;
         }
         match self
@@ -223,6 +266,7 @@ impl Shared {
             is_new: group.progress().1 == EntryId::default(),
             group,
             barrier,
+            forwarded_writes: tokio::sync::Semaphore::new(super::turns::SHARE),
             forwarded_reads: tokio::sync::Semaphore::new(super::FORWARDED_MAX / 8),
             copy_error,
         })

@@ -11,11 +11,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
-use bonsaidb_store::Replica;
+use bonsaidb_core::boxed;
+use bonsaidb_store::{Replica, write_secret};
 use tokio::time::{sleep, timeout};
 
 use super::databases::Turn;
-use super::file::{Transition, write_whole};
+use super::file::Transition;
 use super::members::Change;
 use super::{ADMIN_GROUP, LOOK, Node, Shared};
 use crate::epoch::{Fork, Lineage};
@@ -34,6 +35,7 @@ impl Node {
     /// # Errors
     ///
     /// Those of [`take_over`](Self::take_over).
+    #[boxed]
     pub async fn check_take_over(&self) -> Result<Status, Error> {
         self.run(|shared| async move { shared.check_take_over().await })
             .await
@@ -48,6 +50,7 @@ impl Node {
     /// # Errors
     ///
     /// [`Error::LeaderIsThere`], [`Error::Refused`] if this node has no copy yet, and those of writing.
+    #[boxed]
     pub async fn take_over(&self) -> Result<(), Error> {
         self.run(Shared::take_over).await
     }
@@ -145,7 +148,7 @@ impl Shared {
             shared.finish_transition()
         })
         .await?;
-        self.start_groups(listing).await;
+        let _ = self.start_groups(listing).await; // A chore tries again.
         Ok(())
     }
 
@@ -264,7 +267,7 @@ impl Shared {
         if path.exists() {
             return Ok(());
         }
-        write_whole(&path, |file| {
+        write_secret(&path, |file| {
             let (mut file, mut transactions) = (BufWriter::new(file), 0);
             for (id, name, replica) in replicas {
                 self.apply_all(replica)?;

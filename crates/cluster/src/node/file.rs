@@ -1,16 +1,19 @@
 //! What a node knows of itself when it starts.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::{self, File, OpenOptions};
+use std::fs;
 use std::io::{self, Write};
 use std::path::Path;
 use std::sync::Arc;
 
+use aws_lc_rs::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use aws_lc_rs::digest::{SHA256, SHA256_OUTPUT_LEN, digest};
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_local::{Storage, StorageNonBlocking};
+use bonsaidb_store::write_secret;
 use serde::{Deserialize, Serialize};
 
+use super::random;
 use crate::epoch::{EpochId, Lineage};
 use crate::member::MemberList;
 use crate::mesh::{Identity, decode, encode};
@@ -20,6 +23,8 @@ use crate::{Error, Member};
 const NAME: &str = "cluster-node";
 /// What it begins with.
 const FORMAT: &[u8] = b"bonsaidb-node/3\n";
+/// The same with an encrypted key.
+const FORMAT_SEALED: &[u8] = b"bonsaidb-node/4\n";
 /// The format before, which ends where `left` begins. One more zero is an empty map.
 const FORMAT_2: &[u8] = b"bonsaidb-node/2\n";
 /// All that it has in a folder with data that was set aside.
@@ -28,6 +33,8 @@ const SET_ASIDE: &[u8] = b"set aside\n";
 #[derive(Clone)]
 pub(super) struct NodeFile {
     pub identity: Arc<Identity>,
+    /// The private key as it is stored, if that is encrypted.
+    sealed_key: Option<Vec<u8>>,
     pub state: State,
 }
 
@@ -95,15 +102,17 @@ impl State {
 }
 
 impl NodeFile {
-    /// Makes a new node for a storage. Nothing is written.
+    /// Makes a new node for a storage. Its file is not written yet.
     pub async fn new(storage: &Storage, address: &str) -> Result<Self, Error> {
         if Self::read(storage)?.is_some() {
             return Err(Error::IsMember);
         }
         check_address(address).await?;
         let address = address.to_owned();
+        let identity = Identity::make()?;
         Ok(Self {
-            identity: Identity::make()?.into(),
+            sealed_key: seal(storage, &identity)?,
+            identity: identity.into(),
             state: State {
                 address,
                 ..State::default()
@@ -120,10 +129,26 @@ impl NodeFile {
         port.ok_or_else(|| io::Error::other("the address of this node has no port"))
     }
 
+    /// Encrypts the key in a file that was written without a vault, if there is one now.
+    pub fn protect(&mut self, storage: &Storage) -> Result<(), Error> {
+        if self.sealed_key.is_none()
+            && let Some(sealed) = seal(storage, &self.identity)?
+        {
+            self.sealed_key = Some(sealed);
+            self.write(storage.path())?;
+        }
+        Ok(())
+    }
+
     pub fn write(&self, folder: &Path) -> io::Result<()> {
-        let stored = encode(&(self.identity.to_bytes(), &self.state))?;
-        let bytes = [FORMAT, digest(&SHA256, &stored).as_ref(), &stored].concat();
-        write_whole(&folder.join(NAME), |file| file.write_all(&bytes))
+        let (certificate, plain) = self.identity.to_bytes();
+        let (format, key) = match &self.sealed_key {
+            Some(sealed) => (FORMAT_SEALED, sealed),
+            None => (FORMAT, &plain),
+        };
+        let stored = encode(&((certificate, key), &self.state))?;
+        let bytes = [format, digest(&SHA256, &stored).as_ref(), &stored].concat();
+        write_secret(&folder.join(NAME), |file| file.write_all(&bytes))
     }
 
     pub fn read(storage: &Storage) -> io::Result<Option<Self>> {
@@ -153,16 +178,28 @@ impl NodeFile {
         };
         let stored = bytes
             .strip_prefix(FORMAT)
+            .or(bytes.strip_prefix(FORMAT_SEALED))
             .or(bytes.strip_prefix(FORMAT_2))
             .and_then(|rest| rest.split_at_checked(SHA256_OUTPUT_LEN));
         let stored = stored.filter(|(hash, stored)| digest(&SHA256, stored).as_ref() == *hash);
-        let Some(Ok(((certificate, key), state))) =
-            stored.map(|(_, stored)| decode(&[stored, &[0]].concat()))
+        let Some(Ok(((certificate, key), state))) = stored
+            .map(|(_, stored)| decode::<((Vec<u8>, Vec<u8>), State)>(&[stored, &[0]].concat()))
         else {
             return Err(unusable("is damaged, or of another version"));
         };
+        let sealed_key = bytes.starts_with(FORMAT_SEALED).then(|| key.clone());
+        let key = match &sealed_key {
+            Some(sealed) => unseal(storage, sealed).ok_or_else(|| {
+                let path = path.display();
+                io::Error::other(format!(
+                    "`master-keys` does not decrypt the key in {path}: put back the `master-keys` of this node. Its data is intact. Without a copy, `cluster remove` this node and join with a new folder"
+                ))
+            })?,
+            None => key,
+        };
         Ok(Some(Self {
             identity: Identity::from_bytes(certificate, key).into(),
+            sealed_key,
             state,
         }))
     }
@@ -193,35 +230,44 @@ pub(super) async fn check_address(address: &str) -> Result<(), Error> {
 
 /// Has commands read a folder as that of a stopped node, and no server run on it.
 pub(super) fn mark_as_set_aside(folder: &Path) -> io::Result<()> {
-    write_whole(&folder.join(NAME), |file| file.write_all(SET_ASIDE))
+    write_secret(&folder.join(NAME), |file| file.write_all(SET_ASIDE))
 }
 
-/// Writes a file durably, as a whole or not at all, for its owner alone.
-pub(super) fn write_whole<E: From<io::Error>>(
-    path: &Path,
-    write: impl FnOnce(&mut File) -> Result<(), E>,
-) -> Result<(), E> {
-    let new = path.with_extension("new");
-    let mut options = OpenOptions::new();
-    options.write(true).create(true).truncate(true);
-    #[cfg(unix)]
-    std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
-    let mut file = options.open(&new)?;
-    write(&mut file)?;
-    file.sync_all()?;
-    fs::rename(&new, path)?;
-    Ok(path.parent().map_or(Ok(()), sync_folder)?)
+fn cipher(secret: &[u8]) -> Option<LessSafeKey> {
+    UnboundKey::new(&CHACHA20_POLY1305, secret)
+        .ok()
+        .map(LessSafeKey::new)
 }
 
-pub(super) fn sync_folder(folder: &Path) -> io::Result<()> {
-    if cfg!(unix) {
-        File::open(folder)?.sync_all()?;
-    }
-    Ok(())
+/// Encrypts the private key, if the storage has a vault. Whoever has that key can read all data from the other nodes.
+fn seal(storage: &Storage, identity: &Identity) -> Result<Option<Vec<u8>>, Error> {
+    let Some(secret) = storage.node_secret()? else {
+        return Ok(None);
+    };
+    let (nonce, mut key) = (random::<NONCE_LEN>()?, identity.to_bytes().1);
+    let unique = Nonce::assume_unique_for_key(nonce);
+    cipher(&secret)
+        .and_then(|cipher| {
+            cipher
+                .seal_in_place_append_tag(unique, Aad::empty(), &mut key)
+                .ok()
+        })
+        .ok_or_else(|| io::Error::other("the key of this node cannot be encrypted"))?;
+    Ok(Some([&nonce[..], &key[..]].concat()))
+}
+
+fn unseal(storage: &Storage, sealed: &[u8]) -> Option<Vec<u8>> {
+    let cipher = cipher(&storage.node_secret().ok()??)?;
+    let (nonce, key) = sealed.split_first_chunk::<NONCE_LEN>()?;
+    let (nonce, mut key) = (Nonce::assume_unique_for_key(*nonce), key.to_vec());
+    let opened = cipher.open_in_place(nonce, Aad::empty(), &mut key).ok()?;
+    Some(opened.to_vec())
 }
 
 #[cfg(test)]
 mod tests {
+    use bonsaidb_local::config::{Builder, StorageConfiguration};
+
     use super::*;
 
     fn members(index: u64, nodes: &[u8]) -> Members {
@@ -248,5 +294,30 @@ mod tests {
         assert!(state.removed.is_empty());
         state.note_members(members(6, &[1, 2]));
         assert_eq!(state.removed, [[3; 32]].into());
+    }
+
+    #[test]
+    fn files_of_formats_2_and_3_open_and_get_their_key_encrypted() {
+        let folder = tempfile::tempdir().unwrap();
+        let storage = Storage::open(StorageConfiguration::new(folder.path())).unwrap();
+        let (path, identity) = (folder.path().join(NAME), Identity::make().unwrap());
+        // The address; no members, removed nodes, epochs or transition; group 7.
+        let state = b"\x03a:1\0\0\0\0\0\0\0\x01\x07";
+        for (format, left) in [
+            (b"bonsaidb-node/2\n", vec![]),
+            (b"bonsaidb-node/3\n", vec![0]),
+        ] {
+            let stored = [encode(&identity.to_bytes()).unwrap(), state.to_vec(), left].concat();
+            let bytes = [&format[..], digest(&SHA256, &stored).as_ref(), &stored].concat();
+            fs::write(&path, bytes).unwrap();
+            let read = || NodeFile::read(&storage).unwrap().unwrap();
+            read().protect(&storage).unwrap();
+            assert!(fs::read(&path).unwrap().starts_with(FORMAT_SEALED));
+            let file = read();
+            assert_eq!(file.identity.to_bytes(), identity.to_bytes());
+            assert_eq!(file.state.address, "a:1");
+            assert_eq!(file.state.groups, BTreeSet::from([7]));
+            assert!(file.state.left.is_empty());
+        }
     }
 }

@@ -21,12 +21,15 @@ use crate::{Error, NodeId};
 impl Shared {
     /// Decides it, on the leader of `_admin`.
     pub(super) async fn fail_over(&self, databases: &[String]) -> Result<(), Error> {
-        let mut status = self.survey().await;
         // A node that is starting its groups does not show all its replicas yet.
-        while self.peers.is_any_starting(self.epoch()) {
+        let status = loop {
+            let was_any_starting = self.peers.is_any_starting(self.epoch());
+            let status = self.survey().await;
+            if !was_any_starting && !self.peers.is_any_starting(self.epoch()) {
+                break status;
+            }
             sleep(LOOK).await;
-            status = self.survey().await;
-        }
+        };
         let known = self.known();
         let mut planner = self.planner(&known, &status);
         for name in databases.iter().filter(|name| !status.has_quorum(name)) {

@@ -122,11 +122,14 @@ impl Peers {
         lock(&self.0).retain(|node, _| members.contains_key(node));
     }
 
-    fn note(&self, mut greeting: Greeting) -> Option<Heard> {
+    /// Only an answer has the roster, so only an answer makes a node fit: the roster of a fit node is trusted.
+    fn note(&self, mut greeting: Greeting, is_answer: bool) -> Option<Heard> {
         let mut peers = lock(&self.0);
         let same_run = peers
             .get_mut(&greeting.node)
             .filter(|heard| heard.greeting.run == greeting.run);
+        let was_fit = |heard: &&mut Heard| heard.is_up && heard.greeting.status.is_fit;
+        greeting.status.is_fit &= is_answer || same_run.as_ref().is_some_and(was_fit);
         let mut roster = same_run
             .map(|heard| std::mem::take(&mut heard.roster))
             .unwrap_or_default();
@@ -155,7 +158,7 @@ impl Peers {
 }
 
 impl Shared {
-    fn greeting(&self, to: NodeId, changes: Changes) -> Result<Vec<u8>, Error> {
+    fn greeting(&self, to: NodeId, changes: impl FnOnce() -> Changes) -> Result<Vec<u8>, Error> {
         let has = lock(&self.peers.0)
             .get(&to)
             .map(|heard| (heard.greeting.run, heard.roster.version()));
@@ -185,7 +188,7 @@ impl Shared {
             members,
             status: self.own_status(),
             has: has.unwrap_or_default(),
-            changes,
+            changes: changes(), // After the status: a node that is fit has started all its groups.
         })?)
     }
 
@@ -198,13 +201,13 @@ impl Shared {
                     .call(
                         node,
                         Purpose::Greet,
-                        &self.greeting(node, Changes::default())?,
+                        &self.greeting(node, Changes::default)?,
                     )
                     .await?,
             )
         };
         if let Ok(Ok(greeting)) = timeout(ANSWERED, greeted).await {
-            self.note_greeting(greeting);
+            self.note_greeting(greeting, true);
         } else if let Some(heard) = lock(&self.peers.0).get_mut(&node)
             && heard.at < begun
             && std::mem::take(&mut heard.is_up)
@@ -218,9 +221,9 @@ impl Shared {
     }
 
     /// Returns whether the node was started anew.
-    fn note_greeting(&self, greeting: Greeting) -> bool {
+    fn note_greeting(&self, greeting: Greeting, is_answer: bool) -> bool {
         let (node, run) = (greeting.node, greeting.run);
-        let before = self.peers.note(greeting);
+        let before = self.peers.note(greeting, is_answer);
         if !before.as_ref().is_some_and(|heard| heard.is_up) {
             tracing::info!(node = format!("{node:016x}"), "a node answers");
         }
@@ -230,13 +233,12 @@ impl Shared {
     pub(super) async fn answer_greeting(&self, mut stream: Stream) -> Result<(), Error> {
         let greeting = stream.read_last::<Greeting>().await?;
         let (node, (run, version)) = (greeting.node, greeting.has);
-        if self.note_greeting(greeting) {
+        if self.note_greeting(greeting, false) {
             // The connection to its last process would take seconds to time out.
             self.common.mesh.disconnect(node);
         }
-        let changes = self
-            .roster()
-            .since(if run == self.run { version } else { 0 });
+        let known = if run == self.run { version } else { 0 };
+        let changes = || self.roster().since(known);
         Ok(stream.write(&self.greeting(node, changes)?).await?)
     }
 }
@@ -245,6 +247,33 @@ impl Shared {
 mod tests {
     use super::*;
     use crate::mesh::decode;
+
+    /// A forced failover could overlook the newest replica of a node that had just started.
+    #[test]
+    fn a_node_is_fit_only_when_its_roster_has_come_with_that() {
+        let greeting = |run| Greeting {
+            node: 1,
+            run,
+            lineage: Lineage::default(),
+            members: Members::default(),
+            status: NodeStatus {
+                is_fit: true,
+                ..NodeStatus::default()
+            },
+            has: (0, 0),
+            changes: Changes::default(),
+        };
+        let peers = Peers::default();
+        for (run, is_answer, is_fit) in [
+            (1, false, false),
+            (1, true, true),
+            (1, false, true),
+            (2, false, false),
+        ] {
+            peers.note(greeting(run), is_answer);
+            assert_eq!(peers.fit().contains(&1), is_fit);
+        }
+    }
 
     /// One more field made nodes of two builds take each other for missing.
     #[test]

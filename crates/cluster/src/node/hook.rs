@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, mpsc};
 use std::thread::sleep;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use bonsaidb_core as core;
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
@@ -12,7 +12,7 @@ use bonsaidb_core::connection::{Bookmark, ReadLevel};
 use bonsaidb_core::keyvalue::Timestamp;
 use bonsaidb_core::transaction::WriteToken;
 use bonsaidb_local::replication::{Answered, Call, Cluster, ForwardedRead, Request, Response};
-use tokio::time::timeout_at;
+use tokio::time::{timeout, timeout_at};
 
 use super::remote::exchange;
 use super::requests::Ask;
@@ -22,6 +22,9 @@ use super::{RETRY, Shared};
 use crate::mesh::encode;
 use crate::outbox::Published;
 use crate::{Error, lock};
+
+/// For how long a read waits for a leader that it can do without.
+const SEEDED: Duration = Duration::from_secs(1);
 
 impl Shared {
     fn block_on<T: Send + 'static, F>(&self, work: impl FnOnce(Arc<Self>) -> F) -> Result<T, Error>
@@ -54,6 +57,33 @@ impl Shared {
                 .map_err(|_| Error::NoLeader)?
         });
         confirmed.is_ok()
+    }
+
+    /// Asks the leader once how far it is: only it knows which writes went through this node before a restart.
+    /// Without a leader the read goes on, and the next one asks again.
+    fn seed_route(&self, id: u64, database: &str) {
+        let route = self.routes.get(id);
+        if route.is_seeded.load(Ordering::Acquire) {
+            return;
+        }
+        for leader in self
+            .peers
+            .with_replica(database, |replica| replica.is_leading)
+        {
+            let answer = self.block_on(|shared| async move {
+                let ask = Ask::ReadIndex {
+                    group: shared.channel(id),
+                    from: shared.id,
+                };
+                let asked = shared.ask::<(u64, Timestamp)>(leader, &ask);
+                timeout(SEEDED, asked).await.map_err(|_| Error::NoLeader)?
+            });
+            if let Ok((index, _)) = answer {
+                route.written.fetch_max(index, Ordering::AcqRel);
+                route.is_seeded.store(true, Ordering::Release);
+                return;
+            }
+        }
     }
 
     /// Pauses before the next attempt, or says why there is none.
@@ -163,7 +193,10 @@ impl Cluster for Shared {
                 {
                     return Ok(true);
                 }
-            } else if self.known().ids.contains_key(database) {
+            } else if let Some(&id) = self.known().ids.get(database) {
+                if matches!(call.level, None | Some(ReadLevel::OwnWrites)) {
+                    self.seed_route(id, database);
+                }
                 return Ok(false);
             } else if self.is_deleted(database) {
                 return Err(core::Error::DatabaseNotFound(database.to_owned()));
@@ -173,9 +206,13 @@ impl Cluster for Shared {
     }
 
     fn forward(&self, database: &str, request: &Request) -> Response {
-        let answered = self
-            .known()
+        let known = self.known();
+        let answered = known
             .id(database)
+            // Until then, the handle may be that of a deleted database of this name.
+            .filter(|_| {
+                database == ADMIN_DATABASE_NAME || known.is_in_force.load(Ordering::Acquire)
+            })
             .ok_or(Error::NoLeader)
             .and_then(|group| {
                 let ask = encode(&Ask::Forward {

@@ -11,6 +11,7 @@ use std::time::{Duration, Instant};
 
 use aws_lc_rs::constant_time::verify_slices_are_equal;
 use bonsaidb_core::admin::User;
+use bonsaidb_core::boxed;
 use bonsaidb_core::connection::StorageConnection;
 use bonsaidb_core::schema::SerializedCollection;
 use bonsaidb_local::Storage;
@@ -72,6 +73,7 @@ impl Node {
     ///
     /// [`Error::NotEmpty`] if the storage is not new, [`Error::IsMember`], [`Error::UsedInvitation`], [`Error::Refused`], and [`Error::Io`] if
     /// the node cannot be reached.
+    #[boxed]
     pub async fn join(
         storage: &Storage,
         own_address: &str,
@@ -98,6 +100,7 @@ impl Node {
     /// # Errors
     ///
     /// [`Error::NoLeader`] if no leader is reached for long, [`Error::Refused`] if a database cannot be written.
+    #[boxed]
     pub async fn wait_for_data(&self) -> Result<(), Error> {
         let (shared, mut heard) = (&self.shared, Instant::now());
         loop {

@@ -35,7 +35,7 @@ impl Shared {
         });
         self.every(SECOND, "starting groups", |shared| async move {
             let mut turn = shared.listing.lock().await;
-            shared.start_groups(&mut turn).await;
+            shared.start_groups(&mut turn).await?;
             shared.blocking(Self::note_elsewhere).await
         });
         self.every(SECOND, "placing databases", |shared| async move {

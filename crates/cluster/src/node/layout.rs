@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::io;
 use std::ops::Bound::Unbounded;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_store::{Direction, Read, Scope};
@@ -36,6 +37,8 @@ pub(super) struct Known {
     pub origins: BTreeMap<u64, Origin>,
     /// Deleted databases that still have a row.
     pub orphans: Vec<u64>,
+    /// Whether no group runs that contradicts it. A lease needs that, but not that all files are made and deleted.
+    pub is_in_force: AtomicBool,
 }
 
 /// How the group of a database begins. It is stored on the list, followed by the first placement.

@@ -42,16 +42,20 @@ impl Shared {
         if !std::ptr::eq(&raw const *self.group(id)?, running) {
             return Ok(());
         }
+        // Reads still see what was written through this node.
+        let route = self.routes.get(id);
+        route
+            .written
+            .fetch_max(running.group.applied()?, Ordering::AcqRel);
         self.stop_group(id).await;
         let left = async {
             let (entry, name) = (self.ask_release(id).await?, running.database.clone());
-            // Reads still see what was written through this node.
-            self.routes
-                .get(id)
-                .written
-                .fetch_max(entry.1, Ordering::AcqRel);
+            route.written.fetch_max(entry.1, Ordering::AcqRel);
+            let replica = running.group.replica();
             self.blocking(move |shared| {
                 shared.update_file(|state| _ = state.left.insert(id, entry))?;
+                // Closing would write the memtables, while requests of this node's clients wait. A full disk does not matter here.
+                let _ = replica.complete_file();
                 shared.empty(&name)?;
                 tracing::info!(db.namespace = name, "the database has moved to other nodes");
                 shared.update_file(|state| _ = state.groups.remove(&id))

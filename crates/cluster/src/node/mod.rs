@@ -25,6 +25,7 @@ mod routes;
 mod running;
 pub(crate) mod steering;
 mod survey;
+mod turns;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv6Addr, SocketAddr};
@@ -33,9 +34,11 @@ use std::sync::{Arc, Mutex, Weak};
 use std::time::{Duration, Instant};
 use std::{fmt, io};
 
+use bonsaidb_core::boxed;
 use bonsaidb_core::opaque::Opaque;
 use bonsaidb_local::replication::{Cluster, note_entry};
 use bonsaidb_local::{Storage, StorageNonBlocking};
+use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::sync::Semaphore;
@@ -59,8 +62,11 @@ const ADMIN_GROUP: u64 = u64::MAX;
 const LOOK: Duration = Duration::from_millis(50);
 /// When a request is sent again that has found no leader.
 const RETRY: Duration = Duration::from_millis(10);
-/// How many forwarded writes run at once. Each waits in one of the 512 blocking threads, for work that needs some of the others.
+/// How many forwarded writes run at once, beside a small reserve. Each waits in one of the 512 blocking threads, for work that needs some of the others.
 const FORWARDED_MAX: usize = 256;
+
+/// For how long a forwarded read or write waits for its turn.
+const QUEUED: Duration = Duration::from_secs(10);
 
 /// A node of a cluster, which replicates all databases of a storage. Dropping it is a crash to the others; [`stop`](Self::stop) is not.
 pub struct Node {
@@ -93,8 +99,7 @@ struct Shared {
     changing: tokio::sync::Mutex<()>,
     /// Held while the file is written. Readers do not wait for that.
     writing_file: Mutex<()>,
-    /// Turns for forwarded writes.
-    forwarded: Semaphore,
+    forwarded: turns::Turns,
     forwarded_reads: Semaphore,
     lease: lease::Lease,
     peers: greeting::Peers,
@@ -114,6 +119,7 @@ impl Node {
     /// # Errors
     ///
     /// [`Error::IsMember`], [`Error::Io`] if the host is unknown or the port is taken, and those of writing.
+    #[boxed]
     pub async fn found(storage: &Storage, address: &str) -> Result<Self, Error> {
         let mut file = NodeFile::new(storage, address).await?;
         let id = file.identity.node_id();
@@ -134,10 +140,14 @@ impl Node {
     /// # Errors
     ///
     /// Those of reading, [`Error::Removed`], and [`Error::Io`] if the port is taken.
+    #[boxed]
     pub async fn open(storage: &Storage) -> Result<Option<Self>, Error> {
-        let Some(file) = NodeFile::read(storage)? else {
+        let Some(mut file) = NodeFile::read(storage)? else {
             return Ok(None);
         };
+        if let Err(error) = file.protect(storage) {
+            tracing::warn!(%error, "the key of this node is not encrypted yet");
+        }
         let node = Self::listen(storage, file)?;
         node.run(Shared::start).await?;
         Ok(Some(node))
@@ -167,7 +177,10 @@ impl Node {
     where
         F: Future<Output = Result<T, Error>> + Send + 'static,
     {
-        let task = self.shared.runtime.spawn(work(Arc::clone(&self.shared)));
+        let task = self
+            .shared
+            .runtime
+            .spawn(work(Arc::clone(&self.shared)).boxed());
         Box::pin(async { task.await? })
     }
 
@@ -181,6 +194,7 @@ impl Node {
     /// # Errors
     ///
     /// [`Error::Refused`] if there are other nodes, or the host is unknown.
+    #[boxed]
     pub async fn set_host(&self, host: &str) -> Result<(), Error> {
         self.run(|shared| shared.set_host(host.to_owned())).await
     }
@@ -195,6 +209,12 @@ impl Node {
         self.shared
             .admin()
             .is_ok_and(|admin| admin.group.is_leading())
+    }
+
+    /// The node that leads, if this one reaches it. Unlike a [`Status`], it costs the same with any number of databases.
+    pub fn leader(&self) -> Option<NodeId> {
+        let leader = self.shared.admin().ok()?.group.leader();
+        leader.filter(|_| !self.shared.lease.is_cut_off())
     }
 
     /// Whether every database is to be on every node.
@@ -217,6 +237,7 @@ impl Node {
     /// # Errors
     ///
     /// [`Error::Stopped`].
+    #[boxed]
     pub async fn status(&self) -> Result<Status, Error> {
         self.run(|shared| async move { Ok(shared.survey().await) })
             .await
@@ -232,6 +253,7 @@ impl Node {
     /// # Errors
     ///
     /// [`Error::NoLeader`], and [`Error::Refused`] if the node is unknown, missing or far behind.
+    #[boxed]
     pub async fn promote(&self, node: NodeId) -> Result<(), Error> {
         self.run(|shared| shared.command(Change::Promote(node)))
             .await
@@ -242,6 +264,7 @@ impl Node {
     /// # Errors
     ///
     /// Those of [`begin_removal`](Self::begin_removal) and [`settle`](Self::settle).
+    #[boxed]
     pub async fn remove(&self, node: NodeId) -> Result<(), Error> {
         self.begin_removal(node).await?;
         self.settle().await
@@ -253,6 +276,7 @@ impl Node {
     ///
     /// [`Error::NoLeader`], and [`Error::Refused`] if the node is unknown or leads, if the others would have no quorum, or if they cannot
     /// take its replicas.
+    #[boxed]
     pub async fn begin_removal(&self, node: NodeId) -> Result<(), Error> {
         if node == self.id() {
             return members::refused("a node does not remove itself: run this on another one");
@@ -266,6 +290,7 @@ impl Node {
     /// # Errors
     ///
     /// [`Error::Refused`] if none has made progress for 30 seconds. The cluster keeps trying.
+    #[boxed]
     pub async fn settle(&self) -> Result<(), Error> {
         self.run(Shared::settle).await
     }
@@ -275,11 +300,13 @@ impl Node {
     /// # Errors
     ///
     /// [`Error::NoLeader`], and [`Error::Refused`] if a quorum lacks nodes.
+    #[boxed]
     pub async fn set_mode(&self, mode: Mode) -> Result<(), Error> {
         self.run(|shared| shared.command(Change::Mode(mode))).await
     }
 
     /// Waits until another node says that this one was removed.
+    #[boxed]
     pub async fn removed(&self) {
         while !self.shared.common.mesh.is_removed() {
             sleep(LOOK * 4).await;
@@ -287,6 +314,7 @@ impl Node {
     }
 
     /// Hands over the lead if another voter can take it, and stops taking part. The storage stays open, and takes no writes.
+    #[boxed]
     pub async fn stop(&self) {
         let _ = self.run(Shared::stop).await; // It cannot fail.
     }
@@ -347,7 +375,7 @@ impl Shared {
             roster: Mutex::default(),
             changing: tokio::sync::Mutex::default(),
             writing_file: Mutex::default(),
-            forwarded: Semaphore::new(FORWARDED_MAX),
+            forwarded: turns::Turns::default(),
             forwarded_reads: Semaphore::new(FORWARDED_MAX / 2),
             lease: lease::Lease::default(),
             peers: greeting::Peers::default(),
@@ -373,7 +401,7 @@ impl Shared {
             return Err(Error::Removed);
         }
         self.adopt_epoch(&mut listing).await?;
-        self.start_groups(&mut listing).await;
+        let _ = self.start_groups(&mut listing).await; // A chore tries again.
         self.keep();
         Ok(())
     }
@@ -397,7 +425,8 @@ impl Shared {
         work: impl FnOnce(&Self) -> Result<T, Error> + Send + 'static,
     ) -> Result<T, Error> {
         let this = self.this.upgrade().ok_or(Error::Stopped)?;
-        spawn_blocking(move || work(&this)).await?
+        // Boxed, since Tokio compiles much code for each type of task.
+        spawn_blocking(Box::new(move || work(&this)) as Box<dyn FnOnce() -> _ + Send>).await?
     }
 
     fn is_stopped(&self) -> bool {

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use bonsaidb_core::boxed;
 use bonsaidb_core::keyvalue::Timestamp;
 use bonsaidb_local::replication::is_part_of;
 use serde::{Deserialize, Serialize};
@@ -36,6 +37,7 @@ impl Node {
     /// # Errors
     ///
     /// [`Error::NoLeader`], and [`Error::Refused`] if there is no such database, or the nodes cannot meet the wish.
+    #[boxed]
     pub async fn place(&self, database: &str, wish: Wish) -> Result<(), Error> {
         self.decide(Decision::Wish(database.to_owned(), wish)).await
     }
@@ -45,6 +47,7 @@ impl Node {
     /// # Errors
     ///
     /// [`Error::NoLeader`], and [`Error::Refused`] if the node is unknown, or if a database would go down to fewer than three replicas.
+    #[boxed]
     pub async fn set_labels(&self, node: NodeId, labels: Labels) -> Result<(), Error> {
         self.decide(Decision::Labels(node, labels)).await
     }
@@ -54,6 +57,7 @@ impl Node {
     /// # Errors
     ///
     /// [`Error::NoLeader`], and [`Error::Refused`] for a value out of range.
+    #[boxed]
     pub async fn configure(&self, settings: Settings) -> Result<(), Error> {
         self.decide(Decision::Settings(settings)).await
     }
@@ -63,6 +67,7 @@ impl Node {
     /// # Errors
     ///
     /// [`Error::NoLeader`].
+    #[boxed]
     pub async fn plan_balance(&self) -> Result<Plan, Error> {
         self.run(|shared| async move {
             let status = shared.survey().await;
@@ -79,6 +84,7 @@ impl Node {
     /// # Errors
     ///
     /// [`Error::NoLeader`], and [`Error::Refused`] if the plan is out of date.
+    #[boxed]
     pub async fn apply(&self, plan: Plan) -> Result<(), Error> {
         self.decide(Decision::Apply(plan)).await
     }
@@ -88,6 +94,7 @@ impl Node {
     /// # Errors
     ///
     /// [`Error::NoLeader`], and [`Error::Refused`] if it is gone.
+    #[boxed]
     pub async fn cancel_removal(&self, node: NodeId) -> Result<(), Error> {
         self.decide(Decision::Leaving(node, false)).await
     }

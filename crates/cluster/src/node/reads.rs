@@ -122,7 +122,7 @@ impl Shared {
         let index = self.read_index(running).await?;
         running.group.wait_applied(index).await?;
         if running.id == ADMIN_GROUP {
-            self.follow_list().await?;
+            self.await_layout(index).await?;
         }
         Ok(())
     }

@@ -11,14 +11,12 @@ use tokio::time::{sleep, timeout};
 
 use super::requests::Ask;
 use super::routes::unless;
-use super::{LOOK, Shared};
+use super::{LOOK, QUEUED, Shared};
 use crate::Error;
 use crate::mesh::{Purpose, Stream, decode, encode};
 
 /// For how long a node waits for the next commit on behalf of another.
 const WATCHED: Duration = Duration::from_secs(30);
-/// For how long a read waits behind others of its database.
-const QUEUED: Duration = Duration::from_secs(10);
 
 pub(super) type Answer = Result<Bytes, core::Error>;
 

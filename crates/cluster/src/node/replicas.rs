@@ -11,9 +11,8 @@ use std::io::Write;
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_local::StorageNonBlocking;
 use bonsaidb_local::replication::ELSEWHERE_FILE;
-use bonsaidb_store::Replica;
+use bonsaidb_store::{Replica, write_secret};
 
-use super::file::write_whole;
 use super::layout::{Known, Origin};
 use super::{ADMIN_GROUP, Shared};
 use crate::raft::{claim, found, group_of};
@@ -145,7 +144,7 @@ impl Shared {
             .collect::<String>();
         let path = self.storage.path().join(ELSEWHERE_FILE);
         if known.index > 0 && std::fs::read_to_string(&path).unwrap_or_default() != names {
-            write_whole(&path, |file| file.write_all(names.as_bytes()))?;
+            write_secret(&path, |file| file.write_all(names.as_bytes()))?;
         }
         Ok(())
     }

@@ -115,8 +115,12 @@ impl Shared {
             }
             Ask::Forward { group, request } => {
                 let running = self.led(group).await?;
-                let _turn = self.forwarded.acquire().await;
+                let _turn = self.forwarded.take(&running.forwarded_writes).await?;
+                let running = Arc::clone(&running);
                 let led = self.blocking(move |shared| {
+                    if running.group.is_over() {
+                        return Err(Error::NoLeader); // Another database may have its name by now.
+                    }
                     let response: Response = shared.storage.lead(&running.database, &request);
                     Ok(encode(&(response, running.group.applied()?))?)
                 });

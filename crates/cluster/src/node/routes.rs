@@ -17,6 +17,8 @@ use crate::{Error, NodeId, lock};
 pub(super) struct Route {
     /// How far the leader was when it last answered a write that this node had forwarded.
     pub written: AtomicU64,
+    /// Whether that covers the writes from before this node started.
+    pub is_seeded: AtomicBool,
     /// Whether another node is asked to tell of the next commit.
     pub is_watched: AtomicBool,
     /// The node that is asked next.

@@ -192,7 +192,11 @@ impl Shared {
         while let Some(next) = need() {
             match next {
                 Need::Step(Step::Add(_)) if copying.is_none() => {
-                    copying = self.steering.copies.acquire().await.ok();
+                    // The group may need something else before its turn comes.
+                    let Ok(turn) = timeout(SCAN, self.steering.copies.acquire()).await else {
+                        continue;
+                    };
+                    copying = turn.ok();
                 }
                 Need::WakeLater if !std::mem::replace(&mut has_waited, true) => sleep(STEP).await,
                 _ => {}

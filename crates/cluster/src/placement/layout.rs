@@ -9,7 +9,7 @@ use crate::epoch::Fork;
 use crate::member::VOTERS_MAX;
 use crate::{Mode, NodeId};
 
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Layout {
     /// The mode of the cluster. Without one, it has a quorum from three nodes on.
     pub mode: Option<Mode>,
@@ -19,7 +19,7 @@ pub(crate) struct Layout {
     pub databases: BTreeMap<u64, Listing>,
 }
 
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct NodeRecord {
     pub labels: Labels,
@@ -27,7 +27,7 @@ pub(crate) struct NodeRecord {
     pub is_leaving: bool,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Listing {
     pub name: String,
     pub placement: Placement,

@@ -14,7 +14,6 @@ use std::io;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 
-use aws_lc_rs::digest::{SHA256, digest};
 use bonsaidb_store::{CopiedState, EntryId, LogIndex, ReceivedCopy, Sequence};
 use openraft::async_runtime::WatchReceiver;
 use openraft::raft::AppendEntriesRequest;
@@ -31,6 +30,7 @@ use super::{
 };
 use crate::lock;
 use crate::mesh::{decode, encode};
+use crate::sha256::hash;
 
 type Snapshot = openraft::alias::SnapshotOf<Types, Copied>;
 type Meta = openraft::alias::SnapshotMetaOf<Types>;
@@ -217,11 +217,4 @@ async fn install(raft: &Raft, begin: Begin, copy: ReceivedCopy) -> io::Result<Vo
         .map_err(io::Error::other)?;
     let installed = raft.install_full_snapshot(begin.leader.into(), snapshot);
     Ok(installed.await.map_err(io::Error::other)?.vote)
-}
-
-/// Clients choose the rows, so a weaker hash would let them make replicas differ.
-fn hash(block: &[u8]) -> [u8; 32] {
-    let mut hash = [0; 32];
-    hash.copy_from_slice(digest(&SHA256, block).as_ref());
-    hash
 }

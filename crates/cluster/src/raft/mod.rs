@@ -10,6 +10,8 @@ mod machine;
 mod message;
 mod network;
 mod pacing;
+#[cfg(test)]
+mod tests;
 mod throttle;
 pub(crate) mod transport;
 

@@ -4,10 +4,11 @@ use std::cell::{Cell, RefCell};
 use std::hash::{BuildHasher, RandomState};
 use std::panic;
 use std::sync::Once;
+use std::thread;
 use std::time::Duration;
-use std::{env, thread};
 
 use bonsaidb_testkit::disk::Random;
+use bonsaidb_testkit::seeds::seeds;
 use futures_util::FutureExt;
 use openraft::rt::deterministic_rng::DeterministicRng;
 use openraft::{AsyncRuntime, OptionalSend, TokioRuntime as Tokio};
@@ -44,13 +45,9 @@ pub(super) fn simulate<T>(seed: u64, history: impl Future<Output = T>) -> T {
     outcome.expect("4: the history does not end")
 }
 
-/// Runs `test` on all cores with many seeds, or with the one in `BONSAIDB_SEED`, and names those that fail. `BONSAIDB_SEEDS` multiplies
-/// `count`, and `BONSAIDB_FIRST_SEED` is the first seed.
+/// Runs `test` on all cores with each of the [`seeds`], and names those that fail.
 pub(super) fn with_seeds<T: Send>(count: u64, test: impl Fn(u64) -> T + Sync) -> Vec<T> {
-    let number = |name| Some(env::var(name).ok()?.parse::<u64>().expect("a number"));
-    let first = number("BONSAIDB_FIRST_SEED").unwrap_or(0);
-    let seeds = first..first + count * number("BONSAIDB_SEEDS").unwrap_or(1);
-    let seeds = std::sync::Mutex::new(number("BONSAIDB_SEED").map_or(seeds, |seed| seed..seed + 1));
+    let seeds = std::sync::Mutex::new(seeds(count));
     let run = |seed| {
         panic::catch_unwind(panic::AssertUnwindSafe(|| test(seed))).unwrap_or_else(|_| {
             *seeds.lock().unwrap() = 0..0;

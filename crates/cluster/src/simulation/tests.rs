@@ -280,6 +280,7 @@ fn a_full_disk_stops_one_group_until_there_is_room() {
         cluster.load(30, 1).await;
         let groups = &cluster.nodes[full].up.as_ref().unwrap().groups;
         assert!(groups[0].is_over() && !groups[1].is_over());
+        assert!(groups[0].failure().is_some() && groups[1].failure().is_none());
         assert!(!database.takes_writes() && cluster.leader().is_some());
         cluster
             .history

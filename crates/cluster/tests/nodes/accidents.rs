@@ -5,9 +5,10 @@ use std::sync::Arc;
 
 use bonsaidb_cluster::{Error, Mode, Node};
 use bonsaidb_core::connection::StorageConnection;
+use bonsaidb_core::schema::SerializedCollection;
 use bonsaidb_testkit::disk::{Faults, FaultyFolder};
 
-use crate::machines::{Machine, cluster, run, wait};
+use crate::machines::{Machine, Note, cluster, run, wait};
 
 #[test]
 fn a_leader_with_a_full_disk_gives_way_and_is_back_when_there_is_room() {
@@ -68,6 +69,46 @@ fn a_node_that_has_lost_files_does_not_vote_again() {
             .to_string()
             .contains("cluster-node is missing")
     );
+}
+
+#[test]
+fn the_private_key_of_a_node_is_encrypted_and_survives_new_vault_and_master_keys() {
+    // What stands before a private key of P-256 in DER.
+    const PRIVATE_KEY: [u8; 5] = [2, 1, 1, 4, 32];
+    let mut machine = Machine::new().found();
+    let file = fs::read(machine.path().join("cluster-node")).unwrap();
+    assert!(!file.windows(5).any(|bytes| bytes == PRIVATE_KEY));
+    machine.storage.change_vault_key().unwrap();
+    machine.storage.change_master_key().unwrap();
+    machine.kill();
+    machine.start().unwrap();
+    machine.push([0]);
+}
+
+#[test]
+fn a_copy_of_the_master_keys_from_before_the_cluster_opens_the_node() {
+    let machine = Machine::new();
+    let path = machine.path().join("master-keys");
+    let copy = fs::read(&path).unwrap();
+    let mut machine = machine.found();
+    machine.kill();
+    fs::write(&path, copy).unwrap();
+    machine.start().unwrap();
+}
+
+#[test]
+fn reads_through_a_restarted_node_without_a_replica_wait_for_its_earlier_writes() {
+    let first = Machine::new().found();
+    first.move_notes(&[&first]);
+    let mut second = Machine::new().join(&first);
+    second.push([0]);
+    let written = second.storage.bookmark("notes").unwrap().index;
+    second.kill();
+    second.start().unwrap();
+    second.settle();
+    assert_eq!(Note::all(&second.notes()).count().unwrap(), 1);
+    // Forwarded reads carry this bookmark.
+    assert!(second.storage.bookmark("notes").unwrap().index >= written);
 }
 
 #[test]

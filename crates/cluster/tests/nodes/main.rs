@@ -3,6 +3,7 @@
 mod accidents;
 mod any_node;
 mod failover;
+mod lease;
 mod machines;
 mod modes;
 mod placement;

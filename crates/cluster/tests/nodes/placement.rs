@@ -343,3 +343,37 @@ fn shards_go_to_different_nodes_whose_backups_are_restored_together() {
         20
     );
 }
+
+/// Without the backup of its node, a database was left out and restoring succeeded.
+#[test]
+fn a_database_that_no_series_has_is_named_when_they_are_restored_together() {
+    use bonsaidb_local::{BackupSeries, Error, RestoreOptions};
+
+    #[derive(Debug, serde::Serialize, serde::Deserialize, Collection)]
+    #[collection(name = "readings")]
+    struct Reading(u64);
+
+    let ([a, b], restored) = (&cluster(Mode::Leader), Machine::new());
+    for machine in [a, b, &restored] {
+        machine.storage.register_schema::<Reading>().unwrap();
+    }
+    a.configure(|settings| settings.replicas = Replicas::Count(1));
+    let readings = a.storage.create_database::<Reading>("readings", false);
+    Reading(1).push_into(&readings.unwrap()).unwrap();
+    a.settle();
+    let without = [a, b].into_iter().find(|machine| {
+        let elsewhere = machine.storage.databases_elsewhere().unwrap();
+        elsewhere.contains("readings")
+    });
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("backups");
+    BackupSeries::new(&without.unwrap().storage, path.clone())
+        .add()
+        .unwrap();
+    let series = BackupSeries::new(&restored.storage, path);
+    let result = series.restore_together(&[], &RestoreOptions::default());
+    assert!(
+        matches!(&result, Err(Error::IncompleteBackup { first, .. }) if first.contains("`readings`")),
+        "{result:?}"
+    );
+}

@@ -12,6 +12,8 @@ use std::ops::Deref;
 use arc_bytes::serde::Bytes;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
+use crate::hex;
+
 /// One segment of a [`ResourceName`](super::ResourceName).
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub enum Identifier<'a> {
@@ -96,7 +98,7 @@ impl Display for Identifier<'_> {
             Self::String(text) => Display::fmt(text, f),
             Self::Bytes(bytes) => {
                 f.write_char('$')?;
-                bytes.iter().try_for_each(|byte| write!(f, "{byte:02x}"))
+                hex::write(f, bytes)
             }
         }
     }

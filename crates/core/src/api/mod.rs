@@ -62,9 +62,6 @@ pub fn serialize<T: Serialize>(value: &T) -> Result<Vec<u8>, pot::Error> {
     crate::serialization::POT.serialize(value)
 }
 
-/// The memory that a deserialized request may take, in multiples of its bytes.
-const DESERIALIZED_MAX: usize = 64;
-
 /// Deserializes a request of a client, which may have sent anything.
 ///
 /// # Errors
@@ -72,7 +69,5 @@ const DESERIALIZED_MAX: usize = 64;
 /// Fails if the bytes are not those of a `T`, or would take much more memory than they are long.
 #[doc(hidden)] // for servers
 pub fn deserialize<T: for<'de> Deserialize<'de>>(bytes: &[u8]) -> Result<T, pot::Error> {
-    let budget = (bytes.len() + 1_024) * DESERIALIZED_MAX;
-    let config = crate::serialization::POT.allocation_budget(budget);
-    config.deserialize(bytes)
+    crate::serialization::deserialize(bytes)
 }

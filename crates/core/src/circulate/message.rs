@@ -44,7 +44,7 @@ impl Message {
     ///
     /// Fails if the topic is not a `Topic` in the Pot format.
     pub fn topic<'a, Topic: Deserialize<'a>>(&'a self) -> Result<Topic, pot::Error> {
-        pot::from_slice(&self.topic)
+        crate::serialization::deserialize(&self.topic)
     }
 
     /// Deserializes the payload.
@@ -53,7 +53,7 @@ impl Message {
     ///
     /// Fails if the payload is not a `Payload` in the Pot format.
     pub fn payload<'a, Payload: Deserialize<'a>>(&'a self) -> Result<Payload, pot::Error> {
-        pot::from_slice(&self.payload)
+        crate::serialization::deserialize(&self.payload)
     }
 
     /// About how much memory it takes.

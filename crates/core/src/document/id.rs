@@ -12,6 +12,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::Error;
 use crate::actionable::Identifier;
+use crate::hex;
 use crate::key::{ByteSource, Key, KeyEncoding, KeyKind, KeyVisitor};
 
 /// A primary key as bytes, at most [`MAX_LENGTH`](Self::MAX_LENGTH) of them.
@@ -253,7 +254,7 @@ impl Display for DocumentId {
         if let Some(first) = rest.next() {
             write!(f, "{first:x}")?;
         }
-        rest.try_for_each(|byte| write!(f, "{byte:02x}"))
+        hex::write(f, rest.as_slice())
     }
 }
 
@@ -263,7 +264,7 @@ impl Debug for DocumentId {
             return write!(f, "DocumentId({})", text.escape_debug());
         }
         f.write_str("DocumentId(")?;
-        self.iter().try_for_each(|byte| write!(f, "{byte:02x}"))?;
+        hex::write(f, self)?;
         f.write_char(')')
     }
 }

@@ -5,6 +5,8 @@ use std::fmt::{self, Debug, Display};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
+use crate::hex;
+
 /// A counter and the SHA-256 digest of the contents.
 #[derive(Clone, Copy, Eq, PartialEq, Hash, Serialize, Deserialize)]
 pub struct Revision {
@@ -48,9 +50,7 @@ impl Revision {
 impl Display for Revision {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}-", self.id)?;
-        self.sha256
-            .iter()
-            .try_for_each(|byte| write!(f, "{byte:02x}"))
+        hex::write(f, &self.sha256)
     }
 }
 

@@ -26,8 +26,8 @@ impl<T: std::error::Error + Send + Sync + 'static> AnyError for T {}
 pub enum Error {
     /// A database was opened as one schema, but holds another.
     #[error(
-        "database `{database_name}` was made with the schema `{stored_schema}`, and is opened with `{schema}`: if that has \
-         come of it, give it the former name, `#[schema(name = \"{}\", ..)]`; else use another database", stored_schema.name
+        "database `{database_name}` was made with the schema `{stored_schema}`, and is opened with `{schema}`: if you renamed \
+         the schema, give it the former name, `#[schema(name = \"{}\", ..)]`; else use another database", stored_schema.name
     )]
     SchemaMismatch {
         /// The database that was opened.
@@ -89,7 +89,7 @@ pub enum Error {
     DocumentIdTooLong,
     /// The stored document, whose header this is, is not the one the operation spoke of.
     #[error(
-        "there is {} already, of revision {}: read it again and repeat the change, or give a new document another id",
+        "conflict on {} (stored revision {}): read it again and retry the update, or insert with another id",
         shown::Document(.0, &.1.id),
         .1.revision.id
     )]

@@ -13,6 +13,7 @@ use super::layout::is_plain;
 use super::{CompositeKeyEncoder, KeyEncoding, KeyField, KeyKind, KeyLayout, KeyVariant};
 use crate::Error;
 use crate::connection::{Bound, Range};
+use crate::hex;
 use crate::key::after_bytes;
 use crate::key::time::text;
 use crate::keyvalue::Timestamp;
@@ -268,16 +269,12 @@ fn basic(kind: KeyKind, value: &Value<'_>) -> Result<Vec<u8>, Error> {
             Value::Sequence(_) => value.deserialize_as::<Vec<u8>>().map_err(|_| expected()),
             // The form that JSON has for bytes.
             Value::Mappings(form) => match form.as_slice() {
-                [(name, digits)] if name.as_str() == Some("$bytes") => digits
-                    .as_str()
-                    .and_then(from_hexadecimal)
-                    .ok_or_else(expected),
+                [(name, digits)] if name.as_str() == Some("$bytes") => {
+                    digits.as_str().and_then(hex::decode).ok_or_else(expected)
+                }
                 _ => Err(expected()),
             },
-            _ => value
-                .as_str()
-                .and_then(from_hexadecimal)
-                .ok_or_else(expected),
+            _ => value.as_str().and_then(hex::decode).ok_or_else(expected),
         },
     }
 }
@@ -287,22 +284,10 @@ fn text_of<'v>(value: &'v Value<'_>) -> Result<&'v str, Error> {
     text.ok_or_else(|| invalid(format!("`{value}` is no text")))
 }
 
-fn from_hexadecimal(digits: &str) -> Option<Vec<u8>> {
-    let digits = digits.as_bytes();
-    if !digits.len().is_multiple_of(2) || !digits.iter().all(u8::is_ascii_hexdigit) {
-        return None;
-    }
-    let pairs = digits.chunks(2).map(std::str::from_utf8);
-    let bytes = pairs.map(|pair| u8::from_str_radix(pair.ok()?, 16).ok());
-    bytes.collect()
-}
-
 fn uuid(text: &str) -> Result<[u8; 16], Error> {
     let digits = text.replace('-', "");
-    let number = u128::from_str_radix(&digits, 16).ok();
-    let number = number.filter(|_| digits.len() == 32);
-    let number = number.ok_or_else(|| invalid(format!("`{text}` is no UUID")))?;
-    Ok(number.to_be_bytes())
+    let bytes = crate::hex::decode(&digits).and_then(|bytes| bytes.try_into().ok());
+    bytes.ok_or_else(|| invalid(format!("`{text}` is no UUID")))
 }
 
 fn moment(text: &str) -> Result<i128, Error> {

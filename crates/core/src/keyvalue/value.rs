@@ -49,9 +49,8 @@ impl Value {
     /// [`Error::Other`] of origin `key-value` if this is a number, or not a `V` in the Pot format.
     pub fn deserialize<V: for<'de> Deserialize<'de>>(&self) -> Result<V, Error> {
         match self {
-            Self::Bytes(bytes) => {
-                pot::from_slice(bytes).map_err(|error| Error::other(ORIGIN, error))
-            }
+            Self::Bytes(bytes) => crate::serialization::deserialize(bytes)
+                .map_err(|error| Error::other(ORIGIN, error)),
             Self::Numeric(_) => Err(Error::other(
                 ORIGIN,
                 "the value is a number; ask for it as one, such as with `into_u64`",

@@ -17,7 +17,7 @@ use crate::schema::{
     AsyncList, AsyncMigration, Collection, DefaultSerialization, InsertError, List, Migration,
     versions,
 };
-use crate::serialization::POT;
+use crate::serialization::{DefaultFormat, POT};
 use crate::transaction::{Operation, OperationResult, Transaction};
 
 /// A collection whose documents are values of [`Contents`](Self::Contents).
@@ -93,23 +93,7 @@ pub trait SerializedCollection: Collection {
     ///
     /// [`Error::Other`] of origin `serialization`.
     fn deserialize(data: &[u8]) -> Result<Self::Contents, Error> {
-        // First, as some formats read anything.
-        let (version, _) = versions::split(data);
-        if version > Self::version() {
-            let newer = versions::VersionError::newer::<Self>(version);
-            return Err(Error::other("serialization", newer));
-        }
-        Self::format()
-            .deserialize_owned(data)
-            .map_err(|error| {
-                let error = error.to_string();
-                let help = if error.contains("missing field") {
-                    "if the field is new, put `#[serde(default)]` on it, or list the former type in `previous`"
-                } else {
-                    "if the type has changed, `previous` of the collection's derive reads the former one"
-                };
-                Error::other("serialization", format_args!("{error}; {help}"))
-            })
+        read_contents::<Self>(&Self::format(), data)
     }
 
     /// Serializes contents.
@@ -473,6 +457,34 @@ where
     fn format() -> Self::Format {
         Pot::from(POT)
     }
+
+    fn deserialize(data: &[u8]) -> Result<Self, Error> {
+        read_contents::<Self>(&DefaultFormat, data)
+    }
+}
+
+fn read_contents<C: SerializedCollection + ?Sized>(
+    format: &impl OwnedDeserializer<C::Contents>,
+    data: &[u8],
+) -> Result<C::Contents, Error> {
+    // First, as some formats read anything.
+    let (version, _) = versions::split(data);
+    if version > C::version() {
+        let newer = versions::VersionError::newer::<C>(version);
+        return Err(Error::other("serialization", newer));
+    }
+    format
+        .deserialize_owned(data)
+        .map_err(|error| unreadable(&error.to_string()))
+}
+
+fn unreadable(error: &str) -> Error {
+    let help = if error.contains("missing field") {
+        "if the field is new, put `#[serde(default)]` on it, or list the former type in `previous`"
+    } else {
+        "if the type has changed, `previous` of the collection's derive reads the former one"
+    };
+    Error::other("serialization", format_args!("{error}; {help}"))
 }
 
 /// The transaction that pushes all of `contents`, and the contents.

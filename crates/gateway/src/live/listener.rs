@@ -13,15 +13,15 @@ use tokio::time::sleep;
 use super::group::{Answer, Latest};
 use super::source::Source;
 use super::{Live, Question};
+use crate::asked::Asked;
 use crate::message::{Parts, Response};
 use crate::problem::Problem;
-use crate::route::{Asked, Route};
 use crate::server_sent::{COMMENT, QUIET};
 
-/// Answers a request now, and again whenever the answer changes.
-pub async fn listen(asked: Asked<'_>, route: &Route) -> Result<Response, Problem> {
+/// Answers a request now, and again whenever the answer changes. `pattern` is the path of its route.
+pub async fn listen(asked: Asked<'_>, pattern: &str) -> Result<Response, Problem> {
     let missing = |detail| Problem::new(406, "not-live", detail);
-    let source = Source::of(route, &asked.names);
+    let source = Source::of(pattern, &asked.names);
     let source = source.ok_or_else(|| missing("this answer cannot be listened to"))?;
     let live = asked.access.live;
     let live = live.ok_or_else(|| missing("live answers are given by a server"))?;

@@ -14,8 +14,7 @@ use tokio::sync::broadcast;
 use tokio::time::sleep;
 
 use super::followers::{Followers, Page};
-use crate::found::Collection;
-use crate::route::Route;
+use crate::lookup::Collection;
 
 /// How often answers are made anew of which nothing tells that they have changed.
 const UNTOLD: Duration = Duration::from_secs(1);
@@ -36,15 +35,15 @@ pub enum Source {
 }
 
 impl Source {
-    /// What the answers of a route are made of, if it has any to listen to.
-    pub fn of(route: &Route, names: &[String]) -> Option<Self> {
+    /// What the answers of the route with this path are made of, if it has any to listen to.
+    pub fn of(pattern: &str, names: &[String]) -> Option<Self> {
         let name = |place: usize| names.get(place).cloned();
         let documents = |database, collection, id| Self::Documents {
             database,
             collection,
             id,
         };
-        match route.path {
+        match pattern {
             "/db" | "/users" | "/groups" | "/roles" | "/tokens" | "/can" => {
                 Some(documents(ADMIN_DATABASE_NAME.to_owned(), None, None))
             }
@@ -95,10 +94,10 @@ impl Source {
     }
 }
 
-/// Whether a route has answers to listen to.
-pub fn is_live(route: &Route) -> bool {
-    let names = route.path.split('/').map(str::to_owned);
-    Source::of(route, &names.collect::<Vec<_>>()).is_some()
+/// Whether the route with this path has answers to listen to.
+pub fn is_live(pattern: &str) -> bool {
+    let names = pattern.split('/').map(str::to_owned);
+    Source::of(pattern, &names.collect::<Vec<_>>()).is_some()
 }
 
 /// A state of what an answer is made of.
@@ -188,7 +187,7 @@ mod tests {
     fn answers_are_made_of_what_their_paths_name() {
         let source = |path| {
             let (route, names) = find(Method::Get, path).unwrap();
-            Source::of(route, &names)
+            Source::of(route.path, &names)
         };
         let documents = |database: &str, collection: Option<&str>, id: Option<&str>| {
             Some(Source::Documents {
@@ -224,7 +223,7 @@ mod tests {
             "/openapi.json",
         ];
         for route in ROUTES.iter().filter(|route| route.method == Method::Get) {
-            let is_live = Source::of(route, &names).is_some();
+            let is_live = Source::of(route.path, &names).is_some();
             assert!(is_live != known.contains(&route.path), "{}", route.path);
         }
     }

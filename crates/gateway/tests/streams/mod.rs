@@ -1,7 +1,5 @@
 //! A shop, and clients that are sent events about it.
 
-#![allow(dead_code)] // each test has other needs
-
 use std::collections::VecDeque;
 use std::future::Future;
 use std::pin::pin;

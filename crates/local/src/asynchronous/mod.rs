@@ -28,10 +28,21 @@ async fn cross<T: Send + 'static, E: From<crate::Error> + Send + 'static>(
     runtime: &Handle,
     work: impl FnOnce() -> Result<T, E> + Send + 'static,
 ) -> Result<T, E> {
-    match runtime.spawn_blocking(work).await {
-        Ok(result) => result,
-        Err(error) => Err(crate::Error::from(error).into()),
-    }
+    let done = spawn_blocking(runtime, Box::new(|| Box::new(work()))).await;
+    *done
+        .map_err(crate::Error::from)?
+        .downcast()
+        .expect("the work returns this type")
+}
+
+type Outcome = Box<dyn std::any::Any + Send>;
+
+/// Tokio compiles 5 kB of code for each type of task, so all operations share one.
+fn spawn_blocking(
+    runtime: &Handle,
+    work: Box<dyn FnOnce() -> Outcome + Send>,
+) -> tokio::task::JoinHandle<Outcome> {
+    runtime.spawn_blocking(work)
 }
 
 /// A [`Storage`] for async programs.

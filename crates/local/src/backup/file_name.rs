@@ -3,9 +3,8 @@
 //! 1. A name that can be one is the name of its file.
 //! 2. The names of all other files begin with [`MARK`], with which no id of a document begins.
 
-use std::fmt::Write as _;
-
 use bonsaidb_core::document::Revision;
+use bonsaidb_core::hex;
 
 /// What stands in front of a name that is written otherwise.
 const MARK: &str = "$$";
@@ -35,10 +34,10 @@ impl FileName {
             return Self { file, apart };
         }
         if name.len() <= (BYTES_MAX - MARK.len()) / 2 {
-            let (file, apart) = (MARK.to_owned() + &hex(name.as_bytes()), None);
+            let (file, apart) = (MARK.to_owned() + &hex::encode(name.as_bytes()), None);
             return Self { file, apart };
         }
-        let file = LONG.to_owned() + &hex(&Revision::new(name.as_bytes()).sha256);
+        let file = LONG.to_owned() + &hex::encode(&Revision::new(name.as_bytes()).sha256);
         let apart = Some(file.clone() + APART);
         Self { file, apart }
     }
@@ -56,7 +55,7 @@ impl FileName {
             return Ok(Some(file.to_owned()));
         }
         let name = if !file.starts_with(LONG) {
-            unhex(&file[MARK.len()..])
+            hex::decode(&file[MARK.len()..])
         } else if file.ends_with(APART) {
             None
         } else {
@@ -74,22 +73,6 @@ fn is_file_name(name: &str) -> bool {
         && name != ".."
         && !name.starts_with(MARK)
         && !name.contains(['/', '\0'])
-}
-
-pub(super) fn hex(bytes: &[u8]) -> String {
-    bytes.iter().fold(String::new(), |mut text, byte| {
-        let _ = write!(text, "{byte:02x}"); // A string takes it.
-        text
-    })
-}
-
-pub(super) fn unhex(text: &str) -> Option<Vec<u8>> {
-    let pairs = text.as_bytes().chunks(2);
-    let bytes = pairs.map(|pair| match pair {
-        [_, _] => u8::from_str_radix(std::str::from_utf8(pair).ok()?, 16).ok(),
-        _ => None,
-    });
-    bytes.collect()
 }
 
 #[cfg(test)]

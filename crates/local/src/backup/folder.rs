@@ -2,9 +2,13 @@
 //!
 //! Objects are not synced one by one, which would take hours for many: with one that is to be durable, the file system writes
 //! all that is there. What is in the folder beside them is left alone.
+//!
+//! Backups have tokens and private keys, so on Unix what is created is for its owner alone.
 
-use std::fs::{self, File};
-use std::io::{self, ErrorKind};
+use std::fs::{self, DirBuilder, File};
+use std::io::{self, ErrorKind, Write};
+#[cfg(unix)]
+use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{self, Path, PathBuf};
 
 use bonsaidb_core::schema::{Qualified, SchemaName};
@@ -137,9 +141,9 @@ impl Folder {
 
     fn write(&self, file: &str, bytes: &[u8]) -> Result<(), io::Error> {
         let path = self.0.join(file);
-        let written = match fs::write(&path, bytes) {
+        let written = match write_private(&path, bytes) {
             Err(error) if error.kind() == ErrorKind::NotFound => {
-                fs::create_dir_all(&self.0).and_then(|()| fs::write(&path, bytes))
+                create_private(&self.0).and_then(|()| write_private(&path, bytes))
             }
             written => written,
         };
@@ -212,6 +216,23 @@ impl Folder {
         }
         Ok(())
     }
+}
+
+/// Does what [`fs::write`] does. A new file is for its owner alone.
+fn write_private(path: &Path, bytes: &[u8]) -> io::Result<()> {
+    let mut options = File::options();
+    options.write(true).create(true).truncate(true);
+    #[cfg(unix)]
+    options.mode(0o600);
+    options.open(path)?.write_all(bytes)
+}
+
+/// Does what [`fs::create_dir_all`] does. New folders are for their owner alone.
+fn create_private(folder: &Path) -> io::Result<()> {
+    let mut builder = DirBuilder::new();
+    #[cfg(unix)]
+    builder.mode(0o700);
+    builder.recursive(true).create(folder)
 }
 
 /// The absolute path, without links as far as it is there.

@@ -7,12 +7,12 @@
 
 use bonsaidb_core as core;
 use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::hex;
 use bonsaidb_core::key::{KeyKind, KeyLayout};
 use bonsaidb_core::keyvalue::{Timestamp, Value};
 use bonsaidb_core::shown;
 use serde::{Deserialize, Serialize};
 
-use super::file_name::{hex, unhex};
 use crate::Error;
 use crate::keyvalue::{Entry, row_key_of, split_row_key};
 
@@ -81,14 +81,14 @@ pub(super) fn key_name(row: &[u8]) -> Option<String> {
     let name = [namespace, SEPARATOR, key].concat();
     // The namespace may have something like a separator in it, or at its end.
     let is_read = row_key(&name).is_some_and(|read| read == row);
-    Some(if is_read { name } else { hex(row) })
+    Some(if is_read { name } else { hex::encode(row) })
 }
 
 /// Returns the key of the entry of an object in its table, or nothing if that has none.
 pub(super) fn row_key(name: &str) -> Option<Vec<u8>> {
     match name.split_once(SEPARATOR) {
         Some((namespace, key)) => row_key_of(Some(namespace), key).ok(),
-        None => unhex(name).filter(|row_key| split_row_key(row_key).is_some()),
+        None => hex::decode(name).filter(|row_key| split_row_key(row_key).is_some()),
     }
 }
 

@@ -51,6 +51,11 @@ pub(super) fn select<T>(
         // Otherwise its parts were asked for by their own names.
         if options.only.is_empty() || options.only.contains(&database.name) {
             database.check_whole()?;
+        } else if database.check_whole().is_err() {
+            tracing::warn!(
+                db.namespace = %database.name,
+                "only the parts that were named are restored, and the other shards get nothing"
+            );
         }
         let mut renamed = options.names.iter();
         if let Some((_, name)) =

@@ -1,5 +1,6 @@
 //! A database at one moment, as it is read for a backup.
 
+use std::collections::BTreeSet;
 use std::ops::{Bound, ControlFlow};
 use std::sync::Arc;
 
@@ -14,7 +15,7 @@ use bonsaidb_store::{self as store, Read, Snapshot};
 
 use super::location::Container;
 use crate::database::Data;
-use crate::documents::{Documents, List};
+use crate::documents::{Documents, List, collection_of, has_rows};
 use crate::keyvalue::{Entry, Moment};
 use crate::shards::{self, Part};
 use crate::{Database, Error, Pages, Storage};
@@ -36,8 +37,8 @@ pub(super) struct Source {
 }
 
 impl Source {
-    /// Returns all databases, if the handle may read everything that is in them.
-    pub fn list(storage: &Storage) -> Result<Vec<connection::Database>, Error> {
+    /// Returns all databases that are here, if the handle may read everything that is in them, and the names of those on other nodes.
+    pub fn list(storage: &Storage) -> Result<(Vec<connection::Database>, BTreeSet<String>), Error> {
         let mut databases = storage.list_parts(Part::name_in_backups)?;
         let elsewhere = storage.databases_elsewhere()?;
         databases.retain(|database| !elsewhere.contains(shards::name::on_list(&database.name)));
@@ -61,7 +62,7 @@ impl Source {
             let action = DatabaseAction::KeyValue(KeyValueAction::ExecuteOperation);
             check(Needs::action(action, Resource::KeyValue))?;
         }
-        Ok(databases)
+        Ok((databases, elsewhere))
     }
 
     /// Calls `copy` with each of these databases, or why it cannot be read, but for those that are deleted before it has returned.
@@ -81,6 +82,9 @@ impl Source {
                 .into_iter()
                 .map(|(database, opened)| (database, opened.and_then(Self::take)));
             for (database, source) in sources.collect::<Vec<_>>() {
+                if let Ok(source) = &source {
+                    source.warn_of_unknown_collections();
+                }
                 if !source.as_ref().is_err_and(is_deletion) {
                     copy(database, source).or_else(|error| {
                         let is_deleted = is_deletion(&error);
@@ -107,6 +111,23 @@ impl Source {
             .name_in_backups(&data.name),
             database,
         })
+    }
+
+    /// Tells of documents that are left out, because the schema does not have their collection.
+    fn warn_of_unknown_collections(&self) {
+        let known = self.collections();
+        for (name, table) in self.snapshot().tables() {
+            if let Some(collection) = collection_of(name)
+                && !known.contains(&collection)
+                && has_rows(self.snapshot(), table).unwrap_or(true)
+            {
+                tracing::warn!(
+                    db.namespace = %self.name,
+                    %collection,
+                    "the backup lacks a stored collection that the schema does not have"
+                );
+            }
+        }
     }
 
     pub fn name(&self) -> &str {

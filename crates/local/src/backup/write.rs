@@ -18,7 +18,7 @@ struct Writer<'a> {
 
 /// Copies all databases of a storage to a location.
 pub(super) fn write(storage: &Storage, objects: &dyn Objects) -> Result<(), Error> {
-    let databases = Source::list(storage)?;
+    let (databases, _) = Source::list(storage)?;
     let list = List::of(objects);
     list.begin()?;
     let mut writer = Writer {

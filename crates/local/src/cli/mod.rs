@@ -44,7 +44,7 @@ use crate::{Error, Storage};
 /// Commands for a storage.
 #[derive(Subcommand, Debug)]
 pub enum StorageCommand {
-    /// Copy all databases to another place
+    /// Copy all databases to another place. In a cluster, only those of this node
     #[command(subcommand)]
     Backup(Location),
     /// Bring back the databases of a backup

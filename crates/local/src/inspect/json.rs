@@ -4,7 +4,7 @@
 
 use std::cell::Cell;
 use std::collections::BTreeSet;
-use std::fmt::{self, Display, Write};
+use std::fmt::{self, Display};
 
 use bonsaidb_core as core;
 use pot::de::SymbolMap;
@@ -55,12 +55,7 @@ pub(super) fn from_key(key: &pot::Value<'_>) -> Option<Value> {
 
 /// The JSON of bytes that nothing is known of.
 pub(super) fn bytes(bytes: &[u8]) -> Value {
-    let mut digits = String::with_capacity(2 * bytes.len());
-    for byte in bytes {
-        // Writing to a string cannot fail.
-        let _ = write!(digits, "{byte:02x}");
-    }
-    json!({ "$bytes": digits })
+    json!({ "$bytes": core::hex::encode(bytes) })
 }
 
 fn long_number(number: impl Display) -> Value {

@@ -9,6 +9,7 @@
 //! 4. `clean` has each entry once that is `Clean`, and maybe others.
 //! 5. The entry of a claimed key stays as it is, for all but the thread that has claimed it.
 //! 6. Only an entry that is `Clean` or `Loading` loses its slot.
+//! 7. No batch is taken while an earlier one was refused and is not put back: it may rest on entries of that one.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::sync::Arc;
@@ -55,6 +56,8 @@ pub(super) struct Memory {
     attended_at: BTreeSet<Instant>,
     /// How many batches have their place and are not known to be durable.
     in_flight: usize,
+    /// How often the database had taken transactions back when those were planned.
+    undos: u64,
     /// How many keys are claimed.
     claimed: usize,
     /// Whether the last write has failed.
@@ -79,6 +82,7 @@ impl Default for Memory {
             last_write: Instant::now(),
             attended_at: BTreeSet::new(),
             in_flight: 0,
+            undos: 0,
             claimed: 0,
             is_failing: false,
             is_closed: false,
@@ -307,6 +311,14 @@ impl Memory {
     #[cfg(feature = "async")]
     pub fn has_claims(&self) -> bool {
         self.claimed > 0
+    }
+
+    /// Whether a batch may be taken, given how often the database has taken transactions back. Takes note of that, if so.
+    pub fn admit_batch(&mut self, undos: u64) -> bool {
+        if self.in_flight == 0 {
+            self.undos = undos;
+        }
+        self.undos == undos
     }
 
     /// Takes all that is to be written, with `changes` of claimed keys. No other batch is taken until this one is
@@ -560,6 +572,24 @@ mod tests {
         memory.submitted(&mut batch);
         memory.applied(Changes::new());
         assert!(memory.is_stored() && memory.changes() == 0);
+    }
+
+    /// A batch was committed before a refused one was put back, with one of two keys that had changed together.
+    #[test]
+    fn no_batch_is_taken_until_a_refused_one_is_put_back() {
+        let mut memory = Memory::default();
+        let [first, second] = ["1", "2"].map(|key| load(&mut memory, key));
+        memory.change(first, Some(entry(1, None)));
+        memory.change(second, Some(entry(1, None)));
+        assert!(memory.admit_batch(0));
+        let mut refused = take(&mut memory);
+        memory.submitted(&mut refused);
+        memory.change(first, Some(entry(2, None)));
+        assert!(memory.admit_batch(0), "both would be refused together");
+        assert!(!memory.admit_batch(1));
+        memory.refused(&refused, Instant::now());
+        assert!(memory.admit_batch(1));
+        assert_eq!(take(&mut memory).entries.len(), 2);
     }
 
     #[test]

@@ -112,7 +112,13 @@ impl KeyValueStore {
         changes: Changes,
     ) -> Result<PlannedBatch<'a>, Error> {
         let planning = lock(&self.planning);
-        let batch = self.memory.lock().take_batch(&changes, now());
+        let undos = data.store.undos();
+        let mut memory = self.memory.lock();
+        while !memory.admit_batch(undos) {
+            memory = memory.wait(&self.released);
+        }
+        let batch = memory.take_batch(&changes, now());
+        drop(memory);
         let planned = PlannedBatch {
             store: self,
             taken: Some(SubmittedBatch { batch, changes }),

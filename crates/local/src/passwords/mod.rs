@@ -12,9 +12,9 @@ use bonsaidb_core::circulate::flume::{self, Receiver};
 use bonsaidb_core::connection::SensitiveString;
 
 pub(crate) use self::attempts::{Account, Attempts};
-use crate::Error;
 use crate::config::{ArgonConfiguration, ArgonParams, TimedArgonParams};
 use crate::jobs::Jobs;
+use crate::{Error, Storage};
 
 /// How many passwords may wait to be hashed.
 const WAITING_MAX: usize = 1_000;
@@ -57,6 +57,10 @@ impl Passwords {
         self: &Arc<Self>,
         password: SensitiveString,
     ) -> Result<Receiver<Result<SensitiveString, Error>>, Error> {
+        let max = Storage::PASSWORD_BYTES_MAX;
+        if password.len() > max {
+            return Err(failed(format!("a password has at most {max} bytes")));
+        }
         self.run(Instant::now(), move |passwords| passwords.hashed(&password))
     }
 
@@ -83,7 +87,7 @@ impl Passwords {
         })
     }
 
-    /// Has the threads do `work` from `due` on.
+    /// Has the threads do `work` from `due` on, unless the caller has gone by then.
     fn run<T: Send + 'static>(
         self: &Arc<Self>,
         due: Instant,
@@ -95,7 +99,9 @@ impl Passwords {
         let (sender, receiver) = flume::bounded(1);
         let this = Arc::clone(self);
         self.jobs.spawn_at(due, move || {
-            let _ = sender.send(work(&this)); // The caller may have gone.
+            if !sender.is_disconnected() {
+                let _ = sender.send(work(&this)); // The caller may go meanwhile.
+            }
         });
         Ok(receiver)
     }
@@ -106,8 +112,9 @@ impl Passwords {
 
     /// Measures ahead how much work a hash is to be, which the first password would wait for.
     pub fn prepare(self: &Arc<Self>) {
-        let measured = self.run(Instant::now(), |passwords| passwords.params().map(drop));
-        drop(measured); // What is wrong is told to those who set a password.
+        let this = Arc::clone(self);
+        // What is wrong is told to those who set a password.
+        self.jobs.spawn(move || drop(this.params()));
     }
 
     fn params(&self) -> Result<Params, Error> {
@@ -239,5 +246,24 @@ mod tests {
         assert_eq!(more(2, second / 10, second), 21);
         assert_eq!(more(2, second, second / 10), 3);
         assert_eq!(more(u32::MAX, Duration::ZERO, second), u32::MAX);
+    }
+
+    #[test]
+    fn work_whose_caller_has_gone_is_not_done() {
+        let mut configuration = ArgonConfiguration::for_this_machine();
+        configuration.hashers = 1;
+        let passwords = Arc::new(Passwords::new(configuration));
+        let (started, begun) = flume::bounded(1);
+        let (release, released) = flume::bounded::<()>(1);
+        let _first = passwords.run(Instant::now(), move |_| {
+            started.send(()).unwrap();
+            released.recv()
+        });
+        begun.recv().unwrap();
+        let (tell, told) = flume::bounded(1);
+        drop(passwords.run(Instant::now(), move |_| tell.send(())));
+        drop(release);
+        assert!(told.recv().is_err());
+        passwords.stop();
     }
 }

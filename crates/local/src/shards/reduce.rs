@@ -11,6 +11,7 @@ use bonsaidb_core::connection::LowLevelConnection;
 #[allow(clippy::wildcard_imports)] // the names in the tables' rows
 use bonsaidb_core::operations::*;
 use bonsaidb_core::schema::view;
+use serde_json::Value;
 
 use super::Sharded;
 use super::merge::merge;
@@ -169,9 +170,13 @@ impl Reducer<'_> {
     /// Combines two results, unless their order makes a difference. A function may also fail because they are out of order.
     fn in_any_order(&self, one: &Partial, other: &Partial) -> Option<Bytes> {
         let value = self.again([one, other]).ok()?;
-        let commutes =
-            self.view.is_approximate() || are_equal(&value, &self.again([other, one]).ok()?);
-        commutes.then_some(value)
+        if self.view.is_approximate() {
+            return Some(value);
+        }
+        let commutes = are_equal(&value, &self.again([other, one]).ok()?);
+        // Swapping equal lists shows nothing.
+        let [whole, one, other] = [&value, &one.value, &other.value].map(|bytes| json(bytes));
+        (commutes && !has_concatenation(&whole, &one, &other)).then_some(value)
     }
 
     /// Reduces earlier results. One is returned as it is.
@@ -193,7 +198,42 @@ impl Reducer<'_> {
 
 /// Equal maps may be written in different orders.
 fn are_equal(one: &[u8], other: &[u8]) -> bool {
-    one == other || Contents::read(one) == Contents::read(other)
+    one == other || json(one) == json(other)
+}
+
+/// The value of a result, with the entries of all maps sorted.
+fn json(bytes: &[u8]) -> Value {
+    fn sort_maps(value: &mut Value) {
+        match value {
+            Value::Array(items) => items.iter_mut().for_each(sort_maps),
+            Value::Object(fields) => fields.values_mut().for_each(sort_maps),
+            _ => {}
+        }
+        if let Some(Value::Array(entries)) = value.get_mut("$map") {
+            entries.sort_by_cached_key(|entry| entry[0].to_string());
+        }
+    }
+    let mut value = Contents::read(bytes).json();
+    sort_maps(&mut value);
+    value
+}
+
+/// Whether a list or a text in `whole` is that of `one`, followed by that of `other`.
+fn has_concatenation(whole: &Value, one: &Value, other: &Value) -> bool {
+    match (whole, one, other) {
+        (Value::String(whole), Value::String(one), Value::String(other)) => {
+            !one.is_empty() && !other.is_empty() && whole.strip_prefix(one) == Some(other)
+        }
+        (Value::Array(whole), Value::Array(one), Value::Array(other)) => {
+            let mut places = whole.iter().zip(one).zip(other);
+            (!one.is_empty() && !other.is_empty() && whole.iter().eq(one.iter().chain(other)))
+                || places.any(|((whole, one), other)| has_concatenation(whole, one, other))
+        }
+        (Value::Object(whole), ..) => whole
+            .iter()
+            .any(|(name, whole)| has_concatenation(whole, &one[name], &other[name])),
+        _ => false,
+    }
 }
 
 #[cfg(test)]
@@ -208,7 +248,7 @@ mod tests {
     use super::*;
 
     #[derive(Debug, Serialize, Deserialize, Collection)]
-    #[collection(name = "items", views = [Min])]
+    #[collection(name = "items", views = [Min, All])]
     struct Item(i8);
 
     #[derive(Clone, Debug, View, ViewSchema)]
@@ -223,6 +263,47 @@ mod tests {
         fn reduce(&self, mappings: &[ViewMappedValue<'_, Self>], _: bool) -> ReduceResult<Self> {
             Ok(mappings.iter().map(|one| one.value).min().unwrap_or(0))
         }
+    }
+
+    #[derive(Clone, Debug, View, ViewSchema)]
+    #[view(collection = Item, key = u8, value = Vec<i8>)]
+    struct All;
+
+    impl CollectionMapReduce for All {
+        fn map<'doc>(&self, item: CollectionDocument<Item>) -> ViewMapResult<'doc, Self> {
+            item.header.emit_key_and_value(0, vec![item.contents.0])
+        }
+
+        fn reduce(&self, mappings: &[ViewMappedValue<'_, Self>], _: bool) -> ReduceResult<Self> {
+            Ok(mappings.iter().flat_map(|one| one.value.clone()).collect())
+        }
+    }
+
+    /// Two shards with `[1, 2]` each made `[1, 2, 1, 2]`, where the order of the keys makes `[1, 1, 2, 2]`.
+    #[test]
+    fn equal_lists_are_not_put_one_after_the_other() {
+        let schematic = Item::schematic().unwrap();
+        let reducer = Reducer {
+            view: schematic.view::<All>().unwrap(),
+            name: &All.view_name(),
+        };
+        let partial = Partial {
+            key: vec![0].into(),
+            value: pot::to_vec(&[1_i8, 2]).unwrap().into(),
+        };
+        assert!(reducer.in_any_order(&partial, &partial).is_none());
+    }
+
+    /// Nearly each reduction to such a map read all mappings.
+    #[test]
+    fn maps_with_numbers_as_keys_are_equal_in_any_order() {
+        let map = || {
+            (0..50_u32)
+                .zip(0_u32..)
+                .collect::<std::collections::HashMap<_, _>>()
+        };
+        let [one, other] = [map(), map()].map(|map| pot::to_vec(&map).unwrap());
+        assert!(are_equal(&one, &other));
     }
 
     #[test]

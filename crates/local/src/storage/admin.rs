@@ -9,18 +9,20 @@ use bonsaidb_core::permissions::bonsai::{
 };
 use bonsaidb_core::schema::{NamedCollection, NamedReference, SerializedCollection};
 
+use super::sessions::SessionHandle;
+use super::{Proof, delete_with_references};
 use crate::{Error, Storage};
 
 /// A user, group or role that was named.
 type Reference<'a> = NamedReference<'a, u64>;
 
 impl Storage {
-    /// Deletes a user.
+    /// Deletes a user and its tokens.
     pub(super) fn delete_user_named(&self, user: &Reference<'_>) -> Result<(), core::Error> {
         let admin = self.internal_admin();
         let id = self.user_id(user)?;
         let user = User::get(&id, &admin)?.ok_or(core::Error::UserNotFound)?;
-        user.delete(&admin)
+        delete_with_references(&user, &admin)
     }
 
     /// Makes a user a member of a group, or ends the membership.
@@ -47,8 +49,42 @@ impl Storage {
         self.modify_user(id, |user| set(&mut user.roles, role, has_role))
     }
 
-    /// Begins a session for a user or role.
+    /// Begins a session for a user or role. It depends on the token or password that this one does.
     pub(super) fn session_of(&self, identity: &IdentityReference<'_>) -> Result<Self, core::Error> {
+        self.session_by(identity, self.proof())
+    }
+
+    /// Returns what the session of this handle was proven with.
+    #[doc(hidden)] // for servers, whose sessions go on over other connections
+    #[must_use]
+    pub fn proof(&self) -> Proof {
+        let session = self.session.as_deref();
+        session.map(SessionHandle::proof).unwrap_or_default()
+    }
+
+    /// Assumes an identity again that was proven before.
+    ///
+    /// # Errors
+    ///
+    /// Those of assuming it, and `InvalidCredentials` if the proof does not count any more.
+    #[doc(hidden)] // likewise
+    pub fn resume_session(
+        &self,
+        identity: &IdentityReference<'_>,
+        proof: Proof,
+    ) -> Result<Self, core::Error> {
+        self.try_lease()?;
+        if !proof.counts(&self.internal_admin())? {
+            return Err(core::Error::InvalidCredentials);
+        }
+        self.session_by(identity, proof)
+    }
+
+    fn session_by(
+        &self,
+        identity: &IdentityReference<'_>,
+        proof: Proof,
+    ) -> Result<Self, core::Error> {
         let admin = self.internal_admin();
         let identity = match identity {
             IdentityReference::User(user) => {
@@ -69,14 +105,16 @@ impl Storage {
             }
             _ => return Err(core::Error::InvalidCredentials),
         };
-        Ok(self.begin_session(SessionAuthentication::Identity(identity.into()))?)
+        Ok(self.begin_session(SessionAuthentication::Identity(identity.into()), proof)?)
     }
 
     pub(super) fn begin_session(
         &self,
         authentication: SessionAuthentication,
+        proof: Proof,
     ) -> Result<Self, Error> {
-        let session = self.shared.sessions.begin(&self.shared, authentication)?;
+        let sessions = &self.shared.sessions;
+        let session = sessions.begin(&self.shared, authentication, proof)?;
         Ok(self.for_session(session))
     }
 

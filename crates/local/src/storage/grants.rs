@@ -10,14 +10,14 @@ use bonsaidb_core::document::CollectionDocument;
 use bonsaidb_core::permissions::Permissions;
 use bonsaidb_core::schema::SerializedCollection;
 
-use super::Storage;
 use super::shared::Shared;
+use super::{Proof, Storage};
 use crate::Error;
 
 /// The groups of an identity. They are equal if the same groups are as they were.
 #[derive(Debug, Default)]
 pub(super) struct Grants {
-    /// None if the user or role is not there any more.
+    /// None if the user or role is not there any more, or what proved it does not count.
     groups: Option<Vec<CollectionDocument<PermissionGroup>>>,
 }
 
@@ -52,12 +52,16 @@ impl PartialEq for Grants {
 pub(super) fn grants_of(
     storage: &Arc<Shared>,
     authentication: &SessionAuthentication,
+    proof: Proof,
 ) -> Result<Grants, Error> {
     let SessionAuthentication::Identity(identity) = authentication else {
         let groups = Some(Vec::new());
         return Ok(Grants { groups });
     };
     let admin = Storage::of(storage).internal_admin();
+    if !proof.counts(&admin)? {
+        return Ok(Grants::default());
+    }
     let (groups, roles) = match &**identity {
         Identity::User { id, .. } => match User::get(id, &admin)? {
             Some(user) => (user.contents.groups, user.contents.roles),

@@ -12,8 +12,9 @@ impl Storage {
     /// Makes another vault key, puts it into its [storage](vault::VaultKeyStorage), and has it open the vault in the place of
     /// the former one. Takes no longer than writing a small file twice.
     ///
-    /// Copies of the folder that were made before are opened by the former key alone: keep it as long as these. If it got into
-    /// wrong hands, change the master key as well.
+    /// **Earlier backups of a [series](crate::BackupSeries), and earlier copies of the folder, need the old vault key**, which this
+    /// overwrites. Copy it first, and make a new backup afterwards. If it got into wrong hands, change the master key as well;
+    /// in a cluster, remove the node and join with a new folder.
     ///
     /// # Errors
     ///

@@ -15,6 +15,8 @@ mod list;
 #[cfg(any(feature = "password-hashing", feature = "token-authentication"))]
 mod login;
 mod opening;
+mod proof;
+mod references;
 mod sessions;
 mod shared;
 
@@ -32,6 +34,8 @@ use bonsaidb_core::schema::{Schema, SchemaName, Schematic};
 use bonsaidb_store::Store;
 pub(crate) use connection::expect_schema;
 pub use id::StorageId;
+pub use proof::Proof;
+pub use references::{delete_with_references, delete_with_references_async};
 
 use crate::backup::{Turn, resolved};
 use crate::config::{BackupProgress, ProgressReporter, StorageConfiguration};
@@ -280,6 +284,20 @@ impl Storage {
 
     pub(crate) fn relays(&self) -> &Relays {
         &self.shared.relays
+    }
+
+    /// The key that a node of a cluster encrypts its private key with, if there is a vault.
+    ///
+    /// # Errors
+    ///
+    /// The first call cannot store it.
+    #[doc(hidden)]
+    pub fn node_secret(&self) -> Result<Option<[u8; 32]>, Error> {
+        #[cfg(feature = "encryption")]
+        if let Some(vault) = &self.shared.vault {
+            return Ok(vault.node_secret(self.is_read_only())?);
+        }
+        Ok(None)
     }
 
     /// What the files of the databases are written by.

@@ -1,7 +1,8 @@
 //! The sessions of a running storage: whom handles act for, and what they may do.
 //!
 //! A session ends when the last handle that acts for it is dropped. What it may do follows the changes of its user, its
-//! groups and its roles: every check looks whether the administration database has changed since the last one.
+//! groups and its roles: every check looks whether the administration database has changed since the last one. It
+//! may do nothing once its token is deleted, or another session has changed its password.
 
 use std::collections::HashMap;
 use std::io;
@@ -15,6 +16,7 @@ use bonsaidb_core::connection::{Session, SessionAuthentication, SessionId};
 use bonsaidb_core::operations::{Needs, PubSubAction};
 use bonsaidb_core::permissions::Permissions;
 
+use super::Proof;
 use super::grants::{Grants, grants_of};
 use super::shared::Shared;
 use crate::Error;
@@ -36,6 +38,7 @@ type Live = HashMap<SessionId, Weak<Kept>>;
 struct Kept {
     id: SessionId,
     authentication: SessionAuthentication,
+    proof: Arc<Mutex<Proof>>,
     sessions: Arc<Mutex<Live>>,
     /// Whether the challenge of the session was answered, right or wrong.
     #[cfg(feature = "token-authentication")]
@@ -53,7 +56,6 @@ impl Drop for Kept {
 pub(super) struct SessionHandle {
     acting: Arc<Acting>,
     /// Keeps the session under its id, if it has one.
-    #[allow(dead_code)] // without tokens, it is only kept
     kept: Option<Arc<Kept>>,
     /// The subscribers that were made by this handle.
     subscribers: Mutex<Vec<Arc<Listener>>>,
@@ -95,6 +97,7 @@ struct Version {
 
 struct Source {
     storage: Weak<Shared>,
+    proof: Arc<Mutex<Proof>>,
     /// What is allowed beside that which the identity is granted.
     besides: Permissions,
     /// The number of commits of the administration database when the grants were last looked at.
@@ -111,6 +114,7 @@ impl Sessions {
         &self,
         storage: &Arc<Shared>,
         authentication: SessionAuthentication,
+        proof: Proof,
     ) -> Result<SessionHandle, Error> {
         let mut live = lock(&self.live);
         let id = loop {
@@ -123,6 +127,7 @@ impl Sessions {
         let kept = Arc::new(Kept {
             id,
             authentication,
+            proof: Arc::new(Mutex::new(proof)),
             sessions: Arc::clone(&self.live),
             #[cfg(feature = "token-authentication")]
             is_answered: AtomicBool::new(false),
@@ -184,7 +189,8 @@ impl SessionHandle {
         permissions: &Permissions,
     ) -> Result<Self, Error> {
         let looked_at = storage.admin_commits();
-        let grants = grants_of(storage, &kept.authentication)?;
+        let proof = *lock(&kept.proof);
+        let grants = grants_of(storage, &kept.authentication, proof)?;
         let besides = if matches!(kept.authentication, SessionAuthentication::Identity(_)) {
             &storage.authenticated_permissions
         } else {
@@ -198,6 +204,7 @@ impl SessionHandle {
         };
         let source = Source {
             storage: Arc::downgrade(storage),
+            proof: Arc::clone(&kept.proof),
             besides,
             looked_at: AtomicU64::new(looked_at),
             grants: Mutex::new(grants),
@@ -215,6 +222,18 @@ impl SessionHandle {
 
     pub fn session(&self) -> &Session {
         self.acting.session()
+    }
+
+    pub fn proof(&self) -> Proof {
+        let kept = self.kept.as_ref();
+        kept.map(|kept| *lock(&kept.proof)).unwrap_or_default()
+    }
+
+    #[cfg(feature = "password-hashing")]
+    pub fn set_proof(&self, proof: Proof) {
+        if let Some(kept) = &self.kept {
+            *lock(&kept.proof) = proof;
+        }
     }
 
     /// Returns whether the challenge of the session may be answered now, which is so once.
@@ -272,7 +291,8 @@ impl Acting {
         let commits = storage.admin_commits();
         if source.looked_at.load(Ordering::Acquire) != commits {
             let mut known = lock(&source.grants);
-            let Ok(grants) = grants_of(&storage, &self.first.session.authentication) else {
+            let proof = *lock(&source.proof);
+            let Ok(grants) = grants_of(&storage, &self.first.session.authentication, proof) else {
                 return &source.nothing;
             };
             if grants != *known {

@@ -4,7 +4,7 @@ use std::fs;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-use bonsaidb_store::{DiskFolder, Folder};
+use bonsaidb_store::{DiskFolder, Folder, write_secret};
 
 use super::{Error, KeyPair, VaultKeyStorage};
 use crate::StorageId;
@@ -27,7 +27,7 @@ pub enum LocalVaultKeyStorageError {
     #[error("{0}")]
     Serialization(Error),
     /// The file does not hold a vault key.
-    #[error("the file does not hold a vault key: put it back from a backup")]
+    #[error("the file does not hold a vault key: restore it from a copy of the file")]
     InvalidFile,
 }
 
@@ -55,17 +55,6 @@ fn named<T>(path: &Path, result: io::Result<T>) -> Result<T, LocalVaultKeyStorag
     })
 }
 
-/// Writes a file that no other user can read.
-fn write_secret(path: &Path, bytes: &[u8]) -> io::Result<()> {
-    let mut options = fs::OpenOptions::new();
-    options.write(true).create(true).truncate(true);
-    #[cfg(unix)]
-    std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
-    let mut file = options.open(path)?;
-    file.write_all(bytes)?;
-    file.sync_all()
-}
-
 impl VaultKeyStorage for LocalVaultKeyStorage {
     type Error = LocalVaultKeyStorageError;
 
@@ -73,13 +62,8 @@ impl VaultKeyStorage for LocalVaultKeyStorage {
         let bytes = key
             .to_bytes()
             .map_err(LocalVaultKeyStorageError::Serialization)?;
-        let name = storage_id.to_string();
-        let new = format!("{name}.new");
-        let path = self.folder.join(&new);
-        named(&path, write_secret(&path, &bytes))?;
-        let folder = DiskFolder::new(&self.folder);
-        let renamed = folder.rename(&new, &name).and_then(|()| folder.sync(""));
-        named(&self.folder.join(name), renamed)
+        let path = self.folder.join(storage_id.to_string());
+        named(&path, write_secret(&path, |file| file.write_all(&bytes)))
     }
 
     fn vault_key_for(&self, storage_id: StorageId) -> Result<Option<KeyPair>, Self::Error> {

@@ -20,6 +20,8 @@ const FORMAT: u32 = 1;
 /// What the encrypted keys are bound to.
 const PURPOSE: &[u8] = b"BonsaiDb master keys";
 const KEY_BYTES: usize = 32;
+/// The number of the key that encrypts the private key of a cluster node. It is no master key, and stays when those change.
+const NODE: u32 = 0;
 const FILE_BYTES_MAX: u64 = 1 << 20;
 
 /// The master keys of a storage, by numbers. The last one is used for what is new.
@@ -72,7 +74,7 @@ fn failed(path: &Path, error: &io::Error) -> Error {
 fn damaged(path: &Path) -> Error {
     let path = path.display();
     Error::Initializing(format!(
-        "{path} is damaged, or of a later version: put it back from a backup"
+        "{path} is damaged, or of a later version: restore it from a copy of the file, or restore a backup into a new folder"
     ))
 }
 
@@ -107,36 +109,53 @@ impl Encrypted {
 }
 
 impl Keyring {
-    /// Starts with one key.
+    /// Starts with one master key, and the secret of a node, so that every copy of the file has that.
     pub fn new() -> Result<Self, Error> {
         let mut ring = Self(BTreeMap::new());
+        ring.add_node_secret()?;
         ring.add()?;
         Ok(ring)
     }
 
     /// Adds a key after the last.
     pub fn add(&mut self) -> Result<(), Error> {
+        let last = self.0.last_key_value().map_or(NODE, |(number, _)| *number);
+        self.generate(last + 1)
+    }
+
+    pub fn add_node_secret(&mut self) -> Result<(), Error> {
+        self.generate(NODE)
+    }
+
+    pub fn node_secret(&self) -> Option<[u8; KEY_BYTES]> {
+        self.0.get(&NODE).map(|key| **key)
+    }
+
+    fn generate(&mut self, number: u32) -> Result<(), Error> {
         let mut key = Zeroizing::new([0; KEY_BYTES]);
         getrandom::fill(&mut *key).map_err(|error| Error::Initializing(error.to_string()))?;
-        let last = self.0.last_key_value().map_or(0, |(number, _)| *number);
-        self.0.insert(last + 1, key);
+        self.0.insert(number, key);
         Ok(())
     }
 
-    /// The numbers of all keys but the last.
+    /// The numbers of all master keys but the last.
     pub fn former(&self) -> impl Iterator<Item = u32> {
-        self.0.keys().rev().skip(1).copied()
+        self.0
+            .range(NODE + 1..)
+            .rev()
+            .skip(1)
+            .map(|(number, _)| *number)
     }
 
     pub fn keep_last(&mut self) {
-        if let Some((number, key)) = self.0.pop_last() {
-            self.0 = BTreeMap::from([(number, key)]);
-        }
+        let last = self.0.pop_last();
+        self.0.retain(|number, _| *number == NODE);
+        self.0.extend(last);
     }
 
     /// Has a storage engine use the keys.
     pub fn give_to(&self, keys: &MasterKeys) {
-        for (number, key) in &self.0 {
+        for (number, key) in self.0.range(NODE + 1..) {
             keys.add(*number, key);
         }
     }

@@ -77,7 +77,7 @@ pub enum Error {
 impl Error {
     fn missing_master_keys(files: &dyn Folder, encrypted: &Path) -> Self {
         Self::Initializing(format!(
-            "{} is missing, which has the keys for {}: put it back from a backup",
+            "{} is missing, which has the keys for {}: restore it from a copy of the file, or restore a backup into a new folder",
             files.locate(master_keys::NAME).display(),
             encrypted.display()
         ))
@@ -155,6 +155,19 @@ impl Vault {
 
     pub fn keys(&self) -> MasterKeys {
         self.keys.clone()
+    }
+
+    /// The key that encrypts the private key of a cluster node. The first call that may write makes it.
+    pub fn node_secret(&self, read_only: bool) -> Result<Option<[u8; 32]>, Error> {
+        let mut held = lock(&self.ring);
+        let (ring, readers) = &mut *held;
+        if ring.node_secret().is_none() && !read_only {
+            let mut longer = ring.clone();
+            longer.add_node_secret()?;
+            longer.write(&*self.files, readers)?;
+            *ring = longer;
+        }
+        Ok(ring.node_secret())
     }
 
     /// Puts another vault key into its storage.

@@ -15,7 +15,7 @@ use bonsaidb_core::schema::{Collection, SerializedCollection, View};
 use bonsaidb_local::{Database, DatabaseNonBlocking};
 use bonsaidb_testkit::disk::Random;
 
-use crate::items::{Item, Joined, Min, Sum, filled, in_memory, refused};
+use super::items::{Item, Joined, Min, Sum, filled, in_memory, refused};
 
 const IDS: u64 = 80;
 const NOW: AccessPolicy = AccessPolicy::UpdateBefore;

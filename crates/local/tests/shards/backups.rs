@@ -6,7 +6,7 @@ use bonsaidb_core::connection::StorageConnection;
 use bonsaidb_core::keyvalue::KeyValue;
 use bonsaidb_local::{BackupSeries, RestoreOptions};
 
-use crate::items::{Item, expect_filled, filled, in_memory, refused};
+use super::items::{Item, expect_filled, filled, in_memory, refused};
 
 #[test]
 fn a_backup_is_restored_with_its_shards_or_into_any_other_number() {

@@ -78,16 +78,10 @@ impl<'a> Versions<'a> {
         let ident = &input.ident;
         let (generics, arguments_of_type, bounds) = input.generics.split_for_impl();
         let versioned = quote!(#core::schema::versions::Versioned);
-        let (format, value) = match format {
-            None => (
-                parse_quote!(#core::transmog_pot::Pot),
-                quote!(#versioned::pot()),
-            ),
-            Some(format) => (
-                format.clone(),
-                quote!(#versioned::new(<#format as ::core::default::Default>::default())),
-            ),
-        };
+        let format = format.map_or_else(
+            || parse_quote!(#core::schema::versions::DefaultFormat),
+            TypePath::clone,
+        );
         let natural_id = natural_id.map(|id| id.function(input, core));
         let conversions = self.conversions(input, core, &format);
         quote! {
@@ -97,7 +91,7 @@ impl<'a> Versions<'a> {
                 type Format = #versioned<#format>;
 
                 fn format() -> #versioned<#format> {
-                    #value
+                    #versioned::new(<#format as ::core::default::Default>::default())
                 }
 
                 #natural_id

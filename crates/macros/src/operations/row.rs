@@ -10,6 +10,8 @@ use syn::{
     Result, ReturnType, TraitItemFn, Type, TypeImplTrait, TypeParamBound, TypeTraitObject,
 };
 
+use crate::case::camel_case;
+
 pub fn row(method: &TraitItemFn, needs: &Attribute) -> Result<TokenStream> {
     let name = &method.sig.ident;
     let named = named(&method.sig.generics)?;
@@ -233,14 +235,4 @@ fn output(name: &Ident, output: &ReturnType) -> Result<Type> {
         ));
     }
     Ok(answer.clone())
-}
-
-fn camel_case(name: &str) -> String {
-    name.split('_')
-        .flat_map(|word| {
-            let mut letters = word.chars();
-            let first = letters.next().map(|first| first.to_ascii_uppercase());
-            first.into_iter().chain(letters)
-        })
-        .collect()
 }

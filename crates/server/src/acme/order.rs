@@ -1,5 +1,6 @@
 //! An order: from the account at an authority to the certificate.
 
+use bonsaidb_core::boxed;
 use bonsaidb_core::connection::AsyncConnection;
 use bonsaidb_core::schema::{Collection, SerializedCollection};
 use bonsaidb_local::AsyncDatabase;
@@ -30,6 +31,7 @@ pub(crate) struct AcmeAccount {
 }
 
 /// Orders a certificate for the host `name`, and answers what the authority asks by `challenge`.
+#[boxed]
 pub(super) async fn certificate(
     name: &str,
     configuration: &AcmeConfiguration,

@@ -19,11 +19,14 @@ pub enum Log {
 }
 
 impl Log {
-    /// Begins the log, unless the program has one of its own.
+    /// Begins the log, unless the program has one of its own. The environment variable `RUST_LOG` sets the levels.
     pub fn begin(self) {
-        // What nodes of a cluster find out about each other is said by this crate.
-        let targets = Targets::new().with_default(LevelFilter::INFO);
-        let targets = targets.with_target("openraft", LevelFilter::OFF);
+        let wanted = wanted_levels();
+        let targets = Targets::new()
+            .with_default(wanted.default_level().unwrap_or(LevelFilter::INFO))
+            // What nodes of a cluster find out about each other is said by this crate.
+            .with_target("openraft", LevelFilter::OFF)
+            .with_targets(wanted);
         let log = fmt::layer().with_writer(io::stderr);
         let all = tracing_subscriber::registry();
         let _ = match self {
@@ -37,4 +40,16 @@ impl Log {
             }
         };
     }
+}
+
+/// Reads `RUST_LOG`, such as `warn,bonsaidb_server=debug`.
+fn wanted_levels() -> Targets {
+    let text = std::env::var("RUST_LOG").unwrap_or_default();
+    if text.is_empty() {
+        return Targets::new();
+    }
+    text.parse::<Targets>().unwrap_or_else(|error| {
+        eprintln!("RUST_LOG is ignored: {error}");
+        Targets::new()
+    })
 }

@@ -29,7 +29,7 @@ pub(super) const PORT: u16 = 5645;
 /// Serves clients until the process is told to end.
 #[derive(Args, Debug)]
 pub struct Serve<B: Backend = NoBackend> {
-    /// The domain of this machine, such as db.example.com. Then there is HTTPS on port 443, with a certificate by ACME, and port 80 leads there
+    /// The domain of this machine, such as db.example.com. Then there is HTTPS on port 443, with a certificate by ACME, and port 80 redirects to it
     #[cfg(feature = "acme")]
     pub domain: Option<String>,
     /// Where to listen by QUIC; port 5645 of every address unless set
@@ -38,19 +38,19 @@ pub struct Serve<B: Backend = NoBackend> {
     /// Whether other processes may listen there as well [default: false]
     #[arg(long, value_name = "BOOL")]
     pub reuse_address: Option<bool>,
-    /// Where to listen by HTTP, for WebSockets; port 5645 of this machine alone unless set. With a domain, port 80, which leads to HTTPS
+    /// Where to listen by HTTP, for the JSON API, the console and WebSockets; port 5645 of this machine alone unless set. With a domain, port 80, which redirects to HTTPS
     #[arg(long = "http", env = "BONSAIDB_HTTP", value_name = "HOST:PORT", value_parser = parse_address)]
     pub http_port: Option<SocketAddr>,
-    /// Where to listen by HTTPS, for WebSockets; with a domain, port 443 unless set
+    /// Where to listen by HTTPS, for the JSON API, the console and WebSockets; with a domain, port 443 unless set
     #[arg(long = "https", env = "BONSAIDB_HTTPS", value_name = "HOST:PORT", value_parser = parse_address)]
     pub https_port: Option<SocketAddr>,
     /// The console for people, at /admin/: `on`, `off`, or an address of its own; `on` unless there is a domain
     #[arg(long, env = "BONSAIDB_CONSOLE", value_name = "on|off|HOST:PORT")]
     pub console: Option<Console>,
-    /// Another address for /metrics, /livez and /readyz, where everyone may ask
+    /// Another address for /metrics, /livez and /readyz, without authentication
     #[arg(long, env = "BONSAIDB_METRICS", value_name = "HOST:PORT", value_parser = parse_address)]
     pub metrics: Option<SocketAddr>,
-    /// What the log is written as
+    /// Log format
     #[arg(
         long,
         env = "BONSAIDB_LOG",
@@ -58,7 +58,7 @@ pub struct Serve<B: Backend = NoBackend> {
         default_value = "text"
     )]
     pub log: Log,
-    /// All requests by HTTP come by a proxy of mine, which speaks HTTPS with clients
+    /// Run behind a reverse proxy that terminates TLS
     #[arg(long, env = "BONSAIDB_BEHIND_PROXY")]
     pub behind_proxy: bool,
     /// Pages of this site may use the API, such as `https://notes.example.org`
@@ -70,6 +70,10 @@ pub struct Serve<B: Backend = NoBackend> {
         value_parser = parse_origin
     )]
     pub allow_origin: Vec<String>,
+    /// Allow `cluster init` and `cluster add` although the vault key is kept elsewhere. The owner of the folder can then copy all data
+    #[cfg(all(feature = "cluster", unix))]
+    #[arg(long, env = "BONSAIDB_ALLOW_INVITATIONS")]
+    pub allow_invitations: bool,
     /// Which backups are made meanwhile.
     #[command(flatten)]
     pub backups: Backups,
@@ -129,6 +133,10 @@ impl<B: Backend> Serve<B> {
         tracing::info!(address = %quic.address, "serving by QUIC");
         allow_many_connections();
         listen_to_commands(server);
+        #[cfg(all(feature = "cluster", unix))]
+        if self.allow_invitations {
+            server.shared.cluster.allow_invitations();
+        }
         #[cfg(feature = "cluster")]
         server.shared.cluster.listen(&server.shared.storage);
         let http = self.http(server);
@@ -221,7 +229,7 @@ impl<B: Backend> Serve<B> {
         if let (Some(domain), Some(https)) = (self.domain(), self.https()) {
             let every = || (Ipv6Addr::UNSPECIFIED, 80).into();
             let address = self.http_port.unwrap_or_else(every);
-            tracing::info!(%address, "leading from HTTP to HTTPS");
+            tracing::info!(%address, "redirecting from HTTP to HTTPS");
             let redirect = Redirect::new(domain, https.port());
             let listened = server.listen_for_tcp_on(address, redirect).await;
             return listened.map_err(|error| named(error, &address.to_string()));

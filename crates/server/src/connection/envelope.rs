@@ -9,6 +9,7 @@ use bonsaidb_wire::cluster::{Envelope, is_recorded, is_repeatable_on_any_node};
 use bonsaidb_wire::{Request, decode};
 
 use super::Connection;
+use super::requests::check_length;
 use crate::Backend;
 
 /// A request, out of its envelope if it had one.
@@ -23,6 +24,7 @@ impl<B: Backend> Connection<B> {
     pub(super) fn open<'a>(&self, body: &'a [u8]) -> Result<Opened<'a>, Error> {
         let shared = &self.server.shared;
         let (mut request, mut call) = (decode::<Request<'_>>(body)?, Call::default());
+        check_length(request.database.unwrap_or_default())?;
         let envelope = (request.tag == Envelope::TAG)
             .then(|| decode::<Envelope<'_>>(request.arguments))
             .transpose()?;

@@ -12,8 +12,9 @@ use std::collections::{HashMap, VecDeque};
 use std::future::Future;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::task::{Context, Waker};
+use std::time::Duration;
 
 use bonsaidb_local::Subscriber;
 use bonsaidb_wire::handles::Secret;
@@ -28,6 +29,8 @@ use crate::{Backend, ConnectedClient, CustomServer, Transport};
 /// Codes of a goodbye.
 const GOING_DOWN: u16 = 0;
 const NOT_WANTED: u16 = 1;
+/// How long a client that is not wanted has to read why.
+const REFUSED: Duration = Duration::from_secs(5);
 
 /// What the task that carries a connection shares with the requests of its client.
 struct Connection<B: Backend> {
@@ -109,7 +112,7 @@ impl<B: Backend> CustomServer<B> {
 
 impl<B: Backend> Connection<B> {
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        crate::sync::lock(&self.state)
     }
 
     async fn carry<S: AsyncRead + AsyncWrite>(self: &Arc<Self>, stream: S) -> String {
@@ -198,7 +201,12 @@ impl<B: Backend> Connection<B> {
         let mut state = self.lock();
         let task = tokio::spawn(async move {
             work.await;
-            connection.lock().running.remove(&id);
+            let mut state = connection.lock();
+            // The id may have another task by now.
+            let running = state.running.get(&id);
+            if running.is_some_and(|task| task.id() == tokio::task::id()) {
+                state.running.remove(&id);
+            }
         });
         state.running.insert(id, task.abort_handle());
     }
@@ -206,9 +214,10 @@ impl<B: Backend> Connection<B> {
     /// Asks whether the client is wanted, and then takes its requests.
     async fn accept(self: &Arc<Self>) {
         if let Err(refusal) = self.server.admit(&self.client).await {
-            return self
-                .driver
+            self.driver
                 .with(|connection| connection.bye(NOT_WANTED, &refusal));
+            tokio::time::sleep(REFUSED).await;
+            return self.unwanted.notify_one();
         }
         self.begin_waiting();
     }
@@ -245,8 +254,11 @@ impl<B: Backend> Connection<B> {
         let Ok(room) = Arc::clone(place).acquire_many_owned(kibibytes).await else {
             return;
         };
-        self.lock().long.insert(id, room);
-        self.driver.with(|connection| connection.admit(id));
+        // Under the lock, so that a cancellation finds the room.
+        let mut state = self.lock();
+        if self.driver.with(|connection| connection.admit(id, length)) {
+            state.long.insert(id, room);
+        }
     }
 
     /// Ends what the client has left, and tells the backend.
@@ -254,6 +266,7 @@ impl<B: Backend> Connection<B> {
         let shared = &self.server.shared;
         let (running, subscribers, secrets) = {
             let mut state = self.lock();
+            state.long.clear();
             let running = std::mem::take(&mut state.running);
             let subscribers = std::mem::take(&mut state.subscribers);
             (running, subscribers, std::mem::take(&mut state.secrets))

@@ -3,9 +3,10 @@
 use std::sync::Arc;
 
 use bonsaidb_core::Error;
+use bonsaidb_core::connection::{HasSession, Session};
 use bonsaidb_core::pubsub::Receiver;
-use bonsaidb_wire::handles::Delivery;
-use bonsaidb_wire::{Fault, Unsent, encode};
+use bonsaidb_wire::handles::{Authenticate, Delivery};
+use bonsaidb_wire::{Fault, Operation, Unsent, encode};
 use tokio::sync::mpsc;
 
 use super::Connection;
@@ -57,9 +58,13 @@ impl<B: Backend> Connection<B> {
     async fn reply(self: &Arc<Self>, id: u32, body: Vec<u8>) -> Result<Reply, Fault> {
         let told = |error: Error| Fault::from(&error);
         let opened = self.open(&body).map_err(told)?;
-        let Some(write) = opened.request.write.filter(|_| opened.call.token.is_none()) else {
+        // A login is for its connection alone, and does not wait for its turn when that has ended.
+        let is_remembered = opened.call.token.is_none() && opened.request.tag != Authenticate::TAG;
+        let Some(write) = opened.request.write.filter(|_| is_remembered) else {
             return self.carry_out(id, &opened).await;
         };
+        let storage = self.storage_for(opened.request.session);
+        let is_logged_in = storage.session().and_then(Session::identity).is_some();
         // It goes on although the client is gone, which may ask for the outcome over another connection.
         let connection = Arc::clone(self);
         let work = async move {
@@ -71,7 +76,8 @@ impl<B: Backend> Connection<B> {
         };
         let client = self.identity.get().copied().unwrap_or_default();
         let outcomes = &self.server.shared.outcomes;
-        outcomes.once(client, write, work).await.map(Reply::Whole)
+        let outcome = outcomes.once(client, is_logged_in, write, work).await;
+        outcome.map(Reply::Whole)
     }
 
     /// Sends an answer. If it `is_kept`, messages follow.

@@ -3,6 +3,7 @@
 //! Every request runs through a handle of its session, so the guard of the storage is the only check. The numbers of
 //! sessions and subscribers mean something on their own connection alone.
 
+use std::iter::once;
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 
@@ -19,6 +20,7 @@ use bonsaidb_wire::handles::{
 };
 use bonsaidb_wire::tables::{self, database, key_value, low_level, pubsub, storage, subscriber};
 use bonsaidb_wire::{Fault, Operation, Request, decode, encode};
+use tokio::task::spawn_blocking;
 
 use super::envelope::Opened;
 use super::replies::{Messages, Reply};
@@ -27,6 +29,9 @@ use crate::Backend;
 use crate::api::Format;
 use crate::certificates::HOSTED;
 use crate::metrics::{SlowRequest, Way};
+
+/// How long the name of a database may be, as that of its folder.
+const NAME_BYTES_MAX: usize = 255;
 
 /// Whether an operation keeps no thread for itself: it is short, is done by the committers, waits for something, or takes
 /// its turn for each page of its result.
@@ -216,27 +221,16 @@ impl<B: Backend> Connection<B> {
             }
             Authenticate::TAG => {
                 let Authenticate { authentication } = decode(arguments)?;
-                let storage = storage.authenticate(authentication).await;
+                let (turns, address) = (&self.server.shared.login_turns, self.client.address());
+                let login = turns.authenticate(Some(address.ip()), storage, authentication);
+                let storage = login.await;
                 self.server.shared.metrics.count_login((&storage).into());
                 let storage = storage?;
                 self.begin_session(storage, None).await
             }
             ResumeSession::TAG => {
                 let ResumeSession { secret } = decode(arguments)?;
-                let shared = &self.server.shared;
-                if let Some(node) = shared.node_id() {
-                    shared.resuming.fetch(node, &secret).await?;
-                }
-                let identity = shared.resuming.resume(&secret, self.number);
-                let identity = identity.ok_or(Error::InvalidCredentials)?;
-                let resumed = shared.storage.assume_identity(identity).await;
-                let resumed = resumed.map_err(|error| {
-                    if error.is_unavailable() {
-                        error
-                    } else {
-                        Error::InvalidCredentials
-                    }
-                })?;
+                let resumed = self.resume(&secret).await?;
                 self.begin_session(resumed, Some(secret)).await
             }
             EndSession::TAG => {
@@ -260,6 +254,27 @@ impl<B: Backend> Connection<B> {
         encode(&new).map(Reply::Whole)
     }
 
+    /// Returns what acts for the session of a secret, unless its token or its password does not count any more.
+    async fn resume(&self, secret: &Secret) -> Result<AsyncStorage, Error> {
+        let shared = &self.server.shared;
+        if let Some(node) = shared.node_id() {
+            shared.resuming.fetch(node, secret).await?;
+        }
+        let kept = shared.resuming.resume(secret, self.number);
+        let (identity, proof) = kept.ok_or(Error::InvalidCredentials)?;
+        let storage = shared.storage.to_blocking();
+        let resumed = spawn_blocking(move || storage.resume_session(&identity, proof)).await;
+        match resumed.map_err(|error| Error::other("server", error))? {
+            Ok(storage) => Ok(storage.into_async()),
+            Err(error) if error.is_unavailable() => Err(error),
+            Err(_) => {
+                // No connection has it, so none would tell of its end.
+                shared.resuming.disconnected(self.number, once(*secret));
+                Err(Error::InvalidCredentials)
+            }
+        }
+    }
+
     /// Gives requests a session that acts as `storage` does. One that goes on has its secret already.
     async fn begin_session(
         &self,
@@ -271,9 +286,10 @@ impl<B: Backend> Connection<B> {
             secret
         } else {
             let shared = &self.server.shared;
+            let proof = storage.as_blocking().proof();
             shared
                 .resuming
-                .keep(shared.node_id(), self.number, &session)
+                .keep(shared.node_id(), self.number, &session, proof)
                 .await?
         };
         let mut state = self.lock();
@@ -360,10 +376,31 @@ async fn serve_database(
 fn check_name(name: &str) -> Result<(), Error> {
     match name {
         HOSTED => Err(Error::DatabaseNotFound(name.to_owned())),
-        _ => Ok(()),
+        _ => check_length(name),
     }
+}
+
+/// Keeps a name that no database can have out of errors and logs, except for its beginning.
+pub(super) fn check_length(name: &str) -> Result<(), Error> {
+    if name.len() <= NAME_BYTES_MAX {
+        return Ok(());
+    }
+    let beginning = name.chars().take(32).chain("...".chars());
+    Err(Error::DatabaseNotFound(beginning.collect()))
 }
 
 fn unknown() -> Error {
     Error::other("server", "this server does not know the operation")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_name_that_is_too_long_is_refused_and_not_repeated() {
+        assert!(check_name(&"x".repeat(NAME_BYTES_MAX)).is_ok());
+        let refused = check_name(&"x".repeat(NAME_BYTES_MAX + 1)).unwrap_err();
+        assert!(refused.to_string().len() < NAME_BYTES_MAX);
+    }
 }

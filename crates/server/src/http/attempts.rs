@@ -1,9 +1,12 @@
 //! Addresses that guess passwords wait longer and longer. Users have the same for themselves, in the storage.
 
 use std::collections::HashMap;
-use std::net::{IpAddr, Ipv6Addr};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::net::IpAddr;
+use std::sync::{Mutex, MutexGuard};
 use std::time::{Duration, Instant};
+
+use crate::login_turns::network;
+use crate::sync::lock;
 
 /// How many failures cost nothing.
 const FREE: u32 = 10;
@@ -18,7 +21,7 @@ pub(crate) struct Attempts(Mutex<HashMap<IpAddr, (u32, Instant)>>);
 
 impl Attempts {
     fn lock(&self) -> MutexGuard<'_, HashMap<IpAddr, (u32, Instant)>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.0)
     }
 
     /// Returns how long an address has to wait until it may try again.
@@ -43,17 +46,6 @@ impl Attempts {
             }
             (*failures, *last) = (failures.saturating_add(1), now);
         }
-    }
-}
-
-/// A client has many addresses of version 6, which share their first half.
-fn network(address: IpAddr) -> IpAddr {
-    match address.to_canonical() {
-        IpAddr::V6(address) => {
-            let first = u128::from(address) >> 64 << 64;
-            Ipv6Addr::from(first).into()
-        }
-        address @ IpAddr::V4(_) => address,
     }
 }
 

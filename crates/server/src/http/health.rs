@@ -23,7 +23,7 @@ pub(super) async fn ready<B: Backend>(server: &CustomServer<B>) -> Response<Http
         .shared
         .cluster
         .node()
-        .map(|node| (node.last_status().leader, node.has_failed_database()))
+        .map(|node| (node.leader(), node.has_failed_database()))
     {
         None => (lines, is_ready),
         Some((_, true)) => (

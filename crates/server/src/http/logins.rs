@@ -6,7 +6,9 @@ use std::time::Instant;
 
 use async_trait::async_trait;
 use bonsaidb_core::Error;
-use bonsaidb_core::connection::{AsyncStorageConnection, HasSession, Identity, SensitiveString};
+use bonsaidb_core::connection::{
+    AsyncStorageConnection, Authentication, HasSession, Identity, SensitiveString,
+};
 use bonsaidb_gateway::{LoggedIn, Logins, Problem};
 use bonsaidb_local::AsyncStorage;
 use hyper::header::{self, HeaderMap};
@@ -95,7 +97,12 @@ impl<'a, B: Backend> Asking<'a, B> {
             let detail = format!("too many logins have failed from here: wait {seconds} seconds");
             return Err(Problem::new(429, "too-many-failures", detail));
         }
-        let begun = web.begin(stranger, username, password).await;
+        let password = Authentication::password(username, password)?;
+        let turns = &http.server.shared.login_turns;
+        let begun = match turns.authenticate(self.address, stranger, password).await {
+            Ok(storage) => web.begin(storage).await,
+            Err(error) => Err(error),
+        };
         http.server.shared.metrics.count_login((&begun).into());
         let (token, known) = begun.map_err(|error| match error {
             Error::InvalidCredentials => {
@@ -140,7 +147,7 @@ fn refused(detail: &str) -> Problem {
 
 impl<B: Backend> Http<B> {
     /// The address of a client: that of the connection, or what a proxy says last.
-    fn address(&self, visitor: &Visitor<B>, headers: &HeaderMap) -> Option<IpAddr> {
+    pub(super) fn address(&self, visitor: &Visitor<B>, headers: &HeaderMap) -> Option<IpAddr> {
         if self.settings.is_behind_proxy {
             let forwarded = headers.get_all("x-forwarded-for").into_iter().next_back()?;
             return forwarded

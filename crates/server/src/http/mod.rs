@@ -20,6 +20,7 @@ mod visitor;
 use std::convert::Infallible;
 use std::fmt::{self, Debug};
 use std::future::{Future, ready};
+use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -33,6 +34,7 @@ use tower_service::Service;
 
 pub use self::body::HttpBody;
 use self::body::Incoming;
+use self::origin::Site;
 pub(crate) use self::sessions::WebSessions;
 use self::settings::Settings;
 #[cfg(feature = "cli")]
@@ -88,8 +90,7 @@ impl<B: Backend> Http<B> {
             _ => {}
         }
         if asks_for_websocket(&request) {
-            // What it may do is up to the logins within.
-            return self.server.upgrade_websocket(visitor.address, request);
+            return self.answer_upgrade(visitor, request);
         }
         let host = match self.check_host(visitor, &request) {
             Ok(host) => host,
@@ -116,6 +117,35 @@ impl<B: Backend> Http<B> {
             headers.insert(header::STRICT_TRANSPORT_SECURITY, year);
         }
         response
+    }
+
+    /// Gives a WebSocket to programs and to pages that may ask. What it may do is up to the logins within.
+    fn answer_upgrade<Body: Incoming>(
+        &self,
+        visitor: &Visitor<B>,
+        request: Request<Body>,
+    ) -> Response<HttpBody> {
+        let headers = request.headers();
+        // Browsers let any page connect, and say which one it is.
+        if headers.contains_key(header::ORIGIN) {
+            let host = self.check_host(visitor, &request).ok();
+            let name = host.as_deref().unwrap_or_default();
+            let is_allowed = match Site::of(headers, name, &self.settings.origins) {
+                Site::Allowed(_) => true,
+                Site::Own => host.is_some(),
+                Site::Foreign | Site::None => false,
+            };
+            if !is_allowed {
+                let detail = "pages of this origin may not connect: `--allow-origin` lets them";
+                return problem_response(Problem::new(403, "origin-not-allowed", detail));
+            }
+        }
+        // The clients of a proxy do not share their turns for logins.
+        let address = match self.address(visitor, headers) {
+            Some(ip) => SocketAddr::new(ip, visitor.address.port()),
+            None => visitor.address,
+        };
+        self.server.upgrade_websocket(address, request)
     }
 }
 

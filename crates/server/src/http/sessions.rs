@@ -4,14 +4,14 @@
 //! the handle that acts for it is kept in memory.
 
 use std::collections::HashMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 use bonsaidb_core::Error;
 use bonsaidb_core::admin::{AuthenticationToken, Role, User};
 use bonsaidb_core::connection::{
-    AsyncConnection, AsyncStorageConnection, Authentication, HasSession, Identity, IdentityId,
-    IdentityReference, ReadLevel, SensitiveString,
+    AsyncConnection, AsyncStorageConnection, HasSession, Identity, IdentityId, IdentityReference,
+    ReadLevel, SensitiveString,
 };
 use bonsaidb_core::schema::{NamedReference, SerializedCollection};
 use bonsaidb_local::{AsyncDatabase, AsyncStorage};
@@ -19,6 +19,7 @@ use data_encoding::BASE64URL_NOPAD;
 
 use super::attempts::Attempts;
 use crate::resuming::fingerprint;
+use crate::sync::lock;
 use crate::web_session::WebSession;
 
 /// How many sessions are kept in memory; the others are read again.
@@ -79,7 +80,7 @@ impl WebSessions {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.state)
     }
 
     /// Finds the session that a text proves, which is a token of a program or one of a session.
@@ -199,15 +200,11 @@ impl WebSessions {
         }
     }
 
-    /// Begins a session by a password. Returns what proves it.
+    /// Begins a session for the handle that a login by password has given. Returns what proves it.
     pub(super) async fn begin(
         &self,
-        stranger: &AsyncStorage,
-        username: &str,
-        password: SensitiveString,
+        storage: AsyncStorage,
     ) -> Result<(SensitiveString, Known), Error> {
-        let password = Authentication::password(username, password)?;
-        let storage = stranger.authenticate(password).await?;
         let identity = storage.session().and_then(|session| session.identity());
         let Some(Identity::User { id, .. }) = identity else {
             return Err(Error::InvalidCredentials);

@@ -3,9 +3,11 @@
 use std::collections::VecDeque;
 use std::future::Future;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use tokio::task::AbortHandle;
+
+use crate::sync::lock;
 
 /// How many there may be. When one more comes, the oldest goes: most likely it never wanted anything.
 const HALF_OPEN_MAX: usize = 1_024;
@@ -32,7 +34,7 @@ impl HalfOpen {
     ) {
         let progress = Progress::default();
         let begun = tokio::spawn(connection(progress.clone()));
-        let mut half_open = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut half_open = lock(&self.0);
         if half_open.len() >= HALF_OPEN_MAX {
             half_open.retain(|(task, Progress(is_served))| {
                 !task.is_finished() && !is_served.load(Ordering::Relaxed)

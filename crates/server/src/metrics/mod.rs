@@ -28,6 +28,7 @@ use self::labels::Labels;
 use self::slow::SlowRequests;
 pub(crate) use self::slow::{SLOW, SlowRequest};
 use crate::Transport;
+use crate::sync::lock;
 
 /// How requests come.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -235,7 +236,7 @@ impl Metrics {
     }
 
     fn labels(&self) -> MutexGuard<'_, Labels> {
-        self.labels.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.labels)
     }
 
     /// Takes note of a login that was tried with a password or a token.

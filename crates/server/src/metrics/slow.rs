@@ -3,10 +3,11 @@
 //! They say what was done, and to which database and collection: never ids, keys or contents.
 
 use std::collections::VecDeque;
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 use std::time::{Duration, SystemTime};
 
 use super::Way;
+use crate::sync::lock;
 
 /// From when on a request is slow.
 pub(crate) const SLOW: Duration = Duration::from_millis(250);
@@ -41,7 +42,7 @@ impl SlowRequests {
             milliseconds = u64::try_from(request.time.as_millis()).unwrap_or(u64::MAX),
             "a request took long"
         );
-        let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut kept = lock(&self.0);
         if kept.len() == KEPT {
             kept.pop_front();
         }
@@ -50,7 +51,7 @@ impl SlowRequests {
 
     /// Returns those that are kept, the slowest first.
     pub fn slowest(&self) -> Vec<SlowRequest> {
-        let kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let kept = lock(&self.0);
         let mut kept = kept.iter().cloned().collect::<Vec<_>>();
         kept.sort_by_key(|request| std::cmp::Reverse(request.time));
         kept

@@ -1,13 +1,13 @@
 //! The server: a storage that others can reach.
 
+mod certificates;
 mod signals;
 mod storage;
 
 use std::collections::{HashMap, VecDeque};
 use std::fmt::{self, Debug};
 use std::ops::Deref;
-use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Mutex, MutexGuard, Weak};
 use std::time::Duration;
 
 use bonsaidb_core::api::{self, Api};
@@ -20,17 +20,12 @@ use bonsaidb_local::{AsyncStorage, Storage};
 use bonsaidb_wire::Identity;
 use bonsaidb_wire::encode;
 use bonsaidb_wire::handles::ApiMessage;
-use bonsaidb_wire::tls::{CertificateChain, KeyPair, PrivateKey};
-use rustls::server::{ClientHello, ResolvesServerCert};
-use rustls::sign::CertifiedKey;
 use signals::{Signal, Signals};
 use tokio::sync::{Notify, Semaphore};
 
 #[cfg(feature = "acme")]
 use crate::acme::Acme;
 use crate::api::Handlers;
-#[cfg(feature = "pem")]
-use crate::certificates::chain_from_pem;
 use crate::certificates::{Certificates, HOSTED, Hosted};
 #[cfg(feature = "cluster")]
 use crate::cluster::Cluster;
@@ -38,10 +33,12 @@ use crate::cluster::Cluster;
 use crate::http::WebSessions;
 #[cfg(feature = "gateway")]
 use crate::live;
+use crate::login_turns::LoginTurns;
 use crate::metrics::Metrics;
 use crate::outcomes::Outcomes;
 use crate::resuming::Resuming;
 use crate::shutdown::Shutdown;
+use crate::sync::lock;
 use crate::writing::Told;
 use crate::{
     Backend, BackendError, ConnectedClient, Error, NoBackend, ServerConfiguration, ServerDatabase,
@@ -124,6 +121,7 @@ pub(crate) struct Shared<B: Backend> {
     /// What ends the connection of a client when it has another one.
     by_identity: Mutex<HashMap<Identity, Arc<Notify>>>,
     pub resuming: Resuming,
+    pub login_turns: LoginTurns,
     #[cfg(feature = "http")]
     pub web: WebSessions,
     #[cfg(feature = "gateway")]
@@ -144,7 +142,7 @@ pub(crate) struct Shared<B: Backend> {
 
 impl<B: Backend> Shared<B> {
     pub fn clients(&self) -> MutexGuard<'_, HashMap<u64, ConnectedClient<B>>> {
-        self.clients.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.clients)
     }
 
     pub fn send_to_all(&self, message: &[u8]) {
@@ -164,14 +162,12 @@ impl<B: Backend> Shared<B> {
     }
 
     pub fn by_identity(&self) -> MutexGuard<'_, HashMap<Identity, Arc<Notify>>> {
-        let by_identity = self.by_identity.lock();
-        by_identity.unwrap_or_else(PoisonError::into_inner)
+        lock(&self.by_identity)
     }
 
     /// Takes note of a connection without hello. When there are too many, the oldest ends.
     pub fn await_hello(&self, connection: &Arc<Notify>) {
-        let waiting = self.without_hello.lock();
-        let mut waiting = waiting.unwrap_or_else(PoisonError::into_inner);
+        let mut waiting = lock(&self.without_hello);
         if waiting.len() >= WITHOUT_HELLO_MAX
             && let Some(oldest) = waiting.pop_front()
         {
@@ -182,8 +178,7 @@ impl<B: Backend> Shared<B> {
 
     /// Takes note that a connection does not wait for a hello any more.
     pub fn has_hello(&self, connection: &Arc<Notify>) {
-        let waiting = self.without_hello.lock();
-        let mut waiting = waiting.unwrap_or_else(PoisonError::into_inner);
+        let mut waiting = lock(&self.without_hello);
         if let Some(place) = waiting.iter().rposition(|one| Arc::ptr_eq(one, connection)) {
             waiting.remove(place);
         }
@@ -226,7 +221,8 @@ impl<B: Backend> CustomServer<B> {
         let storage = storage.map_err(|error| crate::cluster::advise(folder.as_deref(), error));
         let storage = storage?;
         #[cfg(feature = "cluster")]
-        let cluster = Cluster::open(&storage, configuration.selector).await?;
+        let cluster =
+            Cluster::open(&storage, configuration.selector, keeps_vault_key_elsewhere).await?;
         #[cfg(feature = "cluster")]
         let node = cluster.node().map(crate::cluster::Node::id);
         #[cfg(not(feature = "cluster"))]
@@ -263,6 +259,7 @@ impl<B: Backend> CustomServer<B> {
             by_identity: Mutex::default(),
             without_hello: Mutex::default(),
             resuming,
+            login_turns: LoginTurns::default(),
             #[cfg(feature = "http")]
             web,
             #[cfg(feature = "gateway")]
@@ -307,12 +304,6 @@ impl<B: Backend> CustomServer<B> {
     /// Returns the backend.
     pub fn backend(&self) -> &B {
         &self.shared.backend
-    }
-
-    /// Returns the name of the host that the certificate is for.
-    #[must_use]
-    pub fn primary_domain(&self) -> &str {
-        self.shared.certificates.host()
     }
 
     /// Returns the database of users, roles and databases.
@@ -367,85 +358,6 @@ impl<B: Backend> CustomServer<B> {
         let permissions = self.shared.default_permissions.clone();
         let limited = self.storage.with_effective_permissions(permissions);
         limited.unwrap_or_else(|| self.storage.clone())
-    }
-
-    /// Returns where the certificate is written that
-    /// [`install_self_signed_certificate`](Self::install_self_signed_certificate) makes, for clients on this machine.
-    #[must_use]
-    pub fn pinned_certificate_path(&self) -> PathBuf {
-        self.shared.certificates.pinned_path().to_owned()
-    }
-
-    /// Makes a self-signed certificate. Clients have to know it, since no authority vouches for it.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Core`] if there is one already, unless it is to be `overwrite`n.
-    pub async fn install_self_signed_certificate(&self, overwrite: bool) -> Result<(), Error> {
-        self.shared
-            .certificates
-            .install_self_signed(overwrite)
-            .await
-    }
-
-    /// Installs a certificate and its private key. New connections use it at once.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::TlsSigningError`] if the key does not belong to the certificate.
-    pub async fn install_certificate(
-        &self,
-        certificate_chain: &CertificateChain,
-        private_key: &PrivateKey,
-    ) -> Result<(), Error> {
-        let pair = KeyPair::unchecked_from_parts(certificate_chain.clone(), private_key.clone());
-        self.shared.certificates.install(pair).await
-    }
-
-    /// Installs a certificate and its private key from files in the format PEM. The key may be in DER as well.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Pem`] if they are in another format, [`Error::TlsSigningError`] if they do not belong together.
-    #[cfg(feature = "pem")]
-    pub async fn install_pem_certificate(
-        &self,
-        certificate_chain: &[u8],
-        private_key: &[u8],
-    ) -> Result<(), Error> {
-        use rustls::pki_types::PrivateKeyDer;
-        use rustls::pki_types::pem::PemObject;
-
-        let chain = chain_from_pem(certificate_chain)?;
-        let key = match PrivateKeyDer::from_pem_slice(private_key) {
-            Ok(key) => key.secret_der().to_vec(),
-            Err(error) if private_key.starts_with(b"-----") => {
-                return Err(Error::Pem(error.to_string()));
-            }
-            Err(_) => private_key.to_vec(),
-        };
-        self.install_certificate(&chain, &PrivateKey::unchecked_from_der(key))
-            .await
-    }
-
-    /// Removes the certificate and its private key. New connections by TLS and QUIC fail until there is another one, which a
-    /// server that listens by [`listen_for_secure_tcp_on`](Self::listen_for_secure_tcp_on) orders if it has the feature
-    /// `acme`.
-    ///
-    /// # Errors
-    ///
-    /// Those of the storage.
-    pub async fn remove_certificate(&self) -> Result<(), Error> {
-        self.shared.certificates.remove().await
-    }
-
-    /// Returns the certificate that is used.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Core`] if there is none.
-    pub async fn certificate_chain(&self) -> Result<CertificateChain, Error> {
-        self.shared.certificates.chain().await
     }
 
     /// Returns the clients that are connected.
@@ -527,12 +439,6 @@ impl<B: Backend> Deref for CustomServer<B> {
 impl<B: Backend> HasSession for CustomServer<B> {
     fn session(&self) -> Option<&Session> {
         self.storage.session()
-    }
-}
-
-impl<B: Backend> ResolvesServerCert for CustomServer<B> {
-    fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
-        self.shared.certificates.resolve(hello)
     }
 }
 

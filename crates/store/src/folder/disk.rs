@@ -78,12 +78,7 @@ impl Folder for DiskFolder {
         }
         create_private(&located)?;
         // Each name is durable when the folder it stands in is synced.
-        missing.iter().try_for_each(|folder| {
-            let above = folder
-                .parent()
-                .filter(|above| !above.as_os_str().is_empty());
-            sync_folder(above.unwrap_or(Path::new(".")))
-        })
+        missing.iter().try_for_each(|folder| sync_parent(folder))
     }
 
     fn remove(&self, path: &str) -> io::Result<()> {
@@ -116,6 +111,34 @@ impl Folder for DiskFolder {
         located.extend(path.split('/'));
         located
     }
+}
+
+/// Replaces a file atomically and durably by one that only its owner can read. `write` fills a temporary file with the extension `new`.
+///
+/// # Errors
+///
+/// Those of `write`, and of the file system.
+pub fn write_secret<E: From<io::Error>>(
+    path: &Path,
+    write: impl FnOnce(&mut File) -> Result<(), E>,
+) -> Result<(), E> {
+    let new = path.with_extension("new");
+    // A stale one may have other permissions. If it stays, opening fails.
+    let _ = fs::remove_file(&new);
+    let mut options = OpenOptions::new();
+    options.write(true).create_new(true);
+    #[cfg(unix)]
+    std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
+    let mut file = options.open(&new)?;
+    write(&mut file)?;
+    file.sync_all()?;
+    fs::rename(&new, path)?;
+    Ok(sync_parent(path)?)
+}
+
+fn sync_parent(path: &Path) -> io::Result<()> {
+    let above = path.parent().filter(|above| !above.as_os_str().is_empty());
+    sync_folder(above.unwrap_or(Path::new(".")))
 }
 
 #[cfg(unix)]
@@ -233,5 +256,17 @@ mod tests {
         DiskFolder::new(&root).create_folder("").unwrap();
         let mode = fs::metadata(&root).unwrap().permissions().mode();
         assert_eq!(mode & 0o777, 0o700);
+    }
+
+    #[test]
+    fn a_secret_does_not_inherit_the_permissions_of_a_stale_file() {
+        let folder = tempfile::tempdir().unwrap();
+        let (path, stale) = (folder.path().join("key"), folder.path().join("key.new"));
+        fs::write(&stale, "left by a crash").unwrap();
+        fs::set_permissions(&stale, fs::Permissions::from_mode(0o644)).unwrap();
+        write_secret(&path, |file| io::Write::write_all(file, b"secret")).unwrap();
+        assert_eq!(fs::read(&path).unwrap(), b"secret");
+        let mode = fs::metadata(&path).unwrap().permissions().mode();
+        assert_eq!(mode & 0o777, 0o600);
     }
 }

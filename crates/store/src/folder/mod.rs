@@ -17,7 +17,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 pub(crate) use self::deferred::Deferred;
-pub use self::disk::DiskFolder;
+pub use self::disk::{DiskFolder, write_secret};
 pub(crate) use self::incremental::IncrementalSync;
 pub use self::memory::MemoryFolder;
 pub(crate) use self::overlay::Overlay;

@@ -11,7 +11,7 @@
 //!
 //! Invariants, beside those of the queue:
 //! 1. At most one thread writes. A group is written only when the one before it is durable.
-//! 2. Nothing is written after a sync has failed, or a write for another reason than a full disk.
+//! 2. Nothing is written after a panic or a failed sync, or a write that failed for another reason than a full disk.
 //! 3. A segment is written by one run only. Its number was never used before.
 //! 4. What is refused is undone in its database before a waiter is told.
 
@@ -25,6 +25,7 @@ mod waiter;
 mod writer;
 
 use std::collections::HashMap;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 
@@ -311,7 +312,7 @@ impl Log {
         if number > queue.taken() && queue.may_write() {
             let group = queue.take(self.group_bytes);
             drop(queue);
-            self.write_group(group, publish);
+            self.lead(group, publish);
         } else {
             let waiter = queue.enlist(number);
             drop(queue);
@@ -320,8 +321,18 @@ impl Log {
         Ok(())
     }
 
-    /// Writes a group. What came of it, the queue knows.
-    fn write_group(&self, group: Vec<Part>, publish: &dyn Fn()) {
+    /// Writes a group and tells its waiters. A panic is as final as a failed sync: otherwise they would wait for ever.
+    fn lead(&self, group: Vec<Part>, publish: &dyn Fn()) {
+        let mut served = Vec::new();
+        let write = AssertUnwindSafe(|| self.write_group(group, publish, &mut served));
+        if catch_unwind(write).is_err() {
+            tell(lock(&self.queue).failed(&Arc::new(Error::Panicked)));
+        }
+        tell(served);
+    }
+
+    /// Writes a group. What came of it, the queue knows. If it is durable, `served` gets its waiters.
+    fn write_group(&self, group: Vec<Part>, publish: &dyn Fn(), served: &mut Vec<Arc<Waiter>>) {
         if let Err((failure, group)) = self.write(group) {
             return if failure.is_final {
                 tell(lock(&self.queue).failed(&failure.cause));
@@ -332,16 +343,15 @@ impl Log {
         if self.is_refusing.load(Ordering::Relaxed) {
             self.is_refusing.store(false, Ordering::Relaxed);
         }
-        let (waiters, next_leader) = {
+        let next_leader = {
             let mut queue = lock(&self.queue);
-            let waiters = queue.synced();
+            *served = queue.synced();
             self.durable.store(queue.durable(), Ordering::Release);
-            (waiters, queue.next_leader())
+            queue.next_leader()
         };
         // The next write can begin while those who are waiters are still waking.
         tell(next_leader);
         publish();
-        tell(waiters);
     }
 
     /// Writes a group and syncs it. Returns it when that fails.

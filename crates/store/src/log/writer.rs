@@ -30,6 +30,7 @@ use super::queue::Part;
 use super::record;
 use super::retention::{Replaced, Retention};
 use super::segment::{HEADER_BYTES, Header, LOG_FOLDER, NEXT, Position, STEP_BYTES, path_of};
+use crate::error::SYNC;
 use crate::files::io_error;
 use crate::folder::{Backing, Folder, OpenMode};
 use crate::histogram::Histogram;
@@ -429,8 +430,8 @@ impl Writer {
     fn failed_at(&self, path: &str, action: &'static str, source: io::Error) -> Failure {
         let error = io_error(&*self.folder, action, path, source);
         Failure {
-            // What a failed sync has done to earlier writes is unknown.
-            is_final: action == SYNC || !error.is_disk_full(),
+            // So it is for every sync: what that has done to earlier writes is unknown.
+            is_final: !error.is_disk_full(),
             is_tried: true,
             cause: Arc::new(error),
         }
@@ -502,8 +503,6 @@ fn write_zeros(file: &dyn Backing, start: u64, end: u64) -> io::Result<()> {
     }
     Ok(())
 }
-
-const SYNC: &str = "sync";
 
 #[cfg(test)]
 mod tests {

@@ -138,6 +138,7 @@ impl Pipeline {
             for node in chain::between(&state.committed, &state.tail) {
                 node.withdraw(memtables);
             }
+            self.undos.fetch_add(1, Ordering::AcqRel);
             let origin = chain::undo(&state.committed, &state.tail, cause);
             state.tail = Arc::clone(&origin);
             state.committed = Arc::clone(&origin);

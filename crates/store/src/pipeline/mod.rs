@@ -71,6 +71,8 @@ pub(crate) struct Pipeline {
     committed: AtomicU64,
     /// Called after that has changed.
     on_commit: OnceLock<Box<dyn Fn() + Send + Sync>>,
+    /// How often what was queued was taken back. Changes under the lock of `state`.
+    undos: AtomicU64,
     /// Held while a write set is admitted. Taken before `state`, never the other way around.
     section: Mutex<()>,
     state: Mutex<State>,
@@ -142,6 +144,7 @@ impl Pipeline {
             is_stalled: AtomicBool::new(false),
             committed: AtomicU64::new(origin.position),
             on_commit: OnceLock::new(),
+            undos: AtomicU64::new(0),
             section: Mutex::new(()),
             state: Mutex::new(State {
                 filling: Arc::clone(&published.active),
@@ -210,6 +213,11 @@ impl Pipeline {
     /// The position of the last node that was published.
     pub(crate) fn commits(&self) -> u64 {
         self.committed.load(Ordering::Acquire)
+    }
+
+    /// How often what was queued was taken back.
+    pub(crate) fn undos(&self) -> u64 {
+        self.undos.load(Ordering::Acquire)
     }
 
     /// The published state, unless the database is suspended. Still there after a failed commit.

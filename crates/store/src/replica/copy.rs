@@ -147,7 +147,7 @@ impl Copy {
         let is_beyond =
             |key: &[u8]| key >= &node_tables[..] || (!through.is_empty() && key > through);
         let (mut last, mut outcome) = (Vec::new(), Ok(None));
-        let _ = published.all_rows(Some(&self.after))?.visit(|row| {
+        let _ = published.all_rows(Some(&self.after))?.visit(&mut |row| {
             outcome = match row {
                 Row::Lost(page) => Err(published.lost(page)),
                 _ if is_beyond(row.place()) => Ok(None),

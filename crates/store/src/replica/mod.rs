@@ -41,7 +41,7 @@ use crate::pending::{Awaited, Pending};
 use crate::pipeline::Kind;
 use crate::plan::Plan;
 use crate::published::Published;
-use crate::store::Shared;
+use crate::shared::Shared;
 
 /// What a node adds to an entry in tables of its own.
 pub type Own<'a> = &'a dyn Fn(&mut Plan<'_>, &Entry) -> Result<(), Error>;

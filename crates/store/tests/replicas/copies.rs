@@ -8,8 +8,8 @@ use bonsaidb_store::{
 };
 use bonsaidb_testkit::disk::{Faults, FaultyFolder, Random};
 
-use super::common::{open_with, small};
 use super::{Up, alone, append_empty, copy, own};
+use crate::support::{open_with, small};
 
 const FILE: &str = "test/data.redb.copy";
 
@@ -169,7 +169,7 @@ fn an_empty_copy_has_nothing_of_a_partial_one() {
     let empty = up.store.receive("test", CopiedState::default()).unwrap();
     up.store.install(empty).unwrap();
     assert!(!folder.exists(FILE).unwrap());
-    assert_eq!(super::common::count_tables(&Up::of(up.store).database), 0);
+    assert_eq!(crate::support::count_tables(&Up::of(up.store).database), 0);
 }
 
 #[test]

@@ -3,14 +3,19 @@
 use std::time::Duration;
 
 use super::{Connection, Event, Identity, Limits, Open, SHORT, Side, VERSION, Violation};
-use crate::frame::{self, Frame, Kind};
+use crate::frame::{self, FRAME_BYTES_MAX, Frame, Kind};
+
+/// While more bytes of requests wait for their answers, the client gets no credit.
+pub(super) const PENDING_BYTES_MAX: usize = 16 << 20;
+/// With more unsent pongs, credits and turns, the other side is taken not to read.
+const BACKLOG_MAX: usize = 1 << 20;
 
 /// A body that is coming in.
 #[derive(Debug)]
 pub(super) struct Unfinished {
     length: usize,
     pub body: Vec<u8>,
-    /// Whether there is credit for all of it.
+    /// Whether it is a large request whose rest may come, without credit.
     is_admitted: bool,
 }
 
@@ -65,13 +70,16 @@ impl Connection {
         if (kind == Kind::Hello) == self.peer.is_some() {
             return Err(Violation("a hello is out of place"));
         }
+        if self.ready.len() + self.turns.len() > BACKLOG_MAX {
+            return Err(Violation("the other side sends, and does not read"));
+        }
         match (kind, self.side) {
             (Kind::Hello, _) => self.take_hello(body),
             (Kind::Part, Side::Server) => self.take_request_part(id, body),
             (Kind::Request, Side::Server) => self.take_request(id, body),
             (Kind::Cancel, Side::Server) => {
-                self.unfinished.remove(&id);
-                if self.close(id) {
+                let was_begun = self.unfinished.remove(&id).is_some();
+                if self.close(id) || was_begun {
                     self.events.push_back(Event::Cancelled(id));
                 }
                 Ok(())
@@ -127,11 +135,9 @@ impl Connection {
     }
 
     fn take_request_part(&mut self, id: u32, part: &[u8]) -> Result<(), Violation> {
-        spend(&mut self.request_credit, part.len())?;
+        self.spend(id, part.len())?;
+        self.renew_credit();
         if let Some(unfinished) = self.unfinished.get_mut(&id) {
-            if !unfinished.is_admitted {
-                self.taken_of_requests += part.len();
-            }
             return unfinished.add(part);
         }
         if !self.unfinished.is_empty() {
@@ -140,33 +146,40 @@ impl Connection {
             ));
         }
         self.check_new(id)?;
-        self.taken_of_requests += part.len();
         let (unfinished, length) = Unfinished::begin(part)?;
         if length > self.limits.body_bytes {
             return Err(Violation("a request is too long"));
         }
         self.unfinished.insert(id, unfinished);
-        if length > self.limits.request_credit / 2 {
+        if self.limits.is_large(length as usize) {
             self.events.push_back(Event::Large(id, length));
-        } else {
-            self.admit(id);
         }
         Ok(())
     }
 
     fn take_request(&mut self, id: u32, last: &[u8]) -> Result<(), Violation> {
-        spend(&mut self.request_credit, last.len())?;
+        self.spend(id, last.len())?;
         self.check_new(id)?;
         let unfinished = self.unfinished.remove(&id);
-        if !unfinished.as_ref().is_some_and(|one| one.is_admitted) {
-            self.taken_of_requests += last.len();
-        }
         let body = unfinished.map_or_else(|| Ok(last.to_vec()), |one| one.end(last))?;
-        self.open.insert(id, Open::new(false));
+        let mut open = Open::new(false);
+        if !self.limits.is_large(body.len()) {
+            open.pending_bytes = body.len();
+            self.pending_bytes += body.len();
+        }
+        self.open.insert(id, open);
         self.unanswered += 1;
         self.events.push_back(Event::Request(id, body));
-        if self.taken_of_requests >= self.limits.request_credit as usize / 2 {
-            self.give_request_credit(0);
+        self.renew_credit();
+        Ok(())
+    }
+
+    /// Takes a frame of a request off the credit, unless that was admitted.
+    fn spend(&mut self, id: u32, bytes: usize) -> Result<(), Violation> {
+        match self.unfinished.get(&id) {
+            Some(begun) if begun.is_admitted => {}
+            Some(begun) if self.limits.is_large(begun.length) => return Err(MORE),
+            _ => self.request_credit = self.request_credit.checked_sub(bytes).ok_or(MORE)?,
         }
         Ok(())
     }
@@ -182,22 +195,38 @@ impl Connection {
         Ok(())
     }
 
-    /// Gives back the credit of requests that have come, and `more`.
-    fn give_request_credit(&mut self, more: usize) {
-        let credit = std::mem::take(&mut self.taken_of_requests) + more;
-        self.request_credit += credit;
-        self.give(0, credit);
+    /// Fills up the credit for requests, when half of it is used or the rest is less than a frame.
+    fn renew_credit(&mut self) {
+        let used = self.limits.request_credit as usize - self.request_credit;
+        let is_low = self.request_credit <= used || self.request_credit < FRAME_BYTES_MAX;
+        if is_low && used > 0 && self.pending_bytes <= PENDING_BYTES_MAX {
+            self.request_credit += used;
+            self.give(0, used);
+        }
     }
 
-    /// Lets a [large](Event::Large) request come, at a server. There has to be room for its length.
-    pub fn admit(&mut self, id: u32) {
-        if let Some(unfinished) = self.unfinished.get_mut(&id)
-            && !unfinished.is_admitted
+    /// Takes note that a request waits for its answer no longer.
+    pub(super) fn release(&mut self, id: u32) {
+        if let Some(open) = self.open.get_mut(&id)
+            && open.pending_bytes > 0
         {
-            unfinished.is_admitted = true;
-            let rest = unfinished.length - unfinished.body.len();
-            self.give_request_credit(rest);
+            self.pending_bytes -= std::mem::take(&mut open.pending_bytes);
+            self.renew_credit();
         }
+    }
+
+    /// Lets the rest of a [large](Event::Large) request come, at a server that has room for its length.
+    /// Returns false if no such request waits any more.
+    pub fn admit(&mut self, id: u32, length: u32) -> bool {
+        let begun = self.unfinished.get_mut(&id);
+        let Some(begun) = begun.filter(|one| !one.is_admitted && one.length == length as usize)
+        else {
+            return false;
+        };
+        begun.is_admitted = true;
+        let rest = begun.length - begun.body.len();
+        self.give(id, rest);
+        true
     }
 
     /// More of an answer or a message.
@@ -242,9 +271,13 @@ impl Connection {
     fn take_credit(&mut self, id: u32, body: &[u8]) -> Result<(), Violation> {
         let (credit, _) = body.split_first_chunk().ok_or(SHORT)?;
         let credit = u32::from_le_bytes(*credit) as usize;
-        if self.side == Side::Client {
+        if self.side == Side::Client && id == 0 {
             self.request_credit = self.request_credit.saturating_add(credit);
         } else if let Some(open) = self.open.get_mut(&id) {
+            if self.side == Side::Client {
+                open.is_admitted = true;
+                return Ok(());
+            }
             open.credit = open.credit.saturating_add(credit.cast_signed());
             if open.credit > 0 && std::mem::take(&mut open.is_waiting) {
                 self.events.push_back(Event::Room(id));
@@ -252,12 +285,6 @@ impl Connection {
         }
         Ok(())
     }
-}
-
-/// Takes so much off a credit that the other side must not exceed.
-fn spend(credit: &mut usize, bytes: usize) -> Result<(), Violation> {
-    *credit = credit.checked_sub(bytes).ok_or(MORE)?;
-    Ok(())
 }
 
 impl Unfinished {

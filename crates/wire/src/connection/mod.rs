@@ -6,15 +6,16 @@
 //!
 //! - Messages for a subscriber, and the parts of an answer that comes in pages, begin while there is credit. Each id has
 //!   [`WINDOW_BYTES`] of it, and the client gives back what its program has taken. An answer itself needs none.
-//! - All requests of a connection share [`Limits::request_credit`]. A request that is longer than half of it waits for the
-//!   server to [admit](Connection::admit) it, which gives it credit for all of it. Requests of several frames come one
-//!   after the other, so none is stuck halfway, and a server keeps one of them at most.
+//! - All requests of a connection share [`Limits::request_credit`]. The server renews it, unless too many bytes of requests wait
+//!   for their answers. A *large* request needs it for its first frame only: then it waits for the server to
+//!   [admit](Connection::admit) it. Requests of several frames come one after the other, so a server keeps one of them at most.
 //!
 //! Invariants:
 //! 1. No request and no message is sent for which there is no credit.
 //! 2. Of a body that is not whole yet, no more is kept than its length, which is within the limit.
 //! 3. `outgoing_bytes` is the length of all bodies that were not sent whole yet.
 //! 4. An id is open from its request to its answer, and if it is kept, until it is cancelled.
+//! 5. At a server, `request_credit` never exceeds its limit, and `pending_bytes` is the sum of those of the open ids.
 
 mod incoming;
 mod outgoing;
@@ -30,7 +31,7 @@ use incoming::Unfinished;
 use outgoing::{Body, Outgoing};
 use silence::Silence;
 
-use crate::frame::{self, Kind};
+use crate::frame::{self, FRAME_BYTES_MAX, Kind};
 
 /// The credit that the messages of each id begin with.
 pub const WINDOW_BYTES: usize = 256 << 10;
@@ -92,6 +93,11 @@ impl Limits {
             sound: Duration::from_millis(1_500),
             ..self
         }
+    }
+
+    /// Whether a request of this length has to be admitted.
+    const fn is_large(&self, length: usize) -> bool {
+        length > FRAME_BYTES_MAX && length > self.request_credit as usize / 2
     }
 }
 
@@ -174,8 +180,8 @@ pub struct Connection {
     long_request: Option<u32>,
     /// How many bytes of requests may be sent, or may come.
     request_credit: usize,
-    /// How many bytes of requests have come since credit was last given back.
-    taken_of_requests: usize,
+    /// How many bytes of requests wait for their answers, at a server. Large ones do not count: they were admitted.
+    pending_bytes: usize,
     events: VecDeque<Event>,
     silence: Silence,
     is_closing: bool,
@@ -183,6 +189,7 @@ pub struct Connection {
 
 /// A request that is not answered yet, or a subscriber.
 #[derive(Debug)]
+#[allow(clippy::struct_excessive_bools)] // they are independent
 struct Open {
     /// Messages may begin while it is above zero. The last one may exceed it.
     credit: isize,
@@ -193,6 +200,10 @@ struct Open {
     is_answered: bool,
     /// Whether the server wants to hear when there is credit.
     is_waiting: bool,
+    /// Whether the server has admitted the request, at a client.
+    is_admitted: bool,
+    /// What the request counts for in `pending_bytes` of the connection.
+    pending_bytes: usize,
     outgoing: Outgoing,
 }
 
@@ -204,6 +215,8 @@ impl Open {
             is_kept,
             is_answered: false,
             is_waiting: false,
+            is_admitted: false,
+            pending_bytes: 0,
             outgoing: Outgoing::new(),
         }
     }
@@ -236,7 +249,7 @@ impl Connection {
                 Side::Client => 0, // The server says it.
                 Side::Server => limits.request_credit as usize,
             },
-            taken_of_requests: 0,
+            pending_bytes: 0,
             events: VecDeque::new(),
             silence: Silence::new(limits, now),
             is_closing: false,
@@ -250,6 +263,7 @@ impl Connection {
 
     /// Ends an id. Returns whether it was open.
     fn close(&mut self, id: u32) -> bool {
+        self.release(id);
         let closed = self.open.remove(&id);
         let unsent = closed.iter().flat_map(|open| &open.outgoing);
         let unsent = unsent.map(Body::len).sum::<usize>();
@@ -267,6 +281,7 @@ impl Connection {
             Some(open) if open.is_kept && !open.is_answered && !has_failed => {
                 open.is_answered = true;
                 self.unanswered -= 1;
+                self.release(id);
             }
             _ => _ = self.close(id),
         }
@@ -315,6 +330,10 @@ impl Connection {
         if cfg!(debug_assertions) {
             let bodies = self.open.values().flat_map(|open| &open.outgoing);
             assert_eq!(bodies.map(Body::len).sum::<usize>(), self.outgoing_bytes);
+            let pending = self.open.values().map(|open| open.pending_bytes);
+            assert_eq!(pending.sum::<usize>(), self.pending_bytes);
+            let credit_max = self.limits.request_credit as usize;
+            assert!(self.side == Side::Client || self.request_credit <= credit_max);
             for unfinished in self.unfinished.values() {
                 assert!(unfinished.is_within(self.limits.body_bytes as usize));
             }

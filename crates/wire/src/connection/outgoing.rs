@@ -176,7 +176,12 @@ impl Connection {
         let rest = &body.bytes[body.sent..];
         let is_long = body.bytes.len() > FRAME_BYTES_MAX;
         if self.side == Side::Client {
-            let cost = rest.len().min(FRAME_BYTES_MAX);
+            let is_large = self.peer.is_some_and(|peer| peer.is_large(body.len()));
+            let cost = match (is_large && body.sent > 0, open.is_admitted) {
+                (false, _) => rest.len().min(FRAME_BYTES_MAX),
+                (true, true) => 0,
+                (true, false) => return true,
+            };
             // Long requests go one after the other: what is begun can be ended.
             let has_turn = !is_long || self.long_request.is_none_or(|long| long == id);
             if !has_turn || self.request_credit < cost {

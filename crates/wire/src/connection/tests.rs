@@ -65,23 +65,82 @@ fn a_large_request_waits_until_it_is_admitted_and_small_ones_go_on() {
     settle(&mut client, &mut server);
     assert_eq!(server.event(), Some(Event::Large(first, 5_000_000)));
     assert_eq!(server.event(), None);
-    // What was not admitted takes the credit that there is.
-    assert!(server.unfinished[&first].body.len() <= 1 << 20);
-    server.admit(first);
+    assert!(server.unfinished[&first].body.len() <= FRAME_BYTES_MAX);
     let small = ask(&mut client, vec![3]);
     settle(&mut client, &mut server);
-    let mut events = Vec::new();
-    while let Some(event) = server.event() {
-        events.push(event);
-    }
-    assert!(events.contains(&Event::Request(small, vec![3])));
-    assert!(events.contains(&Event::Request(first, vec![1; 5_000_000])));
-    assert_eq!(events.last(), Some(&Event::Large(second, 3_000_000)));
-    // It is cancelled halfway, and leaves nothing.
-    client.cancel(second);
+    assert_eq!(server.event(), Some(Event::Request(small, vec![3])));
+    assert!(server.admit(first, 5_000_000));
     settle(&mut client, &mut server);
-    assert!(server.unfinished.is_empty());
-    assert!(client.turns.is_empty());
+    assert!(server.event() == Some(Event::Request(first, vec![1; 5_000_000])));
+    assert_eq!(server.event(), Some(Event::Large(second, 3_000_000)));
+}
+
+/// The server was not told of such a cancellation, and kept its room. The client lost its credit, or kept that of the whole request.
+#[test]
+fn a_large_request_that_is_cancelled_halfway_leaves_nothing() {
+    let (mut client, mut server) = default_pair();
+    for is_admitted in [false, true].repeat(20) {
+        let id = ask(&mut client, vec![1; 5_000_000]);
+        settle(&mut client, &mut server);
+        assert_eq!(server.event(), Some(Event::Large(id, 5_000_000)));
+        assert!(!is_admitted || server.admit(id, 5_000_000));
+        client.cancel(id);
+        settle(&mut client, &mut server);
+        assert_eq!(server.event(), Some(Event::Cancelled(id)));
+        assert!(!server.admit(id, 5_000_000));
+        assert!(server.unfinished.is_empty() && client.turns.is_empty());
+        assert_eq!(client.request_credit, server.request_credit);
+    }
+}
+
+#[test]
+fn a_large_request_must_not_go_on_before_it_is_admitted() {
+    let (mut client, mut server) = default_pair();
+    let id = ask(&mut client, vec![1; 5_000_000]);
+    settle(&mut client, &mut server);
+    let mut more = Vec::new();
+    frame::write(&mut more, Kind::Part, id, &[], &[1]);
+    assert!(server.receive(&more, NOW).is_err());
+}
+
+/// Credit was renewed when half of it was used, and the other half was too little for the next frame.
+#[test]
+fn the_least_credit_is_enough_for_any_request() {
+    let limits = Limits {
+        request_credit: 64 << 10,
+        ..Limits::new(Side::Server)
+    };
+    let (mut client, mut server) = pair(Limits::new(Side::Client), limits);
+    for bytes in [20 << 10, 50 << 10, 1, 64 << 10] {
+        let id = ask(&mut client, vec![1; bytes]);
+        settle(&mut client, &mut server);
+        assert!(server.event() == Some(Event::Request(id, vec![1; bytes])));
+    }
+}
+
+#[test]
+fn requests_wait_in_the_client_while_the_server_holds_many_bytes_of_them() {
+    let (mut client, mut server) = default_pair();
+    let ids = [(); 100].map(|()| ask(&mut client, vec![1; 500_000]));
+    let mut answered = 0;
+    while answered < ids.len() {
+        settle(&mut client, &mut server);
+        assert!(server.pending_bytes <= incoming::PENDING_BYTES_MAX + (2 << 20));
+        let before = answered;
+        while let Some(Event::Request(id, _)) = server.event() {
+            server.answer(id, Vec::new(), false);
+            answered += 1;
+        }
+        assert!(answered > before);
+    }
+}
+
+#[test]
+fn a_side_that_sends_pings_and_reads_nothing_is_given_up() {
+    let (_, mut server) = default_pair();
+    let mut ping = Vec::new();
+    frame::write(&mut ping, Kind::Ping, 0, &[], &[]);
+    assert!((0..1_000_000).any(|_| server.receive(&ping, NOW).is_err()));
 }
 
 #[test]
@@ -284,7 +343,7 @@ fn every_request_gets_its_answer() {
             while let Some(event) = server.event() {
                 match event {
                     Event::Request(id, body) => waiting.push((id, body[0])),
-                    Event::Large(id, _) => server.admit(id),
+                    Event::Large(id, length) => _ = server.admit(id, length),
                     Event::Cancelled(id) => waiting.retain(|(waiting, _)| *waiting != id),
                     other => panic!("{other:?}"),
                 }

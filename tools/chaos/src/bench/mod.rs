@@ -44,6 +44,12 @@ pub struct Options {
         default_value = "single,quorum,leader,etcd"
     )]
     systems: Vec<System>,
+    /// Only these workloads
+    #[arg(long, value_delimiter = ',')]
+    only: Vec<Workload>,
+    /// Only this number of clients: 1, 16 or 64
+    #[arg(long)]
+    clients: Option<usize>,
     /// A folder on the disk to use
     #[arg(long, default_value_os_t = std::env::temp_dir())]
     folder: PathBuf,
@@ -64,6 +70,7 @@ enum System {
 struct Bench<'a> {
     runtime: &'a Runtime,
     time: Duration,
+    rows: Vec<(Workload, usize)>,
     table: Table,
 }
 
@@ -77,9 +84,14 @@ pub fn run(options: &Options, runtime: &Runtime) -> Result<()> {
         println!("This build is not optimized: use --release for figures.");
     }
     let (rounds, time) = (options.rounds, Duration::from_millis(options.milliseconds));
+    let rows = Workload::rows().filter(|(workload, clients)| {
+        (options.only.is_empty() || options.only.contains(workload))
+            && options.clients.is_none_or(|only| only == *clients)
+    });
     let mut bench = Bench {
         runtime,
         time,
+        rows: rows.collect(),
         table: Table::default(),
     };
     let mut syncs = Vec::new();
@@ -111,7 +123,7 @@ impl Bench<'_> {
         if system == System::Leader {
             cluster.servers[0].run("cluster mode leader --force")?;
         }
-        for (workload, clients) in Workload::rows() {
+        for &(workload, clients) in &self.rows {
             if is_single && workload.is_at_follower() {
                 continue;
             }
@@ -133,7 +145,7 @@ impl Bench<'_> {
 
     fn measure_etcd(&mut self, folder: &Path) -> Result<()> {
         let etcd = Etcd::start(folder)?;
-        for (workload, clients) in Workload::rows() {
+        for &(workload, clients) in &self.rows {
             if !workload.is_in_process() && workload.databases() == 1 {
                 let sample = etcd.run(workload, clients, self.time);
                 let sample = self.runtime.block_on(sample).context(workload.title())?;

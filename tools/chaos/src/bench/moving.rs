@@ -1,6 +1,8 @@
 //! The benchmark of a large database that moves to other nodes while clients use it. Each node has one client, so the share of forwarded
 //! requests is the same before and after.
 
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::path::PathBuf;
 use std::thread::{self, sleep};
@@ -174,6 +176,18 @@ fn report(requests: &[Request], during: &Range<Instant>) -> usize {
                 chosen.map(|request| request.latency).collect(),
             );
         }
+    }
+    println!("\nThe slowest request of each of the worst seconds:");
+    let mut slowest = BTreeMap::new();
+    for request in requests.iter().filter(|one| one.start >= during.start) {
+        let second = (request.start - during.start).as_secs();
+        let latency = slowest.entry(second).or_default();
+        *latency = request.latency.max(*latency);
+    }
+    let mut slowest = Vec::from_iter(slowest);
+    slowest.sort_by_key(|(_, latency)| Reverse(*latency));
+    for (second, latency) in slowest.iter().take(5) {
+        println!("- {second} s into the move: {latency:.0?}");
     }
     let errors = requests
         .iter()

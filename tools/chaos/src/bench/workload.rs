@@ -1,6 +1,6 @@
 //! What the benchmark measures: the rows of its table.
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, clap::ValueEnum)]
 pub enum Workload {
     Write,
     WriteAtFollower,

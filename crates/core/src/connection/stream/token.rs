@@ -11,6 +11,7 @@ use sha2::{Digest, Sha256};
 use crate::Error;
 use crate::connection::{Bound, Range, Sort};
 use crate::document::DocumentId;
+use crate::hex;
 use crate::schema::view::map::Serialized;
 
 /// The place of a mapping in its view.
@@ -48,16 +49,12 @@ impl Display for Token {
             Self::Mapping(Position { key, id }) => ('m', id, Some(key)),
         };
         f.write_char(kind)?;
-        write_hex(f, id)?;
+        hex::write(f, id)?;
         key.map_or(Ok(()), |key| {
             f.write_char('.')?;
-            write_hex(f, key)
+            hex::write(f, key)
         })
     }
-}
-
-fn write_hex(f: &mut fmt::Formatter<'_>, bytes: &[u8]) -> fmt::Result {
-    bytes.iter().try_for_each(|byte| write!(f, "{byte:02x}"))
 }
 
 /// What tells the tokens of a collection or view from others: a hash of the name.
@@ -78,7 +75,7 @@ impl Source {
     /// Returns the token without what tells it from others, if it is one of this source.
     fn strip(self, token: &str) -> Option<&str> {
         let (token, source) = token.rsplit_once('.')?;
-        (read_hex(source)? == self.0).then_some(token)
+        (hex::decode(source)? == self.0).then_some(token)
     }
 }
 
@@ -93,7 +90,7 @@ pub(crate) fn ids_after(
         return Ok(ids);
     }
     let id = source.strip(token);
-    let id = id.and_then(|id| read_hex(id.strip_prefix('d')?));
+    let id = id.and_then(|id| hex::decode(id.strip_prefix('d')?));
     let id = id.and_then(|id| DocumentId::try_from(&id[..]).ok());
     let id = id.ok_or_else(|| invalid(token, "list"))?;
     let end = match order {
@@ -120,26 +117,13 @@ pub(crate) fn position(token: &str, source: Source) -> Result<Option<Position>, 
     let parts = source.strip(token);
     let parts = parts.and_then(|parts| parts.strip_prefix('m')?.split_once('.'));
     let position = parts.and_then(|(id, key)| {
-        let id = DocumentId::try_from(&read_hex(id)?[..]).ok()?;
-        let key = Bytes(read_hex(key)?);
+        let id = DocumentId::try_from(&hex::decode(id)?[..]).ok()?;
+        let key = Bytes(hex::decode(key)?);
         Some(Position { key, id })
     });
     position
         .map(Some)
         .ok_or_else(|| invalid(token, "view query"))
-}
-
-fn read_hex(text: &str) -> Option<Vec<u8>> {
-    let digits = text.as_bytes().chunks(2);
-    digits
-        .map(|digits| match digits {
-            [high, low] => {
-                let digit = |digit: &u8| char::from(*digit).to_digit(16);
-                u8::try_from(digit(high)? << 4 | digit(low)?).ok()
-            }
-            _ => None,
-        })
-        .collect()
 }
 
 fn invalid(token: &str, of: &str) -> Error {

@@ -57,12 +57,11 @@ use std::fmt::Display;
 use std::io::{self, Read, Write};
 
 use transmog::{Format, OwnedDeserializer};
-use transmog_pot::Pot;
 
 #[doc(hidden)]
 pub use self::conversion::{Conversion, IntoNext, Previous, Stored, convert};
 use crate::schema::Collection;
-use crate::serialization::POT;
+pub use crate::serialization::DefaultFormat;
 
 /// No text and no Pot begins with it, and hardly anything else.
 const MARKER: [u8; 4] = *b"\xffver";
@@ -85,14 +84,6 @@ impl<F> Versioned<F> {
     /// Returns the format.
     pub const fn new(format: F) -> Self {
         Self(format)
-    }
-}
-
-impl Versioned<Pot> {
-    /// Returns the format that collections have by default, behind a version.
-    #[must_use]
-    pub fn pot() -> Self {
-        Self(Pot::from(POT))
     }
 }
 

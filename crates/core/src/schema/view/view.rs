@@ -157,7 +157,8 @@ pub trait ViewSchema: Send + Sync + 'static {
     }
 
     /// Returns whether the results of `reduce` may depend a little on how mappings are grouped, as those of sketches and
-    /// digests do. Then nothing looks whether it keeps its [law](crate::schema::MapReduce).
+    /// digests do. Then nothing looks whether it keeps its [law](crate::schema::MapReduce). In a sharded database, they must not
+    /// depend on the order of mappings either.
     fn is_approximate(&self) -> bool {
         false
     }

@@ -31,7 +31,7 @@ const RUNS_MAX: usize = 64;
 
 /// Adds a backup of all databases.
 pub(super) fn add(storage: &Storage, archive: Archive<'_>) -> Result<Manifest, Error> {
-    let databases = Source::list(storage)?;
+    let (databases, elsewhere) = Source::list(storage)?;
     let backups = archive.backups()?;
     // Of those that cannot be read, nothing is known.
     let mut readable = backups.iter().rev();
@@ -85,6 +85,7 @@ pub(super) fn add(storage: &Storage, archive: Archive<'_>) -> Result<Manifest, E
         made_at_ms: kept::now_ms(),
         key,
         databases: copied,
+        elsewhere,
     };
     manifest.store(archive, &mut adding.additions)?;
     // Another storage may have begun a series here at the same moment.

@@ -10,11 +10,11 @@ use std::sync::LazyLock;
 
 use bonsaidb_core::AnyError;
 use bonsaidb_core::document::Revision;
+use bonsaidb_core::hex;
 use bonsaidb_core::schema::{Qualified, SchemaName};
 use serde::{Deserialize, Serialize};
 
 use super::keys::Keys;
-use crate::backup::file_name::{hex, unhex};
 use crate::backup::location::{Container, Objects};
 use crate::config::Compression;
 use crate::{Error, compression};
@@ -48,7 +48,7 @@ impl Name {
 
 impl Display for Name {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&hex(&self.0))
+        f.write_str(&hex::encode(&self.0))
     }
 }
 
@@ -62,7 +62,7 @@ impl FromStr for Name {
     type Err = Damage;
 
     fn from_str(text: &str) -> Result<Self, Damage> {
-        let bytes = unhex(text).and_then(|bytes| bytes.try_into().ok());
+        let bytes = hex::decode(text).and_then(|bytes| bytes.try_into().ok());
         // In capital letters it is another object.
         let name = bytes.map(Self).filter(|name| name.to_string() == text);
         name.ok_or(Damage::Changed)

@@ -1,6 +1,6 @@
 //! The manifest of a backup: what it has, in JSON.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use bonsaidb_core::key::KeyLayout;
@@ -28,6 +28,9 @@ pub(super) struct Manifest {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key: Option<u32>,
     pub databases: Vec<StoredDatabase>,
+    /// The databases and shards that were on other nodes, by their names on the list.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub elsewhere: BTreeSet<String>,
 }
 
 /// A database in a backup.

@@ -8,11 +8,11 @@
 use std::io;
 use std::sync::Arc;
 
+use bonsaidb_core::hex;
 use bonsaidb_store::{Read, Scope, Snapshot};
 
 use super::manifest::StoredDatabase;
 use crate::Error;
-use crate::backup::file_name::hex;
 use crate::database::Data;
 
 /// The table of the marks: what a series is called in its manifests -> its marks, with a space between them.
@@ -22,7 +22,7 @@ const MARKS_TABLE: &str = "backups";
 pub(super) fn random() -> Result<String, Error> {
     let mut random = [0; 16];
     getrandom::fill(&mut random).map_err(|error| Error::Io(io::Error::other(error)))?;
-    Ok(hex(&random))
+    Ok(hex::encode(&random))
 }
 
 /// Whether a database has been in a state that a backup of the series has.

@@ -1,6 +1,6 @@
 //! Restoring a backup of a series.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bonsaidb_core as core;
 use bonsaidb_core::connection::StorageConnection;
@@ -37,6 +37,8 @@ impl<L: BackupLocation> BackupSeries<L> {
     /// # Errors
     ///
     /// Those of [`restore_backup`](Self::restore_backup), and [`Error::NoBackup`] if a series is empty.
+    /// [`Error::IncompleteBackup`] if no series has a database that the newest backup knows to be on another node, unless the options
+    /// name what to restore: all others are restored.
     pub fn restore_together(&self, others: &[Self], options: &RestoreOptions) -> Result<(), Error> {
         let last = |archive: Archive<'_>| {
             Manifest::load(archive, archive.backups()?.pop().ok_or(Error::NoBackup)?)
@@ -48,29 +50,58 @@ impl<L: BackupLocation> BackupSeries<L> {
         let mut backups = backups.collect::<Result<Vec<_>, Error>>()?;
         backups.sort_by_key(|(_, backup)| backup.made_at_ms);
         let mut newest = BTreeMap::new();
+        let mut last_transactions = BTreeMap::<String, u64>::new();
+        let mut elsewhere = BTreeSet::new();
         for (series, backup) in backups {
-            newest.extend(
-                backup
-                    .databases
-                    .into_iter()
-                    .map(|database| (database.name.clone(), (series, database))),
-            );
+            elsewhere = backup.elsewhere;
+            for database in backup.databases {
+                let last = last_transactions.entry(database.name.clone()).or_default();
+                *last = database.transaction.max(*last);
+                newest.insert(database.name.clone(), (series, database));
+            }
+        }
+        let mut missing = Missing::default();
+        if options.only.is_empty() {
+            for name in newest.keys() {
+                elsewhere.remove(shards::name::on_list(name));
+            }
+            add_lacking(&elsewhere, &mut missing);
         }
         let databases = newest.into_iter().map(|(name, contents)| Stored {
             schema: contents.1.schema.clone(),
             name,
             contents,
         });
-        let mut missing = Missing::default();
         restore_all(
             &self.storage,
             databases.collect(),
             options,
             |(series, database), filling| {
+                let later = last_transactions[&database.name];
+                if later > database.transaction {
+                    tracing::warn!(
+                        db.namespace = %database.name,
+                        restored = database.transaction,
+                        later,
+                        "an older backup of another series has a later transaction"
+                    );
+                }
                 series.read(|archive| fill(archive, database, None, filling, &mut missing))
             },
         )?;
         missing.check()
+    }
+}
+
+/// Takes note of databases of which no series has these parts. All are named, since only the first that is missing is told of.
+fn add_lacking(parts: &BTreeSet<String>, missing: &mut Missing) {
+    let databases = parts.iter().map(|part| shards::name::plain(part));
+    let databases = databases.collect::<BTreeSet<_>>();
+    let names = databases.iter().copied().collect::<Vec<_>>().join("`, `");
+    for _ in databases {
+        missing.add(&format_args!(
+            "no series has `{names}`: restore together with the backups of other nodes"
+        ));
     }
 }
 
@@ -148,6 +179,7 @@ fn fill(
     let collections = collections.map(|collection| (collection.encoded(), collection));
     let collections = collections.collect::<BTreeMap<_, _>>();
     let mut merged = Merged::new(archive, database, until)?;
+    let mut skipped = BTreeSet::new();
     while let Some((key, state)) = merged.next()? {
         let Some((container, id)) = split_key(&key) else {
             continue;
@@ -155,6 +187,13 @@ fn fill(
         // The schema may not have the collection any more.
         let collection = collections.get(container);
         if collection.is_none() && container != KEYS {
+            if !matches!(state, State::Nothing) && skipped.insert(container.to_owned()) {
+                tracing::warn!(
+                    db.namespace = %database.name,
+                    collection = container,
+                    "a collection that the schema does not have is not restored"
+                );
+            }
             continue;
         }
         match (state, collection) {

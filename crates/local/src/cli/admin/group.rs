@@ -16,16 +16,19 @@ use crate::Error;
 pub enum GroupCommand {
     /// List groups, with what they allow
     List,
-    /// Create a group whose members may do everything, or what is allowed here
+    /// Create a group, with the permissions of its members
     Create {
         /// The name of the new group
         name: String,
         /// An action, such as Database.Document.Get, or Database.Document for all on documents
-        #[arg(long = "allow", value_name = "ACTION", value_parser = parse_action_name)]
+        #[arg(long = "allow", value_name = "ACTION", value_parser = parse_action_name, required_unless_present = "allow_all")]
         actions: Vec<ActionName>,
         /// What the actions are allowed on, such as bonsaidb.shop.orders; everything without
         #[arg(long = "on", value_name = "RESOURCE", value_parser = parse_resource_name, requires = "actions")]
         resources: Vec<ResourceName<'static>>,
+        /// Allow every action on every resource
+        #[arg(long, conflicts_with_all = ["actions", "resources"])]
+        allow_all: bool,
     },
     /// Allow the members of a group something more
     Allow {
@@ -70,8 +73,13 @@ impl GroupCommand {
                 name,
                 actions,
                 resources,
+                allow_all,
             } => {
-                let statement = allowing(&actions, resources);
+                let statement = if allow_all {
+                    Statement::for_any().allowing_all()
+                } else {
+                    allowing(&actions, resources)
+                };
                 let allowed = statement.to_string();
                 let group = PermissionGroup::named(&name).with_group_ids([statement]);
                 let created = group.push_into_async(&admin).await;
@@ -94,7 +102,7 @@ impl GroupCommand {
             Self::Delete { name } => {
                 let group = PermissionGroup::load_async(&name, &admin).await?;
                 let group = group.ok_or_else(|| missing("group", &name))?;
-                group.delete_async(&admin).await?;
+                crate::delete_with_references_async(&group, &admin).await?;
                 println!("deleted group `{name}`");
             }
         }
@@ -108,8 +116,5 @@ fn allowing(actions: &[ActionName], resources: Vec<ResourceName<'static>>) -> St
     } else {
         Statement::for_resources(resources)
     };
-    if actions.is_empty() {
-        return statement.allowing_all();
-    }
     actions.iter().fold(statement, Statement::allowing)
 }

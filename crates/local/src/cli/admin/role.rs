@@ -80,7 +80,7 @@ impl RoleCommand {
             Self::Delete { name } => {
                 let role = Role::load_async(&name, &admin).await?;
                 let role = role.ok_or_else(|| missing("role", &name))?;
-                role.delete_async(&admin).await?;
+                crate::delete_with_references_async(&role, &admin).await?;
                 println!("deleted role `{name}`");
             }
         }

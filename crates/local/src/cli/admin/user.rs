@@ -9,7 +9,7 @@ use clap::Subcommand;
 use super::taken;
 use crate::Error;
 #[cfg(feature = "password-hashing")]
-use crate::cli::{ReadPasswordError, read_password_from_stdin};
+use crate::cli::read_password_from_stdin;
 
 /// Commands for users.
 #[derive(Subcommand, Debug)]
@@ -150,7 +150,5 @@ impl UserCommand {
 
 #[cfg(feature = "password-hashing")]
 fn new_password() -> Result<bonsaidb_core::connection::SensitiveString, Error> {
-    read_password_from_stdin(true).map_err(|error: ReadPasswordError| {
-        bonsaidb_core::Error::Password(error.to_string()).into()
-    })
+    Ok(read_password_from_stdin(true)?)
 }

@@ -17,13 +17,15 @@ use bonsaidb_core::operations::ServerAction;
 #[cfg(feature = "token-authentication")]
 use bonsaidb_core::permissions::bonsai::authentication_token_resource_name;
 
+#[cfg(feature = "token-authentication")]
+use super::Proof;
 use crate::{Error, Storage};
 
 /// A login that was begun.
 pub(crate) enum Login {
     /// Nothing has to be waited for.
     #[cfg(feature = "token-authentication")]
-    Proven(SessionAuthentication),
+    Proven(SessionAuthentication, Proof),
     #[cfg(feature = "password-hashing")]
     Password(password::PasswordLogin),
 }
@@ -31,7 +33,7 @@ pub(crate) enum Login {
 /// A login with all that is needed to end it.
 pub(crate) enum Outcome {
     #[cfg(feature = "token-authentication")]
-    Proven(SessionAuthentication),
+    Proven(SessionAuthentication, Proof),
     #[cfg(feature = "password-hashing")]
     Password(password::PasswordLogin, crate::passwords::Checked),
 }
@@ -42,7 +44,7 @@ impl Login {
     pub fn wait(self) -> Result<Outcome, Error> {
         match self {
             #[cfg(feature = "token-authentication")]
-            Self::Proven(authentication) => Ok(Outcome::Proven(authentication)),
+            Self::Proven(authentication, proof) => Ok(Outcome::Proven(authentication, proof)),
             #[cfg(feature = "password-hashing")]
             Self::Password(login) => {
                 let checked = login.checked.recv();
@@ -58,7 +60,7 @@ impl Login {
     pub async fn wait_async(self) -> Result<Outcome, Error> {
         match self {
             #[cfg(feature = "token-authentication")]
-            Self::Proven(authentication) => Ok(Outcome::Proven(authentication)),
+            Self::Proven(authentication, proof) => Ok(Outcome::Proven(authentication, proof)),
             #[cfg(feature = "password-hashing")]
             Self::Password(login) => {
                 let checked = login.checked.recv_async().await;
@@ -85,12 +87,13 @@ impl Storage {
             } => {
                 let action = ServerAction::Authenticate(AuthenticationMethod::Token);
                 self.check(authentication_token_resource_name(id), action)?;
-                self.challenge(id, now, &now_hash, algorithm)
-                    .map(Login::Proven)
+                let challenge = self.challenge(id, now, &now_hash, algorithm)?;
+                Ok(Login::Proven(challenge, Proof::default()))
             }
             #[cfg(feature = "token-authentication")]
             Authentication::TokenChallengeResponse(response) => {
-                self.answer(&response).map(Login::Proven)
+                let (identity, token) = self.answer(&response)?;
+                Ok(Login::Proven(identity, Proof::of_token(token)))
             }
             #[allow(unreachable_patterns)] // what the core crate has and this one was built without
             _ => Err(core::Error::InvalidCredentials.into()),
@@ -101,7 +104,7 @@ impl Storage {
     pub(crate) fn finish_login(&self, outcome: Outcome) -> Result<Self, Error> {
         match outcome {
             #[cfg(feature = "token-authentication")]
-            Outcome::Proven(authentication) => self.begin_session(authentication),
+            Outcome::Proven(authentication, proof) => self.begin_session(authentication, proof),
             #[cfg(feature = "password-hashing")]
             Outcome::Password(login, checked) => self.finish_password(login, checked),
         }

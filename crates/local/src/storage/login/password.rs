@@ -1,6 +1,7 @@
 //! Proving a user by its password.
 
 use super::Login;
+use crate::storage::Proof;
 use crate::sync::lock;
 use crate::{Error, Storage};
 use bonsaidb_core as core;
@@ -50,6 +51,10 @@ impl Drop for Attempt {
 }
 
 impl Storage {
+    /// How long a password may be.
+    #[doc(hidden)] // for servers, which do not let longer ones wait
+    pub const PASSWORD_BYTES_MAX: usize = 4_096;
+
     /// Has a password checked. What is missing, the user or its password, is not to be noticed: the work is
     /// the same.
     pub(super) fn begin_password(
@@ -64,6 +69,9 @@ impl Storage {
         let method = AuthenticationMethod::PasswordHash;
         Needs::storage(ServerAction::Authenticate(method), Resource::User(id))
             .check(self.session(), "")?;
+        if password.len() > Self::PASSWORD_BYTES_MAX {
+            return Err(core::Error::InvalidCredentials.into());
+        }
         let account = match &found {
             Some(user) => Account::User(user.header.id),
             None => Account::Unknown(HASHER.hash_one(format!("{user:?}"))),
@@ -119,6 +127,8 @@ impl Storage {
             id: user.header.id,
             username: user.contents.username.clone(),
         };
+        let renewed = checked.renewed.as_ref().map(|hash| &hash.0[..]);
+        let proof = Proof::of_password(user.header.id, &user.contents, renewed);
         if let Some(hash) = checked.renewed {
             user.contents.argon_hash = Some(hash);
             // The next login tries again, if the user was changed meanwhile.
@@ -126,7 +136,7 @@ impl Storage {
                 tracing::debug!(%error, "the hash of a password was not renewed");
             }
         }
-        self.begin_session(SessionAuthentication::Identity(Arc::new(identity)))
+        self.begin_session(SessionAuthentication::Identity(Arc::new(identity)), proof)
     }
 
     /// Creates the first user, who may do everything, and returns its id; or `None` if there are users already.
@@ -195,7 +205,7 @@ impl Storage {
         self.shared.passwords.prepare();
     }
 
-    /// Sets the password of a user.
+    /// Sets the password of a user. That ends the sessions which the former one has proven, except for this one.
     pub(in crate::storage) fn set_password(
         &self,
         user: &NamedReference<'_, u64>,
@@ -204,6 +214,12 @@ impl Storage {
         let id = self.user_id(user)?;
         let hash = self.shared.passwords.hash(password)?.recv();
         let hash = hash.map_err(|_| Error::InternalCommunication)??;
+        if let Some(session) = &self.session
+            && session.proof().is_password_of(id)
+            && let Some(user) = User::get(&id, &self.internal_admin())?
+        {
+            session.set_proof(Proof::of_password(id, &user.contents, Some(hash.as_str())));
+        }
         self.modify_user(id, |user| user.argon_hash = Some(hash.clone()))?;
         self.shared.passwords.attempts.forget(&Account::User(id));
         Ok(())

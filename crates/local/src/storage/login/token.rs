@@ -44,8 +44,8 @@ impl Storage {
         })
     }
 
-    /// Checks the answer to the challenge of this handle's session, which has no other chance.
-    pub(super) fn answer(&self, response: &[u8]) -> Result<SessionAuthentication, Error> {
+    /// Checks the answer to the challenge of this handle's session, which has no other chance. Returns the id of the token, too.
+    pub(super) fn answer(&self, response: &[u8]) -> Result<(SessionAuthentication, u64), Error> {
         let denied = || core::Error::InvalidCredentials;
         let session = self.session.as_ref().ok_or_else(denied)?;
         let SessionAuthentication::TokenChallenge {
@@ -79,6 +79,6 @@ impl Storage {
             }
             _ => return Err(denied().into()),
         };
-        Ok(SessionAuthentication::Identity(Arc::new(identity)))
+        Ok((SessionAuthentication::Identity(Arc::new(identity)), *id))
     }
 }

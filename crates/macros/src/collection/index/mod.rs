@@ -10,6 +10,7 @@ use syn::{Attribute, Data, DeriveInput, Error, Field, Fields, Ident, Meta, Path,
 
 use self::arguments::{Arguments, NO_FIELD, REDUCTIONS, Value, field_named, last_word};
 use crate::arguments::all;
+use crate::case::camel_case;
 use crate::view::reduce_values;
 
 /// An index of a collection.
@@ -334,18 +335,6 @@ fn tuple<T: ToTokens>(items: impl IntoIterator<Item = T>) -> TokenStream {
         [one] => one.to_token_stream(),
         several => quote!((#(#several),*)),
     }
-}
-
-/// `by_status` as `ByStatus`.
-fn camel_case(name: &str) -> String {
-    let words = name.split('_');
-    words
-        .flat_map(|word| {
-            let mut letters = word.chars();
-            let first = letters.next().map(|letter| letter.to_ascii_uppercase());
-            first.into_iter().chain(letters)
-        })
-        .collect()
 }
 
 /// The FNV-1a hash of a text but for its whitespace, which is the same in every version of the compiler.

@@ -10,6 +10,7 @@ use std::io::{self, IsTerminal, Write};
 use std::path::Path;
 use std::time::Duration;
 
+use bonsaidb_core::boxed;
 use bonsaidb_local::AsyncStorage;
 use bonsaidb_local::config::StorageConfiguration;
 use clap::Subcommand;
@@ -26,7 +27,7 @@ use crate::{Error, ServerConfiguration};
 /// Commands for servers that take over from each other.
 #[derive(Subcommand, Debug)]
 pub enum Command {
-    /// Make a cluster of the server that runs here, with it alone
+    /// Turn the running server into a one-node cluster
     Init {
         /// Where other nodes reach this one; the address of this machine unless set, and port 5646
         #[arg(value_name = "HOST[:PORT]")]
@@ -53,7 +54,7 @@ pub enum Command {
         /// Its id, as `status` shows it
         #[arg(value_parser = parse_node)]
         node: NodeId,
-        /// Have a node stay that is still being emptied
+        /// Cancel a pending removal
         #[arg(long)]
         cancel: bool,
         /// Whether to wait
@@ -68,7 +69,7 @@ pub enum Command {
         /// The leader or the quorum is gone: go on with what this node has. Writes that it lacks are lost
         #[arg(long)]
         leader_is_off: bool,
-        /// Do not ask before a forced failover
+        /// Do not ask before a forced failover. Required without a terminal
         #[arg(long, requires = "leader_is_off")]
         yes: bool,
     },
@@ -112,14 +113,22 @@ impl Command {
         self,
         configuration: ServerConfiguration<B>,
     ) -> Result<(), Error> {
-        let folder = configuration.storage.path.clone();
+        self.execute_on(configuration.storage).await
+    }
+
+    #[boxed]
+    async fn execute_on(
+        self,
+        configuration: bonsaidb_local::config::StorageConfiguration,
+    ) -> Result<(), Error> {
+        let folder = configuration.path.clone();
         let folder = folder.unwrap_or_else(|| "db.bonsaidb".into());
         let asked = match self {
             Self::Join {
                 address,
                 token,
                 reached_at,
-            } => return join(configuration.storage, &address, &token, reached_at).await,
+            } => return join(configuration, &address, &token, reached_at).await,
             Self::Status => {
                 let status = status(&folder).await?;
                 print(&report::status(&status))?;
@@ -217,10 +226,15 @@ fn print(text: &str) -> Result<(), Error> {
 
 /// Tells what may be lost. A person is asked whether to go on.
 async fn confirm_failover(folder: &Path, node: NodeId, is_confirmed: bool) -> Result<(), Error> {
+    if !is_confirmed && !io::stdin().is_terminal() {
+        return refuse(
+            "a forced failover can lose writes, and standard input is not a terminal: pass `--yes` to confirm it",
+        );
+    }
     print(&report::loss(
         &ask(folder, &Asked::CheckTakeOver(node)).await?,
     ))?;
-    if !is_confirmed && io::stdin().is_terminal() {
+    if !is_confirmed {
         eprint!("Go on? [y/N] ");
         let mut answer = String::new();
         io::stdin().read_line(&mut answer)?;
@@ -242,6 +256,9 @@ async fn join(
     let is_same_machine = addresses::host(address) == host;
     let mut joined = Err(addresses::none_free());
     for own in addresses::candidates(&host) {
+        print(&format!(
+            "Waiting up to 30 s to be reached at {own} (UDP)..."
+        ))?;
         joined = Node::join(storage.as_blocking(), &own, address, token).await;
         // A port may be free because its node does not run.
         if !(is_same_machine && matches!(joined, Err(NodeError::AddressTaken { .. }))) {

@@ -29,7 +29,7 @@ pub enum PlacementCommand {
         /// Only nodes with this label; `NAME=` drops the condition
         #[arg(long = "label", value_name = "NAME=VALUE", value_parser = parse_label)]
         labels: Vec<(String, String)>,
-        /// Forget all that was said of it before
+        /// Reset the placement to the cluster defaults
         #[arg(long)]
         reset: bool,
         /// Go down to fewer than three replicas

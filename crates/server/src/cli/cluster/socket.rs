@@ -2,6 +2,7 @@
 
 use std::io;
 use std::path::Path;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock};
 
 use bonsaidb_local::{AsyncStorage, StorageNonBlocking};
@@ -14,7 +15,7 @@ use tokio::task::JoinSet;
 
 use super::{addresses, refuse};
 use crate::Error;
-use crate::cluster::{Labels, Mode, Node, NodeError, NodeId, Place, Plan, Settings, Wish};
+use crate::cluster::{Labels, Mode, Node, NodeError, NodeId, Place, Plan, Settings, Status, Wish};
 use crate::listen::bind_socket;
 
 /// The socket in the folder of a storage.
@@ -116,6 +117,11 @@ async fn answer(asked: Asked, storage: &AsyncStorage, place: &Place) -> Result<V
             ));
         }
         Asked::CheckTakeOver(_) => return Ok(json!(node()?.check_take_over().await?)),
+        Asked::Init(_) | Asked::Add if !place.allows_invitations.load(Ordering::Relaxed) => {
+            return Err(refused(
+                "a new node would get all data without the vault key: restart this server with `serve --allow-invitations`",
+            ));
+        }
         Asked::Init(Some(address)) if place.node.initialized() => {
             node()?.set_host(addresses::host(&address)).await?;
             founded(&node()?.address())
@@ -131,8 +137,9 @@ async fn answer(asked: Asked, storage: &AsyncStorage, place: &Place) -> Result<V
         }
         Asked::Add => {
             let (address, token) = (node()?.address(), node()?.invite()?);
+            let warning = missing_voter(&node()?.last_status()).unwrap_or_default();
             format!(
-                "On the other machine, with a new folder:\n\n  cluster join {address} {token}\n  serve"
+                "On the other machine, with a new folder:\n\n  cluster join {address} {token}\n  serve{warning}"
             )
         }
         Asked::Remove(other) => return node()?.begin_removal(other).await.map(Value::from),
@@ -160,6 +167,17 @@ async fn answer(asked: Asked, storage: &AsyncStorage, place: &Place) -> Result<V
         }
     };
     Ok(text.into())
+}
+
+/// Warns that a voter will not hear of the new node.
+fn missing_voter(status: &Status) -> Option<String> {
+    let (id, _) = status
+        .nodes
+        .iter()
+        .find(|(id, node)| !node.is_up && status.voters.contains(*id))?;
+    Some(format!(
+        "\n\nWarning: node {id:016x} is missing. It will refuse the new node until a node that it knows tells it of the change. Start it or `cluster remove` it before you remove any other node."
+    ))
 }
 
 fn founded(address: &str) -> String {

@@ -70,7 +70,7 @@ const explainFirst = () => () =>
   h("div", {},
     h("p", {}, "The server prints a link when it starts. Open that to become the first administrator. It works once, for 30 minutes: start the server again for a new one."),
     h("p", {}, "Or make a user at the command line, and reload this page:"),
-    h("pre", {}, "admin user create ada --password\nadmin group create administrators\nadmin user add-group ada administrators"),
+    h("pre", {}, "admin user create ada --password\nadmin group create administrators --allow-all\nadmin user add-group ada administrators"),
     button("Reload", () => location.reload(), { class: "primary" }));
 
 const name = () =>

@@ -8,11 +8,11 @@ use bonsaidb_local as local;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use crate::found::short;
+use crate::asked::Asked;
+use crate::lookup::short;
 use crate::message::Response;
 use crate::problem::Problem;
 use crate::query::Query;
-use crate::route::Asked;
 
 /// Gives space back.
 pub async fn compact(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {

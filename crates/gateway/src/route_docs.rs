@@ -230,7 +230,7 @@ pub const ORDER: &str = r#"{"|": [
 ]}"#;
 /// How the storage is doing, and its server, if one answers.
 pub const STATUS: &str = r#"{
-    "version": "0.5.0", "writing": {"|": ["possible", "read-only", "disk-full", "failed"]},
+    "version": "0.6.0", "writing": {"|": ["possible", "read-only", "disk-full", "failed"]},
     "disk": {"free_bytes": {"|": [65536, null]}, "file_bytes": 65536, "log_bytes": 65536}, "memtable_bytes": 65536,
     "commits": {"count": 1204, "seconds": 1.5}, "messages_lost": 0, "last_backup": {"..": "2031-03-20T04:31:47Z"},
     "databases": [{
@@ -240,7 +240,7 @@ pub const STATUS: &str = r#"{
     "uptime_seconds?": 86400, "connections?": {"..": {"http": 3}}, "logins?": {"..": {"ok": 7, "refused": 1}},
     "certificate_expires?": {"..": "2031-03-20T04:31:47Z"},
     "cluster?": {"mode": "quorum", "epoch": 0, "elsewhere": ["orders"], "problem": {"..": "database `notes`: changing voters"}, "nodes": [{
-        "node": "3f9ab2b7aede3ce4", "address": "10.0.0.1:5646", "state": "leads, this one", "lag": {"..": 0}, "version": "0.5.0"
+        "node": "3f9ab2b7aede3ce4", "address": "10.0.0.1:5646", "state": "leads, this one", "lag": {"..": 0}, "version": "0.6.0"
     }]},
     "slowest?": [{
         "operation": "GET /db/{database}/docs/{collection}", "transport": "http", "database": {"..": "notes"},

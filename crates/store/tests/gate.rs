@@ -1,6 +1,4 @@
-//! A folder in memory whose syncs can be counted, held back and made to fail.
-
-#![allow(dead_code, reason = "each test file uses a part of this")]
+//! A folder in memory whose syncs can be counted, held back and made to fail or panic.
 
 use std::io;
 use std::path::PathBuf;
@@ -25,7 +23,10 @@ struct State {
     is_closed: bool,
     /// Only files whose paths end like this are held back.
     only: String,
-    fails: bool,
+    fails: Option<io::ErrorKind>,
+    /// Whether the next sync that is let through panics.
+    panics: bool,
+    breaks_checkpoints: bool,
     held: usize,
     syncs: u64,
 }
@@ -43,11 +44,6 @@ impl GateFolder {
         end.clone_into(&mut state.only);
     }
 
-    /// The names of all files of a folder.
-    pub fn names(&self, path: &str) -> Vec<String> {
-        self.inner.list(path).unwrap()
-    }
-
     /// Lets syncs through, those held back too.
     pub fn open(&self) {
         let mut state = self.gate.state.lock().unwrap();
@@ -59,10 +55,26 @@ impl GateFolder {
 
     /// Lets syncs through as failures.
     pub fn open_failing(&self) {
+        self.open_failing_with(io::ErrorKind::Other);
+    }
+
+    /// Lets syncs through as failures of this kind.
+    pub fn open_failing_with(&self, kind: io::ErrorKind) {
         let mut state = self.gate.state.lock().unwrap();
         state.is_closed = false;
-        state.fails = true;
+        state.fails = Some(kind);
         self.gate.changed.notify_all();
+    }
+
+    /// Lets syncs through, and has the first of them panic.
+    pub fn open_panicking(&self) {
+        self.gate.state.lock().unwrap().panics = true;
+        self.open();
+    }
+
+    /// Has the thread of checkpoints panic when it removes a file.
+    pub fn break_checkpoints(&self) {
+        self.gate.state.lock().unwrap().breaks_checkpoints = true;
     }
 
     /// Waits until some thread is held in a sync.
@@ -110,6 +122,9 @@ impl Folder for GateFolder {
     }
 
     fn remove(&self, path: &str) -> io::Result<()> {
+        let panics = self.gate.state.lock().unwrap().breaks_checkpoints
+            && std::thread::current().name() == Some("bonsaidb-checkpoint");
+        assert!(!panics, "the checkpoint panicked (simulated)");
         self.inner.remove(path)
     }
 
@@ -167,10 +182,12 @@ impl Backing for GateFile {
             state = self.gate.changed.wait(state).unwrap();
         }
         state.held -= 1;
-        if state.fails {
-            return Err(io::Error::other("the sync failed (simulated)"));
+        if let Some(kind) = state.fails {
+            return Err(io::Error::new(kind, "the sync failed (simulated)"));
         }
+        let panics = std::mem::take(&mut state.panics);
         drop(state);
+        assert!(!panics, "the sync panicked (simulated)");
         self.inner.sync()
     }
 }

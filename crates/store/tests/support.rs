@@ -1,16 +1,11 @@
 //! What several test files need: seeds, a model, and short forms of reading and writing.
-#![allow(
-    dead_code,
-    reason = "each test file is a program of its own and uses a part of this"
-)]
 
 use std::collections::BTreeMap;
-use std::env;
 use std::ops::Bound;
-use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
 
 use bonsaidb_testkit::disk::Random;
+pub use bonsaidb_testkit::seeds::with_seeds;
 
 use bonsaidb_store::{
     Database, Direction, Error, Folder, LogIndex, MemoryFolder, Options, Read, Scope, Store,
@@ -21,28 +16,6 @@ pub type KeyRange<'a> = (Bound<&'a [u8]>, Bound<&'a [u8]>);
 pub type Content = BTreeMap<Vec<u8>, Vec<u8>>;
 
 pub const ALL: KeyRange<'_> = (Bound::Unbounded, Bound::Unbounded);
-
-/// Runs `test` with many seeds, or with the one in `BONSAIDB_SEED`, and names the one that fails.
-/// `BONSAIDB_SEEDS` is how many times as many seeds to take as by default, and
-/// `BONSAIDB_FIRST_SEED` the first of them, 0 if it is not set.
-pub fn with_seeds(count: u64, mut test: impl FnMut(u64)) {
-    let number = |name| -> Option<u64> {
-        let given = env::var(name).ok()?;
-        Some(given.parse().expect("a number"))
-    };
-    let seeds = if let Some(seed) = number("BONSAIDB_SEED") {
-        seed..seed + 1
-    } else {
-        let first = number("BONSAIDB_FIRST_SEED").unwrap_or(0);
-        first..first + count * number("BONSAIDB_SEEDS").unwrap_or(1)
-    };
-    for seed in seeds {
-        if let Err(panic) = catch_unwind(AssertUnwindSafe(|| test(seed))) {
-            eprintln!("failed with seed {seed}; replay with BONSAIDB_SEED={seed}");
-            resume_unwind(panic);
-        }
-    }
-}
 
 pub fn small() -> Options {
     let options = Options::default()

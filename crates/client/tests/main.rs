@@ -1,0 +1,10 @@
+//! The tests of this crate from outside, a module for each behaviour. They are one program, because that compiles much faster.
+
+mod certificates;
+mod conformance;
+mod following;
+mod large;
+mod reconnecting;
+mod remote;
+mod serving;
+mod streams;

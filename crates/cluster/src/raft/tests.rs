@@ -1,0 +1,60 @@
+//! Cases of the storage suite of openraft that need only the log, run on a replica in memory.
+//!
+//! Most others do not apply. They purge entries that were never applied, begin the log behind a gap, or apply entries that are not
+//! in the log. A replica has no gaps, applies only its own entries, and gives up only what it has applied.
+
+use std::sync::Arc;
+
+use bonsaidb_store::{Options, Store};
+use bonsaidb_testkit::disk::FaultyFolder;
+use openraft::StorageError;
+use openraft::testing::log::{StoreBuilder, Suite};
+
+use super::{Current, LogStore, Machine, Types, Writer};
+
+type Cases = Suite<Types, LogStore, Machine, EmptyReplica, ()>;
+
+struct EmptyReplica;
+
+impl StoreBuilder<Types, LogStore, Machine> for EmptyReplica {
+    async fn build(&self) -> Result<((), LogStore, Machine), StorageError<Types>> {
+        let options = Options::default().cache_bytes(1 << 20);
+        let store = Store::open(Arc::new(FaultyFolder::new(0)), options).unwrap();
+        store.replicate("test", None).unwrap();
+        let current = Current::open(&store, "test", |_| ()).unwrap();
+        let log = LogStore {
+            group: 1,
+            current: current.clone(),
+            writer: Writer::new(|flush| flush()),
+        };
+        let machine = Machine {
+            current,
+            own: Arc::new(|_, _| Ok(())),
+            interrupted: Arc::default(),
+        };
+        Ok(((), log, machine))
+    }
+}
+
+macro_rules! cases {
+    ($($case:ident)*) => {$(
+        #[tokio::test]
+        async fn $case() {
+            let ((), log, machine) = EmptyReplica.build().await.unwrap();
+            Cases::$case(log, machine).await.unwrap();
+        }
+    )*};
+}
+
+cases! {
+    initial_logs
+    save_vote
+    get_log_entries
+    limited_get_log_entries
+    entries_stream
+    log_reader_reads_new_entries
+    delete_logs_after_11
+    delete_logs_after_5
+    delete_logs_after_0
+    delete_logs_after_none
+}

@@ -1,0 +1,53 @@
+//! Bytes as hexadecimal digits, two for each. It is for the crates of BonsaiDb, and no part of the API.
+
+use std::fmt::{self, Write};
+
+/// Writes the digits, in lower case.
+///
+/// # Errors
+///
+/// Those of `to`.
+pub fn write(to: &mut impl Write, bytes: &[u8]) -> fmt::Result {
+    bytes.iter().try_for_each(|byte| write!(to, "{byte:02x}"))
+}
+
+/// Returns the digits, in lower case.
+pub fn encode(bytes: &[u8]) -> String {
+    let mut text = String::with_capacity(2 * bytes.len());
+    let _ = write(&mut text, bytes); // A string takes it.
+    text
+}
+
+/// Returns the bytes, if the text is pairs of digits in either case, and nothing else.
+pub fn decode(text: &str) -> Option<Vec<u8>> {
+    let digits = text.as_bytes().chunks(2);
+    digits
+        .map(|digits| match digits {
+            [high, low] => {
+                let digit = |digit: &u8| char::from(*digit).to_digit(16);
+                u8::try_from(digit(high)? << 4 | digit(low)?).ok()
+            }
+            _ => None,
+        })
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn bytes_come_back_from_their_digits() {
+        assert_eq!(encode(&[0, 0x0a, 0xff]), "000aff");
+        assert_eq!(decode("000aFf").unwrap(), [0, 0x0a, 0xff]);
+        assert!(decode("").unwrap().is_empty());
+    }
+
+    /// Names in backups were read as numbers are, so `+f` passed for `0f`.
+    #[test]
+    fn only_pairs_of_digits_are_read() {
+        for text in ["+f", "-1", "f", "0g", " 1", "é"] {
+            assert_eq!(decode(text), None, "{text}");
+        }
+    }
+}

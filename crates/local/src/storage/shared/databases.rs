@@ -1,0 +1,232 @@
+//! Opens the databases of a storage when they are asked for. The place of a database is locked meanwhile, so it is
+//! opened once.
+
+use std::sync::Arc;
+
+use bonsaidb_core as core;
+use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
+use bonsaidb_core::circulate::Relay;
+use bonsaidb_core::schema::{SchemaName, Schematic};
+use bonsaidb_store as store;
+
+use super::Shared;
+use crate::Error;
+use crate::config::ProgressListener;
+use crate::database::{Data, DataOptions, OpenRelay, update_tables};
+use crate::replication::ELSEWHERE_FILE;
+use crate::shards::{self, Layout, refusals};
+use crate::sync::lock;
+use crate::views::ViewIndex;
+
+impl Shared {
+    /// Returns the database `name`, opening it if needed. `schema` is asked for its schema, as
+    /// long as no other database of the name can come or go.
+    pub fn data(
+        &self,
+        name: &str,
+        schema: impl Fn() -> Result<SchemaName, Error>,
+    ) -> Result<Arc<Data>, Error> {
+        let place = self.place(name);
+        let mut slot = lock(&place.slot);
+        if let Some(data) = slot.as_ref().filter(|data| data.name == name)
+            && !data.is_outdated()
+        {
+            return Ok(Arc::clone(data));
+        }
+        let schematic = self.schema_of(name, &schema()?)?;
+        match self.cluster() {
+            Some(cluster)
+                if !(self.store.database_exists(name)?
+                    && self.store.database(name)?.is_replicated()) =>
+            {
+                drop(slot);
+                cluster
+                    .provide(name)
+                    .or_else(|error| schema().and(Err(error.into())))?;
+                return self.data(name, schema);
+            }
+            Some(_) => {}
+            None => self.check_here(name)?,
+        }
+        // Its files were there before it was noted, so they are lost and not to be made anew.
+        if !self.store.database_exists(name)? {
+            let path = self.path.join(name);
+            return Err(Error::MissingDatabase { path });
+        }
+        let outdated = slot.as_ref().filter(|data| data.name == name);
+        let data = self.open_data_after(outdated, name, &schematic)?;
+        *slot = Some(Arc::clone(&data));
+        Ok(data)
+    }
+
+    /// Returns the database `name` if it is open and none of that name is being created or deleted.
+    pub fn opened(&self, name: &str) -> Option<Arc<Data>> {
+        let slot = lock(&self.databases).get(&name.to_lowercase()).cloned()?;
+        let data = slot.try_lock().ok()?;
+        data.as_ref().filter(|data| data.name == name).cloned()
+    }
+
+    /// Returns the files of a database, whatever its schema. `is_listed` is asked as long as no other
+    /// database of the name can come or go.
+    pub fn stored(
+        &self,
+        name: &str,
+        is_listed: impl FnOnce() -> Result<bool, Error>,
+    ) -> Result<store::Database, Error> {
+        let place = self.place(name);
+        let _slot = lock(&place.slot);
+        if !is_listed()? {
+            return Err(core::Error::DatabaseNotFound(name.to_owned()).into());
+        }
+        self.check_here(name)?;
+        if !self.store.database_exists(name)? {
+            let path = self.path.join(name);
+            return Err(Error::MissingDatabase { path });
+        }
+        Ok(self.store.database(name)?)
+    }
+
+    pub fn open_data(&self, name: &str, schematic: &Arc<Schematic>) -> Result<Arc<Data>, Error> {
+        self.open_data_after(None, name, schematic)
+    }
+
+    /// Opens a database in the place of what is outdated. Those who follow its changes go on.
+    pub(super) fn open_data_after(
+        &self,
+        outdated: Option<&Arc<Data>>,
+        name: &str,
+        schematic: &Arc<Schematic>,
+    ) -> Result<Arc<Data>, Error> {
+        // Databases are created and deleted in the administration database, and a listener that uses
+        // another one would wait for that.
+        let progress = match name {
+            ADMIN_DATABASE_NAME => ProgressListener::default(),
+            _ => self.progress.clone(),
+        };
+        let shards = match outdated {
+            Some(outdated) => outdated.shards.clone(),
+            None => self.layout(name, schematic)?,
+        };
+        let is_encrypted = self.protection.is_for(schematic);
+        let update = |store: &_| update_tables(store, schematic);
+        let store = self.store.database_or_create(name, is_encrypted, update)?;
+        if is_encrypted && !store.is_encrypted() && !self.read_only {
+            tracing::info!(db.namespace = name, "encrypting");
+            match self
+                .compaction
+                .follow(name, |progress| store.encrypt_with(progress))
+            {
+                // A damaged row or a full disk must not keep all other databases from being opened. It is tried again next time.
+                Err(error) if name == ADMIN_DATABASE_NAME => {
+                    tracing::warn!(%error, "users and the list of databases are not encrypted");
+                }
+                encrypted => encrypted?,
+            }
+        }
+        let relay = outdated.map_or_else(|| self.open_relay(name), |data| Arc::clone(&data.relay));
+        let data = Arc::new(Data::open(
+            name,
+            Arc::clone(schematic),
+            store,
+            DataOptions {
+                shards,
+                jobs: Arc::clone(&self.jobs),
+                key_writer: Arc::clone(&self.key_writer),
+                relay,
+                key_value_persistence: self.key_value_persistence.clone(),
+                parallelization: self.workers.parallelization,
+                transactions_kept: self.transactions_kept,
+                keeps_history: self.keeps_history,
+                progress,
+                verification: self.verification.clone(),
+                compaction: self.compaction.clone(),
+                read_only: self.read_only,
+                compression: self.compression,
+            },
+            outdated.map(|data| &**data),
+        )?);
+        *lock(&data.in_use) = Arc::downgrade(&data);
+        // Only the first of these counts for the files, so both have to serve what comes after it.
+        let in_use = Arc::clone(&data.in_use);
+        data.store.on_idle(move || {
+            let data = lock(&in_use).upgrade();
+            if let Some(data) = data {
+                data.release_snapshots();
+                data.key_value.release();
+                #[cfg(feature = "async")]
+                data.pace.note_closed();
+            }
+        });
+        let commits = Arc::clone(&data.commits);
+        // Users, groups and roles are there.
+        let sessions = (name == ADMIN_DATABASE_NAME).then(|| self.sessions.clone());
+        let jobs = Arc::clone(&self.jobs);
+        data.store.on_commit(move || {
+            commits.notify();
+            if let Some(sessions) = &sessions {
+                sessions.changed(&jobs);
+            }
+        });
+        data.key_value.begin(&data)?;
+        data.commits.notify(); // A copy may have brought changes.
+        Ok(data)
+    }
+
+    /// The shards of a database that is being opened. Fails if it has or is one, and its schema does not allow that.
+    fn layout(&self, name: &str, schematic: &Schematic) -> Result<Option<Arc<Layout>>, Error> {
+        if name == ADMIN_DATABASE_NAME {
+            return Ok(None);
+        }
+        let plain = shards::name::plain(name);
+        let Some(layout) = Layout::read(&self.admin(), plain)? else {
+            return Ok(None);
+        };
+        refusals::check_schema(plain, schematic, layout.count)?;
+        Ok((name == plain).then(|| Arc::new(layout)))
+    }
+
+    fn open_relay(&self, name: &str) -> Arc<OpenRelay> {
+        let lost = Arc::clone(&self.counters.messages_lost);
+        self.relays.add(
+            name,
+            Relay::with_queue_bytes_max(self.subscriber_bytes, lost),
+        )
+    }
+
+    /// Fails if other nodes have a database instead of this one. A node that does not run goes by its files.
+    pub fn check_here(&self, name: &str) -> Result<(), Error> {
+        let is_elsewhere = match self.cluster() {
+            Some(cluster) => cluster.is_elsewhere(name),
+            None if name == ADMIN_DATABASE_NAME || !self.first_admin().store.is_replicated() => {
+                false
+            }
+            None if self.store.database_exists(name)? => {
+                self.store.database(name)?.snapshot()?.index().as_u64() == 0
+            }
+            None => std::fs::read_to_string(self.path.join(ELSEWHERE_FILE))
+                .is_ok_and(|names| names.lines().any(|line| line == name)),
+        };
+        if is_elsewhere {
+            Err(Error::Elsewhere(name.to_owned()))
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Checks all views of `data` in the background, if the configuration asks for it.
+    pub fn check_views(&self, data: &Arc<Data>) {
+        if !self.check_views_on_open {
+            return;
+        }
+        for view in data.views() {
+            let (data, view) = (Arc::clone(data), Arc::clone(view));
+            self.jobs.spawn(move || check_view(&data, &view));
+        }
+    }
+}
+
+fn check_view(data: &Data, view: &ViewIndex) {
+    if let Err(error) = view.check(data) {
+        tracing::warn!(view = %view.name, %error, "checking a view failed");
+    }
+}

@@ -1,0 +1,87 @@
+//! Logins by password take turns for each address, so that one client cannot keep the threads that hash from all others.
+
+use std::collections::HashMap;
+use std::net::{IpAddr, Ipv6Addr};
+use std::sync::{Arc, Mutex, Weak};
+
+use bonsaidb_core::Error;
+use bonsaidb_core::connection::{AsyncStorageConnection, Authentication};
+use bonsaidb_local::{AsyncStorage, Storage};
+use tokio::sync::Semaphore;
+
+use crate::outcomes::to_the_end;
+use crate::sync::lock;
+
+/// How many logins of an address may be under way at once.
+const AT_ONCE_MAX: usize = 4;
+
+/// The turns of the addresses that are logging in.
+#[derive(Debug, Default)]
+pub(crate) struct LoginTurns(Mutex<HashMap<IpAddr, Weak<Semaphore>>>);
+
+impl LoginTurns {
+    /// Logs in; by a password, when it is the turn of `address`. Clients whose address is not known do not wait for each other.
+    pub async fn authenticate(
+        &self,
+        address: Option<IpAddr>,
+        storage: &AsyncStorage,
+        authentication: Authentication,
+    ) -> Result<AsyncStorage, Error> {
+        let is_hashed = matches!(
+            &authentication,
+            Authentication::Password { password, .. } if password.len() <= Storage::PASSWORD_BYTES_MAX
+        );
+        let Some(address) = address.filter(|address| is_hashed && !address.is_unspecified()) else {
+            return storage.authenticate(authentication).await;
+        };
+        let turn = self.of(address).acquire_owned().await;
+        let storage = storage.clone();
+        // A client that gives up does not get its turn back early: the login has its place in the queue of the storage.
+        let login = to_the_end(async move {
+            let _turn = turn;
+            storage.authenticate(authentication).await
+        });
+        let panicked = || Err(Error::other("server", "the login has panicked"));
+        login.await.unwrap_or_else(panicked)
+    }
+
+    fn of(&self, address: IpAddr) -> Arc<Semaphore> {
+        let (mut all, address) = (lock(&self.0), network(address));
+        if let Some(turns) = all.get(&address).and_then(Weak::upgrade) {
+            return turns;
+        }
+        if all.len().is_power_of_two() {
+            all.retain(|_, turns| turns.strong_count() > 0);
+        }
+        let turns = Arc::new(Semaphore::new(AT_ONCE_MAX));
+        all.insert(address, Arc::downgrade(&turns));
+        turns
+    }
+}
+
+/// A client has many addresses of version 6, which share their first half.
+pub(crate) fn network(address: IpAddr) -> IpAddr {
+    match address.to_canonical() {
+        IpAddr::V6(address) => {
+            let first = u128::from(address) >> 64 << 64;
+            Ipv6Addr::from(first).into()
+        }
+        address @ IpAddr::V4(_) => address,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_logins_of_an_address_wait_for_each_other_and_for_no_others() {
+        let turns = LoginTurns::default();
+        let take = |address: &str| turns.of(address.parse().unwrap()).try_acquire_owned();
+        let taken = [(); AT_ONCE_MAX].map(|()| take("2001:db8::1").unwrap());
+        assert!(take("2001:db8::2").is_err());
+        assert!(take("10.0.0.1").is_ok());
+        drop(taken);
+        assert!(take("2001:db8::2").is_ok());
+    }
+}

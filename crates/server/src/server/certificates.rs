@@ -1,0 +1,105 @@
+//! The certificate of a server, as its program installs and reads it.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use bonsaidb_wire::tls::{CertificateChain, KeyPair, PrivateKey};
+use rustls::server::{ClientHello, ResolvesServerCert};
+use rustls::sign::CertifiedKey;
+
+#[cfg(feature = "pem")]
+use crate::certificates::chain_from_pem;
+use crate::{Backend, CustomServer, Error};
+
+impl<B: Backend> CustomServer<B> {
+    /// Returns the name of the host that the certificate is for.
+    #[must_use]
+    pub fn primary_domain(&self) -> &str {
+        self.shared.certificates.host()
+    }
+
+    /// Returns where the certificate is written that
+    /// [`install_self_signed_certificate`](Self::install_self_signed_certificate) makes, for clients on this machine.
+    #[must_use]
+    pub fn pinned_certificate_path(&self) -> PathBuf {
+        self.shared.certificates.pinned_path().to_owned()
+    }
+
+    /// Makes a self-signed certificate. Clients have to know it, since no authority vouches for it.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Core`] if there is one already, unless it is to be `overwrite`n.
+    pub async fn install_self_signed_certificate(&self, overwrite: bool) -> Result<(), Error> {
+        self.shared
+            .certificates
+            .install_self_signed(overwrite)
+            .await
+    }
+
+    /// Installs a certificate and its private key. New connections use it at once.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::TlsSigningError`] if the key does not belong to the certificate.
+    pub async fn install_certificate(
+        &self,
+        certificate_chain: &CertificateChain,
+        private_key: &PrivateKey,
+    ) -> Result<(), Error> {
+        let pair = KeyPair::unchecked_from_parts(certificate_chain.clone(), private_key.clone());
+        self.shared.certificates.install(pair).await
+    }
+
+    /// Installs a certificate and its private key from files in the format PEM. The key may be in DER as well.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Pem`] if they are in another format, [`Error::TlsSigningError`] if they do not belong together.
+    #[cfg(feature = "pem")]
+    pub async fn install_pem_certificate(
+        &self,
+        certificate_chain: &[u8],
+        private_key: &[u8],
+    ) -> Result<(), Error> {
+        use rustls::pki_types::PrivateKeyDer;
+        use rustls::pki_types::pem::PemObject;
+
+        let chain = chain_from_pem(certificate_chain)?;
+        let key = match PrivateKeyDer::from_pem_slice(private_key) {
+            Ok(key) => key.secret_der().to_vec(),
+            Err(error) if private_key.starts_with(b"-----") => {
+                return Err(Error::Pem(error.to_string()));
+            }
+            Err(_) => private_key.to_vec(),
+        };
+        self.install_certificate(&chain, &PrivateKey::unchecked_from_der(key))
+            .await
+    }
+
+    /// Removes the certificate and its private key. New connections by TLS and QUIC fail until there is another one, which a
+    /// server that listens by [`listen_for_secure_tcp_on`](Self::listen_for_secure_tcp_on) orders if it has the feature
+    /// `acme`.
+    ///
+    /// # Errors
+    ///
+    /// Those of the storage.
+    pub async fn remove_certificate(&self) -> Result<(), Error> {
+        self.shared.certificates.remove().await
+    }
+
+    /// Returns the certificate that is used.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Core`] if there is none.
+    pub async fn certificate_chain(&self) -> Result<CertificateChain, Error> {
+        self.shared.certificates.chain().await
+    }
+}
+
+impl<B: Backend> ResolvesServerCert for CustomServer<B> {
+    fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
+        self.shared.certificates.resolve(hello)
+    }
+}

@@ -1,0 +1,5 @@
+//! The tests of this crate from outside, a module for each behaviour. They are one program, because that compiles much faster.
+
+mod gateway;
+mod http;
+mod operations;

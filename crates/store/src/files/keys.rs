@@ -1,0 +1,118 @@
+//! The keys of a database's files: opening and beginning an encrypted file, and renewing its key.
+
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use super::{DATA_FILE, DELETED_FILE, Files, io_error};
+use crate::encryption::{self, MasterKeys};
+use crate::error::Error;
+use crate::folder::{Backing, OpenMode};
+
+impl Files {
+    /// A file as it is to be read and written, encrypted or not.
+    pub(super) fn decrypted(
+        &self,
+        path: &str,
+        file: Arc<dyn Backing>,
+    ) -> Result<Arc<dyn Backing>, Error> {
+        if !self.io("read", path, encryption::is_encrypted(&*file))? {
+            return Ok(file);
+        }
+        self.is_encrypted.store(true, Ordering::Release);
+        let opened = self.keys()?.open_file(file);
+        opened.map_err(|source| self.key_error("read", path, source))
+    }
+
+    fn key_error(&self, action: &'static str, path: &str, source: io::Error) -> Error {
+        if source.kind() == io::ErrorKind::InvalidData {
+            return self.encrypted(source.to_string());
+        }
+        io_error(&*self.folder, action, path, source)
+    }
+
+    /// A file that was just created, encrypted if it is to be.
+    pub(super) fn begin(
+        &self,
+        path: &str,
+        file: Arc<dyn Backing>,
+        is_encrypted: bool,
+    ) -> Result<Arc<dyn Backing>, Error> {
+        if !is_encrypted {
+            return Ok(file);
+        }
+        self.io("write", path, self.keys()?.create_file(file))
+    }
+
+    /// The keys, where one is needed.
+    pub(crate) fn keys(&self) -> Result<&MasterKeys, Error> {
+        let keys = self.keys.as_ref();
+        keys.ok_or_else(|| {
+            self.encrypted(
+                "the vault, which has the keys, is not open: it takes the feature `encryption`"
+                    .to_owned(),
+            )
+        })
+    }
+
+    fn encrypted(&self, detail: String) -> Error {
+        Error::Encrypted {
+            path: self.data_path(),
+            detail,
+        }
+    }
+
+    /// Decrypts what the log has of the database.
+    pub(crate) fn decrypt(&self, associated: &[u8], encrypted: &[u8]) -> Result<Vec<u8>, Error> {
+        let decrypted = self.keys()?.decrypt(associated, encrypted);
+        decrypted.map_err(|reason| self.encrypted(format!("a record of it in the log: {reason}")))
+    }
+
+    /// What is wrong with a part of an encrypted database.
+    pub(crate) fn refuse(&self, detail: &str) -> Error {
+        self.encrypted(detail.to_owned())
+    }
+
+    /// Whether the file of the database is encrypted.
+    pub(crate) fn is_encrypted(&self) -> bool {
+        self.is_encrypted.load(Ordering::Acquire)
+    }
+
+    /// Has the files need the current master key alone, if they are encrypted. For one who holds `maintenance` of an
+    /// open database, or the place of one that is not.
+    pub(crate) fn renew_keys(&self) -> Result<(), Error> {
+        // One that is being deleted may get its name back.
+        self.renew_keys_of(&[DATA_FILE, DELETED_FILE])
+    }
+
+    pub(super) fn renew_keys_of(&self, names: &[&str]) -> Result<(), Error> {
+        for name in names {
+            // What has the name of a database may be any file.
+            if !self.exists(name)? {
+                continue;
+            }
+            let path = self.path(name);
+            let file = match self.folder.open(&path, OpenMode::Write) {
+                // It was deleted meanwhile.
+                Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
+                opened => self.io("open", &path, opened)?,
+            };
+            if self.io("read", &path, encryption::is_encrypted(&*file))? {
+                let renewed = self.keys()?.renew_file(&*file);
+                renewed.map_err(|source| self.key_error("write", &path, source))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether the file has its key twice, if it is encrypted.
+    pub(crate) fn has_whole_key(&self) -> Result<bool, Error> {
+        if !self.is_encrypted() {
+            return Ok(true);
+        }
+        let path = self.path(DATA_FILE);
+        let file = self.io("open", &path, self.folder.open(&path, OpenMode::Read))?;
+        let is_whole = self.keys()?.is_file_whole(&*file);
+        is_whole.map_err(|source| self.key_error("read", &path, source))
+    }
+}
