@@ -212,6 +212,13 @@ impl Status {
             .collect()
     }
 
+    /// A database that a node cannot open or write, if there is one.
+    pub(crate) fn failed_on(&self, node: NodeId) -> Option<&str> {
+        let mut replicas = self.nodes.get(&node)?.replicas.iter();
+        let (database, _) = replicas.find(|(_, replica)| replica.has_failed)?;
+        Some(database)
+    }
+
     /// How many databases a node still has a part in, beside `_admin`.
     pub fn left_on(&self, node: NodeId) -> usize {
         let has_part = |(name, database): &(&String, &DatabaseStatus)| {
@@ -366,7 +373,7 @@ impl Status {
             .collect()
     }
 
-    /// What keeps the cluster from being as it should be: no leader, a missing node, a step that is under way, or a wish that cannot be met.
+    /// What keeps the cluster from being as it should be: no leader, a missing or failing node, a step that is under way, or a wish that cannot be met.
     pub fn problem(&self) -> Option<String> {
         if self.leader.is_none() {
             return Some("this node reaches no leader".to_owned());
@@ -385,10 +392,18 @@ impl Status {
                 self.databases().find(|name| !self.is_placed(name))?
             ))
         };
+        // Also where the database has moved to other nodes since.
+        let failed = || {
+            self.nodes.keys().find_map(|id| {
+                let database = self.failed_on(*id)?;
+                Some(format!("node {id:016x} cannot open or write database `{database}`: see its log and its disk"))
+            })
+        };
         self.steps()
             .into_iter()
             .next()
             .or_else(unmet)
             .or_else(stuck)
+            .or_else(failed)
     }
 }

@@ -135,7 +135,7 @@ fn write(logins: &BTreeMap<String, Kept>) -> anyhow::Result<()> {
 pub(super) fn expect(name: &str) -> anyhow::Result<Kept> {
     let found = find(name)?;
     found.ok_or_else(|| {
-        let text = format!("`{name}` is no folder, no address and no login that `login` has kept");
+        let text = format!("`{name}` is no folder, no address and no login that `login` has kept. For a new storage, create its folder first");
         Failure::new(NOT_FOUND, text).into()
     })
 }

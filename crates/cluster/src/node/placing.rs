@@ -139,7 +139,10 @@ impl Shared {
                     .filter(|_| status.has_quorum(&listing.name))?,
             ))
         });
-        let health = |node| self.health(node, &known.layout.settings);
+        let health = |node| match self.health(node, &known.layout.settings) {
+            Health::Up if status.failed_on(node).is_some() => Health::Failing,
+            health => health,
+        };
         Planner::new(
             known.layout.clone(),
             self.admin_group(),

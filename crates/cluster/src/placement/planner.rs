@@ -12,6 +12,8 @@ const REPLICA_BYTES_MIN: u64 = 1 << 20;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Health {
     Up,
+    /// It answers, but has a full disk or has lost files. It keeps its replicas, and gets no others while another node can take them.
+    Failing,
     Missing,
     /// Missing for so long that it is replaced.
     Dead,

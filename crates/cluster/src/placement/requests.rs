@@ -70,7 +70,7 @@ impl Planner {
                 ));
             }
             let is_counted = self.layout.replicas(name, &placement.wish) != Replicas::All
-                && self.health[&node] == Health::Up;
+                && self.health[&node] < Health::Missing;
             if placement.nodes.is_some() && count(self) <= if is_counted { others } else { 0 } {
                 return Err(format!(
                     "no other node can take its replica of database `{name}`: add one, or ask for fewer replicas"

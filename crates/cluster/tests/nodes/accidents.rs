@@ -3,12 +3,12 @@
 use std::fs;
 use std::sync::Arc;
 
-use bonsaidb_cluster::{Error, Mode, Node};
+use bonsaidb_cluster::{Error, Mode, Node, Replicas};
 use bonsaidb_core::connection::StorageConnection;
 use bonsaidb_core::schema::SerializedCollection;
 use bonsaidb_testkit::disk::{Faults, FaultyFolder};
 
-use crate::machines::{Machine, Note, cluster, run, wait};
+use crate::machines::{Machine, Note, cluster, run, until, wait};
 
 #[test]
 fn a_leader_with_a_full_disk_gives_way_and_is_back_when_there_is_room() {
@@ -171,4 +171,22 @@ fn the_first_node_corrects_its_address() {
     first.address = right;
     Machine::new().join(&first).push([0]);
     run(first.node().set_host("localhost")).unwrap_err();
+}
+
+/// Once the database had moved away, the status was good, and the node was chosen for it again.
+#[test]
+fn a_node_that_has_lost_files_is_reported_and_gets_no_replicas() {
+    let [first, second, mut third] = cluster(Mode::Quorum);
+    third.kill();
+    fs::remove_dir_all(third.path().join("notes")).unwrap();
+    third.start().unwrap();
+    first.begin_move(&[&first, &second]);
+    until(|| {
+        let problem = first.status().problem();
+        problem.is_some_and(|problem| problem.contains("cannot open or write database `notes`"))
+    });
+    first.configure(|settings| settings.replicas = Replicas::Count(2));
+    first.storage.create_database::<Note>("new", false).unwrap();
+    let status = first.status();
+    assert!(!status.placements["new"].goal.nodes.contains(&third.id()));
 }

@@ -371,9 +371,51 @@ fn a_database_that_no_series_has_is_named_when_they_are_restored_together() {
         .add()
         .unwrap();
     let series = BackupSeries::new(&restored.storage, path);
-    let result = series.restore_together(&[], &RestoreOptions::default());
+    let together = series.restore_together(&[], &RestoreOptions::default());
+    let alone = Machine::new();
+    alone.storage.register_schema::<Reading>().unwrap();
+    let series = BackupSeries::new(&alone.storage, folder.path().join("backups"));
+    for result in [together, series.restore()] {
+        assert!(
+            matches!(&result, Err(Error::IncompleteBackup { first, .. }) if first.contains("`readings`")),
+            "{result:?}"
+        );
+    }
+}
+
+/// The older backup of another node brought back deleted databases, also in the place of new ones of their names.
+#[test]
+fn what_was_deleted_before_the_newest_backup_is_not_restored() {
+    use bonsaidb_local::{BackupSeries, Error, RestoreOptions};
+
+    let ([a, b], restored) = (&cluster(Mode::Leader), Machine::new());
+    let folder = tempfile::tempdir().unwrap();
+    let back_up = |machine: &Machine| {
+        let path = folder.path().join(machine.id().to_string());
+        BackupSeries::new(&machine.storage, path.clone())
+            .add()
+            .unwrap();
+        BackupSeries::new(&restored.storage, path)
+    };
+    a.storage.create_database::<Note>("gone", false).unwrap();
+    a.push([0]);
+    a.settle();
+    let older = back_up(b);
+    for name in ["gone", "notes"] {
+        a.storage.delete_database(name).unwrap();
+    }
+    a.storage.create_database::<Note>("notes", false).unwrap();
+    a.move_notes(&[b]);
+    until(|| a.storage.databases_elsewhere().unwrap().contains("notes"));
+    let result = back_up(a).restore_together(&[older], &RestoreOptions::default());
     assert!(
-        matches!(&result, Err(Error::IncompleteBackup { first, .. }) if first.contains("`readings`")),
+        matches!(&result, Err(Error::IncompleteBackup { first, .. }) if first.contains("`notes`")),
         "{result:?}"
+    );
+    let databases = restored.storage.list_databases().unwrap();
+    assert!(
+        databases
+            .iter()
+            .all(|one| one.name != "gone" && one.name != "notes")
     );
 }

@@ -31,7 +31,11 @@ const RUNS_MAX: usize = 64;
 
 /// Adds a backup of all databases.
 pub(super) fn add(storage: &Storage, archive: Archive<'_>) -> Result<Manifest, Error> {
+    // Before the data, so that no deleted database gets the id of the next one of its name.
+    let listed = storage.listed().ok();
     let (databases, elsewhere) = Source::list(storage)?;
+    let listed = listed.filter(|_| storage.is_node() || !elsewhere.is_empty());
+    let ids = listed.map(|listed| listed.into_iter().map(|(id, one)| (one.name, id)).collect());
     let backups = archive.backups()?;
     // Of those that cannot be read, nothing is known.
     let mut readable = backups.iter().rev();
@@ -86,6 +90,7 @@ pub(super) fn add(storage: &Storage, archive: Archive<'_>) -> Result<Manifest, E
         key,
         databases: copied,
         elsewhere,
+        ids,
     };
     manifest.store(archive, &mut adding.additions)?;
     // Another storage may have begun a series here at the same moment.

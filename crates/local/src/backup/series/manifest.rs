@@ -11,7 +11,7 @@ use super::additions::Additions;
 use super::archive::{Archive, Damage, failed};
 use super::history::History;
 use super::run::Run;
-use crate::Error;
+use crate::{Error, shards};
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Manifest {
@@ -31,6 +31,9 @@ pub(super) struct Manifest {
     /// The databases and shards that were on other nodes, by their names on the list.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub elsewhere: BTreeSet<String>,
+    /// The id of each name on the list of a cluster. A database that is created again gets another one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ids: Option<BTreeMap<String, u64>>,
 }
 
 /// A database in a backup.
@@ -84,6 +87,13 @@ impl Manifest {
     pub fn store(&self, archive: Archive<'_>, additions: &mut Additions<'_>) -> Result<(), Error> {
         let json = serde_json::to_vec(self).map_err(std::io::Error::from)?;
         archive.add(self.number, additions.store(&json)?)
+    }
+
+    /// Whether a database of this backup had been deleted when another node made `newer`.
+    pub fn is_deleted_in(&self, newer: &Self, database: &str) -> bool {
+        let name = shards::name::on_list(database);
+        let both = self.ids.as_ref().zip(newer.ids.as_ref());
+        both.is_some_and(|(own, newer)| own.get(name) != newer.get(name))
     }
 
     pub fn runs(&self) -> impl Iterator<Item = &Run> {

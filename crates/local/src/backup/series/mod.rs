@@ -201,7 +201,8 @@ impl<L: BackupLocation> BackupSeries<L> {
     ///
     /// # Errors
     ///
-    /// Those of [`Storage::restore_with`], and [`Error::ChangedPrimaryKey`].
+    /// Those of [`Storage::restore_with`], and [`Error::ChangedPrimaryKey`]. [`Error::IncompleteBackup`] names the databases that were on
+    /// other nodes of a cluster, unless the options say what to restore: all others are restored.
     pub fn restore_backup(&self, number: u32, options: &RestoreOptions) -> Result<(), Error> {
         self.read(|archive| restore::restore(&self.storage, archive, number, options))
     }

@@ -26,13 +26,18 @@ pub(super) fn restore(
     number: u32,
     options: &RestoreOptions,
 ) -> Result<(), Error> {
-    let databases = Manifest::load(archive, number)?.databases;
-    restore_databases(storage, archive, databases, options, None)
+    let backup = Manifest::load(archive, number)?;
+    restore_databases(storage, archive, backup.databases, options, None)?;
+    let mut missing = Missing::default();
+    if options.only.is_empty() {
+        add_lacking(&backup.elsewhere, &mut missing);
+    }
+    missing.check()
 }
 
 impl<L: BackupLocation> BackupSeries<L> {
     /// Restores the last backups of this series and of `others`, which other nodes of a cluster have made. Each database and each shard
-    /// comes from the newest one that has it.
+    /// comes from the newest one that has it. What had been deleted when the newest of all was made is left out.
     ///
     /// # Errors
     ///
@@ -51,10 +56,14 @@ impl<L: BackupLocation> BackupSeries<L> {
         backups.sort_by_key(|(_, backup)| backup.made_at_ms);
         let mut newest = BTreeMap::new();
         let mut last_transactions = BTreeMap::<String, u64>::new();
-        let mut elsewhere = BTreeSet::new();
-        for (series, backup) in backups {
-            elsewhere = backup.elsewhere;
-            for database in backup.databases {
+        let (_, latest) = backups.last().ok_or(Error::NoBackup)?;
+        let mut elsewhere = latest.elsewhere.clone();
+        for (series, backup) in &backups {
+            for database in &backup.databases {
+                if backup.is_deleted_in(latest, &database.name) {
+                    tracing::warn!(db.namespace = %database.name, "the backup of a deleted database is left out");
+                    continue;
+                }
                 let last = last_transactions.entry(database.name.clone()).or_default();
                 *last = database.transaction.max(*last);
                 newest.insert(database.name.clone(), (series, database));
