@@ -8,7 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::ids::{Scope, TableId};
-use crate::writes::{Effect, Writes};
+use crate::transaction::writes::{Effect, Writes};
 
 /// Row of a meta table with the number of the next table: 4 bytes, big-endian.
 pub(crate) const NEXT_TABLE_KEY: &[u8] = b"next-table";

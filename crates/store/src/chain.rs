@@ -22,8 +22,8 @@ use crate::error::Error;
 use crate::ids::Progress;
 use crate::memtable::Memtable;
 use crate::sync::lock;
+use crate::transaction::writes::{Effect, Writes};
 use crate::value::Written;
-use crate::writes::{Effect, Writes};
 
 #[derive(Debug)]
 pub(crate) struct Node {

@@ -21,7 +21,7 @@ use crate::engine::{Engine, Rows};
 use crate::error::Error;
 use crate::load::{last_record, progress_rows};
 use crate::memtable::Memtable;
-use crate::published::{Frozen, Stored};
+use crate::reading::published::{Frozen, Stored};
 use crate::sync::lock;
 
 /// How long the thread waits for others to let go of a memtable that it has written.

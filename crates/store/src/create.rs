@@ -8,9 +8,9 @@ use crate::database::Database;
 use crate::error::Error;
 use crate::files::{DATA_FILE, Files, io_error};
 use crate::folder::{Folder, MemoryFolder, OpenMode};
+use crate::maintenance::suspend::OpenDatabases;
 use crate::options::Options;
 use crate::store::Store;
-use crate::suspend::OpenDatabases;
 
 /// Makes the file of a new database, with what `fill` writes to that.
 pub(crate) fn create<E: From<Error>>(

@@ -8,19 +8,19 @@ use crate::error::Error;
 use crate::files::Files;
 use crate::ids::{LogIndex, Scope, Stream, TableId};
 use crate::import::{self, DuplicateKey, Import};
-use crate::lease::Leases;
 use crate::log::Client;
-use crate::pending::Pending;
+use crate::maintenance::rekey;
+use crate::maintenance::suspend::OpenDatabases;
+use crate::maintenance::verify::{self, Verification};
 use crate::pipeline::{Kind, Pipeline, Stop};
-use crate::plan::Plan;
-use crate::rekey;
+use crate::reading::snapshot::Snapshot;
 use crate::replica::{Entries, Group};
 use crate::shared::Shared;
-use crate::snapshot::Snapshot;
 use crate::statistics::Counters;
-use crate::suspend::OpenDatabases;
 use crate::sync::lock;
-use crate::verify::{self, Verification};
+use crate::transaction::lease::Leases;
+use crate::transaction::pending::Pending;
+use crate::transaction::plan::Plan;
 use crate::worker::Worker;
 
 /// What is told how many rows were copied or read, and may end it.
@@ -284,7 +284,7 @@ impl Database {
         progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
     ) -> Result<(), Error> {
         self.inner.check_write()?;
-        crate::compact::compact(&self.inner, progress)
+        crate::maintenance::compact::compact(&self.inner, progress)
     }
 
     /// How long the file of the database is. What was written last may be in the log alone.

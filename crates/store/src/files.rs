@@ -22,7 +22,7 @@ use crate::engine::{Engine, Identity, was_closed};
 use crate::error::Error;
 use crate::folder::{Backing, Folder, OpenMode, Overlay, parent};
 use crate::load;
-use crate::suspend::OpenDatabases;
+use crate::maintenance::suspend::OpenDatabases;
 use crate::sync::lock;
 
 /// The file of a database.

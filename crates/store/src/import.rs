@@ -20,10 +20,10 @@ use crate::database::Inner;
 use crate::engine::rows::TABLE_BYTES;
 use crate::error::Error;
 use crate::ids::{Scope, TableId};
-use crate::merge::Layer;
 use crate::options::{KEY_BYTES_MAX, VALUE_BYTES_MAX};
-use crate::published::Stored;
-use crate::read::Direction;
+use crate::reading::merge::Layer;
+use crate::reading::published::Stored;
+use crate::reading::read::Direction;
 use crate::sync::lock;
 
 /// Rows to be [imported](crate::Database::import), in any order.

@@ -13,10 +13,10 @@ use crate::ids::{LogIndex, Progress, Sequence, Stream, TableId};
 use crate::log::{Log, Record, for_each_write};
 use crate::memtable::Memtable;
 use crate::pipeline::Limits;
-use crate::published::{Published, Stored};
-use crate::read::Direction;
+use crate::reading::published::{Published, Stored};
+use crate::reading::read::Direction;
 use crate::replica::{Kept, last_entry};
-use crate::writes::Writes;
+use crate::transaction::writes::Writes;
 
 /// The format this crate writes. Files of format 1 have no place in a log; in those of format 2,
 /// every write set had an index.

@@ -20,7 +20,7 @@ use crossbeam_skiplist::SkipMap;
 use crossbeam_skiplist::map::Entry;
 
 use crate::filter::Filter;
-use crate::read::Direction;
+use crate::reading::read::Direction;
 
 /// How many versions of a row are passed one by one before the rest is skipped.
 const VERSIONS_PASSED_MAX: usize = 8;

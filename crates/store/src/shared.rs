@@ -15,16 +15,16 @@ use crate::error::Error;
 use crate::files::{DATA_FILE, Files, io_error};
 use crate::folder::Folder;
 use crate::histogram::Histogram;
-use crate::lease::Leases;
 use crate::load::{Opened, leave_log, load};
 use crate::lock::Lock;
 use crate::log::{Client, LOG_FOLDER, Log};
+use crate::maintenance::suspend::OpenDatabases;
 use crate::options::Options;
 use crate::pipeline::{Limits, Pipeline, Stop};
 use crate::replica::{Entries, Group};
 use crate::statistics::Counters;
-use crate::suspend::OpenDatabases;
 use crate::sync::lock;
+use crate::transaction::lease::Leases;
 use crate::worker::Worker;
 
 pub(crate) struct Shared {

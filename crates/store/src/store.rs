@@ -9,9 +9,9 @@ use crate::files::DATA_FILE;
 use crate::folder::Folder;
 use crate::load::leave_log;
 use crate::log::LOG_FOLDER;
+use crate::maintenance::rekey;
 use crate::options::Options;
 use crate::pipeline::Stop;
-use crate::rekey;
 use crate::shared::{Shared, check_name};
 use crate::sync::lock;
 

@@ -1,4 +1,4 @@
-//! Which groups run on a node. It takes part in those that it founds and those whose leader calls it, until it [leaves](super::leaving) them
+//! Which groups run on a node. It takes part in those that it founds and those whose leader calls it, until it [leaves](super::moves::leaving) them
 //! or they are off the list.
 
 use std::sync::Arc;
@@ -266,7 +266,7 @@ impl Shared {
             is_new: group.progress().1 == EntryId::default(),
             group,
             barrier,
-            forwarded_writes: tokio::sync::Semaphore::new(super::turns::SHARE),
+            forwarded_writes: tokio::sync::Semaphore::new(super::serving::turns::SHARE),
             forwarded_reads: tokio::sync::Semaphore::new(super::FORWARDED_MAX / 8),
             copy_error,
         })

@@ -8,8 +8,8 @@ use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-use super::lease::LEASE;
 use super::running::Running;
+use super::serving::lease::LEASE;
 use super::{LOOK, Shared};
 use crate::{Error, lock};
 

@@ -2,30 +2,15 @@
 //!
 //! It has a runtime of its own. So a busy program does not delay heartbeats, and any thread may wait for another node.
 
-mod aside;
 mod databases;
 mod failover;
 mod file;
-mod generation;
-mod greeting;
-mod hook;
-mod joining;
 mod keeping;
-mod layout;
-mod lease;
-mod leaving;
-mod members;
-mod messages;
-mod placing;
-mod reads;
-mod remote;
-mod replicas;
+mod membership;
+pub(crate) mod moves;
 mod requests;
-mod routes;
 mod running;
-pub(crate) mod steering;
-mod survey;
-mod turns;
+mod serving;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv6Addr, SocketAddr};
@@ -47,7 +32,7 @@ use tokio::time::{sleep, timeout};
 
 use self::file::NodeFile;
 pub use self::file::is_node;
-use self::members::Change;
+use self::membership::members::Change;
 use self::running::Running;
 use crate::epoch::EpochId;
 use crate::member::MemberList;
@@ -90,20 +75,20 @@ struct Shared {
     listing: tokio::sync::Mutex<databases::Turn>,
     /// The index of `_admin` whose list they follow.
     followed: AtomicU64,
-    known: Mutex<Arc<layout::Known>>,
+    known: Mutex<Arc<moves::layout::Known>>,
     selector: Mutex<Option<Arc<dyn SelectNodes>>>,
-    routes: routes::Routes,
-    steering: steering::Steering,
+    routes: serving::routes::Routes,
+    steering: moves::steering::Steering,
     roster: Mutex<Roster>,
     /// Held while members or the layout are changed.
     changing: tokio::sync::Mutex<()>,
     /// Held while the file is written. Readers do not wait for that.
     writing_file: Mutex<()>,
-    forwarded: turns::Turns,
+    forwarded: serving::turns::Turns,
     forwarded_reads: Semaphore,
-    lease: lease::Lease,
-    peers: greeting::Peers,
-    messages: messages::Messages,
+    lease: serving::lease::Lease,
+    peers: membership::greeting::Peers,
+    messages: serving::messages::Messages,
     /// The secrets of invitations, and when each was made.
     invitations: Mutex<Vec<([u8; 16], Instant)>>,
     tasks: Mutex<JoinSet<()>>,
@@ -279,7 +264,9 @@ impl Node {
     #[boxed]
     pub async fn begin_removal(&self, node: NodeId) -> Result<(), Error> {
         if node == self.id() {
-            return members::refused("a node does not remove itself: run this on another one");
+            return membership::members::refused(
+                "a node does not remove itself: run this on another one",
+            );
         }
         self.run(|shared| async move { shared.request(&Change::Remove(node)).await })
             .await
@@ -370,16 +357,16 @@ impl Shared {
             followed: AtomicU64::new(databases::NOT_FOLLOWED),
             known: Mutex::default(),
             selector: Mutex::default(),
-            routes: routes::Routes::default(),
-            steering: steering::Steering::default(),
+            routes: serving::routes::Routes::default(),
+            steering: moves::steering::Steering::default(),
             roster: Mutex::default(),
             changing: tokio::sync::Mutex::default(),
             writing_file: Mutex::default(),
-            forwarded: turns::Turns::default(),
+            forwarded: serving::turns::Turns::default(),
             forwarded_reads: Semaphore::new(FORWARDED_MAX / 2),
-            lease: lease::Lease::default(),
-            peers: greeting::Peers::default(),
-            messages: messages::Messages::default(),
+            lease: serving::lease::Lease::default(),
+            peers: membership::greeting::Peers::default(),
+            messages: serving::messages::Messages::default(),
             invitations: Mutex::default(),
             tasks: Mutex::default(),
             is_stopping: AtomicBool::new(false),

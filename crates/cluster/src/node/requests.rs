@@ -9,9 +9,9 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 
-use super::lease::LEASE;
-use super::members::Change;
-use super::messages::Delivery;
+use super::membership::members::Change;
+use super::serving::lease::LEASE;
+use super::serving::messages::Delivery;
 use super::{ADMIN_GROUP, Shared};
 use crate::mesh::{Purpose, Stream, encode};
 use crate::{Error, NodeId};

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use bonsaidb_store::EntryId;
 use tokio::time::sleep;
 
-use super::reads::Barrier;
+use super::serving::reads::Barrier;
 use crate::epoch::EpochId;
 use crate::group::Group;
 use crate::mesh::{Purpose, Stream};

@@ -17,7 +17,7 @@ use super::layout::{HEADER_BYTES, LEAF, Root, slots};
 use super::page_file::PageFile;
 use super::pages::{Pages, make_unreadable};
 use crate::folder::{Backing, Deferred};
-use crate::read::Direction;
+use crate::reading::read::Direction;
 use crate::sync::lock;
 
 /// Where redb's header has its flags: which of two roots counts, and whether the file is open, or was

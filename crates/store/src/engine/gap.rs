@@ -8,7 +8,7 @@ use std::ops::Bound;
 
 use super::layout::{LEAF, PAGE_NUMBER_BYTES, Page, Root, Table, Tree};
 use super::page_file::{LEVELS_MAX, PageFile};
-use crate::read::Direction;
+use crate::reading::read::Direction;
 
 /// The rows of a page: their keys are behind the first of these, up to the second.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -41,9 +41,9 @@ use crate::error::{Error, is_full};
 use crate::folder::{Backing, Folder, MemoryFolder, OpenMode};
 use crate::ids::TableId;
 use crate::memtable::Memtable;
-use crate::read::Direction;
+use crate::reading::read::Direction;
 use crate::sync::lock;
-use crate::writes::{Effect, Writes};
+use crate::transaction::writes::{Effect, Writes};
 
 const ROWS: TableDefinition<&[u8], &[u8]> = TableDefinition::new("rows");
 

@@ -27,8 +27,8 @@ use crate::engine::rows::with_row_key;
 use crate::error::Error;
 use crate::files::Files;
 use crate::ids::{LogIndex, Progress, Scope, Sequence, Stream, TableId};
+use crate::transaction::writes::{Effect, TableWrites, Writes};
 use crate::value::Written;
-use crate::writes::{Effect, TableWrites, Writes};
 
 const FIXED_BYTES: usize = 56;
 /// What of it encrypted writes are bound to: all but the length of both parts.

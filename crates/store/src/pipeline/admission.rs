@@ -11,10 +11,10 @@ use crate::chain::{Admitted, Node};
 use crate::error::Error;
 use crate::ids::{LogIndex, Progress, Scope, Sequence, TableId};
 use crate::log;
-use crate::plan::NUMBER_BYTES;
-use crate::published::missing;
+use crate::reading::published::missing;
 use crate::sync::lock;
-use crate::writes::{Effect, Guards, Writes};
+use crate::transaction::plan::NUMBER_BYTES;
+use crate::transaction::writes::{Effect, Guards, Writes};
 
 /// What a write set is to the outside.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

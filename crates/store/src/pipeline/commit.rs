@@ -7,7 +7,7 @@ use super::{Pipeline, State, Ticket};
 use crate::chain::{self, Node};
 use crate::error::Error;
 use crate::log::{Failure, encode, encode_own};
-use crate::published::{Frozen, Published};
+use crate::reading::published::{Frozen, Published};
 use crate::sync::lock;
 
 /// Up to this length, a write set may stay in memory until the next one.

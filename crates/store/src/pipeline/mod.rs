@@ -33,7 +33,7 @@ use crate::error::Error;
 use crate::ids::{LogIndex, Stream};
 use crate::log::Log;
 use crate::memtable::Memtable;
-use crate::published::{Published, Stored};
+use crate::reading::published::{Published, Stored};
 use crate::replica::Group;
 use crate::sync::lock;
 

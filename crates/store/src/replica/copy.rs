@@ -14,9 +14,9 @@ use crate::catalog::NEXT_TABLE_KEY;
 use crate::engine::rows::split_row_key;
 use crate::error::Error;
 use crate::ids::{Sequence, TableId};
-use crate::published::Published;
+use crate::reading::published::Published;
+use crate::reading::stored_range::Row;
 use crate::replica::{MEMBERS_KEY, TERM_KEY};
-use crate::stored_range::Row;
 
 /// A part takes no more rows when it has this length.
 const PART_BYTES: usize = 256 << 10;

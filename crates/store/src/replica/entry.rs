@@ -9,7 +9,7 @@ use crate::engine::meta_row;
 use crate::engine::rows::split_row_key;
 use crate::ids::{LogIndex, Sequence, TableId};
 use crate::log::{EMPTY_ENTRY, ENTRY, MEMBERS_ENTRY, Record, for_each_write};
-use crate::writes::{Effect, Writes};
+use crate::transaction::writes::{Effect, Writes};
 
 /// Row of the meta table with the term of the last entry: 8 bytes, big-endian.
 pub(crate) const TERM_KEY: &[u8] = b"term";

@@ -37,11 +37,11 @@ use crate::database::Inner;
 use crate::error::Error;
 use crate::ids::{LogIndex, TableId};
 use crate::log::Client;
-use crate::pending::{Awaited, Pending};
 use crate::pipeline::Kind;
-use crate::plan::Plan;
-use crate::published::Published;
+use crate::reading::published::Published;
 use crate::shared::Shared;
+use crate::transaction::pending::{Awaited, Pending};
+use crate::transaction::plan::Plan;
 
 /// What a node adds to an entry in tables of its own.
 pub type Own<'a> = &'a dyn Fn(&mut Plan<'_>, &Entry) -> Result<(), Error>;

@@ -11,7 +11,7 @@ use crate::load::ENTRIES_KEY;
 use crate::pipeline::{Admission, Draft, Kind};
 use crate::store::Store;
 use crate::sync::lock;
-use crate::writes::{Effect, Writes};
+use crate::transaction::writes::{Effect, Writes};
 
 impl Store {
     /// Has a group decide on all that is written to a database from here on. `founders` says who is in it, in the words of

@@ -18,7 +18,7 @@ use crate::load::{ENTRIES_KEY, NAME_KEY, progress_rows};
 use crate::pipeline::Stop;
 use crate::store::Store;
 use crate::sync::lock;
-use crate::writes::Effect;
+use crate::transaction::writes::Effect;
 
 /// How many bytes of rows have one digest. One changed row has as many sent again.
 const BLOCK_BYTES: usize = 32 << 10;

@@ -1,0 +1,168 @@
+//! The files that a node has of each database. Where it takes no part in the group, they are empty or not there.
+//!
+//! Invariants:
+//! 1. The id of a group is that of its database on the list, and a replica belongs to one group for good.
+//! 2. All nodes that found a group do so with the same first entry.
+//! 3. Files are deleted only when their group is known to be off the list. Others that are in the way are set aside.
+//! 4. A node takes no part in a group whose files it has lost: it has forgotten its votes.
+
+use std::io::Write;
+
+use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
+use bonsaidb_local::StorageNonBlocking;
+use bonsaidb_local::replication::ELSEWHERE_FILE;
+use bonsaidb_store::{Replica, write_secret};
+
+use super::layout::{Known, Origin};
+use crate::node::{ADMIN_GROUP, Shared};
+use crate::raft::{claim, found, group_of};
+use crate::{Error, lock};
+
+impl Shared {
+    /// Sees to it that this node has a replica that belongs to the group. The caller holds `listing`.
+    pub(in crate::node) fn make_replica(
+        &self,
+        known: &Known,
+        id: u64,
+        name: &str,
+    ) -> Result<(), Error> {
+        let was_member = lock(&self.file).state.was_in(id);
+        match self.replica(name)? {
+            Some((group, _)) if group == id => Ok(()),
+            _ if was_member => Err(Error::Refused(format!(
+                "the files of database `{name}` are lost: stop this node, `cluster remove` it, and join with a new folder"
+            ))),
+            // `_admin` is being copied anew, and has not got as far.
+            Some((group, replica)) if group > id && replica.entries().last().index.as_u64() > 0 => {
+                Err(Error::NoLeader)
+            }
+            former => {
+                // The cluster has deleted that one, and another database has the name by now.
+                former.map_or(Ok(()), |(group, _)| self.delete(group, name))?;
+                self.begin_replica(
+                    id,
+                    name,
+                    known.origins.get(&id).unwrap_or(&self.first_origin()),
+                )
+            }
+        }
+    }
+
+    pub(in crate::node) fn is_founder(&self, origin: &Origin) -> bool {
+        origin.epoch == self.epoch()
+            && origin.founders.0.contains_key(&self.id)
+            && origin.source.is_none_or(|node| node == self.id)
+    }
+
+    /// The origin of the databases that the cluster was made of.
+    pub(in crate::node) fn first_origin(&self) -> Origin {
+        let first = lock(&self.file)
+            .state
+            .lineage
+            .0
+            .first()
+            .map(|epoch| epoch.id);
+        let epoch = first.unwrap_or_default();
+        Origin {
+            epoch,
+            founders: (self.members(), [epoch.founder].into()),
+            source: Some(epoch.founder),
+            is_encrypted: false,
+        }
+    }
+
+    fn begin_replica(&self, id: u64, name: &str, origin: &Origin) -> Result<(), Error> {
+        let store = &self.common.store;
+        let is_founder = self.is_founder(origin);
+        if is_founder && origin.source.is_some() {
+            if !store.database_exists(name)? {
+                return Err(bonsaidb_store::Error::DatabaseNotFound(name.to_owned()).into());
+            }
+        } else {
+            let database =
+                store.database_or_create(name, origin.is_encrypted, |_| Ok::<_, Error>(()))?;
+            if database.snapshot()?.index().as_u64() > 0 {
+                self.set_aside(name, &self.aside_folder(&format!("before-{id}"))?)?;
+            }
+        }
+        store.replicate(name, None)?;
+        let replica = store.replica(name)?;
+        if is_founder {
+            found(
+                &replica,
+                id,
+                origin.epoch.first_term(),
+                &origin.founders,
+                &self.common.own,
+            )?;
+        } else {
+            claim(&replica, id)?;
+        }
+        Ok(())
+    }
+
+    /// Deletes what this node has of a database that is off the list.
+    pub(in crate::node) fn delete(&self, id: u64, name: &str) -> Result<(), Error> {
+        if self.replica(name)?.is_some_and(|(group, _)| group == id) {
+            // A crash must not take back that it is off the list.
+            self.common.store.database(ADMIN_DATABASE_NAME)?.settle()?;
+            self.storage.delete_replica(name)?;
+        }
+        if lock(&self.file).state.was_in(id) && self.known().placement(id).is_none() {
+            self.update_file(|state| state.retain_groups(|group| group != id))?;
+        }
+        Ok(())
+    }
+
+    /// The replica of this name and its group, if there is one.
+    fn replica(&self, name: &str) -> Result<Option<(u64, Replica)>, Error> {
+        let store = &self.common.store;
+        if !store.database_exists(name)? || !store.database(name)?.is_replicated() {
+            return Ok(None);
+        }
+        let replica = store.replica(name)?;
+        Ok(group_of(&replica).map(|group| (group, replica)))
+    }
+
+    /// All replicas in the folder, each with its group and its name.
+    pub(in crate::node) fn replicas(&self) -> Result<Vec<(u64, String, Replica)>, Error> {
+        let mut replicas = Vec::new();
+        for name in self.common.store.databases()? {
+            replicas.extend(
+                self.replica(&name)?
+                    .map(|(group, replica)| (group, name, replica)),
+            );
+        }
+        Ok(replicas)
+    }
+
+    /// Brings the [`ELSEWHERE_FILE`] up to date. The caller holds `listing`.
+    pub(in crate::node) fn note_elsewhere(&self) -> Result<(), Error> {
+        let (known, groups) = (self.known(), lock(&self.file).state.groups.clone());
+        let elsewhere = known
+            .layout
+            .databases
+            .iter()
+            .filter(|(id, one)| one.placement.nodes.is_some() && !groups.contains(id));
+        let names = elsewhere
+            .flat_map(|(_, one)| [&one.name, "\n"])
+            .collect::<String>();
+        let path = self.storage.path().join(ELSEWHERE_FILE);
+        if known.index > 0 && std::fs::read_to_string(&path).unwrap_or_default() != names {
+            write_secret(&path, |file| file.write_all(names.as_bytes()))?;
+        }
+        Ok(())
+    }
+
+    /// Removes the replicas of deleted databases that a crash has left. The caller holds `listing` and a lease.
+    pub(in crate::node) fn remove_deleted(&self) -> Result<(), Error> {
+        let known = self.read_layout()?;
+        for (id, name, _) in self.replicas()? {
+            let runs = self.group(id).is_ok_and(|running| running.database == name);
+            if id != ADMIN_GROUP && !runs && known.id(&name) != Some(id) {
+                self.delete(id, &name)?;
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,185 @@
+//! The rows of this crate in a damaged file: which tables there are, and how far the file was.
+//!
+//! All of them are in a few pages. If these are damaged, former versions of the rows are as good, but for how far the file was.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::row_key;
+use crate::catalog::NEXT_TABLE_KEY;
+use crate::engine::meta_row;
+use crate::engine::rows::split_row_key;
+use crate::ids::{LogIndex, Progress, Scope, Sequence, Stream, TableId};
+use crate::load::{APPLIED_KEY, FORMAT_KEY, LOG_KEY, NAME_KEY, progress_rows, read_place};
+use crate::transaction::writes::{Effect, Writes};
+
+/// By how much indexes and sequences go on if it is lost how far they were: none may be given twice.
+const SKIPPED: u64 = 1 << 32;
+
+/// Where the new file goes on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Onward {
+    /// Where the former one ended, which has everything.
+    Here,
+    /// With what the log has beyond that.
+    InLog,
+    /// Behind all that there may have been, because it is lost.
+    Behind,
+}
+
+/// The rows by their keys, each with whether it is known to be the last one written there.
+#[derive(Default)]
+pub(super) struct OwnRows(BTreeMap<Vec<u8>, (bool, Vec<u8>)>);
+
+fn number(bytes: &[u8]) -> Option<u32> {
+    bytes.try_into().ok().map(u32::from_be_bytes)
+}
+
+impl OwnRows {
+    /// Takes a row. All numbers in them only grow, so of several former ones the greatest is the last.
+    pub(super) fn take(&mut self, row_key: &[u8], value: &[u8], is_certain: bool) {
+        let known = self.0.entry(row_key.to_vec()).or_default();
+        if (known.0, &known.1[..]) <= (is_certain, value) {
+            *known = (is_certain, value.to_vec());
+        }
+    }
+
+    fn meta(&self, key: &[u8]) -> Option<&(bool, Vec<u8>)> {
+        self.0.get(&row_key(TableId::META, key))
+    }
+
+    /// The format of the file. Without one, nothing is known of its tables.
+    pub(super) fn format(&self) -> Option<u32> {
+        number(&self.meta(FORMAT_KEY)?.1)
+    }
+
+    /// The database that the file belongs to.
+    pub(super) fn database(&self) -> Option<&str> {
+        std::str::from_utf8(&self.meta(NAME_KEY)?.1).ok()
+    }
+
+    /// Whether a table was made after the file was written, so that the log alone has its name. Imports write rows of such tables.
+    pub(super) fn is_later(&self, id: TableId) -> bool {
+        let (meta, first) = match id.scope() {
+            Scope::Replicated => (TableId::META, TableId::FIRST),
+            Scope::Node => (TableId::NODE_META, TableId::NODE_FIRST),
+        };
+        let next = self.0.get(&row_key(meta, NEXT_TABLE_KEY));
+        let next = next.and_then(|(_, next)| number(next));
+        id >= next.map_or(first, TableId::new)
+    }
+
+    /// Whether it is known how far the file was.
+    pub(super) fn is_progress_known(&self) -> bool {
+        let mut rows = [LOG_KEY, APPLIED_KEY].into_iter().map(|key| self.meta(key));
+        rows.all(|row| row.is_some_and(|(is_certain, _)| *is_certain))
+    }
+
+    /// How far the new file is if it is lost how far the former one was.
+    fn skipped_progress(&self) -> Writes {
+        let place = self.meta(LOG_KEY).and_then(|(_, place)| read_place(place));
+        let [_, records, index] = place.unwrap_or_default();
+        let sequence = self.meta(APPLIED_KEY);
+        let sequence = sequence.and_then(|(_, sequence)| Some(*sequence.first_chunk()?));
+        let sequence = sequence.map_or(0, u64::from_be_bytes);
+        let progress = Progress {
+            records,
+            index: LogIndex::from(index.saturating_add(SKIPPED)),
+            sequence: Sequence::from(sequence.saturating_add(SKIPPED)),
+        };
+        progress_rows(Stream::pick(), progress)
+    }
+
+    fn rows(&self) -> impl Iterator<Item = (TableId, &[u8], &[u8])> {
+        self.0.iter().filter_map(|(row_key, (_, value))| {
+            let (table, key) = split_row_key(row_key)?;
+            Some((table, key, &value[..]))
+        })
+    }
+
+    /// The tables that were dropped, of which there may be rows.
+    pub(super) fn dropped(&self) -> BTreeSet<TableId> {
+        let rows = self.rows().filter(|(table, ..)| *table == TableId::DROPPED);
+        let dropped = rows.filter_map(|(_, key, _)| number(key).map(TableId::new));
+        dropped.collect()
+    }
+
+    /// The names of all tables that were not dropped.
+    pub(super) fn names(&self) -> BTreeMap<TableId, String> {
+        let dropped = self.dropped();
+        let rows = self.rows().filter(|(table, ..)| is_catalog(*table));
+        let names = rows.filter_map(|(_, name, id)| {
+            let id = TableId::new(number(id)?);
+            Some((id, String::from_utf8(name.to_vec()).ok()?))
+        });
+        names.filter(|(id, _)| !dropped.contains(id)).collect()
+    }
+
+    /// Whether tables that have rows were dropped for all that is known, and others have their names.
+    pub(super) fn may_be_dropped(&self, mut has_rows: impl FnMut(TableId) -> bool) -> bool {
+        let mut former = self.0.iter().filter(|(_, (is_certain, _))| !is_certain);
+        former.any(|(row_key, (_, id))| {
+            split_row_key(row_key).is_some_and(|(table, _)| is_catalog(table))
+                && number(id).is_some_and(|id| has_rows(TableId::new(id)))
+        })
+    }
+
+    /// What the new file has of these rows. `found` are the tables that have rows in it; those without a name are removed when the
+    /// database is opened, unless the log may have it.
+    pub(super) fn writes(
+        &self,
+        database: &str,
+        names: &BTreeMap<TableId, String>,
+        found: impl Iterator<Item = TableId>,
+        onward: Onward,
+    ) -> Writes {
+        let put = |value: &[u8]| Effect::Put(value.to_vec().into());
+        let mut writes = Writes::default();
+        let others = |table| table != TableId::DROPPED && !is_catalog(table);
+        for (table, key, value) in self.rows().filter(|(table, ..)| others(*table)) {
+            writes.set(table, key.to_vec(), put(value));
+        }
+        if onward == Onward::Behind {
+            for (table, rows) in self.skipped_progress().tables() {
+                for (key, effect) in rows {
+                    writes.set(table, key.clone(), effect.clone());
+                }
+            }
+        }
+        meta_row(&mut writes, NAME_KEY, database.as_bytes());
+        let mut next = BTreeMap::new();
+        let mut count = |id: TableId| {
+            let next = next.entry(id.scope()).or_insert(0);
+            *next = id.as_u32().saturating_add(1).max(*next);
+        };
+        for (id, name) in names {
+            let catalog = match id.scope() {
+                Scope::Replicated => TableId::CATALOG,
+                Scope::Node => TableId::NODE_CATALOG,
+            };
+            let id_bytes = id.as_u32().to_be_bytes();
+            writes.set(catalog, name.clone().into_bytes(), put(&id_bytes));
+            count(*id);
+        }
+        let is_logged = |id| onward == Onward::InLog && self.is_later(id);
+        for id in found.filter(|id| !names.contains_key(id) && !is_logged(*id)) {
+            let id_bytes = id.as_u32().to_be_bytes();
+            writes.set(TableId::DROPPED, id_bytes.to_vec(), put(&[]));
+            count(id);
+        }
+        for (scope, next) in next {
+            let meta = match scope {
+                Scope::Replicated => TableId::META,
+                Scope::Node => TableId::NODE_META,
+            };
+            let stored = writes.get(meta, NEXT_TABLE_KEY).and_then(Effect::value);
+            if stored.and_then(number).is_none_or(|stored| stored < next) {
+                writes.set(meta, NEXT_TABLE_KEY.to_vec(), put(&next.to_be_bytes()));
+            }
+        }
+        writes
+    }
+}
+
+fn is_catalog(table: TableId) -> bool {
+    [TableId::CATALOG, TableId::NODE_CATALOG].contains(&table)
+}

@@ -1,0 +1,239 @@
+//! Reading everything, to tell what is wrong with it.
+
+use std::collections::BTreeMap;
+use std::fmt::{self, Display};
+use std::ops::{Bound, ControlFlow};
+use std::sync::Arc;
+
+use crate::database::{Inner, Progress};
+use crate::engine::rows::split_row_key;
+use crate::error::{Between, Error, shown};
+use crate::ids::{LogIndex, TableId};
+use crate::load::Loaded;
+use crate::reading::merge::Merge;
+use crate::reading::published::{Published, Stored};
+use crate::reading::read::Direction;
+use crate::reading::stored_range::Row;
+
+/// After how many rows it is told how many there were.
+const ROWS_TOLD: u64 = 1 << 14;
+
+/// What [`Database::verify`](crate::Database::verify) found.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Verification {
+    /// The last write set contained in the state that was read.
+    pub index: LogIndex,
+    /// The number of tables.
+    pub tables: usize,
+    /// The number of entries in these tables.
+    pub entries: u64,
+    /// The bytes of their keys and values.
+    pub bytes: u64,
+    /// The number of rows of dropped tables that are still to be removed.
+    pub unswept: u64,
+    /// What is wrong.
+    pub problems: Vec<Problem>,
+}
+
+/// Something that is wrong with a database.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Problem {
+    /// The name of the table, if it is about one.
+    pub table: Option<String>,
+    /// The key, if it is about one value.
+    pub key: Option<Vec<u8>>,
+    /// The keys beside it, if it is about a page that is damaged with all its values.
+    pub between: Option<Between>,
+    /// What is wrong, in words.
+    pub detail: String,
+}
+
+impl Display for Problem {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some(table) = &self.table {
+            write!(f, "table {table:?}: ")?;
+        }
+        f.write_str(&self.detail)
+    }
+}
+
+impl Verification {
+    /// Whether nothing is wrong.
+    pub fn is_sound(&self) -> bool {
+        self.problems.is_empty()
+    }
+
+    fn add(&mut self, table: Option<&str>, detail: impl Display) {
+        self.problems.push(Problem {
+            table: table.map(str::to_owned),
+            key: None,
+            between: None,
+            detail: detail.to_string(),
+        });
+    }
+}
+
+/// Reads every row of the last state, from the disk. Checks that
+/// 1. every page with rows and every value matches its checksum,
+/// 2. every row belongs to a table that exists, or was dropped and is not swept yet,
+/// 3. the rows of this crate say the same as what was loaded from them and changed since,
+/// 4. the file is not ahead of what was committed.
+pub(crate) fn verify(inner: &Inner, progress: Progress<'_>) -> Result<Verification, Error> {
+    // While this is held, the pages that belong to it are not used for others.
+    let (published, opened) = {
+        let _maintenance = inner.maintain()?;
+        let published = inner.pipeline.last_published();
+        let opened = from_disk(inner, &published);
+        (published, opened)
+    };
+    let mut found = Verification {
+        index: published.progress.index,
+        tables: published.catalog.names().count(),
+        ..Verification::default()
+    };
+    match opened.and_then(|opened| read(&opened, &mut found, progress)) {
+        Err(error @ (Error::Cancelled | Error::Closed | Error::DatabaseDeleted(_))) => {
+            return Err(error);
+        }
+        Err(error) => found.add(None, error),
+        Ok(()) => {}
+    }
+    match inner.files.has_whole_key() {
+        Ok(true) => {}
+        Ok(false) => found.add(None, "one of the two places that have the key of its file is damaged: compact it, before the other one is"),
+        Err(error) => found.add(None, error),
+    }
+    Ok(found)
+}
+
+/// The same state, with its file opened once more: what is in the cache may be whole when it is damaged on the disk.
+fn from_disk(inner: &Inner, published: &Published) -> Result<Published, Error> {
+    let engine = inner.files.open(true)?;
+    let stored = Stored::new(engine.rows()?, engine, published.stored.progress);
+    Ok(Published {
+        stored: Arc::new(stored),
+        ..published.clone()
+    })
+}
+
+fn read(
+    published: &Published,
+    found: &mut Verification,
+    progress: Progress<'_>,
+) -> Result<(), Error> {
+    let catalog = &published.catalog;
+    let mut strays: BTreeMap<TableId, u64> = BTreeMap::new();
+    let read = visit(
+        published.all_rows(None)?,
+        published,
+        found,
+        progress,
+        |found, row_key, value| {
+            let Some((table, key)) = split_row_key(row_key) else {
+                return;
+            };
+            if catalog.contains(table) {
+                found.entries += 1;
+                found.bytes += (key.len() + value.len()) as u64;
+            } else if catalog.was_dropped(table) {
+                found.unswept += 1;
+            } else if table >= TableId::FIRST {
+                *strays.entry(table).or_default() += 1;
+            }
+        },
+    );
+    if let Err(error @ Error::Corrupted { .. }) = read {
+        return read_tables(published, found, progress, &error);
+    }
+    read?;
+    for (table, count) in strays {
+        found.add(
+            None,
+            format!("{count} rows belong to table {table}, which does not exist"),
+        );
+    }
+    if let Err(problem) = catalog.check() {
+        found.add(None, problem);
+    }
+    if published.stored.progress.records > published.progress.records {
+        found.add(None, "the file is ahead of what was committed");
+    }
+    let loaded = Loaded::from_rows(published)?;
+    if loaded.catalog != **catalog || loaded.progress != published.stored.progress {
+        found.add(
+            None,
+            "the stored list of tables or progress is not the current one",
+        );
+    }
+    Ok(())
+}
+
+/// Reads each table by itself, because `error` ended the reading of all of them: finds out which are damaged.
+fn read_tables(
+    published: &Published,
+    found: &mut Verification,
+    progress: Progress<'_>,
+    error: &Error,
+) -> Result<(), Error> {
+    found.problems.clear();
+    let all = (Bound::Unbounded, Bound::Unbounded);
+    for (name, table) in published.catalog.names() {
+        let read = published
+            .merged(table, all, Direction::Ascending)
+            .and_then(|mut rows| {
+                rows.go_on(all)?;
+                visit(rows, published, found, progress, |_, _, _| ())
+            });
+        match read {
+            Err(error @ Error::Corrupted { .. }) => found.add(Some(name), error),
+            read => read?,
+        }
+    }
+    if found.is_sound() {
+        found.add(None, error);
+    }
+    Ok(())
+}
+
+/// Calls `look` with the rows that are whole, and takes note of the others.
+fn visit(
+    mut rows: Merge<'_>,
+    published: &Published,
+    found: &mut Verification,
+    progress: Progress<'_>,
+    mut look: impl FnMut(&mut Verification, &[u8], &[u8]),
+) -> Result<(), Error> {
+    let name = |table: TableId| {
+        let mut names = published.catalog.names();
+        names.find_map(|(name, id)| (id == table).then(|| name.to_owned()))
+    };
+    let (mut count, mut is_cancelled) = (0, false);
+    let visited = rows.visit(&mut |row| {
+        count += 1;
+        if count % ROWS_TOLD == 0 && progress(count).is_break() {
+            is_cancelled = true;
+            return ControlFlow::Break(());
+        }
+        match row {
+            Row::Whole(key, value) => look(found, key, value),
+            Row::Damaged { table, key, .. } => found.problems.push(Problem {
+                table: name(table),
+                key: Some(key.to_vec()),
+                between: None,
+                detail: format!("the value under key {} is damaged", shown(key)),
+            }),
+            Row::Lost(lost) => found.problems.push(Problem {
+                table: name(lost.table),
+                key: None,
+                between: Some(lost.keys.clone()),
+                detail: format!("a page is damaged, with its values{}", lost.keys),
+            }),
+        }
+        ControlFlow::Continue(())
+    });
+    match visited {
+        Ok(_) if is_cancelled => Err(Error::Cancelled),
+        visited => visited.map(drop),
+    }
+}

@@ -1,0 +1,229 @@
+//! From a closure of the user to a committed transaction: plan, admit, plan again if need be.
+//!
+//! Planning runs outside all locks. What a plan has read may be outdated by the time it is admitted;
+//! then it is planned again, from the fourth time on with a [lease](crate::transaction::lease).
+//!
+//! Invariants:
+//! 1. Nothing is answered that rests on a write which is not durable yet.
+//! 2. A panic of the user's closure passes through and leaves nothing behind.
+
+use std::cell::RefCell;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use crate::checkpoint;
+use crate::database::Inner;
+use crate::engine::Engine;
+use crate::error::Error;
+use crate::ids::LogIndex;
+use crate::pipeline::{Admission, Draft, Head, Kind, Ticket};
+use crate::reading::published::Published;
+use crate::transaction::lease::Attempts;
+use crate::transaction::pending::{Awaited, Pending};
+use crate::transaction::plan::Plan;
+
+/// For how long transactions wait for a node that is about to admit them. The founder of a group needs one election.
+const PATIENCE: Duration = Duration::from_secs(3);
+
+impl Inner {
+    /// Refuses writes to a read-only store, and from within a plan.
+    pub(crate) fn check_write(&self) -> Result<(), Error> {
+        if self.read_only {
+            return Err(Error::ReadOnly);
+        }
+        if Planning::is_active(self) {
+            return Err(Error::NestedWrite {
+                database: self.name.clone(),
+            });
+        }
+        Ok(())
+    }
+
+    /// Begins the log and marks the file as open, unless that is done. A database that is only read
+    /// needs neither.
+    pub(crate) fn begin_writing(&self, published: &Published) -> Result<(), Error> {
+        let engine = &published.stored.engine;
+        if engine.is_marked() {
+            return Ok(());
+        }
+        self.mark(engine).or_else(|error| {
+            self.pipeline.check_usable()?; // Closing comes first.
+            Err(self.writing_failed(error))
+        })
+    }
+
+    fn mark(&self, engine: &Engine) -> Result<(), Error> {
+        // The log first: a marked file without one has lost it.
+        if let Some((log, _)) = self.pipeline.log() {
+            log.begin().map_err(|cause| Error::CommitFailed {
+                database: self.name.clone(),
+                cause,
+            })?;
+        }
+        engine.mark()
+    }
+
+    /// Admits a draft, the first one after what it takes to write.
+    pub(crate) fn admit(&self, draft: Draft, head: &Head) -> Result<Admission, Error> {
+        if !draft.is_empty() {
+            self.begin_writing(&head.published)?;
+        }
+        self.pipeline.admit(draft, head)
+    }
+
+    /// Waits for a checkpoint when memtables are over their limit. Refuses when the disk has no room for it.
+    pub(crate) fn make_room(&self) -> Result<(), Error> {
+        while self.pipeline.is_full() {
+            // What is to be written to the file may wait for transactions of this very thread.
+            self.pipeline.freeze()?;
+            if !self.pipeline.is_stalled() && self.start_checkpoint() {
+                self.pipeline.wait_for_room();
+            } else {
+                checkpoint::step(self)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Waits until an admitted write set is committed.
+    pub(crate) fn finish(&self, ticket: &Ticket) -> Result<(), Error> {
+        let finished = self.pipeline.finish(ticket);
+        self.start_due_checkpoint();
+        if finished.is_ok() && ticket.changes_tables {
+            self.start_sweep();
+        }
+        finished
+    }
+
+    /// Plans a transaction until it is committed: where the group of the database has something else in its place, it is planned
+    /// again.
+    pub(crate) fn carry_out<T, E: From<Error>>(
+        self: &Arc<Self>,
+        kind: Kind,
+        mut plan: impl FnMut(&mut Plan<'_>) -> Result<T, E>,
+    ) -> Result<(T, Option<LogIndex>), E> {
+        loop {
+            match self.submit(kind, &mut plan)?.settle() {
+                Err(Error::Displaced { .. }) => {}
+                settled => return settled?,
+            }
+        }
+    }
+
+    /// Plans a transaction until it is admitted.
+    pub(crate) fn submit<T, E: From<Error>>(
+        self: &Arc<Self>,
+        kind: Kind,
+        mut plan: impl FnMut(&mut Plan<'_>) -> Result<T, E>,
+    ) -> Result<Pending<(T, Option<LogIndex>), E>, Error> {
+        let mut last = None;
+        let submitted = self.plan_until_admitted(kind, &mut |planned| {
+            last = None; // The outcome of an outdated attempt may hold what this one needs.
+            last.insert(plan(planned)).is_ok()
+        })?;
+        let last = last.expect("the plan runs at least once");
+        Ok(Pending {
+            answer: last.and_then(|value| Ok((value, submitted.answer?))),
+            database: submitted.database,
+            awaited: submitted.awaited,
+            since: submitted.since,
+        })
+    }
+
+    /// What is the same for all plans, compiled once. `plan` returns whether it has succeeded.
+    fn plan_until_admitted(
+        self: &Arc<Self>,
+        kind: Kind,
+        plan: &mut dyn FnMut(&mut Plan<'_>) -> bool,
+    ) -> Result<Pending<Option<LogIndex>, Error>, Error> {
+        self.check_write()?;
+        self.make_room()?;
+        let pending = |answer, awaited, since| Pending {
+            answer,
+            database: Arc::clone(self),
+            awaited,
+            since,
+        };
+        let mut attempts = Attempts::new(&self.leases);
+        let mut patience = None;
+        loop {
+            attempts.next();
+            let head = self.head()?;
+            let draft = match self.draft(&head, kind, plan) {
+                Ok(Some(draft)) => draft,
+                // The failure may rest on a write that is not durable yet.
+                failed => {
+                    return Ok(pending(
+                        failed.map(|_| None),
+                        Awaited::State(head.tail),
+                        None,
+                    ));
+                }
+            };
+            let since = (kind == Kind::Transaction).then(Instant::now);
+            let admission = match self.admit(draft, &head) {
+                Err(Error::NotLeading { .. }) if self.will_lead(&mut patience) => continue,
+                admission => admission?,
+            };
+            return Ok(match admission {
+                Admission::Admitted(ticket) => {
+                    pending(Ok(Some(ticket.index)), Awaited::Writes(ticket), since)
+                }
+                Admission::Nothing(node) => pending(Ok(None), Awaited::State(node), None),
+                Admission::Refused(node, error) => pending(Err(error), Awaited::State(node), None),
+                Admission::Conflict => {
+                    self.counters.add_conflict();
+                    continue;
+                }
+            });
+        }
+    }
+
+    /// Waits for this node to lead a replicated database, if that may be soon. `patience` is how long all waiting may take together.
+    fn will_lead(&self, patience: &mut Option<Instant>) -> bool {
+        let until = *patience.get_or_insert_with(|| Instant::now() + PATIENCE);
+        let group = self.pipeline.group();
+        group.is_some_and(|group| group.wait_for_lead(until)) && Instant::now() < until
+    }
+
+    /// Runs the user's plan. There is no draft if it fails.
+    fn draft(
+        &self,
+        head: &Head,
+        kind: Kind,
+        plan: &mut dyn FnMut(&mut Plan<'_>) -> bool,
+    ) -> Result<Option<Draft>, Error> {
+        let mut planned = Plan::new(head, kind);
+        let has_succeeded = {
+            let _planning = Planning::begin(self);
+            plan(&mut planned)
+        };
+        has_succeeded.then(|| planned.into_draft()).transpose()
+    }
+}
+
+thread_local! {
+    /// The databases this thread runs plans for, by address.
+    static PLANNING: RefCell<Vec<usize>> = const { RefCell::new(Vec::new()) };
+}
+
+/// Marks this thread as running a plan. A write from within a plan would wait for the lease of that
+/// plan, and make it lose again, so it is refused always.
+struct Planning;
+
+impl Planning {
+    fn begin(inner: &Inner) -> Self {
+        PLANNING.with_borrow_mut(|planning| planning.push(std::ptr::from_ref(inner).addr()));
+        Self
+    }
+
+    fn is_active(inner: &Inner) -> bool {
+        PLANNING.with_borrow(|planning| planning.contains(&std::ptr::from_ref(inner).addr()))
+    }
+}
+
+impl Drop for Planning {
+    fn drop(&mut self) {
+        PLANNING.with_borrow_mut(Vec::pop);
+    }
+}
