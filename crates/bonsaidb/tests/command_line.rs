@@ -420,3 +420,19 @@ mod cluster {
         server.close().await.unwrap();
     }
 }
+
+#[test]
+fn a_login_where_no_server_answers_names_the_address() {
+    // Nothing answers by QUIC, so it takes the whole timeout.
+    let silent = std::net::UdpSocket::bind("127.0.0.1:0").unwrap();
+    let url = format!("bonsaidb://{}", silent.local_addr().unwrap());
+    let output = Command::new(env!("CARGO_BIN_EXE_bonsaidb"))
+        .args([&url, "--token", "1", "info"])
+        .env("BONSAIDB_TOKEN_SECRET", "secret")
+        .output()
+        .unwrap();
+    let errors = String::from_utf8_lossy(&output.stderr);
+    let expected = format!("no server answers at {url}");
+    assert!(errors.contains(&expected), "{errors}");
+    assert_eq!(output.status.code(), Some(6));
+}

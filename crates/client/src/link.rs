@@ -1,7 +1,7 @@
 //! The way to a server: when to connect, to ask again, and to give up.
 
 use std::fmt::{self, Debug};
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -230,8 +230,24 @@ impl Link {
         F: Future<Output = Result<A, Failure>>,
     {
         let timeout = asked.timeout.min(FOR_EVER);
+        let was_sent = AtomicBool::new(false);
+        let sent = &was_sent;
+        let ask = move |connection: Arc<InUse>, request: Vec<u8>| {
+            sent.store(true, Ordering::Relaxed);
+            ask(connection, request)
+        };
         let answer = self.ask_until(asked, Instant::now() + timeout, ask);
-        within(&self.runtime, timeout, answer).await
+        match within(&self.runtime, timeout, answer).await {
+            // It has never left, and the time to connect is over as well.
+            Err(Error::Core(core::Error::Networking(networking::Error::RequestTimeout)))
+                if timeout >= self.options.connect_timeout
+                    && !was_sent.load(Ordering::Relaxed)
+                    && !self.is_connected() =>
+            {
+                Err(core::Error::Networking(networking::Error::ConnectTimeout).into())
+            }
+            answer => answer,
+        }
     }
 
     async fn ask_until<A, F>(

@@ -18,6 +18,22 @@ fn is_of_quic(error: &core::Error) -> bool {
     matches!(error, core::Error::Other { origin, .. } if origin == "quic")
 }
 
+/// As in a folder that was restored from a backup.
+#[tokio::test]
+async fn a_missing_file_of_a_self_signed_certificate_is_written_at_opening() {
+    let folder = tempfile::tempdir().unwrap();
+    let server = Server::open(open_to_all(&folder)).await.unwrap();
+    server.install_self_signed_certificate(false).await.unwrap();
+    let path = server.pinned_certificate_path();
+    let pinned = std::fs::read(&path).unwrap();
+    server.shutdown(None).await.unwrap();
+    drop(server);
+    std::fs::remove_file(&path).unwrap();
+
+    let _server = Server::open(open_to_all(&folder)).await.unwrap();
+    assert_eq!(std::fs::read(&path).unwrap(), pinned);
+}
+
 #[tokio::test]
 async fn a_pinned_certificate_is_the_only_one_that_counts() {
     let folder = tempfile::tempdir().unwrap();

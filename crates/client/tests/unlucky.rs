@@ -169,6 +169,22 @@ async fn when_one_address_does_not_answer_the_next_one_does() {
     );
 }
 
+/// With equal timeouts, as by default, it was told that its outcome is not known.
+#[tokio::test]
+async fn a_request_whose_time_ends_before_there_is_a_connection_says_so() {
+    let silent = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
+    let mute = Url::parse(&format!("ws://{}", silent.local_addr().unwrap())).unwrap();
+    let time = Duration::from_millis(20);
+    let expected = core::networking::Error::ConnectTimeout;
+    // Either timer may be the first.
+    for _ in 0..20 {
+        let client = AsyncClient::build(mute.clone()).with_connect_timeout(time);
+        let client = client.with_request_timeout(time).build().unwrap();
+        let error = client.list_databases().await.unwrap_err();
+        assert_eq!(error.to_string(), expected.to_string());
+    }
+}
+
 /// More than the server lets wait for a hello: as when it was started anew, and all clients come back.
 #[tokio::test]
 async fn many_clients_may_come_at_once() {

@@ -1,8 +1,10 @@
 //! Where something is on S3, as programs say it.
 
 use std::fmt::{self, Debug};
+use std::sync::Arc;
 
-use object_store::aws::AmazonS3ConfigKey as Key;
+use object_store::StaticCredentialProvider;
+use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey as Key, AwsCredential};
 
 use crate::Error;
 use crate::aws_sdk_s3::config::Region;
@@ -13,6 +15,17 @@ use crate::environment::Environment;
 pub(crate) struct Credentials {
     pub access_key_id: String,
     pub secret_access_key: String,
+}
+
+impl Credentials {
+    /// Has a client use these alone. A session token of the environment belongs to other credentials, perhaps of another service.
+    fn give_to(&self, client: AmazonS3Builder) -> AmazonS3Builder {
+        client.with_credentials(Arc::new(StaticCredentialProvider::new(AwsCredential {
+            key_id: self.access_key_id.clone(),
+            secret_key: self.secret_access_key.clone(),
+            token: None,
+        })))
+    }
 }
 
 impl Debug for Credentials {
@@ -43,9 +56,7 @@ pub(crate) fn connect(
         client = client.with_region(region.as_ref());
     }
     if let Some(credentials) = credentials {
-        client = client
-            .with_access_key_id(&credentials.access_key_id)
-            .with_secret_access_key(&credentials.secret_access_key);
+        client = credentials.give_to(client);
     }
     Bucket::connect(client)
 }
@@ -105,3 +116,30 @@ macro_rules! settings {
     };
 }
 pub(crate) use settings;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::thread::RequestThread;
+
+    #[test]
+    fn given_credentials_are_sent_without_the_session_token_of_the_environment() {
+        let of_environment = AmazonS3Builder::new()
+            .with_bucket_name("keys")
+            .with_access_key_id("found")
+            .with_secret_access_key("found secret")
+            .with_token("found token");
+        let given = Credentials {
+            access_key_id: "given".to_owned(),
+            secret_access_key: "given secret".to_owned(),
+        };
+        let client = given.give_to(of_environment).build().unwrap();
+        let credentials = Arc::clone(client.credentials());
+        let thread = RequestThread::start().unwrap();
+        let sent = thread.wait(async move { credentials.get_credential().await });
+        let sent = sent.unwrap();
+        assert_eq!(sent.key_id, "given");
+        assert_eq!(sent.secret_key, "given secret");
+        assert_eq!(sent.token, None);
+    }
+}

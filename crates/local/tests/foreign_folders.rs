@@ -2,8 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::{Arc, Mutex};
 
 use bonsaidb_core::Error;
@@ -11,7 +10,8 @@ use bonsaidb_core::connection::StorageConnection;
 use bonsaidb_core::schema::{Collection, SerializedCollection};
 use bonsaidb_local::Storage;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
-use bonsaidb_store::{Backing, Folder, MemoryFolder, OpenMode};
+use bonsaidb_store::{Folder, MemoryFolder};
+use bonsaidb_testkit::hooked::{FolderHooks, HookedFolder};
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Serialize, Deserialize, Collection)]
@@ -27,13 +27,12 @@ fn configuration(path: &Path) -> StorageConfiguration {
 /// case.
 #[derive(Debug, Default)]
 struct IgnoresCase {
-    folder: MemoryFolder,
     spellings: Mutex<BTreeMap<String, String>>,
 }
 
-impl IgnoresCase {
+impl FolderHooks for IgnoresCase {
     /// The path as it was given first.
-    fn found(&self, path: &str) -> String {
+    fn resolve(&self, path: &str) -> String {
         let mut spellings = self.spellings.lock().unwrap();
         let mut found = String::new();
         for part in path.split('/') {
@@ -46,53 +45,18 @@ impl IgnoresCase {
     }
 }
 
-impl Folder for IgnoresCase {
-    fn open(&self, path: &str, mode: OpenMode) -> io::Result<Arc<dyn Backing>> {
-        self.folder.open(&self.found(path), mode)
-    }
-
-    fn exists(&self, path: &str) -> io::Result<bool> {
-        self.folder.exists(&self.found(path))
-    }
-
-    fn list(&self, path: &str) -> io::Result<Vec<String>> {
-        self.folder.list(&self.found(path))
-    }
-
-    fn create_folder(&self, path: &str) -> io::Result<()> {
-        self.folder.create_folder(&self.found(path))
-    }
-
-    fn remove(&self, path: &str) -> io::Result<()> {
-        self.folder.remove(&self.found(path))
-    }
-
-    fn remove_folder(&self, path: &str) -> io::Result<()> {
-        self.folder.remove_folder(&self.found(path))
-    }
-
-    fn rename(&self, from: &str, to: &str) -> io::Result<()> {
-        self.folder.rename(&self.found(from), &self.found(to))
-    }
-
-    fn sync(&self, path: &str) -> io::Result<()> {
-        self.folder.sync(path)
-    }
-
-    fn locate(&self, path: &str) -> PathBuf {
-        self.folder.locate(path)
-    }
-}
-
 /// Creating `_Admin` once found the file of `_admin`, and removed it as what was left of something.
 #[test]
 fn a_name_that_differs_in_case_alone_is_taken() {
     let path = tempfile::tempdir().unwrap();
-    let open = |folder: &Arc<IgnoresCase>| {
+    let open = |folder: &Arc<HookedFolder<MemoryFolder, IgnoresCase>>| {
         let folder = Arc::clone(folder) as Arc<dyn Folder>;
         Storage::open(configuration(path.path()).on_folder(folder)).unwrap()
     };
-    let folder = Arc::new(IgnoresCase::default());
+    let folder = Arc::new(HookedFolder {
+        inner: MemoryFolder::default(),
+        hooks: IgnoresCase::default(),
+    });
     let storage = open(&folder);
     let notes = storage.create_database::<Note>("Notes", false).unwrap();
     Note.push_into(&notes).unwrap();

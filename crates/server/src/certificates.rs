@@ -33,8 +33,8 @@ pub const HOSTED: &str = "_hosted";
 #[cfg_attr(not(feature = "acme"), schema(name = "hosted", authority = "bonsaidb", collections = [TlsCertificate, StoredSession, WebSession]))]
 pub(crate) struct Hosted;
 
-/// The certificate of a host.
-#[derive(Debug, Serialize, Deserialize, Collection)]
+/// The certificate of a host. It is not `Debug`, since it has a private key.
+#[derive(Serialize, Deserialize, Collection)]
 #[collection(name = "tls-certificates", authority = "bonsaidb", primary_key = String)]
 pub(crate) struct TlsCertificate {
     #[natural_id]
@@ -59,6 +59,7 @@ pub(crate) struct Certificates {
     named_host: OnceLock<String>,
     /// Where clients on this machine find a self-signed certificate.
     pinned: PathBuf,
+    is_read_only: bool,
     present: RwLock<Option<Arc<CertifiedKey>>>,
     /// Told when the program has installed or removed a certificate.
     pub installed: Notify,
@@ -76,10 +77,14 @@ impl Certificates {
             configured_host: host.to_owned(),
             named_host: OnceLock::new(),
             pinned: storage.path().join("pinned-certificate.der"),
+            is_read_only: storage.as_blocking().is_read_only(),
             present: RwLock::default(),
             installed: Notify::new(),
         };
         certificates.load().await?;
+        if !certificates.pinned.exists() {
+            certificates.pin_stored().await?;
+        }
         Ok(certificates)
     }
 
@@ -96,7 +101,8 @@ impl Certificates {
             let text = format!("this server is `{}` already", self.host());
             return Err(Error::configuration(text));
         }
-        self.load().await
+        self.load().await?;
+        self.pin_stored().await
     }
 
     /// Uses the certificate that is stored.
@@ -237,9 +243,30 @@ impl Certificates {
         let pair = KeyPair::try_self_signed(self.host()).map_err(Error::configuration)?;
         let certificate: Certificate = pair.end_entity_certificate().clone();
         self.install(pair).await?;
+        self.pin(&certificate).await
+    }
+
+    /// Writes the stored certificate for clients, if it is self-signed: a backup has the certificate, but not the file.
+    #[boxed]
+    async fn pin_stored(&self) -> Result<(), Error> {
+        let Some(stored) = self.stored().await? else {
+            return Ok(());
+        };
+        let certificate = stored.certificates.end_entity_certificate();
+        if self.is_read_only || !certificate.is_self_issued() {
+            return Ok(());
+        }
+        // The server works without the file, also on a full disk.
+        if let Err(error) = self.pin(certificate).await {
+            tracing::warn!(%error, path = %self.pinned.display(), "cannot write the certificate for clients");
+        }
+        Ok(())
+    }
+
+    async fn pin(&self, certificate: &Certificate) -> Result<(), Error> {
         // A program may read it at any time.
         let new = self.pinned.with_extension("der.new");
-        tokio::fs::write(&new, &certificate).await?;
+        tokio::fs::write(&new, certificate).await?;
         Ok(tokio::fs::rename(&new, &self.pinned).await?)
     }
 }

@@ -10,6 +10,7 @@
 //! Invariants:
 //! 1. A thread that writes to the file holds `maintenance` of its database.
 //! 2. For a frozen memtable a checkpoint is under way or due, or the pipeline is poisoned.
+//! 3. The log is not told of a checkpoint to a file that was removed.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -107,7 +108,9 @@ pub(crate) fn step_with(
     }
     inner.pipeline.check_poison()?;
     let engine = &published.stored.engine;
-    let written = write(inner, engine, frozen).map_err(|error| inner.writing_failed(error));
+    let written = write(inner, engine, frozen);
+    let written = written.and_then(|rows| inner.files.check_present().map(|()| rows));
+    let written = written.map_err(|error| inner.writing_failed(error));
     let written = written.and_then(|rows| also(frozen).map(|()| rows));
     let rows = written.inspect_err(|_| inner.pipeline.stall())?;
     let stored = Stored::new(rows, Arc::clone(engine), frozen.progress);

@@ -232,6 +232,19 @@ impl Files {
         self.io("read", &path, file.length())
     }
 
+    /// Fails if the file was removed from outside. It can be written still, but all of it is gone once it is closed.
+    pub(crate) fn check_present(&self) -> Result<(), Error> {
+        // A deletion has it under another name. It may wait for the log, and so for the caller.
+        let Ok(is_deleted) = self.is_deleted.try_lock() else {
+            return Ok(());
+        };
+        if *is_deleted || self.exists(DATA_FILE)? || self.is_being_deleted()? {
+            return Ok(());
+        }
+        let source = io::Error::new(io::ErrorKind::NotFound, "it was removed while in use");
+        self.io("write", &self.path(DATA_FILE), Err(source))
+    }
+
     fn exists(&self, name: &str) -> Result<bool, Error> {
         let path = self.path(name);
         self.io("look for", &path, self.folder.exists(&path))

@@ -68,6 +68,27 @@ fn a_folder_that_was_renamed_or_copied_is_told_by_name() {
     }
 }
 
+/// Checkpoints went on into the file that had no name any more, and the log let go of what they had.
+#[cfg(unix)]
+#[test]
+fn a_file_that_is_removed_while_in_use_is_named_and_its_log_is_kept() {
+    let temporary = tempfile::tempdir().unwrap();
+    let folder = Arc::new(DiskFolder::new(temporary.path()));
+    let (store, database) = open_in(&folder).unwrap();
+    let table = database.table("things").unwrap();
+    let file = temporary.path().join("test/data.redb");
+    let before = std::fs::read(&file).unwrap();
+    std::fs::remove_file(&file).unwrap();
+    put(&database, table, b"a", b"1");
+    let error = format!("{:?}", store.close().unwrap_err());
+    assert!(error.contains("test/data.redb"), "{error}");
+    drop((database, store));
+
+    std::fs::write(&file, before).unwrap();
+    let (_store, database) = open_in(&folder).unwrap();
+    assert_eq!(get(&database, table, b"a").as_deref(), Some(&b"1"[..]));
+}
+
 #[test]
 fn a_database_stays_when_it_cannot_be_taken_off_its_list() {
     let folder = Arc::new(FaultyFolder::new(0));

@@ -5,6 +5,8 @@
 pub mod disk;
 #[cfg(not(target_family = "wasm"))]
 pub mod files;
+#[cfg(not(target_family = "wasm"))]
+pub mod hooked;
 pub mod seeds;
 #[allow(
     clippy::wildcard_imports, // a topic's module of behaviours uses what the file above it does

@@ -13,7 +13,7 @@ use clap::{ArgMatches, CommandFactory, Error, FromArgMatches, Parser, Subcommand
 use super::documents::DocumentCommand;
 use super::failure::inner;
 use super::output::Output;
-use super::target::{Login, Target, connect};
+use super::target::{Login, Target, connect, naming};
 use super::{CommandLine, serving, shell};
 use crate::AnyServerConnection;
 
@@ -145,11 +145,15 @@ impl<Cli: CommandLine> Command<Cli> {
                 },
             },
             Self::External(command) => {
-                let connection = match server_url {
+                let connection = match server_url.clone() {
                     Some(url) => AnyServerConnection::Networked(connect(url, pinned_certificate)?),
                     None => AnyServerConnection::Local(cli.open_server().await?),
                 };
-                let connection = login.apply(connection).await?;
+                let connection = login.apply(connection).await;
+                let connection = connection.map_err(|error| match &server_url {
+                    Some(url) => naming(error, url),
+                    None => error,
+                })?;
                 cli.execute(command, connection).await
             }
         }

@@ -12,6 +12,7 @@ use bonsaidb_core::admin::AuthenticationToken;
 use bonsaidb_core::async_trait::async_trait;
 use bonsaidb_core::boxed;
 use bonsaidb_core::connection::{AsyncStorageConnection, Authentication, SensitiveString};
+use bonsaidb_core::networking;
 use bonsaidb_gateway::{Access, Body, Method, Parts, Problem, Request, Response, answer};
 use bonsaidb_local::AsyncStorage;
 use bonsaidb_local::cli::{Location, StorageCommand, read_password_from_stdin};
@@ -170,7 +171,8 @@ impl Target {
                 client, address, ..
             } => {
                 let token = login.token()?;
-                let client = login.apply(client).await?;
+                let client = login.apply(client).await;
+                let client = client.map_err(|error| naming(error, &address.url))?;
                 Self::There {
                     client,
                     address,
@@ -320,10 +322,19 @@ async fn elsewhere(client: &AsyncClient, request: Request) -> Result<Response, E
 fn unreachable(error: Error, url: &Url) -> anyhow::Error {
     let text = error.to_string();
     let begins = |transport: &&str| text.starts_with(&format!("{transport}: "));
-    if matches!(error, Error::Other { .. }) && TRANSPORTS.iter().any(begins) {
+    let is_of_transport = matches!(error, Error::Other { .. }) && TRANSPORTS.iter().any(begins);
+    if is_of_transport || matches!(error, Error::Networking(networking::Error::ConnectTimeout)) {
         return Failure::new(UNREACHABLE, format!("no server answers at {url}: {text}")).into();
     }
     error.into()
+}
+
+/// Names the server in an error that says that it cannot be reached. Others stay as they are.
+pub(super) fn naming(error: anyhow::Error, url: &Url) -> anyhow::Error {
+    match error.downcast::<Error>() {
+        Ok(error) => unreachable(error, url),
+        Err(error) => error,
+    }
 }
 
 struct Remote(GatewayBody);

@@ -63,6 +63,12 @@ fn an_old_leader_sets_its_lost_writes_aside_and_follows() {
         bonsaidb_cluster::is_node(folder),
         "commands would open it for writing"
     );
+    #[cfg(unix)]
+    {
+        use std::os::unix::fs::PermissionsExt;
+        let mode = fs::metadata(folder).unwrap().permissions().mode();
+        assert_eq!(mode & 0o077, 0, "others can read it");
+    }
     let kept = Storage::open(configuration(folder).read_only()).unwrap();
     assert_eq!(
         Note::all(&kept.database::<Note>("notes").unwrap())

@@ -6,7 +6,12 @@
 //! ```
 //!
 //! Every write becomes one [`Request`]: documents, keys, users and the list of databases alike.
+//!
+//! Without the feature `replication` a storage has no cluster, and the compiler leaves out what is behind `Database::routed`.
 
+#[cfg(feature = "replication")]
+mod answering;
+#[cfg(feature = "replication")]
 mod export;
 mod follower;
 mod forwarded;

@@ -266,12 +266,18 @@ impl Storage {
 
     /// Makes this storage a node of a cluster, for as long as that is there.
     #[doc(hidden)]
+    #[cfg(feature = "replication")]
     pub fn set_cluster(&self, cluster: std::sync::Weak<dyn Cluster>) {
         *crate::sync::lock(&self.shared.cluster) = Some(cluster);
     }
 
+    #[inline]
     pub(crate) fn cluster(&self) -> Option<Arc<dyn Cluster>> {
-        self.shared.cluster()
+        if cfg!(feature = "replication") {
+            self.shared.cluster()
+        } else {
+            None
+        }
     }
 
     pub(crate) fn check_here(&self, database: &str) -> Result<(), Error> {

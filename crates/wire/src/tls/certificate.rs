@@ -56,6 +56,13 @@ impl Certificate {
         let validity = certificate.validity();
         Some(time(validity.not_before)..time(validity.not_after))
     }
+
+    /// Returns whether it names itself as its issuer. The signature is not checked.
+    #[must_use]
+    pub fn is_self_issued(&self) -> bool {
+        X509Certificate::from_der(&self.0)
+            .is_ok_and(|(_, one)| one.issuer().as_raw() == one.subject().as_raw())
+    }
 }
 
 fn time(time: ASN1Time) -> SystemTime {

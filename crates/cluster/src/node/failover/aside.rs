@@ -20,7 +20,8 @@ impl Shared {
     pub(in crate::node) fn aside_folder(&self, name: &str) -> io::Result<PathBuf> {
         let storage = self.storage.path();
         let folder = storage.join(LOST).join(name);
-        fs::create_dir_all(&folder)?;
+        // For its owner alone, like the folders that the files come from.
+        DiskFolder::new(&folder).create_folder("")?;
         for file in STORAGE_FILES {
             copy(&storage.join(file), &folder.join(file))?;
         }

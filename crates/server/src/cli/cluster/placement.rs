@@ -285,6 +285,29 @@ impl Set {
         } else if settings != status.settings {
             ask::<()>(folder, &asked).await?;
         }
-        print(&report::settings(&settings))
+        print(&report::settings(&settings))?;
+        too_few_nodes(settings.replicas, status.nodes.len()).map_or(Ok(()), |note| print(&note))
+    }
+}
+
+/// The default may be more than there are nodes, for a cluster that is to grow. It may be a slip as well.
+fn too_few_nodes(replicas: Replicas, nodes: usize) -> Option<String> {
+    matches!(replicas, Replicas::Count(count) if count > nodes).then(|| {
+        format!(
+            "\nThe cluster has nodes for only {nodes} of {replicas} replicas. Databases get the others as nodes join."
+        )
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Replicas, too_few_nodes};
+
+    #[test]
+    fn more_replicas_than_nodes_are_pointed_out() {
+        let note = too_few_nodes(Replicas::Count(9), 4).unwrap();
+        assert!(note.contains("only 4 of 9 replicas"), "{note}");
+        assert_eq!(too_few_nodes(Replicas::Count(4), 4), None);
+        assert_eq!(too_few_nodes(Replicas::All, 4), None);
     }
 }

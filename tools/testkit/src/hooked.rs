@@ -1,0 +1,71 @@
+//! A folder that passes its calls on to another one, so that a test writes only what it changes.
+
+use std::fmt::Debug;
+use std::io;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use bonsaidb_store::{Backing, Folder, OpenMode};
+
+/// Passes calls on to `inner`, after `hooks` has seen them.
+///
+/// It counts as durable and knows no free space, whatever `inner` says: a store keeps its log also
+/// over a folder in memory.
+#[derive(Debug)]
+pub struct HookedFolder<F, H> {
+    /// The folder that has the files.
+    pub inner: F,
+    /// What the test changes.
+    pub hooks: H,
+}
+
+/// What a test changes about a [`HookedFolder`]. The defaults change nothing.
+pub trait FolderHooks: Debug + Send + Sync + 'static {
+    /// Returns the path that the inner folder gets, in all calls but `sync` and `locate`.
+    fn resolve(&self, path: &str) -> String {
+        path.to_owned()
+    }
+
+    /// Runs before a folder is removed, and may block.
+    fn before_remove_folder(&self) {}
+}
+
+impl<F: Folder, H: FolderHooks> Folder for HookedFolder<F, H> {
+    fn open(&self, path: &str, mode: OpenMode) -> io::Result<Arc<dyn Backing>> {
+        self.inner.open(&self.hooks.resolve(path), mode)
+    }
+
+    fn exists(&self, path: &str) -> io::Result<bool> {
+        self.inner.exists(&self.hooks.resolve(path))
+    }
+
+    fn list(&self, path: &str) -> io::Result<Vec<String>> {
+        self.inner.list(&self.hooks.resolve(path))
+    }
+
+    fn create_folder(&self, path: &str) -> io::Result<()> {
+        self.inner.create_folder(&self.hooks.resolve(path))
+    }
+
+    fn remove(&self, path: &str) -> io::Result<()> {
+        self.inner.remove(&self.hooks.resolve(path))
+    }
+
+    fn remove_folder(&self, path: &str) -> io::Result<()> {
+        self.hooks.before_remove_folder();
+        self.inner.remove_folder(&self.hooks.resolve(path))
+    }
+
+    fn rename(&self, from: &str, to: &str) -> io::Result<()> {
+        let (from, to) = (self.hooks.resolve(from), self.hooks.resolve(to));
+        self.inner.rename(&from, &to)
+    }
+
+    fn sync(&self, path: &str) -> io::Result<()> {
+        self.inner.sync(path)
+    }
+
+    fn locate(&self, path: &str) -> PathBuf {
+        self.inner.locate(path)
+    }
+}
