@@ -139,7 +139,7 @@ fn an_import_without_room_is_refused_and_leaves_everything_in_use() {
             rows
         };
         folder.set_faults(Faults {
-            room_bytes: Some(usize::try_from(seed).unwrap() * 5_000),
+            room_bytes: Some(usize::try_from(seed % 20).unwrap() * 5_000),
             ..Faults::default()
         });
         let first = database.import(&mut rows(0));
