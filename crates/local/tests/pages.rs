@@ -18,6 +18,7 @@ use bonsaidb_core::schema::{
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use bonsaidb_local::{Database, Pages};
 use bonsaidb_testkit::disk::Random;
+use bonsaidb_testkit::seeds::with_seeds;
 use serde::{Deserialize, Serialize};
 use tempfile::TempDir;
 
@@ -392,7 +393,7 @@ impl Page for Selected {
 
 #[test]
 fn pages_together_are_the_result_at_the_beginning() {
-    for seed in 0..30 {
+    with_seeds(30, |seed| {
         let mut world = World::new(seed);
         for _ in 0..20 {
             world.disturb();
@@ -400,7 +401,7 @@ fn pages_together_are_the_result_at_the_beginning() {
             world.compare_queries();
             world.compare_beginnings();
         }
-    }
+    });
 }
 
 /// Each page has the documents of its mappings: one for each mapping would have the document as often.

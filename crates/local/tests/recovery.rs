@@ -17,6 +17,7 @@ use bonsaidb_local::config::{Builder, StorageConfiguration};
 use bonsaidb_local::{Database, RecoveredDatabase, Storage};
 use bonsaidb_store::{DiskFolder, Options, Plan, Read, Scope, Store};
 use bonsaidb_testkit::disk::Random;
+use bonsaidb_testkit::seeds::with_seeds;
 use serde::{Deserialize, Serialize};
 use tempfile::TempDir;
 
@@ -200,7 +201,7 @@ fn all_documents_come_back_if_none_is_damaged() {
 #[test]
 fn whatever_is_damaged_the_rest_is_saved() {
     let (folder, expected) = filled();
-    for seed in 0..25 {
+    with_seeds(25, |seed| {
         let mut random = Random::new(seed);
         let copied = tempfile::tempdir().unwrap();
         copy(folder.path(), copied.path());
@@ -216,7 +217,7 @@ fn whatever_is_damaged_the_rest_is_saved() {
         let recovered = recover(copied.path(), &expected);
         let saved = recovered.collections[0].documents;
         assert!(saved * 10 > expected.len() as u64 * 8, "{saved}");
-    }
+    });
 }
 
 /// The key of an encrypted file is in two places, 60 KiB apart.

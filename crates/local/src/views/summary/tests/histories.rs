@@ -7,6 +7,7 @@ use std::sync::atomic::Ordering;
 use bonsaidb_core::connection::{Bound, Range, SerializedQueryKey};
 use bonsaidb_store::{Direction, Plan, Read, TableId};
 use bonsaidb_testkit::disk::Random;
+use bonsaidb_testkit::seeds::with_seeds;
 
 use super::functions::{Function, Reducing, concatenation, count, extremes, sum};
 use super::model::{Model, change, compare, memory, reducer, shape, some_key, tables};
@@ -240,9 +241,9 @@ fn on_a_plan(test: impl Fn(&mut Plan<'_>, Tables, TableId)) {
 
 #[test]
 fn any_history_leaves_the_summary_that_a_fresh_build_makes() {
-    for seed in 0..400 {
+    with_seeds(400, |seed| {
         on_a_plan(|plan, tables, other| history(seed, plan, tables, other));
-    }
+    });
 }
 
 /// Keys at the threshold split and join segments again and again.

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use bonsaidb_store::{Database, Direction, Options, Plan, Read, Store};
 use bonsaidb_testkit::disk::{Faults, FaultyFolder, Random};
+use bonsaidb_testkit::seeds::with_seeds;
 
 use super::functions::{Reducing, concatenation, sum};
 use super::model::{Model, Rows, TRIALS, WARNED, change, compare, memory, tables};
@@ -368,7 +369,7 @@ fn a_summary_of_the_format_before_is_built_anew() {
 /// The power fails at any call of the disk: entries, what is touched and the summary stay in step.
 #[test]
 fn after_a_power_loss_the_summary_is_brought_up_to_date() {
-    for seed in 0..40 {
+    with_seeds(40, |seed| {
         let mut random = Random::new(seed);
         let view = Reducing::new(concatenation);
         let is_strict = seed % 2 == 0;
@@ -427,7 +428,7 @@ fn after_a_power_loss_the_summary_is_brought_up_to_date() {
             catch_up(&database, &upkeep).unwrap();
             verify(&database, &upkeep, &model, &view, &mut random, &context);
         }
-    }
+    });
 }
 
 /// Finds out whether a write that was cut short is there.
