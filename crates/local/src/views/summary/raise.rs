@@ -133,7 +133,7 @@ impl Apply<'_, '_> {
             }
             match item {
                 _ if scope.is_inner() => run.push(scope.key(), count, value)?,
-                [] => run.push(&self.rows().first_key()?, count, value)?,
+                [] => run.push(&self.sentinel_key(level - 1)?, count, value)?,
                 start => run.push(start, count, value)?,
             }
             Ok(true)
@@ -142,6 +142,16 @@ impl Apply<'_, '_> {
             runs.push(run.finish(Vec::new(), self.shape, &self.reducer)?);
         }
         Ok((runs, stopped))
+    }
+
+    /// The key that stands for the run without a start. If its entries are gone and the summary is told of that later, the view's
+    /// first key may lie behind the next run. The reduce function gets keys in order all the same.
+    fn sentinel_key(&self, level: u8) -> Result<Vec<u8>, Error> {
+        let (rows, outer) = (self.rows(), Scope::outer());
+        let first = rows.first_key()?;
+        let mut earlier = rows.records(&outer.row(level, &[0]), &outer.row(level, &first))?;
+        let next = earlier.next().transpose()?;
+        Ok(next.map_or(first, |(row, _)| outer.item(&row).to_vec()))
     }
 
     /// Calls `each` with the items of `level` from `from` on: the runs of a level, or of level 0

@@ -246,6 +246,12 @@ fn any_history_leaves_the_summary_that_a_fresh_build_makes() {
     });
 }
 
+/// The first runs had lost their entries, which a later batch was to tell. The reduce function got the view's new first key before smaller ones.
+#[test]
+fn keys_are_in_order_while_deleted_first_entries_are_not_taken_in_yet() {
+    on_a_plan(|plan, tables, other| history(30_276, plan, tables, other));
+}
+
 /// Keys at the threshold split and join segments again and again.
 #[test]
 fn keys_become_heavy_and_light_again() {
