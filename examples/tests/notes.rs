@@ -589,7 +589,7 @@ fn a_database_is_deleted() {
 
 #[test]
 fn a_new_group_needs_its_permissions_named() {
-    Folder::new().fails(&["admin", "group", "create", "readers"], 2, "--allow");
+    Folder::new().fails(&["admin", "group", "create", "readers"], 2, "--allow-all");
 }
 
 #[test]

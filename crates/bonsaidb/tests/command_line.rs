@@ -436,3 +436,18 @@ fn a_login_where_no_server_answers_names_the_address() {
     assert!(errors.contains(&expected), "{errors}");
     assert_eq!(output.status.code(), Some(6));
 }
+
+#[test]
+fn the_binary_says_its_version() {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_bonsaidb"));
+    let output = command.arg("--version").output().unwrap();
+    let expected = format!("bonsaidb (BonsaiDb) {}\n", env!("CARGO_PKG_VERSION"));
+    assert_eq!(String::from_utf8_lossy(&output.stdout), expected);
+}
+
+#[test]
+fn deleting_a_missing_database_does_not_advise_to_create_it() {
+    let folder = tempfile::tempdir().unwrap();
+    let error = error(folder.path(), &["delete-database", "ntoes"], "");
+    assert_eq!(error, "error: there is no database `ntoes`");
+}

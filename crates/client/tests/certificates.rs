@@ -69,6 +69,7 @@ async fn a_pinned_certificate_is_the_only_one_that_counts() {
     let client = reach(&server, Way::Quic).await.with_certificate(other);
     let error = client.build().unwrap().list_databases().await.unwrap_err();
     assert!(is_of_quic(&error), "{error:?}");
+    assert!(error.to_string().contains("not the pinned one"), "{error}");
 
     // New handshakes use the new certificate at once.
     server.install_self_signed_certificate(true).await.unwrap();

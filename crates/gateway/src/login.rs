@@ -146,6 +146,7 @@ pub async fn change_password(asked: Asked<'_>, query: &mut Query) -> Result<Resp
     if new.as_str().is_empty() {
         return Err(Error::other("json", "new: a password is not empty").into());
     }
+    crate::users::check_length(&new)?;
     let begun = logins(&asked)?.change_password(password, new);
     tell(begun.await?, has_cookie)
 }
@@ -169,6 +170,7 @@ pub async fn log_in_first(asked: Asked<'_>, _: &mut Query) -> Result<Response, P
         let error = Error::other("json", "an administrator has a name and a password");
         return Err(error.into());
     }
+    crate::users::check_length(&password)?;
     let begun = logins(&asked)?.log_in_first(&secret, &username, password);
     tell(begun.await?, true)
 }

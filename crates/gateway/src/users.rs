@@ -4,7 +4,7 @@ use bonsaidb_core::Error;
 use bonsaidb_core::admin::{PermissionGroup, Role, User};
 use bonsaidb_core::connection::{AsyncStorageConnection, SensitiveString};
 use bonsaidb_core::schema::SerializedCollection;
-use bonsaidb_local::{AsyncDatabase, AsyncStorage};
+use bonsaidb_local::{AsyncDatabase, AsyncStorage, Storage};
 use serde::Deserialize;
 use serde_json::json;
 
@@ -60,8 +60,18 @@ impl Fields {
         {
             return Err(Error::other("json", "`password` is empty").into());
         }
+        self.password.as_ref().map_or(Ok(()), check_length)?;
         self.name.as_deref().map_or(Ok(()), named::check)
     }
+}
+
+/// Refuses a new password that is too long, as a fault of the request.
+pub fn check_length(password: &SensitiveString) -> Result<(), Problem> {
+    let max = Storage::PASSWORD_BYTES_MAX;
+    if password.len() > max {
+        return Err(Error::other("json", format!("a password has at most {max} bytes")).into());
+    }
+    Ok(())
 }
 
 /// Creates a user.

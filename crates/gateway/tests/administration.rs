@@ -254,3 +254,11 @@ async fn a_password_takes_the_permission_to_set_it_alone() {
         403
     );
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_password_that_is_too_long_is_a_fault_of_the_request() {
+    let world = World::new().await;
+    let fields = json!({"name": "ben", "password": "p".repeat(4_097)});
+    let (status, problem) = ask(&world.storage, Method::Post, "/users", fields).await;
+    assert_eq!(status, 422, "{problem}");
+}

@@ -162,7 +162,7 @@ pub enum Error {
         path: PathBuf,
     },
     /// A database was created, and its files are not there.
-    #[error("{} is missing, with a database in it: put it back from a backup, or delete the database", path.display())]
+    #[error("the database in {} is missing: put its file back, or delete the database and then restore it from a backup", path.display())]
     MissingDatabase {
         /// The folder of the database.
         path: PathBuf,

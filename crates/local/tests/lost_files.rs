@@ -9,6 +9,8 @@ use bonsaidb_local::config::{Builder, StorageConfiguration};
 use bonsaidb_local::{Database, Error, Storage};
 use serde::{Deserialize, Serialize};
 
+use crate::backups::copy_folder;
+
 #[derive(Debug, Serialize, Deserialize, Collection)]
 #[collection(name = "notes")]
 struct Note;
@@ -156,4 +158,50 @@ fn a_storage_that_was_not_closed_is_not_opened_without_its_log() {
     let storage = Storage::recover(configuration.with_schema::<Note>().unwrap()).unwrap();
     storage.create_database::<Note>("default", true).unwrap();
     assert_eq!(count(&storage, "default"), 0);
+}
+
+/// What a crash leaves of a storage in which `notes` has three documents in the log alone.
+fn crashed() -> tempfile::TempDir {
+    let (folder, crashed) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let storage = open(folder.path()).unwrap();
+    let db = storage.create_database::<Note>("notes", false).unwrap();
+    Note::push_all([Note, Note, Note], &db).unwrap();
+    copy_folder(folder.path(), crashed.path()).unwrap();
+    crashed
+}
+
+/// A start without the file took the database for a deleted one, and dropped its log. With the file back, writes were missing in silence.
+#[test]
+fn a_file_that_is_put_back_after_a_crash_gets_its_last_writes() {
+    for lost in ["notes", "notes/data.redb", "_admin"] {
+        let (folder, away) = (crashed(), tempfile::tempdir().unwrap());
+        let (place, away) = (folder.path().join(lost), away.path().join("away"));
+        fs::rename(&place, &away).unwrap();
+        for _ in 0..2 {
+            let opened = open(folder.path()).and_then(|storage| {
+                storage.create_database::<Note>("other", true)?;
+                Ok(storage.database::<Note>("notes")?)
+            });
+            assert!(opened.is_err(), "{lost}");
+        }
+        fs::rename(&away, &place).unwrap();
+        assert_eq!(count(&open(folder.path()).unwrap(), "notes"), 3, "{lost}");
+    }
+}
+
+#[test]
+fn the_log_is_kept_for_a_lost_database_until_that_is_deleted() {
+    let folder = crashed();
+    let log_bytes = || {
+        let segments = fs::read_dir(folder.path().join("_log")).unwrap();
+        let lengths = segments.map(|file| file.unwrap().metadata().unwrap().len());
+        lengths.sum::<u64>()
+    };
+    fs::remove_dir_all(folder.path().join("notes")).unwrap();
+    open(folder.path()).unwrap().close().unwrap();
+    assert!(log_bytes() > 200);
+    let storage = open(folder.path()).unwrap();
+    storage.delete_database("notes").unwrap();
+    storage.close().unwrap();
+    assert!(log_bytes() < 200, "more than a header");
 }

@@ -102,6 +102,12 @@ impl<B: Backend> ServerConfiguration<B> {
         self
     }
 
+    /// Sets [`accept_missing_log`](StorageConfiguration::accept_missing_log) of the storage.
+    pub fn accept_missing_log(mut self, accept: bool) -> Self {
+        self.storage = self.storage.accept_missing_log(accept);
+        self
+    }
+
     /// Sets [`contact_email`](AcmeConfiguration::contact_email).
     #[cfg(feature = "acme")]
     pub fn acme_contact_email(mut self, address: impl Into<String>) -> Self {

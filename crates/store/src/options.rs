@@ -50,6 +50,9 @@ pub struct Options {
     /// Each is then as it was at some moment before: what was committed later is lost. Imports from after that
     /// moment are there.
     pub accept_missing_log: bool,
+    /// Whether the caller has a list of the databases, and calls [`Store::release_log`](crate::Store::release_log) after opening.
+    /// Defaults to false: what the log has of a database without a file is dropped, as that of a deleted one.
+    pub has_list: bool,
     /// A lock to keep until everything else is released.
     pub lock: Option<Lock>,
     /// The keys for databases that are encrypted.
@@ -70,6 +73,7 @@ impl Default for Options {
             memtable_bytes_max: 128 << 20,
             log_segment_bytes: 64 << 20,
             accept_missing_log: false,
+            has_list: false,
             lock: None,
             master_keys: None,
             manual_checkpoints: false,
@@ -143,6 +147,13 @@ impl Options {
     #[must_use]
     pub fn accept_missing_log(mut self, accept: bool) -> Self {
         self.accept_missing_log = accept;
+        self
+    }
+
+    /// Sets [`has_list`](Self::has_list).
+    #[must_use]
+    pub fn has_list(mut self, has_list: bool) -> Self {
+        self.has_list = has_list;
         self
     }
 

@@ -8,7 +8,7 @@ use crate::error::Error;
 use crate::files::DATA_FILE;
 use crate::folder::Folder;
 use crate::load::leave_log;
-use crate::log::LOG_FOLDER;
+use crate::log::{LOG_FOLDER, Log};
 use crate::maintenance::rekey;
 use crate::options::Options;
 use crate::pipeline::Stop;
@@ -95,11 +95,52 @@ impl Store {
     /// After a crash, opens the databases that are in the log, so that it does not wait for ever
     /// for one that is not asked for. What goes wrong with one is reported when it is asked for.
     fn recover(&self) -> Result<(), Error> {
-        let Some(log) = &self.shared.log else {
-            return Ok(());
+        if let Some(log) = self.open_logged()?
+            && !self.shared.options.has_list
+        {
+            log.all_are_open(&[]);
+        }
+        Ok(())
+    }
+
+    /// Drops what the log has of deleted databases, and keeps that of those without a file for which `is_lost` is true. Returns their
+    /// names. Until they are put back or [given up](Self::give_up_lost), no segment of the log is removed.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Closed`] or [`Error::Io`], and those of `is_lost`.
+    pub fn release_log<E: From<Error>>(
+        &self,
+        mut is_lost: impl FnMut(&str) -> Result<bool, E>,
+    ) -> Result<Vec<String>, E> {
+        let mut lost = Vec::new();
+        if let Some(log) = self.open_logged()? {
+            for name in log.found_names() {
+                if check_name(&name).is_ok() && !self.database_exists(&name)? && is_lost(&name)? {
+                    lost.push(name);
+                }
+            }
+            lost.sort_unstable();
+            lost.dedup();
+            log.all_are_open(&lost);
+        }
+        Ok(lost)
+    }
+
+    /// Drops what the log has of a database without a file, which the caller has taken off its list.
+    pub fn give_up_lost(&self, name: &str) {
+        if let Some(log) = self.shared.log() {
+            log.forget_found(|found| found == Some(name));
+        }
+    }
+
+    /// Opens the databases that are in the log. Returns the log if all are open and it still has records, which no file needs.
+    fn open_logged(&self) -> Result<Option<&Log>, Error> {
+        let Some(log) = self.shared.log() else {
+            return Ok(None);
         };
         if self.shared.options.read_only || !log.has_found() {
-            return Ok(());
+            return Ok(None);
         }
         for name in log.found_names() {
             if check_name(&name).is_ok() && self.database_exists(&name)? {
@@ -107,9 +148,9 @@ impl Store {
             }
         }
         if !log.has_found() {
-            return Ok(());
+            return Ok(None);
         }
-        // What is left is of databases that were deleted, or whose folders have other names now.
+        // What is left is of databases that were deleted or lost, or whose folders have other names now.
         let mut all_are_open = true;
         for name in self.shared.folder_names()? {
             all_are_open &= match self.database_exists(&name) {
@@ -123,10 +164,7 @@ impl Store {
                 Err(_) => false,
             };
         }
-        if all_are_open {
-            log.all_are_open();
-        }
-        Ok(())
+        Ok(all_are_open.then_some(log))
     }
 
     /// Opens the database of this name, or creates it. Opening one that is open already costs

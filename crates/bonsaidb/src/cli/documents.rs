@@ -7,6 +7,7 @@ use bonsaidb_gateway::{LINES, Method, Request};
 use clap::{ArgMatches, Args, Error, FromArgMatches, Subcommand};
 
 use super::answers::{lines, show, unchanged};
+use super::failure::{Failure, NOT_FOUND, Refused};
 use super::import::{self, Import};
 use super::input::{json_or_text, text};
 use super::keys::Keys;
@@ -224,10 +225,7 @@ impl DocumentCommand {
                 let request = Request::new(Method::Post, ["db"]).with_body(new.to_string());
                 return target.ask(request).await.map(drop);
             }
-            Action::DeleteDatabase { name } => {
-                let request = Request::new(Method::Delete, ["db", &name]);
-                return target.ask(request).await.map(drop);
-            }
+            Action::DeleteDatabase { name } => return delete_database(target, &name).await,
             Action::Verify => return verify(target, chosen, output).await,
             Action::Ping { wait } => return ping(target, Duration::from_secs(wait)).await,
             Action::Call { api, request } => {
@@ -368,4 +366,17 @@ impl FromArgMatches for DocumentCommand {
         *self = Self::from_arg_matches(matches)?;
         Ok(())
     }
+}
+
+/// Deletes a database. If there is none, the error does not advise to create it.
+async fn delete_database(target: &Target, name: &str) -> anyhow::Result<()> {
+    let request = Request::new(Method::Delete, ["db", name]);
+    let Err(error) = target.ask(request).await else {
+        return Ok(());
+    };
+    let refused = error.downcast_ref::<Refused>();
+    if refused.is_some_and(|Refused(problem)| problem.kind == "urn:bonsaidb:database-not-found") {
+        return Err(Failure::new(NOT_FOUND, format!("there is no database `{name}`")).into());
+    }
+    Err(error)
 }

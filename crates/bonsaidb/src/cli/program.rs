@@ -3,6 +3,7 @@
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use std::time::{Duration, Instant};
 
 use anyhow::Context;
 use bonsaidb_client::fabruic::Certificate;
@@ -23,6 +24,9 @@ use super::failure::{Failure, NOT_FOUND, UNREACHABLE, exit_code, inner, told};
 use super::target::{BACKUPS_ADVICE, Login, Target};
 use super::{Command, CommandLine, NoSubcommand, logins};
 use crate::AnyServerConnection;
+
+/// How long connections may take to close after a command.
+const GOODBYE: Duration = Duration::from_millis(500);
 
 /// A program with commands for one database, whose schema is `S`. It is in the folder `NAME.bonsaidb`, and is called like that.
 ///
@@ -119,6 +123,7 @@ async fn execute(
         Args::<Program>::command()
             .name(name.to_owned())
             .bin_name(name)
+            .version(concat!("(BonsaiDb) ", env!("CARGO_PKG_VERSION")))
             .override_usage(usage)
     };
     // What comes before a command, and is none itself.
@@ -144,7 +149,7 @@ async fn execute(
     if text.contains("://") {
         let url = Url::parse(&text).with_context(|| format!("`{text}` is no address"))?;
         let url = Some(url);
-        return Args { url, ..arguments }.execute(program).await;
+        return at_url(Args { url, ..arguments }, program).await;
     }
     let folder = Path::new(&target);
     // A login may be called like any folder.
@@ -160,10 +165,27 @@ async fn execute(
         secret: Some(kept.secret),
     };
     let target = Target::at(Url::parse(&kept.url)?, certificate)?;
-    arguments
-        .command
-        .execute_on(target.log_in(login).await?, program)
-        .await
+    let done = match target.log_in(login).await {
+        Ok(target) => arguments.command.execute_on(target, program).await,
+        Err(error) => Err(error),
+    };
+    say_goodbye().await;
+    done
+}
+
+/// Runs a command on the server whose address is among the arguments.
+async fn at_url(arguments: Args<Program>, program: Program) -> anyhow::Result<()> {
+    let done = arguments.execute(program).await;
+    say_goodbye().await;
+    done
+}
+
+/// Lets the tasks of dropped clients close their connections. By QUIC, a server does not notice that a process has ended.
+async fn say_goodbye() {
+    let (runtime, begin) = (tokio::runtime::Handle::current().metrics(), Instant::now());
+    while runtime.num_alive_tasks() > 0 && begin.elapsed() < GOODBYE {
+        tokio::time::sleep(Duration::from_millis(2)).await;
+    }
 }
 
 /// Whether there is a storage in a folder.
@@ -175,7 +197,7 @@ fn has_storage(folder: &Path) -> bool {
 async fn on_folder(arguments: Args<Program>, mut program: Program) -> anyhow::Result<()> {
     program.creates_database = needs_database(&arguments.command);
     let running = match &arguments.url {
-        Some(_) => None,
+        Some(_) => return at_url(arguments, program).await,
         None if is_about_cluster(&arguments.command) => None,
         None => Target::running_on(&program.folder),
     };
@@ -190,10 +212,10 @@ async fn on_folder(arguments: Args<Program>, mut program: Program) -> anyhow::Re
             ) => true,
             command => only_reads || is_about_cluster(command),
         };
-        if arguments.url.is_none() && !is_for_nodes && is_node(&program.folder) {
+        if !is_for_nodes && is_node(&program.folder) {
             return on_stopped_node(arguments.command, program).await;
         }
-        if only_reads && arguments.url.is_none() && !has_storage(&program.folder) {
+        if only_reads && !has_storage(&program.folder) {
             let folder = &program.folder;
             let text = format!(
                 "there is no storage {}: `add` and `import` make it",

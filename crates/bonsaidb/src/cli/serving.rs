@@ -14,7 +14,12 @@ pub(super) async fn serve<Cli: CommandLine>(
     // Opening may take a while in a cluster, and says so.
     command.log.begin();
     match cli.open_server().await {
-        Ok(server) => command.execute(&server).await.map_err(inner),
+        Ok(server) => {
+            let done = command.execute(&server).await.map_err(inner);
+            // Dropping it would not say what could not be written.
+            let closed = server.close().await;
+            done.and(closed.map_err(Into::into))
+        }
         Err(error) => {
             Target::running(error)?;
             Err(served_already().into())

@@ -144,6 +144,15 @@ impl Storage {
         if !storage.is_read_only() {
             let store = &storage.shared.store;
             store.finish_deletions(|name| storage.is_listed(name))?;
+            // A node has no files of the databases that have moved, and gets lost ones from the others.
+            let is_node = storage.internal_admin().data.store.is_replicated();
+            let is_lost = |name: &str| Ok::<_, Error>(!is_node && storage.is_listed(name)?);
+            for name in store.release_log(is_lost)? {
+                tracing::warn!(
+                    db.namespace = name,
+                    "the file of a database is missing: the log keeps its last writes, and grows until the file is put back or the database is deleted"
+                );
+            }
         }
         Ok(storage)
     }

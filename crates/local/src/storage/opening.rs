@@ -74,6 +74,7 @@ impl Opening {
             .memtable_bytes_max(configuration.memtable_bytes)
             .log_segment_bytes(configuration.log_segment_bytes)
             .accept_missing_log(configuration.accept_missing_log)
+            .has_list(true)
             .lock(lock);
         #[cfg(feature = "encryption")]
         let options = match &vault {

@@ -219,10 +219,22 @@ impl Log {
         lock(&self.found).remove(&stream);
     }
 
-    /// Takes note that every database is open: what was found of others is of deleted ones.
-    pub(crate) fn all_are_open(&self) {
-        lock(&self.retention).know_all();
-        lock(&self.found).clear();
+    /// Takes note that every database is open: what was found of others is of deleted ones, unless they are `lost`.
+    pub(crate) fn all_are_open(&self, lost: &[String]) {
+        if lost.is_empty() {
+            lock(&self.retention).know_all();
+        }
+        self.forget_found(|name| !lost.iter().any(|lost| Some(&lost[..]) == name));
+    }
+
+    /// Takes note that databases which were not opened are gone, by their names.
+    pub(crate) fn forget_found(&self, is_gone: impl Fn(Option<&str>) -> bool) {
+        let gone: Vec<_> = lock(&self.found)
+            .extract_if(|_, found| is_gone(found.name.as_deref()))
+            .collect();
+        for (stream, _) in gone {
+            lock(&self.retention).forget(stream);
+        }
         self.remove_unneeded();
     }
 

@@ -88,6 +88,14 @@ impl From<ConnectionError> for Error {
                     "{error}: give the client the certificate of the server (`with_certificate`)"
                 ))
             }
+            // Only the check of a pinned certificate fails like this.
+            ConnectionError::TransportError(error)
+                if error.reason.contains("ApplicationVerificationFailure") =>
+            {
+                failed(
+                    "the certificate of the server is not the pinned one: give the client its present `pinned-certificate.der`",
+                )
+            }
             _ => failed(error),
         }
     }

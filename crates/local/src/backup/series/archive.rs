@@ -93,7 +93,7 @@ pub(super) enum Damage {
     #[error("a later version has written it")]
     Later,
     #[error(
-        "it is encrypted, and the vault key of the storage that it is of is not where that of this storage is kept"
+        "it is encrypted, and its vault key was not found: use a new folder, with the `vault_key_storage` of the storage that was backed up"
     )]
     NoKey,
     #[cfg(feature = "encryption")]

@@ -6,7 +6,7 @@ use bonsaidb_core::permissions::bonsai::{parse_action_name, parse_resource_name}
 use bonsaidb_core::permissions::{ActionName, ResourceName, Statement};
 use bonsaidb_core::schema::{NamedCollection, SerializedCollection};
 use bonsaidb_macros::twin;
-use clap::Subcommand;
+use clap::{ArgGroup, Subcommand};
 
 use super::{missing, taken};
 use crate::Error;
@@ -17,11 +17,12 @@ pub enum GroupCommand {
     /// List groups, with what they allow
     List,
     /// Create a group, with the permissions of its members
+    #[command(group(ArgGroup::new("allowed").required(true).args(["actions", "allow_all"])))]
     Create {
         /// The name of the new group
         name: String,
         /// An action, such as Database.Document.Get, or Database.Document for all on documents
-        #[arg(long = "allow", value_name = "ACTION", value_parser = parse_action_name, required_unless_present = "allow_all")]
+        #[arg(long = "allow", value_name = "ACTION", value_parser = parse_action_name)]
         actions: Vec<ActionName>,
         /// What the actions are allowed on, such as bonsaidb.shop.orders; everything without
         #[arg(long = "on", value_name = "RESOURCE", value_parser = parse_resource_name, requires = "actions")]

@@ -85,6 +85,7 @@ impl Shared {
             self.store.delete_listed_database(name, forget)?;
         } else {
             forget()?;
+            self.store.give_up_lost(name);
         }
         if let Some(data) = slot.take() {
             data.key_value.end();
