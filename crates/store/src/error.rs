@@ -98,7 +98,7 @@ pub enum Error {
         /// What was found.
         detail: String,
     },
-    /// Nothing can be [saved](crate::maintenance::salvage) of a file: it is lost which tables it had.
+    /// Nothing can be [saved](crate::salvage) of a file: it is lost which tables it had.
     #[error(
         "nothing can be saved of {}: the names of its tables are lost, or its key if it was encrypted. \
          Put it back from a backup",
