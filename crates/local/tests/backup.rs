@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Barrier, Mutex};
 use std::thread;
 
-use crate::backups::{Memory, copy_folder};
+use crate::backups::Memory;
 use bonsaidb_core::Error as CoreError;
 use bonsaidb_core::admin::{PermissionGroup, User};
 use bonsaidb_core::connection::StorageConnection;
@@ -16,6 +16,7 @@ use bonsaidb_core::schema::{Collection, NamedCollection, Schema, SerializedColle
 use bonsaidb_core::transaction::{Operation, Transaction};
 use bonsaidb_local::config::{Builder, KeyValuePersistence, StorageConfiguration};
 use bonsaidb_local::{BackupLocation, Database, Error, RestoreOptions, Storage};
+use bonsaidb_testkit::disk::copy_folder;
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Collection)]

@@ -7,9 +7,8 @@ use bonsaidb_core::connection::{Connection, StorageConnection};
 use bonsaidb_core::schema::{Collection, SerializedCollection};
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use bonsaidb_local::{Database, Error, Storage};
+use bonsaidb_testkit::disk::copy_folder;
 use serde::{Deserialize, Serialize};
-
-use crate::backups::copy_folder;
 
 #[derive(Debug, Serialize, Deserialize, Collection)]
 #[collection(name = "notes")]

@@ -16,7 +16,7 @@ use bonsaidb_core::schema::{
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use bonsaidb_local::{Database, RecoveredDatabase, Storage};
 use bonsaidb_store::{DiskFolder, Options, Plan, Read, Scope, Store};
-use bonsaidb_testkit::disk::Random;
+use bonsaidb_testkit::disk::{Random, copy_folder};
 use bonsaidb_testkit::seeds::with_seeds;
 use serde::{Deserialize, Serialize};
 use tempfile::TempDir;
@@ -104,19 +104,6 @@ fn filled_with(
     (folder, notes)
 }
 
-fn copy(from: &Path, to: &Path) {
-    fs::create_dir_all(to).unwrap();
-    for entry in fs::read_dir(from).unwrap() {
-        let entry = entry.unwrap();
-        let to = to.join(entry.file_name());
-        if entry.path().is_dir() {
-            copy(&entry.path(), &to);
-        } else {
-            fs::copy(entry.path(), to).unwrap();
-        }
-    }
-}
-
 fn damage(file: &Path, damage: impl FnOnce(&mut [u8])) {
     let mut bytes = fs::read(file).unwrap();
     damage(&mut bytes);
@@ -184,7 +171,7 @@ fn all_documents_come_back_if_none_is_damaged() {
     let first = first_executed(folder.path());
     for damaged in [0..0, 0..4_096, 0..64, 64..192, 192..320] {
         let copied = tempfile::tempdir().unwrap();
-        copy(folder.path(), copied.path());
+        copy_folder(folder.path(), copied.path()).unwrap();
         let file = copied.path().join("diary/data.redb");
         damage(&file, |bytes| bytes[damaged.clone()].fill(0x55));
         let recovered = recover(copied.path(), &expected);
@@ -204,7 +191,7 @@ fn whatever_is_damaged_the_rest_is_saved() {
     with_seeds(25, |seed| {
         let mut random = Random::new(seed);
         let copied = tempfile::tempdir().unwrap();
-        copy(folder.path(), copied.path());
+        copy_folder(folder.path(), copied.path()).unwrap();
         damage(&copied.path().join("diary/data.redb"), |bytes| {
             for _ in 0..=random.below(3) {
                 let start = random.below(bytes.len());
@@ -230,7 +217,7 @@ fn encrypted_databases_are_recovered_as_long_as_their_key_is_there() {
     let is_encrypted = |file: &Path| fs::read(file).unwrap().starts_with(b"BonsaiEn");
     for damaged in [0..4_096, 0..32_768, 60_000..62_000, 65_536..69_632] {
         let copied = tempfile::tempdir().unwrap();
-        copy(folder.path(), copied.path());
+        copy_folder(folder.path(), copied.path()).unwrap();
         let file = copied.path().join("diary/data.redb");
         assert!(is_encrypted(&file));
         damage(&file, |bytes| bytes[damaged.clone()].fill(0x55));
@@ -311,7 +298,7 @@ fn after_a_crash_new_tables_are_recovered() {
     let db = storage.create_database::<Note>("diary", false).unwrap();
     fill(&db);
     let crashed = tempfile::tempdir().unwrap();
-    copy(folder.path(), crashed.path());
+    copy_folder(folder.path(), crashed.path()).unwrap();
     let recovered = recover(crashed.path(), &notes(&db));
     assert!(!recovered.is_uncertain && recovered.nameless == 0);
     assert_eq!(recovered.collections[0].gaps.len(), 0);
@@ -365,7 +352,7 @@ fn after_a_crash_the_log_goes_on_top_of_what_was_saved() {
         expected.insert(id, note(id, 0));
     }
     let crashed = tempfile::tempdir().unwrap();
-    copy(folder.path(), crashed.path());
+    copy_folder(folder.path(), crashed.path()).unwrap();
     let last = db.last_transaction_id().unwrap().unwrap();
     storage.close().unwrap();
     let file = crashed.path().join("diary/data.redb");

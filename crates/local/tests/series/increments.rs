@@ -7,10 +7,11 @@ use bonsaidb_core::keyvalue::KeyValue;
 use bonsaidb_core::schema::SerializedCollection;
 use bonsaidb_local::BackupSeries;
 use bonsaidb_testkit::disk::Random;
+use bonsaidb_testkit::disk::copy_folder;
 
 use super::contents::everything;
 use super::office::{Note, Office, note, open, push_long};
-use crate::backups::{Memory, copy_folder};
+use crate::backups::Memory;
 
 /// Returns how many bytes are stored while `act` does something.
 fn stored_by<T>(backups: &Memory, act: impl FnOnce() -> T) -> (usize, T) {

@@ -11,10 +11,11 @@ use bonsaidb_core::keyvalue::KeyValue;
 use bonsaidb_core::schema::{SchemaName, SerializedCollection};
 use bonsaidb_local::config::{Builder, KeyValuePersistence};
 use bonsaidb_local::{BackupLocation, BackupSeries, Error, RestoreOptions, Storage};
+use bonsaidb_testkit::disk::copy_folder;
 
 use super::contents::everything;
 use super::office::{Office, configuration, note, open, push_long};
-use crate::backups::{Memory, copy_folder};
+use crate::backups::Memory;
 
 #[test]
 fn an_interrupted_backup_goes_on_and_halves_are_not_trusted() {

@@ -1,0 +1,229 @@
+//! The simulated disk: its names, and the faults that each call can meet.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::{io, thread};
+
+use super::file::{Change, File, SECTOR_BYTES};
+use super::{Counts, FailedCall, Faults, Random, parent};
+
+/// The action that counts as a sync.
+const SYNC: &str = "sync";
+
+/// What a call is about.
+#[derive(Clone, Copy)]
+pub(super) enum Target<'a> {
+    Path(&'a str),
+    File(usize),
+}
+
+#[derive(Debug)]
+pub(super) struct Disk {
+    pub files: Vec<File>,
+    pub names: BTreeMap<String, usize>,
+    pub durable_names: BTreeMap<String, usize>,
+    /// Changes of names that are not durable yet, in order.
+    pending_names: Vec<NameChange>,
+    /// Creating a folder is durable at once.
+    pub folders: BTreeSet<String>,
+    pub faults: Faults,
+    pub counts: Counts,
+    pub failed_call: Option<FailedCall>,
+    pub is_off: bool,
+    random: Random,
+}
+
+#[derive(Clone, Debug)]
+struct NameChange {
+    /// The folder whose sync makes this durable.
+    folder: String,
+    /// What each of these names stands for afterwards.
+    names: Vec<(String, Option<usize>)>,
+}
+
+pub(super) fn error(kind: io::ErrorKind, text: &str) -> io::Error {
+    io::Error::new(kind, format!("{text} (simulated)"))
+}
+
+impl Disk {
+    pub fn new(seed: u64) -> Self {
+        Self {
+            files: Vec::new(),
+            names: BTreeMap::new(),
+            durable_names: BTreeMap::new(),
+            pending_names: Vec::new(),
+            folders: BTreeSet::new(),
+            faults: Faults::default(),
+            counts: Counts::default(),
+            failed_call: None,
+            is_off: false,
+            random: Random::new(seed),
+        }
+    }
+
+    /// Counts one call. Returns whether it is to fail although the power stays on.
+    fn call(&mut self, action: &'static str, target: Target<'_>) -> io::Result<bool> {
+        let is_sync = action == SYNC;
+        let off = || error(io::ErrorKind::Other, "the power is off");
+        if self.is_off {
+            return Err(off());
+        }
+        self.counts.calls += 1;
+        self.counts.syncs += u64::from(is_sync);
+        let at_call = self.faults.power_off_at_call == Some(self.counts.calls);
+        let at_sync = is_sync && self.faults.power_off_at_sync == Some(self.counts.syncs);
+        if at_call || at_sync {
+            self.is_off = true;
+            return Err(off());
+        }
+        let fails = self.faults.error_at_call == Some(self.counts.calls);
+        if fails {
+            self.failed_call = Some(FailedCall {
+                action,
+                path: self.name_of(target),
+                thread: thread::current().name().unwrap_or_default().to_owned(),
+            });
+        }
+        Ok(fails)
+    }
+
+    fn name_of(&self, target: Target<'_>) -> Option<String> {
+        match target {
+            Target::Path(path) => Some(path.to_owned()),
+            Target::File(file) => {
+                let mut names = self.names.iter();
+                let found = names.find(|(_, named)| **named == file);
+                found.map(|(name, _)| name.clone())
+            }
+        }
+    }
+
+    /// Whether the name of a file ends as is asked for.
+    fn is_named(&self, file: usize, end: Option<&str>) -> bool {
+        end.is_some_and(|end| {
+            let name = self.name_of(Target::File(file));
+            name.unwrap_or_default().ends_with(end)
+        })
+    }
+
+    /// Counts one call that fails without having done anything when it is to fail.
+    pub fn plain_call(&mut self, action: &'static str, target: Target<'_>) -> io::Result<()> {
+        if self.call(action, target)? {
+            return Err(error(io::ErrorKind::Other, "the call failed"));
+        }
+        Ok(())
+    }
+
+    pub fn write(&mut self, file: usize, offset: usize, bytes: &[u8]) -> io::Result<()> {
+        let fails = self.call("write", Target::File(file))?;
+        let is_full = self.is_named(file, self.faults.full_files);
+        let mut room = if is_full { 0 } else { bytes.len() };
+        if let Some(left) = &mut self.faults.room_bytes {
+            room = room.min(*left);
+            *left -= room;
+        }
+        let mut written = if fails { room / 2 } else { room };
+        let end = offset + written;
+        if written < bytes.len() && end < self.files[file].current.length {
+            // What is there already changes by whole sectors.
+            written = written.saturating_sub(end % SECTOR_BYTES);
+        }
+        if written > 0 {
+            self.counts.bytes += written;
+            self.files[file].change(Change::Write {
+                offset,
+                bytes: bytes[..written].to_vec(),
+            });
+        }
+        if fails {
+            Err(error(io::ErrorKind::Other, "the write failed"))
+        } else if written < bytes.len() {
+            Err(error(io::ErrorKind::StorageFull, "the disk is full"))
+        } else {
+            Ok(())
+        }
+    }
+
+    /// A sync that fails leaves some of what was pending, and forgets the rest: a later sync does
+    /// not write it any more. That is what operating systems do.
+    pub fn sync(&mut self, file: usize) -> io::Result<()> {
+        let fails = self.call(SYNC, Target::File(file))?;
+        let is_swallowed = self.is_named(file, self.faults.swallow_syncs);
+        let file = &mut self.files[file];
+        if fails {
+            file.durable = file.after_loss(&mut self.random);
+            file.pending.clear();
+            return Err(error(io::ErrorKind::Other, "the sync failed"));
+        }
+        if !is_swallowed {
+            file.sync();
+        }
+        Ok(())
+    }
+
+    pub fn change_names(&mut self, folder: &str, names: Vec<(String, Option<usize>)>) {
+        let change = NameChange {
+            folder: folder.to_owned(),
+            names,
+        };
+        apply_names(&change, &mut self.names);
+        self.pending_names.push(change);
+    }
+
+    pub fn sync_names(&mut self, folder: &str) -> io::Result<()> {
+        if self.call(SYNC, Target::Path(folder))? {
+            return Err(error(io::ErrorKind::Other, "the sync failed"));
+        }
+        if self.faults.swallow_syncs == Some("") {
+            return Ok(());
+        }
+        let pending = std::mem::take(&mut self.pending_names);
+        for change in pending {
+            if change.folder == folder {
+                apply_names(&change, &mut self.durable_names);
+            } else {
+                self.pending_names.push(change);
+            }
+        }
+        Ok(())
+    }
+
+    pub fn after_power_loss(&self, seed: u64) -> Self {
+        let mut random = Random::new(seed);
+        let mut found = Self::new(seed);
+        found.folders.clone_from(&self.folders);
+        found.files = self
+            .files
+            .iter()
+            .map(|file| File::holding(file.after_loss(&mut random)))
+            .collect();
+        let mut names = self.durable_names.clone();
+        let kept = random.below(self.pending_names.len() + 1);
+        for change in &self.pending_names[..kept] {
+            apply_names(change, &mut names);
+        }
+        // A folder is not removed before what was in it.
+        let folders = names.keys().map(|name| parent(name).to_owned());
+        found
+            .folders
+            .extend(folders.filter(|name| !name.is_empty()));
+        found.durable_names.clone_from(&names);
+        found.names = names;
+        found
+    }
+
+    pub fn find(&self, path: &str) -> io::Result<usize> {
+        self.names
+            .get(path)
+            .copied()
+            .ok_or_else(|| error(io::ErrorKind::NotFound, "there is no such file"))
+    }
+}
+
+fn apply_names(change: &NameChange, names: &mut BTreeMap<String, usize>) {
+    for (name, file) in &change.names {
+        match file {
+            Some(file) => names.insert(name.clone(), *file),
+            None => names.remove(name),
+        };
+    }
+}

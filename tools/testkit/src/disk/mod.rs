@@ -1,0 +1,377 @@
+//! A disk that fails on demand: it loses power, runs full, refuses calls or swallows syncs.
+//!
+//! [`FaultyFolder`] is a folder in memory which remembers what a real disk would have held at
+//! each moment. What was written since the last sync of a file is *pending*: when the power fails,
+//! an arbitrary part of it, cut at sectors of 512 bytes and in any order, is there afterwards. The
+//! same holds for names since the last sync of their folder, except that those keep their order,
+//! as file systems with a journal do.
+//!
+//! Everything arbitrary follows from seeds, so every failure found can be seen again.
+
+mod device;
+mod file;
+#[cfg(test)]
+mod tests;
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use bonsaidb_store::{Backing, Folder, OpenMode};
+
+use self::device::{Disk, Target, error};
+use self::file::{Change, File};
+
+/// Numbers that look random and follow from a seed (`SplitMix64`).
+#[derive(Clone, Debug)]
+pub struct Random(u64);
+
+impl Random {
+    /// Starts the sequence of a seed.
+    pub fn new(seed: u64) -> Self {
+        Self(seed)
+    }
+
+    /// Returns the next number.
+    pub fn number(&mut self) -> u64 {
+        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
+        let mut mixed = self.0;
+        mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+        mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
+        mixed ^ (mixed >> 31)
+    }
+
+    /// Returns a number below `end`, which must not be 0.
+    pub fn below(&mut self, end: usize) -> usize {
+        let end = u64::try_from(end).unwrap_or(u64::MAX);
+        usize::try_from(self.number() % end).unwrap_or(0)
+    }
+
+    /// Returns true `percent` times of a hundred.
+    pub fn chance(&mut self, percent: usize) -> bool {
+        self.below(100) < percent
+    }
+}
+
+/// What goes wrong, and when. Counting starts when the faults are set.
+#[derive(Clone, Debug, Default)]
+pub struct Faults {
+    /// The power fails when the n-th sync, counted from 1, is called: before it has done anything.
+    pub power_off_at_sync: Option<u64>,
+    /// The power fails at the n-th call of any kind, counted from 1.
+    pub power_off_at_call: Option<u64>,
+    /// The n-th call of any kind fails with an error, those after it do not.
+    pub error_at_call: Option<u64>,
+    /// Only this many more bytes can be written.
+    pub room_bytes: Option<usize>,
+    /// Nothing more can be written to files whose names end so.
+    pub full_files: Option<&'static str>,
+    /// Syncs of files whose names end so report success and do nothing, as a disk with a broken
+    /// cache does. Those of all files and folders with an empty end.
+    pub swallow_syncs: Option<&'static str>,
+}
+
+/// How often the disk was used since the faults were set.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Counts {
+    /// Calls of any kind.
+    pub calls: u64,
+    /// Syncs of files and folders.
+    pub syncs: u64,
+    /// Bytes written.
+    pub bytes: usize,
+}
+
+/// One call that failed because it was the n-th.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FailedCall {
+    /// What was asked of the disk.
+    pub action: &'static str,
+    /// Of which file or folder; nothing when it was a file that has no name any more.
+    pub path: Option<String>,
+    /// Who asked, by the name of the thread.
+    pub thread: String,
+}
+
+/// A folder on a disk that fails on demand. Clones are the same folder.
+#[derive(Clone, Debug)]
+pub struct FaultyFolder {
+    disk: Arc<Mutex<Disk>>,
+}
+
+impl FaultyFolder {
+    /// Makes an empty folder. The seed decides what a failed sync leaves behind.
+    pub fn new(seed: u64) -> Self {
+        Self::on(Disk::new(seed))
+    }
+
+    fn on(disk: Disk) -> Self {
+        Self {
+            disk: Arc::new(Mutex::new(disk)),
+        }
+    }
+
+    fn disk(&self) -> MutexGuard<'_, Disk> {
+        self.disk.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// How many files are open whose names end so.
+    pub fn open_files(&self, end: &str) -> usize {
+        let disk = self.disk();
+        let named = disk.names.iter().filter(|(name, _)| name.ends_with(end));
+        named
+            .filter(|(_, file)| disk.files[**file].handles > 0)
+            .count()
+    }
+
+    /// Replaces the faults to come, and starts counting anew.
+    pub fn set_faults(&self, faults: Faults) {
+        let mut disk = self.disk();
+        disk.faults = faults;
+        disk.counts = Counts::default();
+        disk.failed_call = None;
+    }
+
+    /// The call that failed because of [`Faults::error_at_call`], since the faults were set.
+    pub fn failed_call(&self) -> Option<FailedCall> {
+        self.disk().failed_call.clone()
+    }
+
+    /// How often the disk was used since the faults were set.
+    pub fn counts(&self) -> Counts {
+        self.disk().counts
+    }
+
+    /// Whether the power has failed.
+    pub fn is_off(&self) -> bool {
+        self.disk().is_off
+    }
+
+    /// Switches the power off. From here on every call fails.
+    pub fn power_off(&self) {
+        self.disk().is_off = true;
+    }
+
+    /// Switches the power off, if it is on, and returns the folder as it is found afterwards. The
+    /// seed decides which of the pending changes are there.
+    #[must_use]
+    pub fn restart(&self, seed: u64) -> Self {
+        self.power_off();
+        self.as_found(seed)
+    }
+
+    /// Returns the folder as it would be found if the power failed now.
+    #[must_use]
+    pub fn as_found(&self, seed: u64) -> Self {
+        Self::on(self.disk().after_power_loss(seed))
+    }
+
+    /// Returns a copy of the folder without any pending changes lost.
+    #[must_use]
+    pub fn fork(&self) -> Self {
+        let disk = self.disk();
+        let mut copy = Disk::new(0);
+        copy.folders.clone_from(&disk.folders);
+        for (name, file) in &disk.names {
+            let content = disk.files[*file].current.clone();
+            copy.names.insert(name.clone(), copy.files.len());
+            copy.files.push(File::holding(content));
+        }
+        copy.durable_names.clone_from(&copy.names);
+        Self::on(copy)
+    }
+
+    /// The content of a file, without counting or failing.
+    pub fn content(&self, path: &str) -> Option<Vec<u8>> {
+        let disk = self.disk();
+        let file = *disk.names.get(path)?;
+        Some(disk.files[file].current.to_vec())
+    }
+
+    /// Replaces the content of a file, durably, without counting or failing.
+    pub fn set_content(&self, path: &str, content: Vec<u8>) {
+        let mut disk = self.disk();
+        let file = disk.files.len();
+        disk.files.push(File::holding(content));
+        disk.names.insert(path.to_owned(), file);
+        disk.durable_names.insert(path.to_owned(), file);
+    }
+
+    /// The names of all files.
+    pub fn files(&self) -> Vec<String> {
+        self.disk().names.keys().cloned().collect()
+    }
+}
+
+fn parent(path: &str) -> &str {
+    path.rsplit_once('/').map_or("", |(parent, _)| parent)
+}
+
+impl Folder for FaultyFolder {
+    fn open(&self, path: &str, mode: OpenMode) -> io::Result<Arc<dyn Backing>> {
+        let mut disk = self.disk();
+        disk.plain_call("open", Target::Path(path))?;
+        let file = if mode == OpenMode::Create {
+            let file = disk.files.len();
+            disk.files.push(File::holding(Vec::new()));
+            disk.change_names(parent(path), vec![(path.to_owned(), Some(file))]);
+            file
+        } else {
+            disk.find(path)?
+        };
+        disk.files[file].handles += 1;
+        Ok(Arc::new(FaultyFile {
+            folder: self.clone(),
+            file,
+            is_writable: mode != OpenMode::Read,
+        }))
+    }
+
+    fn exists(&self, path: &str) -> io::Result<bool> {
+        let mut disk = self.disk();
+        disk.plain_call("look for", Target::Path(path))?;
+        Ok(disk.names.contains_key(path) || disk.folders.contains(path))
+    }
+
+    fn list(&self, path: &str) -> io::Result<Vec<String>> {
+        let mut disk = self.disk();
+        disk.plain_call("list", Target::Path(path))?;
+        let all = disk.names.keys().chain(&disk.folders);
+        Ok(all
+            .filter(|name| !name.is_empty() && parent(name) == path)
+            .map(|name| name.rsplit('/').next().unwrap_or(name).to_owned())
+            .collect())
+    }
+
+    fn create_folder(&self, path: &str) -> io::Result<()> {
+        let mut disk = self.disk();
+        disk.plain_call("create folder", Target::Path(path))?;
+        disk.folders.insert(path.to_owned());
+        Ok(())
+    }
+
+    fn remove(&self, path: &str) -> io::Result<()> {
+        let mut disk = self.disk();
+        disk.plain_call("remove", Target::Path(path))?;
+        disk.find(path)?;
+        disk.change_names(parent(path), vec![(path.to_owned(), None)]);
+        Ok(())
+    }
+
+    fn remove_folder(&self, path: &str) -> io::Result<()> {
+        let mut disk = self.disk();
+        disk.plain_call("remove folder", Target::Path(path))?;
+        if disk.names.keys().any(|name| parent(name) == path) {
+            return Err(error(io::ErrorKind::DirectoryNotEmpty, "there are files"));
+        }
+        disk.folders.remove(path);
+        Ok(())
+    }
+
+    fn rename(&self, from: &str, to: &str) -> io::Result<()> {
+        let mut disk = self.disk();
+        disk.plain_call("rename", Target::Path(from))?;
+        let file = disk.find(from)?;
+        disk.change_names(
+            parent(to),
+            vec![(from.to_owned(), None), (to.to_owned(), Some(file))],
+        );
+        Ok(())
+    }
+
+    fn sync(&self, path: &str) -> io::Result<()> {
+        self.disk().sync_names(path)
+    }
+
+    fn free_bytes(&self) -> io::Result<Option<u64>> {
+        Ok(self.disk().faults.room_bytes.map(|room| room as u64))
+    }
+
+    fn locate(&self, path: &str) -> PathBuf {
+        PathBuf::from("(simulated)").join(path)
+    }
+}
+
+#[derive(Debug)]
+struct FaultyFile {
+    folder: FaultyFolder,
+    file: usize,
+    is_writable: bool,
+}
+
+impl Drop for FaultyFile {
+    fn drop(&mut self) {
+        self.folder.disk().files[self.file].handles -= 1;
+    }
+}
+
+impl FaultyFile {
+    fn writable(&self) -> io::Result<()> {
+        if self.is_writable {
+            return Ok(());
+        }
+        Err(error(
+            io::ErrorKind::PermissionDenied,
+            "the file was opened for reading",
+        ))
+    }
+}
+
+fn position(offset: u64) -> io::Result<usize> {
+    usize::try_from(offset).map_err(io::Error::other)
+}
+
+impl Backing for FaultyFile {
+    fn length(&self) -> io::Result<u64> {
+        let mut disk = self.folder.disk();
+        disk.plain_call("measure", Target::File(self.file))?;
+        Ok(disk.files[self.file].current.length as u64)
+    }
+
+    fn read(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()> {
+        let mut disk = self.folder.disk();
+        disk.plain_call("read", Target::File(self.file))?;
+        let start = position(offset)?;
+        let content = &disk.files[self.file].current;
+        content
+            .read(start, buffer)
+            .ok_or_else(|| error(io::ErrorKind::UnexpectedEof, "the file is shorter"))
+    }
+
+    fn write(&self, offset: u64, bytes: &[u8]) -> io::Result<()> {
+        self.writable()?;
+        let offset = position(offset)?;
+        self.folder.disk().write(self.file, offset, bytes)
+    }
+
+    fn resize(&self, length: u64) -> io::Result<()> {
+        self.writable()?;
+        let mut disk = self.folder.disk();
+        disk.plain_call("resize", Target::File(self.file))?;
+        disk.files[self.file].change(Change::Resize(position(length)?));
+        Ok(())
+    }
+
+    fn sync(&self) -> io::Result<()> {
+        self.folder.disk().sync(self.file)
+    }
+}
+
+/// Copies a real folder, as a crash of the process would leave it.
+///
+/// # Errors
+///
+/// If a file cannot be read or written.
+pub fn copy_folder(from: &Path, to: &Path) -> io::Result<()> {
+    std::fs::create_dir_all(to)?;
+    for entry in std::fs::read_dir(from)? {
+        let entry = entry?;
+        let to = to.join(entry.file_name());
+        if entry.file_type()?.is_dir() {
+            copy_folder(&entry.path(), &to)?;
+        } else {
+            std::fs::copy(entry.path(), &to)?;
+        }
+    }
+    Ok(())
+}
