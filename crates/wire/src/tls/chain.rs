@@ -4,7 +4,7 @@ use std::ops::Index;
 
 use serde::{Deserialize, Serialize};
 
-use super::certificate::valid;
+use super::fields::Fields;
 use super::{Certificate, error};
 
 /// A certificate, followed by the one that vouches for it, and so on.
@@ -113,7 +113,7 @@ fn check(certificates: &[Certificate]) -> Result<(), String> {
     Certificate::from_der(host.as_ref()).map_err(|wrong| wrong.error)?;
     authorities
         .iter()
-        .try_for_each(|one| valid(one.as_ref()).map(drop))
+        .try_for_each(|one| Fields::read_valid(one.as_ref()).map(drop))
 }
 
 impl Index<usize> for CertificateChain {

@@ -10,6 +10,7 @@
 mod certificate;
 mod chain;
 pub mod error;
+mod fields;
 mod key;
 mod pair;
 
