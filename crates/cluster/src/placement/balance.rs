@@ -135,11 +135,11 @@ impl Planner {
             self.placement(id),
             &self.nodes_of(id) - &Nodes::from([from]),
         );
-        let neighbours_max = self.neighbours(from, &others).checked_sub(fewer)?;
+        let neighbours_max = self.layout.neighbours(from, &others).checked_sub(fewer)?;
         nodes.map(|(_, node)| *node).find(|node| {
             !placement.includes(*node)
                 && self.fits(*node, &placement.wish)
-                && self.neighbours(*node, &others) <= neighbours_max
+                && self.layout.neighbours(*node, &others) <= neighbours_max
         })
     }
 

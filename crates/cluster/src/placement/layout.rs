@@ -99,6 +99,34 @@ impl Layout {
         self.nodes.get(&node).map_or(&NONE, |record| &record.labels)
     }
 
+    /// How many of `others` fail together with a node.
+    pub fn neighbours(&self, node: NodeId, others: &Nodes) -> usize {
+        let zone = |node| self.labels(node).get(&self.settings.spread_by);
+        let own = zone(node);
+        let is_near = |other: &&NodeId| own.is_some() && zone(**other) == own;
+        others.iter().filter(is_near).count()
+    }
+
+    /// Passes votes to `ready` nodes until as few voters as possible share a zone. The leader keeps its vote.
+    pub fn spread_votes(&self, mut voters: Nodes, leader: NodeId, ready: &Nodes) -> Nodes {
+        // Each change leaves fewer pairs of voters in one zone, so this ends, and its result stays as it is.
+        let better = |voters: &Nodes| {
+            let mut followers = voters.iter().filter(|node| **node != leader);
+            followers.find_map(|&from| {
+                let mut others = voters - &Nodes::from([from]);
+                let spare = ready.difference(voters).copied();
+                let to = spare.min_by_key(|node| self.neighbours(*node, &others))?;
+                let is_better = self.neighbours(to, &others) < self.neighbours(from, &others);
+                others.insert(to);
+                is_better.then_some(others)
+            })
+        };
+        while let Some(spread) = better(&voters) {
+            voters = spread;
+        }
+        voters
+    }
+
     /// How many replicas a database is to have.
     pub fn replicas(&self, name: &str, wish: &Wish) -> Replicas {
         match wish.replicas {

@@ -237,7 +237,7 @@ impl Planner {
                 (
                     *claim,
                     *health,
-                    self.neighbours(*node, &chosen),
+                    self.layout.neighbours(*node, &chosen),
                     self.loads[node].bytes,
                 )
             });
@@ -261,20 +261,5 @@ impl Planner {
             (_, true) if !self.layout.is_leaving(node) => Some(Claim::HasItStill),
             _ => fits.then_some(Claim::FitsWhenBack),
         }
-    }
-
-    /// How many of `others` fail together with a node.
-    pub(super) fn neighbours(&self, node: NodeId, others: &Nodes) -> usize {
-        let zone = |node| {
-            self.layout
-                .labels(node)
-                .get(&self.layout.settings.spread_by)
-        };
-        zone(node).map_or(0, |own| {
-            others
-                .iter()
-                .filter(|other| zone(**other) == Some(own))
-                .count()
-        })
     }
 }

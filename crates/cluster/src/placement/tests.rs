@@ -209,3 +209,20 @@ fn a_mistyped_label_deletes_no_third_replica() {
         .apply(|planner| planner.set_labels(1, BTreeMap::new()))
         .unwrap_err();
 }
+
+#[test]
+fn votes_are_spread_over_zones_and_then_stay() {
+    // The zone of a node is its number modulo three.
+    let layout = Fleet::new(9, 3, []).layout;
+    let spread = |voters: &[NodeId], ready: &[NodeId]| {
+        let nodes = |nodes: &[NodeId]| nodes.iter().copied().collect();
+        Vec::from_iter(layout.spread_votes(nodes(voters), voters[0], &nodes(ready)))
+    };
+    let all = &Vec::from_iter(0..9);
+    assert_eq!(spread(&[3, 0, 6], all), [1, 2, 3]);
+    assert_eq!(spread(&[3, 1, 2], all), [1, 2, 3]);
+    assert_eq!(spread(&[0, 3, 6, 1, 4], all), [0, 1, 2, 4, 6]);
+    assert_eq!(spread(&[0, 1, 2, 4, 6], all), [0, 1, 2, 4, 6]);
+    assert_eq!(spread(&[0, 1, 3], &[0, 1, 3, 4]), [0, 1, 3]);
+    assert_eq!(spread(&[0], all), [0]);
+}

@@ -211,6 +211,24 @@ fn a_program_keeps_databases_in_their_region() {
 }
 
 #[test]
+fn the_cluster_goes_on_when_the_zone_of_its_first_voters_is_lost() {
+    let mut machines = cluster::<4>(Mode::Quorum);
+    let voters = machines[0].status().voters;
+    machines[1..].sort_by_key(|machine| !voters.contains(&machine.id()));
+    let [a, b, c, d] = &mut machines;
+    for (machine, zone) in [(&*a, "1"), (b, "2"), (c, "2"), (d, "3")] {
+        let labels = [("zone".to_owned(), zone.to_owned())].into();
+        run(a.node().set_labels(machine.id(), labels)).unwrap();
+    }
+    a.settle();
+    assert!(a.status().voters.contains(&d.id()));
+    b.kill();
+    c.kill();
+    d.push(0..3);
+    a.expect(0..3);
+}
+
+#[test]
 fn a_new_node_fills_up_and_a_removed_one_empties_first() {
     let [a, b, c] = &cluster(Mode::Quorum);
     a.configure(|settings| settings.replicas = Replicas::Count(3));

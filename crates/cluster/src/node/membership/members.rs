@@ -243,7 +243,7 @@ impl Shared {
         Ok(())
     }
 
-    /// Who is to vote in `_admin`. A node that leaves does not, nor a dead one that another can replace.
+    /// Who is to vote in `_admin`. A node that leaves does not, nor a dead one that another can replace. They are in different zones if they can be.
     pub(in crate::node) fn wanted_voters(
         &self,
         leader: NodeId,
@@ -261,7 +261,8 @@ impl Shared {
             .copied()
             .take(ready.difference(&present).count())
             .collect();
-        voters(layout.mode, leader, &(&present - &replaced), &ready)
+        let voters = voters(layout.mode, leader, &(&present - &replaced), &ready);
+        layout.spread_votes(voters, leader, &ready)
     }
 
     /// Takes the next step in `_admin`, if this node leads it.
