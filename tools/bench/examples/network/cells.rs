@@ -22,6 +22,8 @@ const DEPTHS: [(usize, usize); 5] = [(1, 1), (1, 16), (1, 256), (16, 1), (16, 16
 
 /// Connections that do nothing.
 const IDLE: usize = 10_000;
+/// Fewer by QUIC: each client has a socket with megabytes of buffers, and all are in this process.
+const IDLE_QUIC: usize = 1_000;
 
 /// What is measured: a server, and clients that ask it.
 pub struct Contender {
@@ -73,8 +75,9 @@ pub fn all() -> Vec<Cell> {
     let mut cells = Vec::new();
     for operation in ["get", "insert", "idle"] {
         for transport in ["quic", "websocket"] {
-            let depths = match operation {
-                "idle" => &[(IDLE, 1)][..],
+            let depths = match (operation, transport) {
+                ("idle", "quic") => &[(IDLE_QUIC, 1)][..],
+                ("idle", _) => &[(IDLE, 1)],
                 _ => &DEPTHS,
             };
             cells.extend(depths.iter().map(|&(connections, depth)| Cell {
