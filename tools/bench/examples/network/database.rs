@@ -17,11 +17,14 @@ use bonsaidb::local::config::Builder;
 use bonsaidb::server::{BonsaiListenConfig, DefaultPermissions, Server, ServerConfiguration};
 use serde::{Deserialize, Serialize};
 use tokio::runtime::Runtime;
+use tokio::sync::Semaphore;
 
 use super::super::cells::{Cell, Contender, Outcome, bytes_of, hexadecimal};
 
 pub const DOCUMENTS: u64 = 100_000;
 const AT_ONCE: u64 = 1_000;
+/// Idle clients that connect at a time. A server ends the oldest handshake when there are too many.
+const CONNECTING_MAX: usize = 64;
 
 #[derive(Clone, Debug, Serialize, Deserialize, Collection)]
 #[collection(name = "notes", core = bonsaidb::core)]
@@ -89,6 +92,7 @@ fn serve(runtime: &Runtime, folder: &Path, cell: Cell) -> Outcome<String> {
 fn ask(runtime: &Runtime, address: &str, cell: Cell, answered: &Arc<AtomicU64>) -> Outcome {
     let (port, certificate) = address.split_once(' ').ok_or("no certificate")?;
     let certificate = Certificate::from_der(bytes_of(certificate))?;
+    let connecting = Arc::new(Semaphore::new(CONNECTING_MAX));
     runtime.block_on(async {
         for _ in 0..cell.connections {
             let client = if cell.transport == "quic" {
@@ -100,7 +104,12 @@ fn ask(runtime: &Runtime, address: &str, cell: Cell, answered: &Arc<AtomicU64>) 
             let notes = client.build()?.database::<Note>("notes").await?;
             for first in 0..cell.depth {
                 let (notes, answered) = (notes.clone(), Arc::clone(answered));
+                let connecting = Arc::clone(&connecting);
                 tokio::spawn(async move {
+                    let turn = match cell.operation {
+                        "idle" => connecting.acquire().await.ok(),
+                        _ => None,
+                    };
                     let mut id = first as u64;
                     loop {
                         id = (id + 7_919) % DOCUMENTS;
@@ -119,8 +128,9 @@ fn ask(runtime: &Runtime, address: &str, cell: Cell, answered: &Arc<AtomicU64>) 
                             return;
                         }
                         answered.fetch_add(1, Ordering::Relaxed);
-                        if cell.operation == "idle" {
-                            std::future::pending::<()>().await;
+                        if let Some(turn) = turn {
+                            drop(turn);
+                            return std::future::pending().await;
                         }
                     }
                 });
