@@ -54,7 +54,8 @@ pub enum Error {
     /// them last.
     #[error(
         "{} is missing, or files in it, with what was written last to databases that were not closed: {}. \
-         Put it back, or accept that these writes are lost (`accept_missing_log`)",
+         Or their files were replaced by older ones. \
+         Put back what is missing, or accept that these writes are lost (`accept_missing_log`)",
         path.display(),
         databases.join(", ")
     )]

@@ -40,7 +40,7 @@ impl Certificate {
         fields.and_then(|one| one.domains).unwrap_or_default()
     }
 
-    /// Returns from when until when it is valid, or nothing if it cannot be read.
+    /// Returns from when until when it is valid, or nothing if it cannot be read. An earlier time than 1970 is given as that.
     #[must_use]
     pub fn validity(&self) -> Option<Range<SystemTime>> {
         Some(Fields::read(&self.0).ok()?.validity)
@@ -57,7 +57,7 @@ impl Certificate {
 fn check(certificate: &[u8]) -> Result<(), String> {
     match Fields::read_valid(certificate)?.domains {
         Some(_) => Ok(()),
-        None => Err("it does not say which hosts it is for (subject alternative name)".to_owned()),
+        None => Err("it does not say which hosts it is for (subject alternative name): the certificate of the host is needed, not that of its authority".to_owned()),
     }
 }
 

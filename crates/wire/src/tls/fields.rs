@@ -23,6 +23,9 @@ pub(super) struct Fields {
 impl Fields {
     /// Reads one certificate, with nothing behind it.
     pub fn read(certificate: &[u8]) -> Result<Self, String> {
+        if certificate.trim_ascii_start().starts_with(b"-----") {
+            return Err("it is PEM, not DER: `openssl x509 -outform der` converts it".to_owned());
+        }
         let fields = AnyRef::from_der(certificate).and_then(Self::of);
         fields.map_err(|error| match error.kind() {
             ErrorKind::TrailingData { .. } => "there are bytes behind it".to_owned(),
@@ -33,13 +36,16 @@ impl Fields {
     /// Reads a certificate that is valid now.
     pub fn read_valid(certificate: &[u8]) -> Result<Self, String> {
         let fields = Self::read(certificate)?;
-        if fields.validity.contains(&SystemTime::now()) {
+        let (Range { start, end }, now) = (fields.validity.clone(), SystemTime::now());
+        let (fault, time) = if now < start {
+            ("it is not valid before", start)
+        } else if now > end {
+            ("it has expired at", end)
+        } else {
             return Ok(fields);
-        }
-        let [start, end] = [fields.validity.start, fields.validity.end].map(|time| {
-            DateTime::from_system_time(time).map_or_else(|_| "?".to_owned(), |at| at.to_string())
-        });
-        Err(format!("it is valid from {start} to {end}"))
+        };
+        let time = DateTime::from_system_time(time).map_err(|error| error.to_string())?;
+        Err(format!("{fault} {time}"))
     }
 
     fn of(certificate: AnyRef<'_>) -> der::Result<Self> {
@@ -133,11 +139,17 @@ mod tests {
     }
 
     #[test]
-    fn an_expired_certificate_says_when_it_was_valid() {
+    fn a_refusal_says_what_is_wrong() {
+        let fault = |bytes: &[u8]| Fields::read_valid(bytes).err().unwrap();
         assert_eq!(
-            Fields::read_valid(&issued(2000, 2001)).err().unwrap(),
-            "it is valid from 2000-01-01T00:00:00Z to 2001-01-01T00:00:00Z"
+            fault(&issued(2000, 2001)),
+            "it has expired at 2001-01-01T00:00:00Z"
         );
+        assert_eq!(
+            fault(&issued(2900, 2901)),
+            "it is not valid before 2900-01-01T00:00:00Z"
+        );
+        assert!(fault(b"-----BEGIN CERTIFICATE-----").contains("PEM"));
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! The state of a cluster, for people.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::cluster::{Labels, NodeId, Plan, Replicas, Settings, Status};
 
@@ -234,6 +234,7 @@ pub(super) fn status(status: &Status) -> String {
     if status.voters.len() == 2 && !status.is_changing {
         parts.push("Two nodes vote, so writes need both: add a third one, or choose `cluster mode leader --force`.".to_owned());
     }
+    parts.extend(zone_warning(status));
     for (id, node) in &status.nodes {
         let folders = node.set_aside.iter().map(|folder| folder.display());
         parts.extend(folders.map(|folder| {
@@ -241,6 +242,39 @@ pub(super) fn status(status: &Status) -> String {
         }));
     }
     parts.join("\n\n")
+}
+
+/// Labels that are set later move no replica.
+fn zone_warning(status: &Status) -> Option<String> {
+    let label = &status.settings.spread_by;
+    let nodes = status.nodes.iter();
+    let zones = nodes.filter_map(|(id, node)| Some((*id, node.labels.get(label)?.as_str())));
+    let (zones, databases) = (zones.collect(), status.placements.iter());
+    let mut exposed = databases.filter(|(_, one)| needs_one_zone(&one.goal.voters, &zones));
+    let (first, _) = exposed.next()?;
+    let more = match exposed.count() {
+        0 => String::new(),
+        count => format!(" and {count} more"),
+    };
+    Some(format!(
+        "The loss of one {label} would stop database `{first}`{more}: see `cluster balance`."
+    ))
+}
+
+/// Whether a quorum depends on one zone, although there are enough voters and zones to do without any.
+fn needs_one_zone(voters: &BTreeSet<NodeId>, zones: &BTreeMap<NodeId, &str>) -> bool {
+    let all = zones.values().collect::<BTreeSet<_>>();
+    let voters_in = |zone| {
+        voters
+            .iter()
+            .filter(|id| zones.get(id) == Some(zone))
+            .count()
+    };
+    voters.len() >= 3
+        && all.len() >= 3
+        && all
+            .into_iter()
+            .any(|zone| 2 * voters_in(zone) >= voters.len())
 }
 
 /// What a forced failover to the node that was asked may lose.
@@ -306,4 +340,20 @@ pub(super) fn after_failover(status: &Status) -> String {
         status.epoch
     );
     list([done].into_iter().chain(unreachable(status)), "\n")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::needs_one_zone;
+
+    #[test]
+    fn a_quorum_in_one_zone_is_reported_if_there_are_three() {
+        let mut zones = [(1, "a"), (2, "a"), (3, "b"), (4, "c")].into();
+        assert!(needs_one_zone(&[1, 2, 3].into(), &zones));
+        assert!(needs_one_zone(&[1, 2, 3, 4].into(), &zones));
+        assert!(!needs_one_zone(&[1, 3, 4].into(), &zones));
+        assert!(!needs_one_zone(&[1].into(), &zones));
+        zones.remove(&4);
+        assert!(!needs_one_zone(&[1, 2, 3].into(), &zones));
+    }
 }
