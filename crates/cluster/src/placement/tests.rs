@@ -218,7 +218,7 @@ fn votes_are_spread_over_zones_and_then_stay() {
         let nodes = |nodes: &[NodeId]| nodes.iter().copied().collect();
         Vec::from_iter(layout.spread_votes(nodes(voters), voters[0], &nodes(ready)))
     };
-    let all = &Vec::from_iter(0..9);
+    let all = &(0..9).collect::<Vec<_>>();
     assert_eq!(spread(&[3, 0, 6], all), [1, 2, 3]);
     assert_eq!(spread(&[3, 1, 2], all), [1, 2, 3]);
     assert_eq!(spread(&[0, 3, 6, 1, 4], all), [0, 1, 2, 4, 6]);
