@@ -188,19 +188,74 @@ fn a_file_that_is_put_back_after_a_crash_gets_its_last_writes() {
     }
 }
 
+fn log_bytes(folder: &Path) -> u64 {
+    let segments = fs::read_dir(folder.join("_log")).unwrap();
+    let lengths = segments.map(|file| file.unwrap().metadata().unwrap().len());
+    lengths.sum()
+}
+
 #[test]
 fn the_log_is_kept_for_a_lost_database_until_that_is_deleted() {
     let folder = crashed();
-    let log_bytes = || {
-        let segments = fs::read_dir(folder.path().join("_log")).unwrap();
-        let lengths = segments.map(|file| file.unwrap().metadata().unwrap().len());
-        lengths.sum::<u64>()
-    };
     fs::remove_dir_all(folder.path().join("notes")).unwrap();
     open(folder.path()).unwrap().close().unwrap();
-    assert!(log_bytes() > 200);
+    assert!(log_bytes(folder.path()) > 200);
     let storage = open(folder.path()).unwrap();
     storage.delete_database("notes").unwrap();
     storage.close().unwrap();
-    assert!(log_bytes() < 200, "more than a header");
+    assert!(log_bytes(folder.path()) < 200, "more than a header");
+}
+
+/// Like [`crashed`], but in the place of the file is that of a deleted database of the name, with one document. Returns the right file too.
+fn crashed_with_a_former_file() -> (tempfile::TempDir, Vec<u8>) {
+    let (folder, crashed) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let storage = open(folder.path()).unwrap();
+    let db = storage.create_database::<Note>("notes", false).unwrap();
+    Note.push_into(&db).unwrap();
+    storage.close().unwrap();
+    let former = fs::read(folder.path().join("notes/data.redb")).unwrap();
+
+    let storage = open(folder.path()).unwrap();
+    storage.delete_database("notes").unwrap();
+    let db = storage.create_database::<Note>("notes", false).unwrap();
+    Note::push_all([Note, Note, Note], &db).unwrap();
+    copy_folder(folder.path(), crashed.path()).unwrap();
+    let file = crashed.path().join("notes/data.redb");
+    let right = fs::read(&file).unwrap();
+    fs::write(&file, former).unwrap();
+    (crashed, right)
+}
+
+/// It was taken for the right one, and the writes in the log for those of the deleted database.
+#[test]
+fn the_file_of_a_deleted_database_is_refused_while_the_log_has_writes_of_a_later_one() {
+    let (folder, right) = crashed_with_a_former_file();
+    for _ in 0..2 {
+        let storage = open(folder.path()).unwrap();
+        storage.create_database::<Note>("other", true).unwrap();
+        let error = storage.database::<Note>("notes").unwrap_err().to_string();
+        assert!(error.contains("replaced by older ones"), "{error}");
+    }
+    fs::write(folder.path().join("notes/data.redb"), right).unwrap();
+    assert_eq!(count(&open(folder.path()).unwrap(), "notes"), 3);
+}
+
+#[test]
+fn the_file_of_a_deleted_database_is_taken_if_the_loss_is_accepted() {
+    let (folder, _) = crashed_with_a_former_file();
+    let configuration = StorageConfiguration::new(folder.path()).accept_missing_log(true);
+    let storage = Storage::open(configuration.with_schema::<Note>().unwrap()).unwrap();
+    assert_eq!(count(&storage, "notes"), 1);
+    storage.close().unwrap();
+    assert!(log_bytes(folder.path()) < 200, "more than a header");
+}
+
+#[test]
+fn deleting_a_refused_database_frees_the_log() {
+    let (folder, _) = crashed_with_a_former_file();
+    let storage = open(folder.path()).unwrap();
+    assert!(storage.database::<Note>("notes").is_err());
+    storage.delete_database("notes").unwrap();
+    storage.close().unwrap();
+    assert!(log_bytes(folder.path()) < 200, "more than a header");
 }

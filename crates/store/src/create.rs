@@ -8,13 +8,16 @@ use crate::database::Database;
 use crate::error::Error;
 use crate::files::{DATA_FILE, Files, io_error};
 use crate::folder::{Folder, MemoryFolder, OpenMode};
+use crate::load::first_rows;
+use crate::log::Log;
 use crate::maintenance::suspend::OpenDatabases;
 use crate::options::Options;
+use crate::shared::Shared;
 use crate::store::Store;
 
 /// Makes the file of a new database, with what `fill` writes to that.
 pub(crate) fn create<E: From<Error>>(
-    files: &Files,
+    shared: &Shared,
     name: &str,
     is_encrypted: bool,
     fill: impl FnOnce(&Database) -> Result<(), E>,
@@ -22,12 +25,13 @@ pub(crate) fn create<E: From<Error>>(
     let folder: Arc<dyn Folder> = Arc::new(MemoryFolder::new());
     let options = Options::default();
     let open = Arc::new(OpenDatabases::new(1, options.cache_bytes));
-    Files::new(Arc::clone(&folder), name, open, None).create_in_memory()?;
+    let rows = first_rows(name, shared.log().map_or(0, Log::next_group));
+    Files::new(Arc::clone(&folder), name, open, None).create_in_memory(&rows)?;
     let store = Store::open(Arc::clone(&folder), options)?;
     fill(&store.database(name)?)?;
     store.close()?;
     let path = format!("{name}/{DATA_FILE}");
     let made = folder.open(&path, OpenMode::Read);
     let made = made.map_err(|source| io_error(&*folder, "open", &path, source))?;
-    Ok(files.create(&*made, is_encrypted)?)
+    Ok(shared.files(name).create(&*made, is_encrypted)?)
 }

@@ -24,6 +24,7 @@ use crate::folder::{Backing, Folder, OpenMode, Overlay, parent};
 use crate::load;
 use crate::maintenance::suspend::OpenDatabases;
 use crate::sync::lock;
+use crate::transaction::writes::Writes;
 
 /// The file of a database.
 pub(crate) const DATA_FILE: &str = "data.redb";
@@ -169,9 +170,9 @@ impl Files {
     }
 
     /// Makes an empty database in a folder in memory, where no crash can leave half of it.
-    pub(crate) fn create_in_memory(&self) -> Result<(), Error> {
+    pub(crate) fn create_in_memory(&self, first_rows: &Writes) -> Result<(), Error> {
         let engine = self.create_file(DATA_FILE, false)?;
-        engine.write([&load::first_rows(&self.database)])?;
+        engine.write([first_rows])?;
         self.close(false, true)
     }
 

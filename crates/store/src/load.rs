@@ -16,7 +16,7 @@ use crate::pipeline::Limits;
 use crate::reading::published::{Published, Stored};
 use crate::reading::read::Direction;
 use crate::replica::{Kept, last_entry};
-use crate::transaction::writes::Writes;
+use crate::transaction::writes::{Effect, Writes};
 
 /// The format this crate writes. Files of format 1 have no place in a log; in those of format 2,
 /// every write set had an index.
@@ -31,11 +31,18 @@ pub(crate) const APPLIED_KEY: &[u8] = b"applied";
 pub(crate) const LOG_KEY: &[u8] = b"log";
 /// Row of the meta table with the name of the database. Files of earlier versions may have none.
 pub(crate) const NAME_KEY: &[u8] = b"name";
+/// Row of the meta table of the node with the first stream of the file, and the number of the next group of the log when it was
+/// created: 8 bytes each, big-endian. It says nothing once the file has another stream.
+const CREATED_KEY: &[u8] = b"created";
 
-/// The rows of a database in which nothing has happened yet.
-pub(crate) fn first_rows(name: &str) -> Writes {
-    let mut writes = progress_rows(Stream::pick(), Progress::default());
+/// The rows of a database in which nothing has happened yet. `group` is the next one of the log.
+pub(crate) fn first_rows(name: &str, group: u64) -> Writes {
+    let stream = Stream::pick();
+    let mut writes = progress_rows(stream, Progress::default());
     meta_row(&mut writes, NAME_KEY, name.as_bytes());
+    let created = [stream.as_u64(), group].map(u64::to_be_bytes).concat();
+    let created = Effect::Put(created.into());
+    writes.set(TableId::NODE_META, CREATED_KEY.to_vec(), created);
     writes
 }
 
@@ -86,6 +93,13 @@ pub(crate) fn load(
     let name = &engine.identity.database;
     let is_named = check_name(&unread, name)?;
     let stream = loaded.stream.unwrap_or_else(Stream::pick);
+    if let Some(log) = log
+        && let Some(group) = created_at(&unread, stream)?
+        && log.has_successor(name, stream, group)
+    {
+        // The log would take the writes of the later database for those of a deleted one, and drop them.
+        return Err(engine.identity.missing_log());
+    }
     let is_current = loaded.stream.is_some() && is_named;
     if let Some(log) = log
         && !read_only
@@ -185,6 +199,15 @@ fn check_name(published: &Published, name: &str) -> Result<bool, Error> {
         }),
         found => Ok(found.is_some()),
     }
+}
+
+/// The number of the next group of the log when a file with this stream was created, if that is known.
+fn created_at(published: &Published, stream: Stream) -> Result<Option<u64>, Error> {
+    let row = published.row(TableId::NODE_META, CREATED_KEY)?;
+    Ok(row.and_then(|row| {
+        let group = row.strip_prefix(&stream.as_u64().to_be_bytes())?;
+        Some(u64::from_be_bytes(group.try_into().ok()?))
+    }))
 }
 
 /// Puts what the file does not have into the memtable.

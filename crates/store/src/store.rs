@@ -197,7 +197,7 @@ impl Store {
         if slot.is_none() {
             if !self.shared.options.read_only && !self.database_exists(name)? {
                 let is_encrypted = is_encrypted || self.shared.options.encrypts_all;
-                create(&self.shared.files(name), name, is_encrypted, fill)?;
+                create(&self.shared, name, is_encrypted, fill)?;
             }
             *slot = Some(self.shared.open_database(name)?);
         }
@@ -319,6 +319,8 @@ impl Store {
                 }
             }
         }
+        // One that could not be opened has not taken its records.
+        self.give_up_lost(name);
         // If this fails, the next opening does it.
         let _ = closed.remove();
         Ok(())

@@ -337,6 +337,18 @@ fn a_deleted_database_does_not_come_back() {
     }
 }
 
+/// The log has writes under its name that are not its own, but they are older than its file.
+#[test]
+fn a_database_that_was_created_again_opens_after_a_crash_before_its_first_write() {
+    let folder = Arc::new(FaultyFolder::new(0));
+    let (store, database) = open_with(&folder, small()).unwrap();
+    put(&database, database.table("things").unwrap(), b"a", b"1");
+    store.delete_database("test").unwrap();
+    store.database("test").unwrap();
+    let (_store, database) = open_in(&Arc::new(folder.restart(1))).unwrap();
+    assert_eq!(crate::support::count_tables(&database), 0);
+}
+
 #[test]
 fn an_idle_database_does_not_keep_the_log() {
     let folder = Arc::new(FaultyFolder::new(0));

@@ -35,6 +35,7 @@ pub(crate) use self::record::{
     EMPTY_ENTRY, ENTRY, GROUP_STATE, MEMBERS_ENTRY, Record, encode, encode_entry, encode_own,
     encode_replicated, for_each_write,
 };
+use self::replay::Announced;
 use self::retention::Retention;
 pub(crate) use self::segment::LOG_FOLDER;
 use self::segment::{HEADER_BYTES, path_of};
@@ -87,9 +88,15 @@ pub(crate) trait Client: Send + Sync {
 pub(crate) struct Found {
     pub(crate) records: Arc<Vec<Record>>,
     /// The name under which it was open when they were written.
-    name: Option<String>,
+    announced: Option<Announced>,
     /// The number of a record up to which they were there once.
     expected: u64,
+}
+
+impl Found {
+    fn name(&self) -> Option<&str> {
+        Some(&self.announced.as_ref()?.name)
+    }
 }
 
 /// Why something was not written.
@@ -116,7 +123,7 @@ impl Log {
         let found = recovered.records.into_iter().map(|(stream, records)| {
             let found = Found {
                 records: Arc::new(records),
-                name: recovered.names.remove(&stream),
+                announced: recovered.announced.remove(&stream),
                 expected: recovered.expected.remove(&stream).unwrap_or(0),
             };
             (stream, found)
@@ -192,7 +199,11 @@ impl Log {
     /// The names of the databases in question, as far as they are known.
     pub(crate) fn found_names(&self) -> Vec<String> {
         let found = lock(&self.found);
-        found.values().filter_map(|one| one.name.clone()).collect()
+        found
+            .values()
+            .filter_map(Found::name)
+            .map(str::to_owned)
+            .collect()
     }
 
     /// What was found of a stream.
@@ -205,6 +216,21 @@ impl Log {
     pub(crate) fn lacks_records(&self, stream: Stream, last: u64) -> bool {
         let found = lock(&self.found);
         found.get(&stream).is_some_and(|one| one.expected > last)
+    }
+
+    /// The number of the next group. Waits for the one that is being written.
+    pub(crate) fn next_group(&self) -> u64 {
+        lock(&self.writer).next_group()
+    }
+
+    /// Whether another stream than `own` wrote under `name` after `group`: then the file that was created there has a successor.
+    pub(crate) fn has_successor(&self, name: &str, own: Stream, group: u64) -> bool {
+        let is_later = |announced: &Announced| announced.name == name && announced.group > group;
+        lock(&self.found).iter().any(|(stream, found)| {
+            *stream != own
+                && found.announced.as_ref().is_some_and(is_later)
+                && found.records.iter().any(Record::is_write_set)
+        })
     }
 
     /// Takes note of a database that has read what was found of it.
@@ -230,7 +256,7 @@ impl Log {
     /// Takes note that databases which were not opened are gone, by their names.
     pub(crate) fn forget_found(&self, is_gone: impl Fn(Option<&str>) -> bool) {
         let gone: Vec<_> = lock(&self.found)
-            .extract_if(|_, found| is_gone(found.name.as_deref()))
+            .extract_if(|_, found| is_gone(found.name()))
             .collect();
         for (stream, _) in gone {
             lock(&self.retention).forget(stream);

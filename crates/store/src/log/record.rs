@@ -333,6 +333,11 @@ impl Record {
         (self.kind == ANNOUNCEMENT).then(|| (name(), self.progress.records))
     }
 
+    /// Whether it is a write set, and not a record of a replicated database's entries.
+    pub(super) fn is_write_set(&self) -> bool {
+        self.kind == WRITES
+    }
+
     /// The writes, decrypted if they have to be.
     pub(crate) fn writes(&self, files: &Files) -> Result<Cow<'_, [u8]>, Error> {
         match &self.associated {

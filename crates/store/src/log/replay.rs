@@ -30,8 +30,8 @@ pub(super) type Marks = BTreeMap<Stream, u64>;
 pub(super) struct Recovered {
     /// In the order in which they were written.
     pub(super) records: HashMap<Stream, Vec<Record>>,
-    /// The names of databases, as they were announced.
-    pub(super) names: HashMap<Stream, String>,
+    /// The last announcement of each stream.
+    pub(super) announced: HashMap<Stream, Announced>,
     /// The greatest number of a record of each stream that was there when a segment began.
     pub(super) expected: HashMap<Stream, u64>,
     /// Every file there is, also those that hold nothing.
@@ -40,6 +40,14 @@ pub(super) struct Recovered {
     pub(super) end: Position,
     /// Whether there were later segments, which are missing.
     pub(super) lacks_end: bool,
+}
+
+/// Which database a stream belonged to, and when.
+#[derive(Debug)]
+pub(super) struct Announced {
+    pub(super) name: String,
+    /// The number of the group with the announcement.
+    pub(super) group: u64,
 }
 
 /// A segment with a readable header.
@@ -215,14 +223,14 @@ impl Replay<'_> {
         if frame.is_last {
             self.at.group += 1;
             self.fragment = Some(0);
-            self.finish_group(segment.header.format)?;
+            self.finish_group(frame.group, segment.header.format)?;
         } else if is_counted {
             self.fragment = Some(frame.fragment + 1);
         }
         Ok(true)
     }
 
-    fn finish_group(&mut self, format: Format) -> Result<(), Error> {
+    fn finish_group(&mut self, group: u64, format: Format) -> Result<(), Error> {
         let content = std::mem::take(&mut self.content);
         let touched = std::mem::take(&mut self.touched);
         let mut rest = content.as_slice();
@@ -244,7 +252,8 @@ impl Replay<'_> {
                 marks.insert(record.stream, last);
             }
             if let Some((name, last)) = announced {
-                self.recovered.names.insert(record.stream, name);
+                let announced = Announced { name, group };
+                self.recovered.announced.insert(record.stream, announced);
                 if last > 0 {
                     self.recovered.expected.insert(record.stream, last);
                     self.recovered.records.entry(record.stream).or_default();

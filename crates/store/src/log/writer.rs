@@ -163,6 +163,11 @@ impl Writer {
         }
     }
 
+    /// The number of the next group.
+    pub(super) fn next_group(&self) -> u64 {
+        self.end.group
+    }
+
     /// Ends writing. Returns whether nothing is pending.
     pub(super) fn close(&mut self) -> bool {
         self.current = None;
