@@ -10,8 +10,9 @@ use bonsaidb_core::permissions::Permissions;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use super::backoff::Backoff;
 use super::deadline;
-use super::routed::{RETRY, Routed};
+use super::routed::Routed;
 use crate::{Database, Pages};
 
 /// A read on its way to another node.
@@ -86,7 +87,7 @@ impl Routed<'_> {
         read: &dyn Fn() -> Result<Read, Error>,
         take: &dyn Fn(Answered) -> Result<T, Error>,
     ) -> Result<T, Error> {
-        let until = deadline();
+        let (until, mut backoff) = (deadline(), Backoff::new());
         loop {
             if let Some(answer) = self.read_here(here)? {
                 return Ok(answer);
@@ -102,9 +103,7 @@ impl Routed<'_> {
             };
             self.present()?;
             match self.cluster.forward_read(self.name(), &read) {
-                Err(error) if error.is_unavailable() && Instant::now() < until => {
-                    std::thread::sleep(RETRY);
-                }
+                Err(error) if error.is_unavailable() && Instant::now() < until => backoff.sleep(),
                 answered => return take(answered?),
             }
         }

@@ -11,6 +11,7 @@
 
 #[cfg(feature = "replication")]
 mod answering;
+mod backoff;
 #[cfg(feature = "replication")]
 mod export;
 mod follower;

@@ -1,7 +1,7 @@
 //! Operations on a replicated database, on whichever node they are asked.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use bonsaidb_core::admin::{self, ADMIN_DATABASE_NAME};
 use bonsaidb_core::connection::{Bookmark, Connection, HasSession, ReadLevel};
@@ -12,14 +12,12 @@ use bonsaidb_core::permissions::bonsai::BonsaiAction;
 use bonsaidb_core::schema::Collection;
 use bonsaidb_core::transaction::WriteToken;
 
+use super::backoff::Backoff;
 use super::{Call, Cluster, Read, Request, Response, Routing, Write, deadline, encode};
 use crate::Database;
 use crate::database::DELETE_ATTEMPTS_MAX;
 use crate::documents::ABSENT;
 use crate::keyvalue::Entry;
-
-/// When a request is sent again that has found no leader.
-pub(super) const RETRY: Duration = Duration::from_millis(10);
 
 /// One operation on a database of a cluster.
 pub(crate) struct Routed<'a> {
@@ -230,7 +228,7 @@ impl Routed<'_> {
 
     /// Has the leader carry out a request, whichever node that is or becomes.
     fn send(&self, mut request: Request) -> Response {
-        let mut until = None;
+        let (mut until, mut backoff) = (None, Backoff::new());
         loop {
             let response = if self.present()?.data.store.takes_writes() {
                 self.lead(&request)
@@ -246,7 +244,7 @@ impl Routed<'_> {
             if let Request::Write(write) = &mut request {
                 write.is_repeated = true;
             }
-            std::thread::sleep(RETRY);
+            backoff.sleep();
         }
     }
 
