@@ -1,6 +1,6 @@
 //! Clients of a cluster: each server answers the same, and they go on with the next one.
 
-use std::net::{TcpListener, UdpSocket};
+use std::net::{SocketAddr, TcpListener, UdpSocket};
 use std::time::Duration;
 
 use bonsaidb::client::url::Url;
@@ -16,7 +16,7 @@ use bonsaidb::core::pubsub::{AsyncPubSub, AsyncSubscriber};
 use bonsaidb::local::Storage;
 use bonsaidb::local::config::{Builder, StorageConfiguration};
 use bonsaidb::server::api::{Handler, HandlerResult, HandlerSession};
-use bonsaidb::server::cluster::Node;
+use bonsaidb::server::cluster::{Mode, Node};
 use bonsaidb::server::{Server, ServerConfiguration};
 use serde::{Deserialize, Serialize};
 use tempfile::TempDir;
@@ -55,15 +55,16 @@ async fn until(mut is_so: impl AsyncFnMut() -> bool) {
     panic!("it has not happened");
 }
 
+fn free_udp_address() -> SocketAddr {
+    UdpSocket::bind("127.0.0.1:0")
+        .unwrap()
+        .local_addr()
+        .unwrap()
+}
+
 impl Machine {
     async fn new(host: Option<&Self>) -> Self {
-        let free = || {
-            UdpSocket::bind("127.0.0.1:0")
-                .unwrap()
-                .local_addr()
-                .unwrap()
-                .to_string()
-        };
+        let free = || free_udp_address().to_string();
         let folder = tempfile::tempdir().unwrap();
         if let Some(host) = host.map(Self::node) {
             let storage = Storage::open(StorageConfiguration::new(folder.path())).unwrap();
@@ -233,4 +234,36 @@ async fn a_client_of_the_new_epoch_does_not_write_to_the_old_leader() {
     old.start().await;
     let refused = database.set_key("key", &2).await.unwrap_err();
     assert!(refused.to_string().contains("failover"), "{refused}");
+}
+
+/// It read its certificate, and ended with the error of that read.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_server_that_begins_to_listen_without_a_leader_waits_for_one() {
+    let first = Machine::new(None).await;
+    let mut others = [
+        Machine::new(Some(&first)).await,
+        Machine::new(Some(&first)).await,
+    ];
+    let server = first.server();
+    first.node().set_mode(Mode::Quorum).await.unwrap();
+    server.install_self_signed_certificate(false).await.unwrap();
+    let chain = server.certificate_chain().await.unwrap();
+    for other in &mut others {
+        other.stop().await;
+    }
+    until(async || server.certificate_chain().await.is_err()).await;
+
+    let port = free_udp_address().port();
+    let listener = server.clone();
+    let listening = tokio::spawn(async move { listener.listen_on(port).await });
+    for _ in 0..2 {
+        assert!(server.certificate_chain().await.is_err());
+    }
+    assert!(!listening.is_finished(), "{:?}", listening.await);
+
+    others[0].start().await;
+    let url = format!("bonsaidb://localhost:{port}").parse().unwrap();
+    let client = AsyncClient::build(url).with_certificate(chain.end_entity_certificate().clone());
+    let client = client.build().unwrap();
+    until(async || client.list_databases().await.is_ok()).await;
 }

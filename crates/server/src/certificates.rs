@@ -119,7 +119,7 @@ impl Certificates {
         &self.pinned
     }
 
-    async fn stored(&self) -> Result<Option<TlsCertificate>, Error> {
+    pub async fn stored(&self) -> Result<Option<TlsCertificate>, Error> {
         let found = TlsCertificate::get_async(&self.host().to_owned(), &self.database).await?;
         Ok(found.map(|found| found.contents))
     }

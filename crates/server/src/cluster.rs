@@ -91,28 +91,36 @@ impl Cluster {
         cluster.place.fill(node);
         cluster.listen(storage);
         let read = || async {
-            storage
-                .create_database::<Hosted>(HOSTED, true)
-                .await?
-                .last_transaction_id()
-                .await
+            let hosted = storage.create_database::<Hosted>(HOSTED, true).await?;
+            Ok(hosted.last_transaction_id().await?)
         };
-        let readable = async {
+        cluster.when_available(read).await?;
+        Ok(cluster)
+    }
+
+    /// Repeats a step of a server's start until the cluster is available, or this node is removed: a leader can be lost at any moment.
+    pub async fn when_available<T, F>(&self, step: impl Fn() -> F) -> Result<T, Error>
+    where
+        F: Future<Output = Result<T, Error>>,
+    {
+        let repeated = async {
             let mut told = None;
-            while let Err(error) = read().await
-                && error.is_unavailable()
-            {
-                if told.replace(error.to_string()) != told {
-                    tracing::warn!(%error, "waiting for the other nodes");
+            loop {
+                match step().await {
+                    Err(Error::Core(error)) if error.is_unavailable() && self.node().is_some() => {
+                        if told.replace(error.to_string()) != told {
+                            tracing::warn!(%error, "waiting for the other nodes");
+                        }
+                    }
+                    done => return done,
                 }
                 sleep(Duration::from_millis(20)).await;
             }
         };
         tokio::select! {
-            () = readable => {}
-            removed = cluster.removed() => return Err(removed),
+            done = repeated => done,
+            removed = self.removed() => Err(removed),
         }
-        Ok(cluster)
     }
 
     /// Allows the commands `init` and `add`, wherever the vault key is.

@@ -118,14 +118,9 @@ impl<B: Backend> Serve<B> {
         service: S,
     ) -> Result<(), BackendError<B::Error>> {
         self.log.begin();
-        if let Some(domain) = self.domain() {
-            server.shared.certificates.name_host(domain).await?;
-        }
-        if !self.orders_certificate(server) && server.certificate_chain().await.is_err() {
-            server.install_self_signed_certificate(false).await?;
-            let path = server.pinned_certificate_path();
-            tracing::info!(path = %path.display(), "made a certificate, which clients by QUIC and HTTPS have to know");
-        }
+        server
+            .when_available(|| self.prepare_certificate(server))
+            .await?;
         let mut quic =
             BonsaiListenConfig::default().reuse_address(self.reuse_address.unwrap_or_default());
         quic.address.set_port(usual_port(server));
@@ -146,7 +141,7 @@ impl<B: Backend> Serve<B> {
             let bound = TcpListener::bind(&*address).await;
             bound.map_err(|error| named(error.into(), &address))?;
         }
-        self.invite(server).await?;
+        server.when_available(|| self.invite(server)).await?;
         let service = Before {
             service,
             http: http.clone(),
@@ -174,6 +169,20 @@ impl<B: Backend> Serve<B> {
             ended
         };
         Ok(serving.await.map(drop)?)
+    }
+
+    /// Chooses the certificate, and makes one if there is none and none is ordered.
+    async fn prepare_certificate(&self, server: &CustomServer<B>) -> Result<(), Error> {
+        let certificates = &server.shared.certificates;
+        if let Some(domain) = self.domain() {
+            certificates.name_host(domain).await?;
+        }
+        if !self.orders_certificate(server) && certificates.stored().await?.is_none() {
+            server.install_self_signed_certificate(false).await?;
+            let path = server.pinned_certificate_path();
+            tracing::info!(path = %path.display(), "made a certificate, which clients by QUIC and HTTPS have to know");
+        }
+        Ok(())
     }
 
     #[cfg(feature = "acme")]

@@ -22,7 +22,7 @@ use crate::{Backend, CustomServer, Error, Transport};
 const LAST_WORDS: Duration = Duration::from_secs(2);
 
 impl<B: Backend> CustomServer<B> {
-    /// Serves clients by QUIC until the server is shut down.
+    /// Serves clients by QUIC until the server is shut down. A node of a cluster begins when it reaches a leader.
     ///
     /// # Errors
     ///
@@ -33,8 +33,15 @@ impl<B: Backend> CustomServer<B> {
     ) -> Result<(), Error> {
         let config = config.into();
         self.check_serving()?;
-        self.certificate_chain().await?; // QUIC is always encrypted.
-        let secret = self.shared.certificates.secret().await?;
+        let read_secret = || async {
+            self.certificate_chain().await?; // QUIC is always encrypted.
+            self.shared.certificates.secret().await
+        };
+        let secret = tokio::select! {
+            biased;
+            () = self.shared.shutdown.begun() => return Ok(()),
+            secret = self.when_available(read_secret) => secret?,
+        };
         let endpoint = self.endpoint(config, &*secret).map_err(|error| {
             Error::quic(format!("cannot listen on {}: {error}", config.address))
         })?;
@@ -94,7 +101,7 @@ impl<B: Backend> CustomServer<B> {
     }
 
     /// Fails if the server was shut down.
-    pub(super) fn check_serving(&self) -> Result<(), Error> {
+    pub(crate) fn check_serving(&self) -> Result<(), Error> {
         if self.shared.shutdown.has_begun() {
             let text = "the server was shut down, and cannot listen any more";
             return Err(Error::configuration(text));

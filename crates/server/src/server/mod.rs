@@ -227,10 +227,20 @@ impl<B: Backend> CustomServer<B> {
         let node = cluster.node().map(crate::cluster::Node::id);
         #[cfg(not(feature = "cluster"))]
         let node = None;
-        let hosted = storage.create_database::<Hosted>(HOSTED, true).await?;
-        let resuming = Resuming::open(hosted.clone(), node).await?;
         let name = &configuration.server_name;
-        let certificates = Arc::new(Certificates::open(hosted.clone(), &storage, name).await?);
+        let read_hosted = || async {
+            let hosted = storage.create_database::<Hosted>(HOSTED, true).await?;
+            let resuming = Resuming::open(hosted.clone(), node).await?;
+            let certificates = Certificates::open(hosted.clone(), &storage, name).await?;
+            Ok::<_, Error>((hosted, resuming, Arc::new(certificates)))
+        };
+        #[cfg(feature = "cluster")]
+        let read_hosted = || cluster.when_available(read_hosted);
+        #[cfg_attr(
+            not(any(feature = "acme", feature = "cluster", feature = "http")),
+            allow(unused_variables)
+        )]
+        let (hosted, resuming, certificates) = read_hosted().await?;
         #[cfg(feature = "http")]
         let web = WebSessions::new(storage.clone(), hosted.clone()).await;
         let shutdown = Arc::new(Shutdown::default());
@@ -284,6 +294,20 @@ impl<B: Backend> CustomServer<B> {
         server.follow_cluster()?;
         server.backend().initialize(&server).await?;
         Ok(server)
+    }
+
+    /// Takes a step towards serving. A node of a cluster repeats it until it reaches a leader.
+    pub(crate) async fn when_available<T, F>(&self, step: impl Fn() -> F) -> Result<T, Error>
+    where
+        F: Future<Output = Result<T, Error>>,
+    {
+        let step = || async {
+            self.check_serving()?;
+            step().await
+        };
+        #[cfg(feature = "cluster")]
+        let step = || self.shared.cluster.when_available(step);
+        step().await
     }
 
     /// Closes the server and its storage, so that both can be opened again.
