@@ -219,8 +219,8 @@ fn run(seed: u64) {
         let Some(transaction) = unanswered else {
             panic!("seed {seed}: {found:?} instead of {acknowledged:?}");
         };
-        let expected = replay(&acknowledged, transaction);
-        assert_eq!(contents(&found), contents(&expected), "seed {seed}");
+        let expected = replay(&acknowledged, greatest_id, transaction);
+        assert_eq!(found, expected, "seed {seed}");
     }
     check_views(&db, &found).unwrap();
     let pushed = loop {
@@ -240,16 +240,8 @@ fn run(seed: u64) {
     assert!(db.last_transaction_id().unwrap().is_some());
 }
 
-/// The documents whatever their ids.
-fn contents(model: &Model) -> Vec<String> {
-    let contents = model.values().map(|document| format!("{document:?}"));
-    let mut contents = contents.collect::<Vec<_>>();
-    contents.sort_unstable();
-    contents
-}
-
-/// What `transaction` makes of a database that holds `before`; assigned ids may differ.
-fn replay(before: &Model, transaction: Transaction) -> Model {
+/// What `transaction` makes of a database that holds `before`, and has had ids up to `greatest_id`.
+fn replay(before: &Model, greatest_id: u64, transaction: Transaction) -> Model {
     let folder = tempfile::tempdir().unwrap();
     let configuration = StorageConfiguration::new(folder.path()).memory_only();
     let db = Database::open::<Item>(configuration).unwrap();
@@ -259,6 +251,12 @@ fn replay(before: &Model, transaction: Transaction) -> Model {
             .apply(&db)
             .unwrap();
     };
+    // An insert gets the next id, which the same transaction may overwrite.
+    if greatest_id > 0 {
+        store(greatest_id, &item(&mut Random::new(0)));
+        let used = Item::get(&greatest_id, &db).unwrap().unwrap();
+        used.delete(&db).unwrap();
+    }
     for (id, (revision, item)) in before {
         // Revisions count up to the one that the transaction speaks of.
         for count in 0..revision.id {

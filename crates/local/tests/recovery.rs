@@ -14,8 +14,8 @@ use bonsaidb_core::schema::{
     ViewMappedValue, ViewSchema,
 };
 use bonsaidb_local::config::{Builder, StorageConfiguration};
-use bonsaidb_local::{Database, RecoveredDatabase, Storage};
-use bonsaidb_store::{DiskFolder, Options, Plan, Read, Scope, Store};
+use bonsaidb_local::{Database, Error, RecoveredDatabase, Storage};
+use bonsaidb_store::{DiskFolder, Error as StoreError, Options, Plan, Read, Scope, Store};
 use bonsaidb_testkit::disk::{Random, copy_folder};
 use bonsaidb_testkit::seeds::with_seeds;
 use serde::{Deserialize, Serialize};
@@ -185,14 +185,37 @@ fn all_documents_come_back_if_none_is_damaged() {
     }
 }
 
+/// The pages of a file with its format and the names of its collections.
+fn pages_with_names(file: &Path) -> Vec<Vec<u8>> {
+    let (bytes, key) = (fs::read(file).unwrap(), b"\0\0\0\0format");
+    let has_names = |page: &&[u8]| page.windows(key.len()).any(|found| found == key);
+    let pages = bytes.chunks(4_096).filter(has_names);
+    pages.map(<[u8]>::to_vec).collect()
+}
+
+/// Without the names, nothing may be saved. Then the file stays as it is.
+fn recover_without_names(folder: &Path, file: &Path) {
+    let damaged = fs::read(file).unwrap();
+    match Storage::recover_database(configuration(folder), "diary") {
+        Ok(_) => {
+            let storage = Storage::open(configuration(folder)).unwrap();
+            assert_eq!(storage.verify().unwrap(), []);
+        }
+        Err(Error::Store(StoreError::Lost { .. })) => assert!(fs::read(file).unwrap() == damaged),
+        Err(error) => panic!("{error}"),
+    }
+}
+
 #[test]
 fn whatever_is_damaged_the_rest_is_saved() {
     let (folder, expected) = filled();
+    let names = pages_with_names(&folder.path().join("diary/data.redb"));
     with_seeds(25, |seed| {
         let mut random = Random::new(seed);
         let copied = tempfile::tempdir().unwrap();
         copy_folder(folder.path(), copied.path()).unwrap();
-        damage(&copied.path().join("diary/data.redb"), |bytes| {
+        let file = copied.path().join("diary/data.redb");
+        damage(&file, |bytes| {
             for _ in 0..=random.below(3) {
                 let start = random.below(bytes.len());
                 let end = bytes.len().min(start + 1 + random.below(20_000));
@@ -201,6 +224,9 @@ fn whatever_is_damaged_the_rest_is_saved() {
             }
         });
         eprintln!("seed {seed}");
+        if pages_with_names(&file) != names {
+            return recover_without_names(copied.path(), &file);
+        }
         let recovered = recover(copied.path(), &expected);
         let saved = recovered.collections[0].documents;
         assert!(saved * 10 > expected.len() as u64 * 8, "{saved}");

@@ -389,6 +389,9 @@ impl Cluster {
             return 0;
         };
         let (theirs, ours) = (from.replica.entries(), up.replica.entries());
+        if !has(ours, theirs.given_up()) {
+            return 0; // What it has there may be of another leader, and a copy takes its place.
+        }
         let last = theirs.last().index.as_u64().min(synced);
         let first = theirs.given_up().index.max(ours.given_up().index).as_u64();
         let range =

@@ -1,6 +1,6 @@
 //! The pauses of a request that finds no leader and is sent again.
 //!
-//! They grow. Otherwise the requests that wait keep the nodes so busy that heartbeats come late, and no leader stays.
+//! They grow, so that the requests that wait leave processor time for the election and for heartbeats.
 
 use std::time::Duration;
 
