@@ -210,6 +210,11 @@ fn the_log_is_kept_for_a_lost_database_until_that_is_deleted() {
 fn crashed_with_a_former_file() -> (tempfile::TempDir, Vec<u8>) {
     let (folder, crashed) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let storage = open(folder.path()).unwrap();
+    // Groups of the log whose numbers are used again after closing.
+    let db = storage.create_database::<Note>("earlier", false).unwrap();
+    for _ in 0..20 {
+        Note.push_into(&db).unwrap();
+    }
     let db = storage.create_database::<Note>("notes", false).unwrap();
     Note.push_into(&db).unwrap();
     storage.close().unwrap();

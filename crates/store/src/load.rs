@@ -10,7 +10,7 @@ use crate::engine::{Engine, meta_row};
 use crate::error::Error;
 use crate::files::Files;
 use crate::ids::{LogIndex, Progress, Sequence, Stream, TableId};
-use crate::log::{Log, Record, for_each_write};
+use crate::log::{Log, Moment, Record, for_each_write};
 use crate::memtable::Memtable;
 use crate::pipeline::Limits;
 use crate::reading::published::{Published, Stored};
@@ -31,16 +31,18 @@ pub(crate) const APPLIED_KEY: &[u8] = b"applied";
 pub(crate) const LOG_KEY: &[u8] = b"log";
 /// Row of the meta table with the name of the database. Files of earlier versions may have none.
 pub(crate) const NAME_KEY: &[u8] = b"name";
-/// Row of the meta table of the node with the first stream of the file, and the number of the next group of the log when it was
-/// created: 8 bytes each, big-endian. It says nothing once the file has another stream.
+/// Row of the meta table of the node with the first stream of the file, and the segment and the group at which the log was when
+/// it was created: 8 bytes each, big-endian. It says nothing once the file has another stream.
 const CREATED_KEY: &[u8] = b"created";
 
-/// The rows of a database in which nothing has happened yet. `group` is the next one of the log.
-pub(crate) fn first_rows(name: &str, group: u64) -> Writes {
+/// The rows of a database in which nothing has happened yet.
+pub(crate) fn first_rows(name: &str, now: Moment) -> Writes {
     let stream = Stream::pick();
     let mut writes = progress_rows(stream, Progress::default());
     meta_row(&mut writes, NAME_KEY, name.as_bytes());
-    let created = [stream.as_u64(), group].map(u64::to_be_bytes).concat();
+    let created = [stream.as_u64(), now.segment, now.group]
+        .map(u64::to_be_bytes)
+        .concat();
     let created = Effect::Put(created.into());
     writes.set(TableId::NODE_META, CREATED_KEY.to_vec(), created);
     writes
@@ -94,8 +96,8 @@ pub(crate) fn load(
     let is_named = check_name(&unread, name)?;
     let stream = loaded.stream.unwrap_or_else(Stream::pick);
     if let Some(log) = log
-        && let Some(group) = created_at(&unread, stream)?
-        && log.has_successor(name, stream, group)
+        && let Some(created) = created_at(&unread, stream)?
+        && log.has_successor(name, stream, created)
     {
         // The log would take the writes of the later database for those of a deleted one, and drop them.
         return Err(engine.identity.missing_log());
@@ -201,12 +203,13 @@ fn check_name(published: &Published, name: &str) -> Result<bool, Error> {
     }
 }
 
-/// The number of the next group of the log when a file with this stream was created, if that is known.
-fn created_at(published: &Published, stream: Stream) -> Result<Option<u64>, Error> {
+/// How far the log was when a file with this stream was created, if that is known.
+fn created_at(published: &Published, stream: Stream) -> Result<Option<Moment>, Error> {
     let row = published.row(TableId::NODE_META, CREATED_KEY)?;
     Ok(row.and_then(|row| {
-        let group = row.strip_prefix(&stream.as_u64().to_be_bytes())?;
-        Some(u64::from_be_bytes(group.try_into().ok()?))
+        let numbers = <[[u8; 8]; 3]>::try_from(row.as_chunks().0).ok()?;
+        let [first, segment, group] = numbers.map(u64::from_be_bytes);
+        (first == stream.as_u64()).then_some(Moment { segment, group })
     }))
 }
 

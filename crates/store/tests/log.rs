@@ -349,6 +349,24 @@ fn a_database_that_was_created_again_opens_after_a_crash_before_its_first_write(
     assert_eq!(crate::support::count_tables(&database), 0);
 }
 
+/// Closing cuts the log without a sync, so a loss of power can bring back the writes of the deleted one.
+#[test]
+fn a_database_that_was_created_again_after_closing_opens_after_a_crash() {
+    let folder = Arc::new(FaultyFolder::new(0));
+    let store = Store::open(Arc::clone(&folder) as Arc<dyn Folder>, Options::default()).unwrap();
+    for name in ["earlier", "test"] {
+        let database = store.database(name).unwrap();
+        put(&database, database.table("things").unwrap(), b"a", b"1");
+    }
+    store.delete_database("test").unwrap();
+    store.close().unwrap();
+    let _open = open_in(&folder).unwrap();
+    for seed in 0..20 {
+        let (_store, database) = open_in(&Arc::new(folder.as_found(seed))).unwrap();
+        assert_eq!(crate::support::count_tables(&database), 0);
+    }
+}
+
 #[test]
 fn an_idle_database_does_not_keep_the_log() {
     let folder = Arc::new(FaultyFolder::new(0));

@@ -37,8 +37,8 @@ pub(crate) use self::record::{
 };
 use self::replay::Announced;
 use self::retention::Retention;
-pub(crate) use self::segment::LOG_FOLDER;
 use self::segment::{HEADER_BYTES, path_of};
+pub(crate) use self::segment::{LOG_FOLDER, Moment};
 use self::waiter::Waiter;
 use self::writer::Writer;
 use crate::chain::Node;
@@ -218,14 +218,14 @@ impl Log {
         found.get(&stream).is_some_and(|one| one.expected > last)
     }
 
-    /// The number of the next group. Waits for the one that is being written.
-    pub(crate) fn next_group(&self) -> u64 {
-        lock(&self.writer).next_group()
+    /// How far the log is. Waits for the group that is being written.
+    pub(crate) fn now(&self) -> Moment {
+        lock(&self.writer).now()
     }
 
-    /// Whether another stream than `own` wrote under `name` after `group`: then the file that was created there has a successor.
-    pub(crate) fn has_successor(&self, name: &str, own: Stream, group: u64) -> bool {
-        let is_later = |announced: &Announced| announced.name == name && announced.group > group;
+    /// Whether another stream than `own` wrote under `name` after the file of `own` was `created`.
+    pub(crate) fn has_successor(&self, name: &str, own: Stream, created: Moment) -> bool {
+        let is_later = |announced: &Announced| announced.name == name && announced.at > created;
         lock(&self.found).iter().any(|(stream, found)| {
             *stream != own
                 && found.announced.as_ref().is_some_and(is_later)

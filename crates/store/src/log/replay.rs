@@ -11,7 +11,7 @@ use std::sync::Arc;
 use super::frame::{AROUND_BYTES, FRAGMENT_BYTES_MAX, FRAME_BYTES, Frame};
 use super::record::{self, Record};
 use super::segment::{
-    FORMAT, Format, Found, HEADER_BYTES, Header, LOG_FOLDER, Position, id_of, path_of,
+    FORMAT, Format, Found, HEADER_BYTES, Header, LOG_FOLDER, Moment, Position, id_of, path_of,
 };
 use crate::error::Error;
 use crate::files::io_error;
@@ -46,8 +46,7 @@ pub(super) struct Recovered {
 #[derive(Debug)]
 pub(super) struct Announced {
     pub(super) name: String,
-    /// The number of the group with the announcement.
-    pub(super) group: u64,
+    pub(super) at: Moment,
 }
 
 /// A segment with a readable header.
@@ -252,7 +251,9 @@ impl Replay<'_> {
                 marks.insert(record.stream, last);
             }
             if let Some((name, last)) = announced {
-                let announced = Announced { name, group };
+                let segment = self.at.segment;
+                let at = Moment { segment, group };
+                let announced = Announced { name, at };
                 self.recovered.announced.insert(record.stream, announced);
                 if last > 0 {
                     self.recovered.expected.insert(record.stream, last);

@@ -45,6 +45,13 @@ pub(super) struct Position {
     pub(super) chain: u32,
 }
 
+/// When something was written. Numbers of groups alone do not tell: those of a segment that was cut to its header are used again.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Moment {
+    pub(crate) segment: u64,
+    pub(crate) group: u64,
+}
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Header {
     pub(super) id: u64,

@@ -29,7 +29,9 @@ use super::frame::{AROUND_BYTES, FRAGMENT_BYTES, Frame};
 use super::queue::Part;
 use super::record;
 use super::retention::{Replaced, Retention};
-use super::segment::{HEADER_BYTES, Header, LOG_FOLDER, NEXT, Position, STEP_BYTES, path_of};
+use super::segment::{
+    HEADER_BYTES, Header, LOG_FOLDER, Moment, NEXT, Position, STEP_BYTES, path_of,
+};
 use crate::error::SYNC;
 use crate::files::io_error;
 use crate::folder::{Backing, Folder, OpenMode};
@@ -163,9 +165,12 @@ impl Writer {
         }
     }
 
-    /// The number of the next group.
-    pub(super) fn next_group(&self) -> u64 {
-        self.end.group
+    /// A moment that nothing written so far is behind, and all is behind that follows the next group.
+    pub(super) fn now(&self) -> Moment {
+        let Position { segment, group, .. } = self.end;
+        // Without a current segment, the next group begins a new one.
+        let group = self.current.as_ref().map_or(u64::MAX, |_| group);
+        Moment { segment, group }
     }
 
     /// Ends writing. Returns whether nothing is pending.
