@@ -266,4 +266,8 @@ async fn a_server_that_begins_to_listen_without_a_leader_waits_for_one() {
     let client = AsyncClient::build(url).with_certificate(chain.end_entity_certificate().clone());
     let client = client.build().unwrap();
     until(async || client.list_databases().await.is_ok()).await;
+
+    first.node().stop().await;
+    let error = server.listen_on(0).await.unwrap_err().to_string();
+    assert!(error.contains("stopped"), "{error}");
 }

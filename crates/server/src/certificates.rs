@@ -81,11 +81,18 @@ impl Certificates {
             present: RwLock::default(),
             installed: Notify::new(),
         };
-        certificates.load().await?;
-        if !certificates.pinned.exists() {
-            certificates.pin_stored().await?;
-        }
+        certificates.load_and_pin().await?;
         Ok(certificates)
+    }
+
+    /// Uses the certificate that is stored, and writes it for clients if that file is missing.
+    #[boxed]
+    pub async fn load_and_pin(&self) -> Result<(), Error> {
+        self.load().await?;
+        if !self.pinned.exists() {
+            self.pin_stored().await?;
+        }
+        Ok(())
     }
 
     /// Returns the host that the certificate is for.

@@ -98,16 +98,17 @@ impl Cluster {
         Ok(cluster)
     }
 
-    /// Repeats a step of a server's start until the cluster is available, or this node is removed: a leader can be lost at any moment.
+    /// Repeats a step of a server's start until the cluster is available, or this node stops: a leader can be lost at any moment.
     pub async fn when_available<T, F>(&self, step: impl Fn() -> F) -> Result<T, Error>
     where
         F: Future<Output = Result<T, Error>>,
     {
+        let is_running = || self.node().is_some_and(|node| !node.is_stopped());
         let repeated = async {
             let mut told = None;
             loop {
                 match step().await {
-                    Err(Error::Core(error)) if error.is_unavailable() && self.node().is_some() => {
+                    Err(Error::Core(error)) if error.is_unavailable() && is_running() => {
                         if told.replace(error.to_string()) != told {
                             tracing::warn!(%error, "waiting for the other nodes");
                         }

@@ -305,6 +305,11 @@ impl Node {
     pub async fn stop(&self) {
         let _ = self.run(Shared::stop).await; // It cannot fail.
     }
+
+    /// Returns whether it has [stopped](Self::stop) taking part.
+    pub fn is_stopped(&self) -> bool {
+        self.shared.is_stopped()
+    }
 }
 
 impl Drop for Node {

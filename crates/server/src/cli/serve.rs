@@ -182,7 +182,8 @@ impl<B: Backend> Serve<B> {
             let path = server.pinned_certificate_path();
             tracing::info!(path = %path.display(), "made a certificate, which clients by QUIC and HTTPS have to know");
         }
-        Ok(())
+        // An earlier attempt may have stored one without learning of it.
+        certificates.load_and_pin().await
     }
 
     #[cfg(feature = "acme")]
