@@ -181,7 +181,7 @@ fn damage_in_the_log_is_an_error_or_harmless() {
                 let start = used[random.below(used.len())];
                 let end = bytes.len().min(start + 1 + random.below(200));
                 bytes[start..end].fill(0);
-                2
+                3 // A group has some 180 bytes.
             }
             _ => {
                 bytes[used[random.below(used.len())]] ^= 1 << random.below(8);

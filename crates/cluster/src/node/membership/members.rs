@@ -127,7 +127,11 @@ impl Shared {
                 Change::Mode(Mode::Quorum)
                     if self.ready(&admin).await.union(&present).count() < 3 =>
                 {
-                    refused("a quorum takes three nodes that run: `cluster add` invites one")
+                    refused(if members.len() < 3 {
+                        "a quorum takes three nodes that run: `cluster add` invites one"
+                    } else {
+                        "a quorum takes three nodes that run and answer in time: see `cluster status`, and try again"
+                    })
                 }
                 Change::Mode(mode) => self.set_mode(Some(mode)).await,
                 Change::Decide(ref decision) => self.decide(decision.clone()).await,
