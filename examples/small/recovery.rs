@@ -1,4 +1,4 @@
-//! A disk has damaged a database. What can be read of it is saved; `docs/damage.md` explains what this prints.
+//! A disk has damaged a database. What can be read of it is saved; `docs/operations/damage.md` explains what this prints.
 //!
 //! `cargo run --example recovery [FOLDER]`
 

@@ -115,15 +115,11 @@ pub mod keystorage {
 struct Readme;
 
 #[cfg(all(doctest, feature = "local"))]
-#[doc = include_str!("../../../docs/migrations.md")]
-struct Migrations;
-
-#[cfg(all(doctest, feature = "local"))]
 #[doc = include_str!("../../../docs/backups.md")]
 struct Backups;
 
 #[cfg(all(doctest, feature = "cli", feature = "client", feature = "server"))]
-#[doc = include_str!("../../../docs/command-line.md")]
+#[doc = include_str!("../../../docs/operations/command-line.md")]
 struct OnTheCommandLine;
 
 #[cfg(all(doctest, feature = "local"))]

@@ -1,4 +1,4 @@
-//! What programs are told when something goes wrong: `docs/errors.md` is made here, of errors that happened.
+//! What programs are told when something goes wrong: `docs/reference/errors.md` is made here, of errors that happened.
 //!
 //! After a change: `WRITE_ERRORS=1 cargo test -p bonsaidb --all-features messages::`, then read the page as a reader would who
 //! does not know this code.
@@ -189,14 +189,14 @@ fn every_message_says_what_happened_and_what_to_do() {
         "errors that are not on the page, or new ones"
     );
 
-    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/errors.md");
+    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/reference/errors.md");
     if std::env::var_os("WRITE_ERRORS").is_some() {
         std::fs::write(&file, &page.text).unwrap();
     }
     let stored = std::fs::read_to_string(&file).unwrap_or_default();
     assert!(
         stored == page.text,
-        "docs/errors.md is out of date: run this test with WRITE_ERRORS=1, and read it"
+        "docs/reference/errors.md is out of date: run this test with WRITE_ERRORS=1, and read it"
     );
 }
 
@@ -685,6 +685,6 @@ fn clusters(page: &mut Page) {
         &NodeError::LeaderIsThere,
     );
     page.text.push_str(
-        "\nSee also [the errors of an unavailable cluster](cluster.md#clients), and [what shards refuse](shards.md#what-is-refused).\n",
+        "\nSee also [the errors of an unavailable cluster](../operations/cluster.md#clients), and [what shards refuse](../operations/shards.md#what-is-refused).\n",
     );
 }

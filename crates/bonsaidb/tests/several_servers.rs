@@ -206,7 +206,8 @@ async fn a_replica_serves_apis_json_and_metrics() {
             .next()
     });
     let documented = |name: &&str| {
-        include_str!("../../../docs/cluster.md").contains(&format!("`bonsaidb_cluster_{name}`"))
+        include_str!("../../../docs/operations/cluster.md")
+            .contains(&format!("`bonsaidb_cluster_{name}`"))
     };
     assert_eq!(names.filter(documented).count(), 10, "{metrics}");
 

@@ -1,4 +1,4 @@
-//! The bytes of `docs/protocol.md`. Clients in other languages are written by them, so they do not change within a version.
+//! The bytes of `docs/internals/protocol.md`. Clients in other languages are written by them, so they do not change within a version.
 
 use std::time::Duration;
 

@@ -2,7 +2,7 @@
 //! as they are published, and what Cargo says of the packages that this repository is built with.
 //!
 //! `cargo run --release -p bonsaidb-bench --example compression [ROUNDS]`, in the folder of the repository. Each document is
-//! compressed by itself, so every set is stored many times over, under other ids. `docs/benchmarks.md` has the figures.
+//! compressed by itself, so every set is stored many times over, under other ids. `docs/reference/benchmarks.md` has the figures.
 
 #[path = "../../../examples/earthquakes/calendar.rs"]
 #[allow(dead_code)]

@@ -1,7 +1,7 @@
 //! Measures one long file: how fast it is written and read, what any place in it costs, and the memory that all of it takes.
 //!
 //! `cargo run --release -p bonsaidb-bench --example files [GIGABYTES] [FOLDER]`, 1 GB in the temporary folder unless said
-//! otherwise. `docs/limits.md` has the figures of 10 GB.
+//! otherwise. `docs/reference/sizes-and-memory.md` has the figures of 10 GB.
 
 use std::error::Error;
 use std::io::{Read, Seek, SeekFrom, Write};

@@ -2,7 +2,7 @@
 //!
 //! `cargo run --release -p bonsaidb-bench --example keys [NAME] [OPERATIONS]` measures everything, or the one
 //! with this name. Each measurement takes a second, five times over; with OPERATIONS it does so many once, which is for profilers.
-//! `docs/benchmarks.md` has the figures.
+//! `docs/reference/benchmarks.md` has the figures.
 
 use std::error::Error;
 use std::io::{Read, Write};

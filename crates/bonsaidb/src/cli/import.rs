@@ -315,7 +315,7 @@ async fn write(
     file.flush()?;
     if unreadable > 0 {
         let text = format!(
-            "{unreadable} documents of `{collection}` cannot be read, and have the reason in their place: docs/damage.md says what to do"
+            "{unreadable} documents of `{collection}` cannot be read, and have the reason in their place: docs/operations/damage.md says what to do"
         );
         return Err(Failure::new(DAMAGED, text).into());
     }

@@ -74,9 +74,15 @@ pub(super) async fn verify(
     }
     match problems.len() {
         0 => Ok(()),
-        1 => Err(Failure::new(DAMAGED, "there is damage: docs/damage.md says what to do").into()),
+        1 => Err(Failure::new(
+            DAMAGED,
+            "there is damage: docs/operations/damage.md says what to do",
+        )
+        .into()),
         count => {
-            let text = format!("there are {count} kinds of damage: docs/damage.md says what to do");
+            let text = format!(
+                "there are {count} kinds of damage: docs/operations/damage.md says what to do"
+            );
             Err(Failure::new(DAMAGED, text).into())
         }
     }

@@ -1,5 +1,5 @@
 //! A large cluster on paper: the real planner decides, and copies share the bandwidth of nodes second by second.
-//! `docs/scale.md` has the results, where the costs are from, and what is left out.
+//! `docs/operations/scale.md` has the results, where the costs are from, and what is left out.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};

@@ -77,7 +77,7 @@ pub trait AsyncStorageConnection: HasSession + Sized + Send + Sync {
     /// With `only_if_needed`, an existing one with as many shards is returned.
     ///
     /// It is used like any other, but has no unique views, no transactions over several shards and no list of transactions:
-    /// see `docs/shards.md`. With one shard it is an ordinary database.
+    /// see `docs/operations/shards.md`. With one shard it is an ordinary database.
     ///
     /// # Errors
     ///

@@ -1,4 +1,4 @@
-//! The error every operation on a connection can answer with. `docs/errors.md` has all messages, as programs get them.
+//! The error every operation on a connection can answer with. `docs/reference/errors.md` has all messages, as programs get them.
 
 #[doc(hidden)]
 pub mod shown;

@@ -10,7 +10,7 @@ use crc32fast::Hasher;
 
 use crate::keyvalue::Entry;
 
-/// The CRC-32 of a transaction, as `docs/format.md` says.
+/// The CRC-32 of a transaction, as `docs/internals/format.md` says.
 pub(super) fn checksum(operations: &[Operation], keys: Option<&KeyTransaction>) -> u32 {
     let mut hasher = Hasher::new();
     for operation in operations {

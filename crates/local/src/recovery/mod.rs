@@ -74,7 +74,7 @@ impl Storage {
     /// Makes a new file of a database, with all that can be read of the damaged one, also if that does not open.
     ///
     /// The storage must not be open. The damaged file gets another name and stays as it is. Views are built anew when the database is
-    /// opened. `docs/damage.md` shows the steps.
+    /// opened. `docs/operations/damage.md` shows the steps.
     ///
     /// It takes the time to read and write all of the database, and the space for a second file.
     ///

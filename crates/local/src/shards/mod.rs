@@ -5,7 +5,7 @@
 //! 3. Shards are reached through ordinary handles, so they may be on other nodes.
 //! 4. Those handles may do everything. This layer checks permissions, by the plain name.
 //!
-//! `tools/chaos/tests/models/shards` has the models, `docs/shards.md` the promises.
+//! `tools/chaos/tests/models/shards` has the models, `docs/operations/shards.md` the promises.
 
 mod layout;
 mod merge;

@@ -55,7 +55,7 @@ impl Storage {
     /// Reads all databases, and returns what is wrong with them: nothing, if all is well. Changes nothing.
     ///
     /// A database whose files are missing or cannot be opened is a problem as well. See
-    /// [`Database::verify`] for what is checked of the others. `docs/damage.md` says what to do.
+    /// [`Database::verify`] for what is checked of the others. `docs/operations/damage.md` says what to do.
     ///
     /// # Errors
     ///
@@ -94,7 +94,7 @@ impl Database {
     ///
     /// Reads and writes go on meanwhile. It takes the time to read the whole file, and to map every document for each view.
     /// [`on_verification_progress`](crate::config::Builder::on_verification_progress) tells how far it is. What is checked
-    /// without it, when data is read, is in `docs/damage.md`.
+    /// without it, when data is read, is in `docs/operations/damage.md`.
     ///
     /// # Errors
     ///

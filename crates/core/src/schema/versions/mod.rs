@@ -44,7 +44,7 @@
 //! A third version lists `previous = [NoteV1, NoteV2]`, and needs `From<NoteV2>`; the first conversion then makes a `NoteV2`.
 //! When there are no documents of the first version any more, `previous = [_, NoteV2]` does without its type. Views are
 //! built anew from the converted documents when the version of a collection changes.
-//! The guide `docs/migrations.md` in the repository also renames fields and collections.
+//! The guide `docs/guide/migrations.md` in the repository also renames fields and collections.
 //!
 //! Contents begin with a marker and the version. Those without are of version 1, so a collection gets its first
 //! previous version without a change of its documents. What a newer program wrote is an error that names both versions, and

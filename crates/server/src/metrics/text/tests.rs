@@ -170,5 +170,5 @@ fn the_documentation_has_all_metrics_and_no_others() {
     let listed = ALL.iter().map(|metric| metric.name.to_owned());
     let listed = listed.collect::<BTreeSet<_>>();
     assert_eq!(named_in("operations.md"), listed);
-    assert_eq!(named_in("grafana/bonsaidb.json"), listed);
+    assert_eq!(named_in("operations/grafana/bonsaidb.json"), listed);
 }

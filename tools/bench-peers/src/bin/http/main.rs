@@ -3,7 +3,7 @@
 //!
 //! `cargo run --release --manifest-path tools/bench-peers/Cargo.toml --bin http [WORD]..`
 //!
-//! `PATH` must lead to PostgreSQL's programs `initdb` and `postgres`. `docs/benchmarks.md` has the figures.
+//! `PATH` must lead to PostgreSQL's programs `initdb` and `postgres`. `docs/reference/benchmarks.md` has the figures.
 
 mod bonsai;
 #[allow(dead_code)] // Both measurements have it.
