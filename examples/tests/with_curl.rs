@@ -1,4 +1,4 @@
-//! The page `docs/http.md`: each example is run, against the program `notes`, and answers what the page says.
+//! The page `docs/guide/http.md`: each `sh` block is run, against the program `notes`, and answers what the page says.
 
 use std::fmt::Write as _;
 use std::fs;
@@ -9,7 +9,7 @@ use std::process::{Child, Command, Stdio};
 
 use serde_json::{Deserializer, Value};
 
-const PAGE: &str = include_str!("../../docs/http.md");
+const PAGE: &str = include_str!("../../docs/guide/http.md");
 /// Where the page has the server.
 const ADDRESS: &str = "localhost:5645";
 /// What stands before the output of each example.
@@ -31,6 +31,8 @@ fn examples() -> Vec<Example> {
                 commands: text.to_owned(),
                 answers: None,
             }),
+            // The tests of the guide run the tour and the program.
+            ("console" | "html" | "rust", _) => {}
             (language, Some(example)) => {
                 example.answers = Some((language.to_owned(), text.to_owned()));
             }
