@@ -114,10 +114,6 @@ pub mod keystorage {
 #[doc = include_str!("../../../README.md")]
 struct Readme;
 
-#[cfg(all(doctest, feature = "local"))]
-#[doc = include_str!("../../../docs/backups.md")]
-struct Backups;
-
 #[cfg(all(doctest, feature = "cli", feature = "client", feature = "server"))]
 #[doc = include_str!("../../../docs/operations/command-line.md")]
 struct OnTheCommandLine;

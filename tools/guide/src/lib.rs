@@ -42,7 +42,7 @@ macro_rules! chapters {
 }
 
 chapters! {
-    Backup "backup.md"
+    Backups "../operations/backups.md"
     Browser "browser.md"
     Clients "clients.md"
     Concepts "concepts.md"
