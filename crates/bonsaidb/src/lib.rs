@@ -117,7 +117,3 @@ struct Readme;
 #[cfg(all(doctest, feature = "cli", feature = "client", feature = "server"))]
 #[doc = include_str!("../../../docs/operations/command-line.md")]
 struct OnTheCommandLine;
-
-#[cfg(all(doctest, feature = "local"))]
-#[doc = include_str!("../../../docs/from-0.5.md")]
-struct FromPublished;
