@@ -60,7 +60,7 @@ chapters! {
     Local "local.md"
     Messages "messages.md"
     Migrations "migrations.md"
-    Operations "operations.md"
+    Operations "../operations/running.md"
     Permissions "permissions.md"
     Reduce "reduce.md"
     Server "server.md"

@@ -169,6 +169,6 @@ fn named_in(file: &str) -> BTreeSet<String> {
 fn the_documentation_has_all_metrics_and_no_others() {
     let listed = ALL.iter().map(|metric| metric.name.to_owned());
     let listed = listed.collect::<BTreeSet<_>>();
-    assert_eq!(named_in("operations.md"), listed);
+    assert_eq!(named_in("operations/running.md"), listed);
     assert_eq!(named_in("operations/grafana/bonsaidb.json"), listed);
 }
