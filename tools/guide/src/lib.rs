@@ -49,13 +49,11 @@ chapters! {
     CustomApis "custom-apis.md"
     Encryption "../operations/encryption.md"
     Files "files.md"
-    FirstSteps "first-steps.md"
     FromMongodb "from-mongodb.md"
     FromPublished "from-0.5.md"
     FromSqlite "from-sqlite.md"
     Http "http.md"
     Indexes "indexes.md"
-    Introduction "../README.md"
     Keys "keys.md"
     Local "local.md"
     Messages "messages.md"
@@ -69,6 +67,15 @@ chapters! {
     Views "views.md"
 }
 
+// The programs of these pages have no hidden lines. `build.rs` makes the copies that run in a temporary folder.
+#[cfg(doctest)]
+#[doc = include_str!(concat!(env!("OUT_DIR"), "/introduction.md"))]
+struct Introduction;
+
+#[cfg(doctest)]
+#[doc = include_str!(concat!(env!("OUT_DIR"), "/first-steps.md"))]
+struct FirstSteps;
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -80,7 +87,8 @@ mod tests {
             let path = entry.unwrap().path();
             if path.extension().is_some_and(|extension| extension == "md") {
                 let name = path.file_name().unwrap().to_str().unwrap();
-                assert!(CHAPTERS.contains(&name), "{name} is missing in `chapters!`");
+                let is_tested = name == "first-steps.md" || CHAPTERS.contains(&name);
+                assert!(is_tested, "{name} is missing in `chapters!`");
             }
         }
     }
