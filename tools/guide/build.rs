@@ -8,7 +8,8 @@ use std::path::PathBuf;
 use std::{env, fs};
 
 /// The path of each page in the repository, and the name of its copy.
-const PAGES: [(&str, &str); 2] = [
+const PAGES: [(&str, &str); 3] = [
+    ("README.md", "readme.md"),
     ("docs/README.md", "introduction.md"),
     ("docs/guide/first-steps.md", "first-steps.md"),
 ];

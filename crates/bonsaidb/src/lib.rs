@@ -110,10 +110,6 @@ pub mod keystorage {
     pub use bonsaidb_keystorage_s3 as s3;
 }
 
-#[cfg(all(doctest, feature = "local"))]
-#[doc = include_str!("../../../README.md")]
-struct Readme;
-
 #[cfg(all(doctest, feature = "cli", feature = "client", feature = "server"))]
 #[doc = include_str!("../../../docs/operations/command-line.md")]
 struct OnTheCommandLine;

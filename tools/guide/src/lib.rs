@@ -69,6 +69,10 @@ chapters! {
 
 // The programs of these pages have no hidden lines. `build.rs` makes the copies that run in a temporary folder.
 #[cfg(doctest)]
+#[doc = include_str!(concat!(env!("OUT_DIR"), "/readme.md"))]
+struct Readme;
+
+#[cfg(doctest)]
 #[doc = include_str!(concat!(env!("OUT_DIR"), "/introduction.md"))]
 struct Introduction;
 
