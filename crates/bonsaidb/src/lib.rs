@@ -5,7 +5,7 @@
 //! of collections that change together, in transactions.
 //!
 //! ```
-//! # #[cfg(feature = "local")]
+//! # #[cfg(feature = "embedded")]
 //! # fn main() -> Result<(), Box<dyn std::error::Error>> {
 //! # let folder = tempfile::tempdir()?;
 //! # let path = folder.path().join("notes.bonsaidb");
@@ -29,7 +29,7 @@
 //! }
 //! # Ok(())
 //! # }
-//! # #[cfg(not(feature = "local"))]
+//! # #[cfg(not(feature = "embedded"))]
 //! # fn main() {}
 //! ```
 //!
@@ -99,7 +99,7 @@ pub use bonsaidb_client as client;
 pub use bonsaidb_core as core;
 #[cfg(feature = "files")]
 pub use bonsaidb_files as files;
-#[cfg(feature = "local")]
+#[cfg(feature = "embedded")]
 pub use bonsaidb_local as local;
 #[cfg(feature = "server")]
 pub use bonsaidb_server as server;

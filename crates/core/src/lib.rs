@@ -8,7 +8,11 @@
 // The derive macros name this crate by its own name, also inside of it.
 extern crate self as bonsaidb_core;
 
-pub use {arc_bytes, async_trait, num_traits, ordered_varint, transmog, transmog_pot};
+#[cfg(feature = "async")]
+pub use async_trait;
+#[cfg(feature = "compat")]
+pub use num_traits;
+pub use {arc_bytes, ordered_varint, transmog, transmog_pot};
 
 #[doc(hidden)]
 #[path = "forgotten.rs"]
@@ -45,3 +49,18 @@ pub use error::{AnyError, Error};
 
 /// True if this build can encrypt at rest: with the feature `encryption`.
 pub const ENCRYPTION_ENABLED: bool = cfg!(feature = "encryption");
+
+/// Expands to its input with the feature `async`, and to nothing without. Derives use it: they cannot see this crate's features.
+#[cfg(feature = "async")]
+#[doc(hidden)]
+#[macro_export]
+macro_rules! __if_async {
+    ($($item:tt)*) => { $($item)* };
+}
+
+#[cfg(not(feature = "async"))]
+#[doc(hidden)]
+#[macro_export]
+macro_rules! __if_async {
+    ($($item:tt)*) => {};
+}

@@ -185,7 +185,7 @@ pub enum Error {
     },
     /// A database was being recovered, and is not whole yet.
     #[error(
-        "the recovery of database `{database}` was interrupted: recover it again (`Storage::recover_database`)"
+        "the recovery of database `{database}` was interrupted: recover it again (`Storage::recover_database`, with the feature `recovery`)"
     )]
     UnfinishedRecovery {
         /// The database.

@@ -13,12 +13,12 @@ use bonsaidb_store as store;
 use crate::Error;
 use crate::sync::Latch;
 
-type Job = Box<dyn FnOnce() + Send>;
+pub(crate) type Job = Box<dyn FnOnce() + Send>;
 
 const THREAD_NAME: &str = "bonsaidb-job";
 
 /// Begins a thread that jobs may wait for, and which therefore does not wait for jobs.
-pub(crate) fn spawn_thread(work: impl FnOnce() + Send + 'static) -> io::Result<JoinHandle<()>> {
+pub(crate) fn spawn_thread(work: Job) -> io::Result<JoinHandle<()>> {
     let thread = thread::Builder::new().name(THREAD_NAME.to_owned());
     thread.spawn(work)
 }
@@ -71,16 +71,20 @@ impl Jobs {
 
     /// Runs `job` from `due` on, when a thread is free.
     pub fn spawn_at(&self, due: Instant, job: impl FnOnce() + Send + 'static) {
+        self.enqueue(due, Box::new(job));
+    }
+
+    fn enqueue(&self, due: Instant, job: Job) {
         let mut state = self.shared.state.lock();
         if self.shared.is_stopping() {
             return;
         }
         state.last_number += 1;
         let number = state.last_number;
-        state.queue.insert((due, number), Box::new(job));
+        state.queue.insert((due, number), job);
         if state.idle == 0 && state.threads < self.threads_max {
             let shared = Arc::clone(&self.shared);
-            match spawn_thread(move || shared.work()) {
+            match spawn_thread(Box::new(move || shared.work())) {
                 Ok(_) => state.threads += 1,
                 // Without a thread the job waits for one of the others; without any, it is
                 // dropped: whatever runs here is caught up by the next query or open.

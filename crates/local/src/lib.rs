@@ -7,11 +7,22 @@
 //!
 //! This crate knows nothing of networks; how bytes become durable is `bonsaidb-store`'s business.
 
+// A feature gates its entry points. The compiler generates no code for what only they reach.
+#![cfg_attr(
+    not(all(
+        feature = "backup-series",
+        feature = "recovery",
+        feature = "replication"
+    )),
+    allow(dead_code, unused_imports)
+)]
+
 // The derive macros name this crate by its own name, also inside of it.
 extern crate self as bonsaidb_local;
 
 #[cfg(feature = "async")]
 mod asynchronous;
+#[cfg(feature = "backup")]
 mod backup;
 mod changeset;
 #[cfg(feature = "cli")]
@@ -33,10 +44,12 @@ mod pages;
 #[cfg(feature = "password-hashing")]
 mod passwords;
 mod protection;
+#[cfg(feature = "recovery")]
 mod recovery;
 #[doc(hidden)]
 pub mod replication;
 mod shards;
+mod sort;
 pub mod statistics;
 mod storage;
 mod sync;
@@ -54,17 +67,25 @@ pub use argon2;
 #[cfg(feature = "async")]
 pub use asynchronous::{AsyncDatabase, AsyncPages, AsyncStorage};
 #[doc(hidden)]
+#[cfg(feature = "backup")]
 pub use backup::FileName;
-pub use backup::{BackupLocation, BackupSeries, RestoreOptions, SeriesBackup, UnreadableBackup};
+#[cfg(feature = "backup")]
+pub use backup::{BackupLocation, RestoreOptions};
+#[cfg(feature = "backup-series")]
+pub use backup::{BackupSeries, SeriesBackup, UnreadableBackup};
 pub use bonsaidb_core as core;
 #[doc(hidden)]
 pub use bonsaidb_store::write_secret;
 pub use database::{Database, DatabaseNonBlocking, Subscriber};
 pub use error::Error;
 pub use pages::Pages;
+#[cfg(feature = "recovery")]
 pub use recovery::{RecoveredCollection, RecoveredDatabase};
+#[cfg(feature = "async")]
 #[doc(hidden)]
-pub use storage::{Proof, delete_with_references, delete_with_references_async};
+pub use storage::delete_with_references_async;
+#[doc(hidden)]
+pub use storage::{Proof, delete_with_references};
 pub use storage::{Storage, StorageId, StorageNonBlocking};
 pub use verify::Problem;
 pub use watch::{Position, Watch};

@@ -4,11 +4,11 @@
 //! `bonsaidb`, `bonsaidb-server`, `bonsaidb-local`, `bonsaidb-client`, `bonsaidb-core`. All but the last re-export it as
 //! `core`. `FileConfig` looks for the files crate likewise. A crate of this list names itself by its own name, in tests and examples too: its library says `extern crate self`.
 
-use proc_macro_crate::{FoundCrate, crate_name};
 use proc_macro2::Span;
 use syn::{Error, Ident, Path, Result, parse_quote};
 
 use crate::arguments::Once;
+use crate::manifest::Dependencies;
 
 const CRATES: [&str; 5] = [
     "bonsaidb",
@@ -37,13 +37,13 @@ pub fn actionable_path(given: &Once<Path>) -> Path {
 pub fn files_path(given: &Once<Path>) -> Result<Path> {
     match given.get() {
         Some(path) => Ok(path.clone()),
-        None => choose_files(&compiled(), dependency),
+        None => choose_files(&compiled(), lookup()),
     }
 }
 
 /// The path of the core crate where nothing else was said.
 fn default_core_path() -> Path {
-    choose(&compiled(), dependency)
+    choose(&compiled(), lookup())
 }
 
 /// The package that is being compiled.
@@ -51,13 +51,10 @@ fn compiled() -> String {
     std::env::var("CARGO_PKG_NAME").unwrap_or_default()
 }
 
-/// The name that a package has among the dependencies, if it is one.
-fn dependency(name: &str) -> Option<String> {
-    match crate_name(name) {
-        Ok(FoundCrate::Name(name)) => Some(name),
-        Ok(FoundCrate::Itself) => Some(name.replace('-', "_")),
-        Err(_) => None,
-    }
+/// Looks up the name that a package has among the dependencies, if it is one.
+fn lookup() -> impl Fn(&str) -> Option<String> {
+    let dependencies = Dependencies::current();
+    move |package| dependencies.crate_name(package)
 }
 
 fn choose_files(compiled: &str, dependency: impl Fn(&str) -> Option<String>) -> Result<Path> {

@@ -156,9 +156,9 @@ impl Database {
     /// [`Error::DatabaseDeleted`].
     pub fn transact<T, E: From<Error>>(
         &self,
-        plan: impl FnMut(&mut Plan<'_>) -> Result<T, E>,
+        mut plan: impl FnMut(&mut Plan<'_>) -> Result<T, E>,
     ) -> Result<(T, Option<LogIndex>), E> {
-        self.inner.carry_out(Kind::Transaction, plan)
+        self.inner.carry_out(Kind::Transaction, &mut plan)
     }
 
     /// Like [`transact`](Self::transact), but returns as soon as the transaction has its place in the order of
@@ -169,9 +169,9 @@ impl Database {
     /// Those that need not wait for anything; the others come with the answer.
     pub fn submit<T, E: From<Error>>(
         &self,
-        plan: impl FnMut(&mut Plan<'_>) -> Result<T, E>,
+        mut plan: impl FnMut(&mut Plan<'_>) -> Result<T, E>,
     ) -> Result<Pending<(T, Option<LogIndex>), E>, Error> {
-        self.inner.submit(Kind::Transaction, plan)
+        self.inner.submit(Kind::Transaction, &mut plan)
     }
 
     /// Like [`transact`](Self::transact), for writes to tables of this node, which can be made again
@@ -187,9 +187,9 @@ impl Database {
     /// [`Error::ReplicatedInDerived`].
     pub fn derive<T, E: From<Error>>(
         &self,
-        plan: impl FnMut(&mut Plan<'_>) -> Result<T, E>,
+        mut plan: impl FnMut(&mut Plan<'_>) -> Result<T, E>,
     ) -> Result<T, E> {
-        let (value, _) = self.inner.carry_out(Kind::Derived, plan)?;
+        let (value, _) = self.inner.carry_out(Kind::Derived, &mut plan)?;
         Ok(value)
     }
 

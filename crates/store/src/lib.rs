@@ -30,6 +30,11 @@
 //! # }
 //! ```
 #![forbid(unsafe_code)]
+// A feature gates its entry points. The compiler generates no code for what only they reach.
+#![cfg_attr(
+    not(all(feature = "replication", feature = "salvage")),
+    allow(dead_code, unused_imports)
+)]
 
 mod catalog;
 mod chain;
@@ -71,11 +76,13 @@ pub use self::histogram::{Durations, Histogram};
 pub use self::ids::{LogIndex, Scope, Sequence, TableId};
 pub use self::import::{DuplicateKey, Import};
 pub use self::lock::Lock;
+#[cfg(feature = "salvage")]
 pub use self::maintenance::salvage::{Gap, IsNewer, Mark, Place, Salvaged, salvage};
 pub use self::maintenance::verify::{Problem, Verification};
 pub use self::options::{KEY_BYTES_MAX, Options, VALUE_BYTES_MAX};
 pub use self::reading::read::{Direction, Entries, Read};
 pub use self::reading::snapshot::Snapshot;
+#[cfg(feature = "replication")]
 pub use self::replica::{
     BlockHash, Content, CopiedState, Copy, Entries as ReplicaEntries, Entry, EntryId, Members, Own,
     Proposal, ReceivedCopy, Replica, Step, SyncPoint, WriteSet,

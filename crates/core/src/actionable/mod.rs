@@ -9,21 +9,26 @@
 mod action;
 mod configuration;
 mod denied;
+#[cfg(feature = "compat")]
 mod dispatcher;
 mod identifier;
 mod permissions;
 mod resource;
 mod statement;
 
-pub use bonsaidb_macros::{Action, Actionable, Dispatcher};
+pub use bonsaidb_macros::Action;
+#[cfg(feature = "compat")]
+pub use bonsaidb_macros::{Actionable, Dispatcher};
 
 // The derives write it.
 #[doc(hidden)]
+#[cfg(feature = "compat")]
 pub use ::async_trait;
 
 pub use self::action::{Action, ActionName, ActionNameList};
 pub use self::configuration::Configuration;
 pub use self::denied::PermissionDenied;
+#[cfg(feature = "compat")]
 pub use self::dispatcher::Dispatcher;
 pub use self::identifier::Identifier;
 pub use self::permissions::Permissions;

@@ -4,7 +4,9 @@ use bonsaidb_macros::twin;
 
 use crate::Error;
 use crate::admin::{PermissionGroup, Role, User};
-use crate::connection::{AsyncConnection, Connection};
+#[cfg(feature = "async")]
+use crate::connection::AsyncConnection;
+use crate::connection::Connection;
 use crate::permissions::{ActionName, Permissions, ResourceName, Statement};
 use crate::schema::SerializedCollection;
 
@@ -20,7 +22,7 @@ pub struct Grant {
     pub statement: Statement,
 }
 
-#[twin(methods)]
+#[twin(methods, optional)]
 impl User {
     /// Returns the statements of the user's groups, and of its roles' groups, that allow `action` on `resource`.
     ///

@@ -4,7 +4,9 @@ use bonsaidb_macros::twin;
 use serde::{Deserialize, Serialize};
 
 use crate::Error;
-use crate::connection::{AsyncConnection, Connection};
+#[cfg(feature = "async")]
+use crate::connection::AsyncConnection;
+use crate::connection::Connection;
 use crate::define_basic_unique_mapped_view;
 use crate::document::{CollectionDocument, Emit};
 use crate::permissions::{Permissions, Statement};
@@ -38,7 +40,7 @@ impl PermissionGroup {
 }
 
 /// Returns what the groups `ids` may do together, and what `inherited` may.
-#[twin]
+#[twin(optional)]
 pub(crate) async fn merged_permissions_async<C: AsyncConnection>(
     mut ids: Vec<u64>,
     admin: &C,

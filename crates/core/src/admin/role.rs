@@ -5,9 +5,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::Error;
 use crate::admin::group;
-use crate::connection::{
-    AsyncConnection, AsyncStorageConnection, Connection, IdentityReference, StorageConnection,
-};
+#[cfg(feature = "async")]
+use crate::connection::{AsyncConnection, AsyncStorageConnection};
+use crate::connection::{Connection, IdentityReference, StorageConnection};
 use crate::define_basic_unique_mapped_view;
 use crate::document::{CollectionDocument, Emit};
 use crate::permissions::Permissions;
@@ -40,7 +40,7 @@ impl Role {
     }
 }
 
-#[twin(methods)]
+#[twin(methods, optional)]
 impl Role {
     /// Returns a connection to `storage` that acts for the role.
     ///

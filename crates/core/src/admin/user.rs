@@ -5,10 +5,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::Error;
 use crate::admin::{Role, group};
-use crate::connection::{
-    AsyncConnection, AsyncStorageConnection, Connection, IdentityReference, SensitiveString,
-    StorageConnection,
-};
+#[cfg(feature = "async")]
+use crate::connection::{AsyncConnection, AsyncStorageConnection};
+use crate::connection::{Connection, IdentityReference, SensitiveString, StorageConnection};
 use crate::define_basic_unique_mapped_view;
 use crate::document::{CollectionDocument, Emit, KeyId};
 use crate::permissions::Permissions;
@@ -40,7 +39,7 @@ impl User {
     }
 }
 
-#[twin(methods)]
+#[twin(methods, optional)]
 impl User {
     /// Returns a connection to `storage` that acts for the user.
     ///

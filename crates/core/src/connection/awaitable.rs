@@ -41,4 +41,5 @@ macro_rules! awaitable {
         }
     };
 }
+#[cfg(feature = "async")]
 pub(crate) use awaitable;

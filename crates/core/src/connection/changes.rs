@@ -6,7 +6,9 @@ use bonsaidb_macros::twin;
 use serde::{Deserialize, Serialize};
 
 use crate::Error;
-use crate::connection::{AsyncConnection, Connection};
+#[cfg(feature = "async")]
+use crate::connection::AsyncConnection;
+use crate::connection::Connection;
 use crate::schema::{Collection, CollectionName};
 use crate::transaction::Executed;
 
@@ -93,9 +95,9 @@ impl From<ChangesError> for Error {
 /// @blocking # Ok(())
 /// @blocking # }
 /// @blocking ```
+#[twin(optional)]
 #[derive(Debug)]
 #[must_use]
-#[twin]
 pub struct AsyncChanges<'a, Cn> {
     connection: &'a Cn,
     collection: Option<CollectionName>,
@@ -106,7 +108,7 @@ pub struct AsyncChanges<'a, Cn> {
     reached: u64,
 }
 
-#[twin]
+#[twin(optional)]
 impl<'a, Cn: AsyncConnection> AsyncChanges<'a, Cn> {
     pub(super) const fn new(connection: &'a Cn, last_id: u64) -> Self {
         Self {

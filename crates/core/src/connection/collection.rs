@@ -7,19 +7,21 @@ use arc_bytes::serde::Bytes;
 use bonsaidb_macros::twin;
 
 use crate::Error;
-use crate::connection::{AsyncConnection, AsyncList, Connection, List, Range, RangeRef};
+#[cfg(feature = "async")]
+use crate::connection::{AsyncConnection, AsyncList};
+use crate::connection::{Connection, List, Range, RangeRef};
 use crate::document::{CollectionHeader, Document, DocumentId, HasHeader, OwnedDocument};
 use crate::key::{IntoPrefixRange, KeyEncoding};
 use crate::schema::{self, SerializedCollection};
 
 /// Operations on the documents of `Cl`, from [`AsyncConnection::collection`].
-#[twin]
+#[twin(optional)]
 pub struct AsyncCollection<'a, Cn, Cl> {
     connection: &'a Cn,
     collection: PhantomData<fn() -> Cl>,
 }
 
-#[twin]
+#[twin(optional)]
 impl<Cn, Cl> Clone for AsyncCollection<'_, Cn, Cl> {
     fn clone(&self) -> Self {
         Self {
@@ -29,7 +31,7 @@ impl<Cn, Cl> Clone for AsyncCollection<'_, Cn, Cl> {
     }
 }
 
-#[twin]
+#[twin(optional)]
 impl<'a, Cn, Cl> AsyncCollection<'a, Cn, Cl>
 where
     Cn: AsyncConnection,

@@ -1,11 +1,15 @@
 //! A connection to one database.
 
+#[cfg(feature = "async")]
 use async_trait::async_trait;
 use bonsaidb_macros::{operations, twin};
 
 use crate::Error;
+#[cfg(feature = "async")]
 use crate::connection::{
     AsyncChanges, AsyncCollection, AsyncLowLevelConnection, AsyncStorageConnection, AsyncView,
+};
+use crate::connection::{
     Changes, Collection, LowLevelConnection, StorageConnection, TransactionsAfter, View,
 };
 use crate::schema::{self, CollectionName, SerializedView};
@@ -49,7 +53,7 @@ use crate::transaction::Executed;
 /// @async }
 /// @async ```
 #[operations(connection_operations)]
-#[twin]
+#[twin(optional)]
 #[async_trait]
 pub trait AsyncConnection: AsyncLowLevelConnection + Sized + Send + Sync {
     /// The storage the database belongs to.

@@ -7,7 +7,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::Error;
 use crate::admin::{Role, User};
-use crate::connection::{AsyncConnection, Connection};
+#[cfg(feature = "async")]
+use crate::connection::AsyncConnection;
+use crate::connection::Connection;
 use crate::schema::{Nameable, NamedReference};
 
 /// An authenticated user or role. Identities are equal if kind and id are.
@@ -91,7 +93,7 @@ impl<'name> IdentityReference<'name> {
     }
 }
 
-#[twin(methods)]
+#[twin(methods, optional)]
 impl IdentityReference<'_> {
     /// Returns the id of the identity, or `None` if a name is unknown.
     ///

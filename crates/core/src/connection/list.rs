@@ -7,10 +7,9 @@ use bonsaidb_macros::twin;
 
 use crate::Error;
 use crate::connection::stream::{self, Source, Take};
-use crate::connection::{
-    AsyncLowLevelConnection, AsyncStream, LowLevelConnection, Range, RangeRef, Running, Selection,
-    Sort, Stream, awaitable,
-};
+#[cfg(feature = "async")]
+use crate::connection::{AsyncLowLevelConnection, AsyncStream, Running, awaitable};
+use crate::connection::{LowLevelConnection, Range, RangeRef, Selection, Sort, Stream};
 use crate::document::{DocumentId, Header, OwnedDocument};
 use crate::key::KeyEncoding;
 use crate::schema;
@@ -21,7 +20,7 @@ use crate::schema;
 /// @async Nothing happens until it is awaited.
 /// @blocking Nothing happens until one of its methods asks.
 #[must_use]
-#[twin]
+#[twin(optional)]
 pub struct AsyncList<'a, Cn, Cl, PrimaryKey: ?Sized> {
     connection: &'a Cn,
     /// Encoded when the builder is made; a failure waits here for the query.
@@ -35,7 +34,7 @@ pub struct AsyncList<'a, Cn, Cl, PrimaryKey: ?Sized> {
     running: Running<'a, Vec<OwnedDocument>>,
 }
 
-#[twin]
+#[twin(optional)]
 impl<'a, Cn, Cl, PrimaryKey> AsyncList<'a, Cn, Cl, PrimaryKey>
 where
     Cn: AsyncLowLevelConnection,
@@ -146,6 +145,7 @@ where
     }
 }
 
+#[cfg(feature = "async")]
 impl<Cn, Cl, PrimaryKey: ?Sized> AsyncList<'_, Cn, Cl, PrimaryKey> {
     /// Moves the builder out from behind a reference.
     pub(crate) fn take(&mut self) -> Self {
@@ -161,6 +161,7 @@ impl<Cn, Cl, PrimaryKey: ?Sized> AsyncList<'_, Cn, Cl, PrimaryKey> {
     }
 }
 
+#[cfg(feature = "async")]
 awaitable! {
     impl ['a, Cn, Cl, PrimaryKey] for AsyncList<'a, Cn, Cl, PrimaryKey> => Vec<OwnedDocument>,
     |this| this.take(), query

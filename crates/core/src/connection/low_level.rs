@@ -3,12 +3,15 @@
 use std::borrow::Borrow;
 
 use arc_bytes::serde::Bytes;
+#[cfg(feature = "async")]
 use async_trait::async_trait;
 use bonsaidb_macros::{operations, twin};
 
 use crate::Error;
+#[cfg(feature = "async")]
+use crate::connection::AsyncPages;
 use crate::connection::{
-    AccessPolicy, AsyncPages, HasSchema, HasSession, Pages, QueryKey, Range, RangeRef, Selection,
+    AccessPolicy, HasSchema, HasSession, Pages, QueryKey, Range, RangeRef, Selection,
     SerializedQueryKey, Sort, stream,
 };
 use crate::document::{
@@ -35,7 +38,7 @@ pub type GroupedReductions<V> =
 /// @async Its methods are async; the blocking twin is [`LowLevelConnection`].
 /// @blocking The asynchronous twin is [`AsyncLowLevelConnection`].
 #[operations(low_level_operations)]
-#[twin(strip(Send, Sync))]
+#[twin(optional, strip(Send, Sync))]
 #[async_trait]
 pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
     /// Executes every operation of `transaction`, or none, and returns one result per operation.

@@ -5,6 +5,7 @@
 
 mod access;
 mod authentication;
+#[cfg(feature = "async")]
 mod awaitable;
 mod changes;
 mod collection;
@@ -30,27 +31,42 @@ pub use authentication::Authentication;
 pub use authentication::AuthenticationMethod;
 #[cfg(feature = "token-authentication")]
 pub use authentication::TokenChallengeAlgorithm;
-pub use changes::{AsyncChanges, Changes, ChangesError, TransactionsAfter};
-pub use collection::{AsyncCollection, Collection};
-pub use connection::{AsyncConnection, Connection};
+#[cfg(feature = "async")]
+pub use changes::AsyncChanges;
+pub use changes::{Changes, ChangesError, TransactionsAfter};
+#[cfg(feature = "async")]
+pub use collection::AsyncCollection;
+pub use collection::Collection;
+#[cfg(feature = "async")]
+pub use connection::AsyncConnection;
+pub use connection::Connection;
 pub use database::Database;
 pub use has::{HasSchema, HasSession};
 pub use identity::{Identity, IdentityId, IdentityReference};
-pub use list::{AsyncList, List};
-pub use low_level::{AsyncLowLevelConnection, GroupedReductions, LowLevelConnection};
+#[cfg(feature = "async")]
+pub use list::AsyncList;
+pub use list::List;
+#[cfg(feature = "async")]
+pub use low_level::AsyncLowLevelConnection;
+pub use low_level::{GroupedReductions, LowLevelConnection};
 pub(crate) use query_key::key_error;
 pub use query_key::{QueryKey, SerializedQueryKey};
 pub use range::{Bound, BoundRef, MaybeOwned, Range, RangeRef};
 pub use read_level::{Bookmark, ReadLevel};
 pub use sensitive::{SensitiveBytes, SensitiveString};
 pub use session::{Session, SessionAuthentication, SessionId};
-pub use storage::{AsyncStorageConnection, StorageConnection};
+#[cfg(feature = "async")]
+pub use storage::AsyncStorageConnection;
+pub use storage::StorageConnection;
 pub(crate) use stream::collection_document;
-pub use stream::{
-    AsyncPages, AsyncStream, DamagedDocument, Filtered, Page, Pages, Position, Selection, Stream,
-};
-pub use view::{AsyncView, View};
+#[cfg(feature = "async")]
+pub use stream::{AsyncPages, AsyncStream};
+pub use stream::{DamagedDocument, Filtered, Page, Pages, Position, Selection, Stream};
+#[cfg(feature = "async")]
+pub use view::AsyncView;
+pub use view::View;
 
+#[cfg(feature = "async")]
 pub(crate) use awaitable::{Running, awaitable};
 
 /// The mappings a query answers with, under their former path.

@@ -1,12 +1,15 @@
 //! A connection to a storage: its databases, users, groups and roles.
 
+#[cfg(feature = "async")]
 use async_trait::async_trait;
 use bonsaidb_macros::{operations, twin};
 
 use crate::Error;
 #[cfg(feature = "token-authentication")]
 use crate::admin::AuthenticationToken;
-use crate::connection::{self, AsyncConnection, Connection, HasSession, IdentityReference};
+#[cfg(feature = "async")]
+use crate::connection::AsyncConnection;
+use crate::connection::{self, Connection, HasSession, IdentityReference};
 #[cfg(any(feature = "password-hashing", feature = "token-authentication"))]
 use crate::connection::{Authentication, SensitiveString};
 #[cfg(feature = "token-authentication")]
@@ -20,7 +23,7 @@ use crate::schema::{Nameable, Schema, SchemaName, SchemaSummary};
 /// @async Its methods are async; the blocking twin is [`StorageConnection`].
 /// @blocking The asynchronous twin is [`AsyncStorageConnection`].
 #[operations(storage_operations)]
-#[twin]
+#[twin(optional)]
 #[async_trait]
 pub trait AsyncStorageConnection: HasSession + Sized + Send + Sync {
     /// A connection to a database of this storage.

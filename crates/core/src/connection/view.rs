@@ -8,9 +8,11 @@ use arc_bytes::serde::Bytes;
 use bonsaidb_macros::twin;
 
 use crate::Error;
+#[cfg(feature = "async")]
+use crate::connection::AsyncLowLevelConnection;
 use crate::connection::{
-    AccessPolicy, AsyncLowLevelConnection, GroupedReductions, LowLevelConnection, MaybeOwned,
-    QueryKey, RangeRef, Sort, key_error,
+    AccessPolicy, GroupedReductions, LowLevelConnection, MaybeOwned, QueryKey, RangeRef, Sort,
+    key_error,
 };
 use crate::document::{CollectionDocument, OwnedDocument};
 use crate::key::{CompositeKey, IntoPrefixRange, KeyEncoding};
@@ -23,7 +25,7 @@ use crate::schema::{SerializedCollection, SerializedView};
 ///
 /// A later key filter replaces an earlier one.
 #[must_use]
-#[twin]
+#[twin(optional)]
 pub struct AsyncView<'a, Cn, V: SerializedView, Key>
 where
     V::Key: Borrow<Key> + PartialEq<Key>,
@@ -42,7 +44,7 @@ where
     after: String,
 }
 
-#[twin]
+#[twin(optional)]
 impl<'a, Cn, V> AsyncView<'a, Cn, V, V::Key>
 where
     V: SerializedView,
@@ -60,7 +62,7 @@ where
     }
 }
 
-#[twin]
+#[twin(optional)]
 impl<'a, Cn, V, Key> AsyncView<'a, Cn, V, Key>
 where
     V: SerializedView,

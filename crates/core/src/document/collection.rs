@@ -5,7 +5,9 @@ use std::fmt::{self, Debug};
 use bonsaidb_macros::twin;
 use serde::{Deserialize, Serialize};
 
-use crate::connection::{AsyncConnection, Connection};
+#[cfg(feature = "async")]
+use crate::connection::AsyncConnection;
+use crate::connection::Connection;
 use crate::document::{
     BorrowedDocument, CollectionHeader, DocumentId, HasHeader, Header, OwnedDocument,
 };
@@ -101,7 +103,7 @@ impl<C: SerializedCollection> CollectionDocument<C> {
     }
 }
 
-#[twin(methods)]
+#[twin(methods, optional)]
 impl<C: SerializedCollection> CollectionDocument<C> {
     /// Stores the contents, if the stored document still has this revision.
     ///

@@ -6,13 +6,15 @@ use ordered_varint::{Signed, Unsigned};
 use pot::Value;
 
 use super::layout::is_plain;
-use super::{
-    ByteSource, CompositeKeyDecoder, Key, KeyField, KeyKind, KeyLayout, KeyVariant,
-    UnknownEnumVariant,
-};
+use super::{ByteSource, CompositeKeyDecoder, Key, KeyField, KeyKind, KeyLayout, KeyVariant};
 use crate::Error;
 use crate::key::time::text;
 use crate::keyvalue::Timestamp;
+
+/// The number in the key of an enum does not belong to any variant.
+#[derive(Debug, thiserror::Error)]
+#[error("the number of an enum key does not belong to any variant")]
+pub struct UnknownEnumVariant;
 
 impl KeyLayout {
     /// Returns the value of an encoded key.

@@ -7,18 +7,13 @@ use std::io::{self, ErrorKind};
 
 use num_traits::{FromPrimitive, ToPrimitive};
 
-use super::{ByteSource, Key, KeyEncoding, KeyKind, KeyVisitor, varint};
+use super::{ByteSource, Key, KeyEncoding, KeyKind, KeyVisitor, UnknownEnumVariant, varint};
 
 /// A key that stores an enum as an unsigned variable-length integer.
 #[derive(Debug, Clone, Copy, Eq, PartialEq, Ord, PartialOrd)]
 pub struct EnumKey<T>(pub T)
 where
     T: ToPrimitive + FromPrimitive + Clone + Eq + Ord + Debug + Send + Sync;
-
-/// The number of an [`EnumKey`] does not belong to any variant.
-#[derive(Debug, thiserror::Error)]
-#[error("the number of an enum key does not belong to any variant")]
-pub struct UnknownEnumVariant;
 
 impl<'k, T> Key<'k> for EnumKey<T>
 where

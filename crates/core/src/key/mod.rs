@@ -29,6 +29,7 @@ mod composite;
 mod decode;
 mod describe;
 mod encode;
+#[cfg(feature = "compat")]
 mod enum_key;
 mod format;
 mod integer;
@@ -46,6 +47,7 @@ mod tuple;
 mod unit;
 #[cfg(feature = "uuid")]
 mod uuid;
+#[cfg(feature = "compat")]
 mod v1;
 mod varint;
 
@@ -55,10 +57,12 @@ pub use self::composite::{
     AllowNullBytes, CompositeKeyDecoder, CompositeKeyEncoder, CompositeKeyError,
     CompositeKeyFieldContainsNullByte, CompositeKeyNullHandler, DenyNullBytes, EscapeNullBytes,
 };
+pub use self::decode::UnknownEnumVariant;
 pub use self::describe::{
     CompositeKeyDescription, CompositeKind, KeyAttibuteValue, KeyDescription, KeyKind, KeyVisitor,
 };
-pub use self::enum_key::{EnumKey, UnknownEnumVariant};
+#[cfg(feature = "compat")]
+pub use self::enum_key::EnumKey;
 pub use self::format::KeyFormat;
 pub use self::integer::IncorrectByteLength;
 pub use self::layout::{KeyField, KeyLayout, KeyVariant};
@@ -69,5 +73,6 @@ pub use self::source::ByteSource;
 pub use self::traits::{Key, KeyEncoding, NextValueError};
 pub use self::tuple::CompositeKey;
 #[allow(deprecated)]
+#[cfg(feature = "compat")]
 pub use self::v1::{OptionKeyV1, TupleEncodingV1, decode_composite_field, encode_composite_field};
 pub use self::varint::{VarInt, VariableInteger};

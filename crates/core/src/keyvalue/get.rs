@@ -4,16 +4,19 @@ use bonsaidb_macros::twin;
 use serde::Deserialize;
 
 use crate::Error;
+#[cfg(feature = "async")]
 use crate::connection::{Running, awaitable};
+#[cfg(feature = "async")]
+use crate::keyvalue::AsyncKeyValue;
 use crate::keyvalue::target::Target;
-use crate::keyvalue::{AsyncKeyValue, Command, KeyValue, ORIGIN, Value};
+use crate::keyvalue::{Command, KeyValue, ORIGIN, Value};
 
 /// Reads a key, from [`AsyncKeyValue::get_key`].
 ///
 /// @async Nothing happens until it is awaited.
 /// @blocking Nothing happens until one of its methods asks.
 #[must_use]
-#[twin]
+#[twin(optional)]
 pub struct AsyncBuilder<'a, K> {
     target: Target<'a, K>,
     delete: bool,
@@ -21,7 +24,7 @@ pub struct AsyncBuilder<'a, K> {
     running: Running<'a, Option<Value>>,
 }
 
-#[twin]
+#[twin(optional)]
 impl<'a, K: AsyncKeyValue> AsyncBuilder<'a, K> {
     pub(super) const fn new(target: Target<'a, K>) -> Self {
         Self {
@@ -120,6 +123,7 @@ impl<'a, K: AsyncKeyValue> AsyncBuilder<'a, K> {
     }
 }
 
+#[cfg(feature = "async")]
 awaitable! {
     impl ['a, K] for AsyncBuilder<'a, K> => Option<Value>,
     |this| AsyncBuilder { target: this.target.take(), delete: this.delete, running: None }, query

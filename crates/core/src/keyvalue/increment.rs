@@ -5,9 +5,12 @@ use std::marker::PhantomData;
 use bonsaidb_macros::twin;
 
 use crate::Error;
+#[cfg(feature = "async")]
 use crate::connection::{Running, awaitable};
+#[cfg(feature = "async")]
+use crate::keyvalue::AsyncKeyValue;
 use crate::keyvalue::target::Target;
-use crate::keyvalue::{AsyncKeyValue, Command, IncompatibleTypeError, KeyValue, Numeric, ORIGIN};
+use crate::keyvalue::{Command, IncompatibleTypeError, KeyValue, Numeric, ORIGIN};
 
 /// Changes a number, from [`AsyncKeyValue::increment_key_by`] or [`AsyncKeyValue::decrement_key_by`].
 ///
@@ -17,7 +20,7 @@ use crate::keyvalue::{AsyncKeyValue, Command, IncompatibleTypeError, KeyValue, N
 /// @async Nothing happens until it is awaited.
 /// @blocking Nothing happens until it executes.
 #[must_use]
-#[twin]
+#[twin(optional)]
 pub struct AsyncBuilder<'a, K, V> {
     target: Target<'a, K>,
     amount: Numeric,
@@ -28,7 +31,7 @@ pub struct AsyncBuilder<'a, K, V> {
     running: Running<'a, V>,
 }
 
-#[twin]
+#[twin(optional)]
 impl<'a, K, V> AsyncBuilder<'a, K, V>
 where
     K: AsyncKeyValue,
@@ -70,6 +73,7 @@ where
     }
 }
 
+#[cfg(feature = "async")]
 impl<K, V> AsyncBuilder<'_, K, V> {
     /// Moves the builder out from behind a reference.
     fn take(&mut self) -> Self {
@@ -84,6 +88,7 @@ impl<K, V> AsyncBuilder<'_, K, V> {
     }
 }
 
+#[cfg(feature = "async")]
 awaitable! {
     impl ['a, K, V] for AsyncBuilder<'a, K, V> => V,
     |this| this.take(), execute

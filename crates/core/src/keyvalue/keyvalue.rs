@@ -1,5 +1,6 @@
 //! A connection to a key-value store.
 
+#[cfg(feature = "async")]
 use async_trait::async_trait;
 use bonsaidb_macros::{operations, twin};
 use serde::Serialize;
@@ -51,7 +52,7 @@ use crate::transaction::Transaction;
 /// @blocking }
 /// @blocking ```
 #[operations(key_value_operations)]
-#[twin]
+#[twin(optional)]
 #[async_trait]
 pub trait AsyncKeyValue: Sized + Send + Sync {
     /// Executes one operation. The other methods all end here, and are more convenient.

@@ -4,8 +4,11 @@ use bonsaidb_macros::twin;
 use serde::{Deserialize, Serialize};
 
 use crate::Error;
+#[cfg(feature = "async")]
 use crate::connection::{Running, awaitable};
-use crate::keyvalue::{AsyncKeyValue, KeyValue};
+#[cfg(feature = "async")]
+use crate::keyvalue::AsyncKeyValue;
+use crate::keyvalue::KeyValue;
 
 /// Which keys to list, as data.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -25,7 +28,7 @@ pub struct KeyRange {
 /// @async Nothing happens until it is awaited.
 /// @blocking Nothing happens until it is asked to [`query`](Self::query).
 #[must_use]
-#[twin]
+#[twin(optional)]
 pub struct AsyncBuilder<'a, K> {
     kv: &'a K,
     range: KeyRange,
@@ -33,7 +36,7 @@ pub struct AsyncBuilder<'a, K> {
     running: Running<'a, Vec<String>>,
 }
 
-#[twin]
+#[twin(optional)]
 impl<'a, K: AsyncKeyValue> AsyncBuilder<'a, K> {
     pub(super) const fn new(kv: &'a K, range: KeyRange) -> Self {
         Self {
@@ -67,6 +70,7 @@ impl<'a, K: AsyncKeyValue> AsyncBuilder<'a, K> {
     }
 }
 
+#[cfg(feature = "async")]
 awaitable! {
     impl ['a, K] for AsyncBuilder<'a, K> => Vec<String>,
     |this| AsyncBuilder { kv: this.kv, range: std::mem::take(&mut this.range), running: None }, query

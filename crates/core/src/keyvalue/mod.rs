@@ -17,7 +17,9 @@ mod timestamp;
 mod transaction;
 mod value;
 
-pub use keyvalue::{AsyncKeyValue, KeyValue};
+#[cfg(feature = "async")]
+pub use keyvalue::AsyncKeyValue;
+pub use keyvalue::KeyValue;
 pub use list::KeyRange;
 pub use numeric::{IncompatibleTypeError, Numeric};
 pub use operation::{Command, KeyCheck, KeyOperation, KeyStatus, Output, SetCommand};

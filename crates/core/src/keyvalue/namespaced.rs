@@ -1,12 +1,13 @@
 //! A connection to the keys of one namespace.
 
+#[cfg(feature = "async")]
 use async_trait::async_trait;
 use bonsaidb_macros::twin;
 
 use crate::Error;
-use crate::keyvalue::{
-    AppliedWithKeys, AsyncKeyValue, KeyOperation, KeyRange, KeyTransaction, KeyValue, Output,
-};
+#[cfg(feature = "async")]
+use crate::keyvalue::AsyncKeyValue;
+use crate::keyvalue::{AppliedWithKeys, KeyOperation, KeyRange, KeyTransaction, KeyValue, Output};
 use crate::transaction::Transaction;
 
 /// A connection to the keys of one namespace, from
@@ -31,7 +32,7 @@ impl<'a, K> Namespaced<'a, K> {
     }
 }
 
-#[twin]
+#[twin(optional)]
 #[async_trait]
 impl<K: AsyncKeyValue> AsyncKeyValue for Namespaced<'_, K> {
     async fn execute_key_operation(&self, op: KeyOperation) -> Result<Output, Error> {

@@ -3,15 +3,19 @@
 use std::marker::PhantomData;
 use std::time::{Duration, SystemTime};
 
+#[cfg(feature = "async")]
 use arc_bytes::serde::Bytes;
 use bonsaidb_macros::twin;
 use serde::{Deserialize, Serialize};
 
 use crate::Error;
+#[cfg(feature = "async")]
 use crate::connection::{Running, awaitable};
+#[cfg(feature = "async")]
+use crate::keyvalue::AsyncKeyValue;
 use crate::keyvalue::target::Target;
 use crate::keyvalue::{
-    AsyncKeyValue, Command, KeyCheck, KeyStatus, KeyValue, Output, SetCommand, Timestamp, Value,
+    Command, KeyCheck, KeyStatus, KeyValue, Output, SetCommand, Timestamp, Value,
 };
 
 /// Sets a key, from [`AsyncKeyValue::set_key`], [`AsyncKeyValue::set_binary_key`] or
@@ -20,7 +24,7 @@ use crate::keyvalue::{
 /// @async Nothing happens until it is awaited.
 /// @blocking Nothing happens until it executes.
 #[must_use]
-#[twin]
+#[twin(optional)]
 pub struct AsyncBuilder<'a, K, V> {
     target: Target<'a, K>,
     /// Serialized when the builder is made; a failure waits here for the execution.
@@ -35,7 +39,7 @@ pub struct AsyncBuilder<'a, K, V> {
     running: Running<'a, KeyStatus>,
 }
 
-#[twin]
+#[twin(optional)]
 impl<'a, K: AsyncKeyValue, V: Serialize + Send + Sync> AsyncBuilder<'a, K, V> {
     pub(super) const fn new(target: Target<'a, K>, value: Result<Value, Error>) -> Self {
         Self {
@@ -163,6 +167,7 @@ impl<'a, K: AsyncKeyValue, V: Serialize + Send + Sync> AsyncBuilder<'a, K, V> {
     }
 }
 
+#[cfg(feature = "async")]
 impl<K, V> AsyncBuilder<'_, K, V> {
     /// Moves the builder out from behind a reference.
     fn take(&mut self) -> Self {
@@ -180,6 +185,7 @@ impl<K, V> AsyncBuilder<'_, K, V> {
     }
 }
 
+#[cfg(feature = "async")]
 awaitable! {
     impl ['a, K, V] for AsyncBuilder<'a, K, V> => KeyStatus,
     |this| this.take(), execute

@@ -3,9 +3,10 @@
 use bonsaidb_macros::twin;
 
 use crate::Error;
+#[cfg(feature = "async")]
+use crate::keyvalue::AsyncKeyValue;
 use crate::keyvalue::{
-    AsyncKeyValue, Command, KeyCondition, KeyOperation, KeyStatus, KeyTransaction, KeyValue,
-    Output, Value,
+    Command, KeyCondition, KeyOperation, KeyStatus, KeyTransaction, KeyValue, Output, Value,
 };
 
 /// A key of a connection.
@@ -25,6 +26,7 @@ impl<'a, K> Target<'a, K> {
     }
 
     /// Moves the target out from behind a reference.
+    #[cfg(feature = "async")]
     pub fn take(&mut self) -> Self {
         Self {
             kv: self.kv,
@@ -42,7 +44,7 @@ impl<'a, K> Target<'a, K> {
     }
 }
 
-#[twin(methods)]
+#[twin(methods, optional)]
 impl<K> Target<'_, K> {
     pub async fn execute_async(self, command: Command) -> Result<Output, Error>
     where

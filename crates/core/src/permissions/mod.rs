@@ -7,6 +7,8 @@ pub mod bonsai;
 pub(crate) mod needs;
 
 pub use crate::actionable::{
-    Action, ActionName, ActionNameList, Actionable, Dispatcher, Identifier, PermissionDenied,
-    Permissions, ResourceName, Statement,
+    Action, ActionName, ActionNameList, Identifier, PermissionDenied, Permissions, ResourceName,
+    Statement,
 };
+#[cfg(feature = "compat")]
+pub use crate::actionable::{Actionable, Dispatcher};

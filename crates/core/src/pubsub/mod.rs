@@ -7,7 +7,9 @@
 mod pubsub;
 mod receiver;
 
-pub use pubsub::{AsyncPubSub, AsyncSubscriber, PubSub, Subscriber};
+#[cfg(feature = "async")]
+pub use pubsub::{AsyncPubSub, AsyncSubscriber};
+pub use pubsub::{PubSub, Subscriber};
 pub use receiver::{Disconnected, Receiver, TryReceiveError};
 
 pub use crate::circulate::Message;

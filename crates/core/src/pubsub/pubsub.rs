@@ -1,5 +1,6 @@
 //! Connections that publish, and subscribers.
 
+#[cfg(feature = "async")]
 use async_trait::async_trait;
 use bonsaidb_macros::{operations, twin};
 use serde::Serialize;
@@ -31,7 +32,7 @@ use crate::serialization::serialize_short;
 /// @blocking }
 /// @blocking ```
 #[operations(pubsub_operations)]
-#[twin]
+#[twin(optional)]
 #[async_trait]
 pub trait AsyncPubSub: Send + Sync {
     /// What subscribes.
@@ -104,7 +105,7 @@ pub trait AsyncPubSub: Send + Sync {
 /// Receives the messages of the topics it subscribes to. When it is dropped, it is subscribed to nothing any more; its
 /// [receivers](Receiver) still have what had come.
 #[operations(subscriber_operations)]
-#[twin]
+#[twin(optional)]
 #[async_trait]
 pub trait AsyncSubscriber: Send + Sync {
     /// Subscribes to `topic`.

@@ -96,6 +96,7 @@ impl Receiver {
     /// # Errors
     ///
     /// [`Disconnected`] when there will be none.
+    #[cfg(feature = "async")]
     pub async fn receive_async(&self) -> Result<Message, Disconnected> {
         let message = self.messages.recv_async().await;
         message.map_or(Err(Disconnected), |message| Ok(self.received(message)))

@@ -3,7 +3,9 @@
 use bonsaidb_macros::twin;
 
 use crate::Error;
-use crate::connection::{AsyncConnection, Connection, Running};
+use crate::connection::Connection;
+#[cfg(feature = "async")]
+use crate::connection::{AsyncConnection, Running};
 use crate::document::CollectionDocument;
 use crate::schema::{NamedCollection, NamedReference, SerializedCollection};
 
@@ -55,7 +57,7 @@ impl<Col: SerializedCollection> EntryUpdate<Col> for () {
 /// Found without update callback: the document as it is. Not found without insert callback:
 /// `None`.
 #[must_use]
-#[twin]
+#[twin(optional)]
 pub struct AsyncEntry<'a, 'name, Connection, Col, EI, EU>
 where
     Col: NamedCollection + SerializedCollection,
@@ -71,7 +73,7 @@ where
     running: Running<'a, Option<CollectionDocument<Col>>>,
 }
 
-#[twin]
+#[twin(optional)]
 impl<'a, 'name, Cn, Col> AsyncEntry<'a, 'name, Cn, Col, (), ()>
 where
     Col: NamedCollection + SerializedCollection,
@@ -92,7 +94,7 @@ where
     }
 }
 
-#[twin]
+#[twin(optional)]
 impl<'a, 'name, Cn, Col, EI, EU> AsyncEntry<'a, 'name, Cn, Col, EI, EU>
 where
     Cn: AsyncConnection,
@@ -165,7 +167,7 @@ where
 }
 
 /// Updates `document`, reloading it after each of at most `retries` conflicts.
-#[twin]
+#[twin(optional)]
 async fn update_found_async<Cn, Col, EU>(
     mut document: CollectionDocument<Col>,
     mut update: EU,
@@ -193,6 +195,7 @@ where
     }
 }
 
+#[cfg(feature = "async")]
 impl<'a, 'name, Cn, Col, EI, EU> std::future::Future for AsyncEntry<'a, 'name, Cn, Col, EI, EU>
 where
     Cn: AsyncConnection,

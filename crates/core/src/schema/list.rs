@@ -5,9 +5,9 @@ use std::borrow::Borrow;
 use bonsaidb_macros::twin;
 
 use crate::Error;
-use crate::connection::{
-    self, AsyncLowLevelConnection, AsyncStream, LowLevelConnection, Running, Stream, awaitable,
-};
+use crate::connection::{self, LowLevelConnection, Stream};
+#[cfg(feature = "async")]
+use crate::connection::{AsyncLowLevelConnection, AsyncStream, Running, awaitable};
 use crate::document::{CollectionDocument, Header, OwnedDocuments};
 use crate::key::KeyEncoding;
 use crate::schema::SerializedCollection;
@@ -18,7 +18,7 @@ use crate::schema::SerializedCollection;
 /// @async Nothing happens until it is awaited.
 /// @blocking Nothing happens until one of its methods asks.
 #[must_use]
-#[twin]
+#[twin(optional)]
 pub struct AsyncList<'a, Cn, Cl, PrimaryKey>
 where
     Cl: SerializedCollection,
@@ -30,7 +30,7 @@ where
     running: Running<'a, Vec<CollectionDocument<Cl>>>,
 }
 
-#[twin]
+#[twin(optional)]
 impl<'a, Cn, Cl, PrimaryKey> AsyncList<'a, Cn, Cl, PrimaryKey>
 where
     Cn: AsyncLowLevelConnection,
@@ -115,6 +115,7 @@ where
     }
 }
 
+#[cfg(feature = "async")]
 awaitable! {
     impl ['a, Cn, Cl, PrimaryKey] for AsyncList<'a, Cn, Cl, PrimaryKey> => Vec<CollectionDocument<Cl>>,
     |this| AsyncList { list: this.list.take(), running: None }, query

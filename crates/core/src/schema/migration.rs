@@ -9,9 +9,9 @@ use std::marker::PhantomData;
 use bonsaidb_macros::twin;
 
 use crate::Error;
-use crate::connection::{
-    AsyncConnection, Bound, Connection, DamagedDocument, Page, Range, Selection, Sort,
-};
+#[cfg(feature = "async")]
+use crate::connection::AsyncConnection;
+use crate::connection::{Bound, Connection, DamagedDocument, Page, Range, Selection, Sort};
 use crate::document::{CollectionDocument, DocumentId, OwnedDocument};
 use crate::schema::{SerializedCollection, versions};
 use crate::transaction::Transaction;
@@ -61,7 +61,7 @@ impl<PrimaryKey> Default for Migrated<PrimaryKey> {
 ///
 /// [`run`](Self::run) does all of it. With [`step`](Self::step), the program sees how far it is, and may stop.
 #[must_use = "nothing happens before `run` or `step`"]
-#[twin]
+#[twin(optional)]
 pub struct AsyncMigration<'a, Cn, Cl: SerializedCollection> {
     connection: &'a Cn,
     /// The first document of the next step.
@@ -72,7 +72,7 @@ pub struct AsyncMigration<'a, Cn, Cl: SerializedCollection> {
     collection: PhantomData<fn() -> Cl>,
 }
 
-#[twin]
+#[twin(optional)]
 impl<'a, Cn: AsyncConnection, Cl: SerializedCollection> AsyncMigration<'a, Cn, Cl> {
     pub(crate) fn new(connection: &'a Cn) -> Self {
         Self {

@@ -21,10 +21,16 @@ pub mod view;
 
 pub use bonsaidb_macros::{Collection, Schema, View, ViewSchema};
 pub use collection::{Collection, DefaultSerialization};
-pub use entry::{AsyncEntry, Entry, EntryInsert, EntryUpdate};
+#[cfg(feature = "async")]
+pub use entry::AsyncEntry;
+pub use entry::{Entry, EntryInsert, EntryUpdate};
 pub use insert_error::InsertError;
-pub use list::{AsyncList, List};
-pub use migration::{AsyncMigration, Migrated, Migration};
+#[cfg(feature = "async")]
+pub use list::AsyncList;
+pub use list::List;
+#[cfg(feature = "async")]
+pub use migration::AsyncMigration;
+pub use migration::{Migrated, Migration};
 pub use named::NamedCollection;
 pub use names::{
     Authority, CollectionName, InvalidNameError, Name, Qualified, QualifiedName, SchemaName,

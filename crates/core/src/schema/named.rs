@@ -1,13 +1,18 @@
 //! Collections whose documents have unique names.
 
+#[cfg(feature = "async")]
 use async_trait::async_trait;
 use bonsaidb_macros::twin;
 
 use crate::Error;
-use crate::connection::{AsyncConnection, Connection};
+#[cfg(feature = "async")]
+use crate::connection::AsyncConnection;
+use crate::connection::Connection;
 use crate::document::{CollectionDocument, OwnedDocument};
+#[cfg(feature = "async")]
+use crate::schema::AsyncEntry;
 use crate::schema::{
-    AsyncEntry, Collection, Entry, Nameable, NamedReference, SerializedCollection, SerializedView,
+    Collection, Entry, Nameable, NamedReference, SerializedCollection, SerializedView,
 };
 
 /// A collection whose documents have names, found by a view.
@@ -54,8 +59,8 @@ use crate::schema::{
 /// # Ok(())
 /// # }
 /// ```
-#[twin(methods)]
-#[async_trait]
+#[twin(methods, optional)]
+#[cfg_attr(feature = "async", async_trait)]
 pub trait NamedCollection: Collection + Unpin {
     /// The view of documents by name. It should be unique.
     type ByNameView: SerializedView<Key = String, Collection = Self>;

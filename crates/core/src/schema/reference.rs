@@ -6,7 +6,9 @@ use bonsaidb_macros::twin;
 use serde::{Deserialize, Serialize};
 
 use crate::Error;
-use crate::connection::{AsyncConnection, Connection};
+#[cfg(feature = "async")]
+use crate::connection::AsyncConnection;
+use crate::connection::Connection;
 use crate::document::{BorrowedDocument, CollectionDocument, DocumentId};
 use crate::key::Key;
 use crate::schema::{NamedCollection, SerializedCollection};
@@ -44,7 +46,7 @@ impl<Id: for<'k> Key<'k>> NamedReference<'_, Id> {
     }
 }
 
-#[twin(methods)]
+#[twin(methods, optional)]
 impl<Id: for<'k> Key<'k>> NamedReference<'_, Id> {
     /// Returns the primary key. A name is looked up and may be unknown; whether an id or key
     /// exists is not checked.

@@ -2,6 +2,7 @@
 
 use std::borrow::Borrow;
 
+#[cfg(feature = "async")]
 use async_trait::async_trait;
 use bonsaidb_macros::twin;
 use serde::Serialize;
@@ -10,13 +11,14 @@ use transmog::{Format, OwnedDeserializer};
 use transmog_pot::Pot;
 
 use crate::Error;
-use crate::connection::{self, AsyncConnection, Connection, RangeRef};
+#[cfg(feature = "async")]
+use crate::connection::AsyncConnection;
+use crate::connection::{self, Connection, RangeRef};
 use crate::document::{CollectionDocument, CollectionHeader, Document, DocumentId, Header};
 use crate::key::{IntoPrefixRange, KeyEncoding};
-use crate::schema::{
-    AsyncList, AsyncMigration, Collection, DefaultSerialization, InsertError, List, Migration,
-    versions,
-};
+#[cfg(feature = "async")]
+use crate::schema::{AsyncList, AsyncMigration};
+use crate::schema::{Collection, DefaultSerialization, InsertError, List, Migration, versions};
 use crate::serialization::{DefaultFormat, POT};
 use crate::transaction::{Operation, OperationResult, Transaction};
 
@@ -67,8 +69,8 @@ use crate::transaction::{Operation, OperationResult, Transaction};
     label = "not a `SerializedCollection`",
     note = "derive it: `#[derive(Collection, Serialize, Deserialize)]` and `#[collection(name = \"..\")]`"
 )]
-#[twin(methods)]
-#[async_trait]
+#[twin(methods, optional)]
+#[cfg_attr(feature = "async", async_trait)]
 pub trait SerializedCollection: Collection {
     /// What a document holds.
     type Contents: Send + Sync;

@@ -5,7 +5,9 @@ use bonsaidb_macros::twin;
 use serde::{Deserialize, Serialize};
 
 use crate::Error;
-use crate::connection::{AsyncLowLevelConnection, LowLevelConnection};
+#[cfg(feature = "async")]
+use crate::connection::AsyncLowLevelConnection;
+use crate::connection::LowLevelConnection;
 use crate::document::{DocumentId, Header};
 use crate::schema::CollectionName;
 use crate::transaction::{Operation, OperationResult};
@@ -98,7 +100,7 @@ impl Transaction {
     }
 }
 
-#[twin(methods)]
+#[twin(methods, optional)]
 impl Transaction {
     /// Executes every operation, or none, and returns one result per operation in order.
     ///

@@ -17,6 +17,7 @@ use bonsaidb_core::schema::{Schema, Schematic};
 pub use pages::AsyncPages;
 use tokio::runtime::Handle;
 
+#[cfg(feature = "backup")]
 use crate::backup::{AnyBackupLocation, RestoreOptions};
 use crate::config::StorageConfiguration;
 use crate::inspect::UnreadableDocument;
@@ -195,6 +196,7 @@ impl AsyncStorage {
     /// # Errors
     ///
     /// Those of [`Storage::backup`].
+    #[cfg(feature = "backup")]
     pub async fn backup<L: AnyBackupLocation + 'static>(
         &self,
         location: L,
@@ -208,6 +210,7 @@ impl AsyncStorage {
     /// # Errors
     ///
     /// Those of [`Storage::restore`].
+    #[cfg(feature = "backup")]
     pub async fn restore<L: AnyBackupLocation + 'static>(
         &self,
         location: L,
@@ -220,6 +223,7 @@ impl AsyncStorage {
     /// # Errors
     ///
     /// Those of [`Storage::restore_with`].
+    #[cfg(feature = "backup")]
     pub async fn restore_with<L: AnyBackupLocation + 'static>(
         &self,
         location: L,

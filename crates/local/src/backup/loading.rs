@@ -11,20 +11,20 @@ use crate::sync::lock;
 /// How many objects are loaded at once, and in memory.
 const AT_ONCE: usize = 32;
 
-/// Calls `take` with what belongs to each of these names, the name and the object, about in their order.
-pub(super) fn load_all<T: Send>(
+/// Calls `take` with the index of each name and its object, about in the order of the names.
+pub(super) fn load_all(
     objects: &dyn Objects,
     at: Container<'_>,
-    names: Vec<(T, String)>,
-    mut take: impl FnMut(T, &str, Vec<u8>) -> Result<(), Error>,
+    names: &[&str],
+    take: &mut dyn FnMut(usize, Vec<u8>) -> Result<(), Error>,
 ) -> Result<(), Error> {
     let threads = names.len().min(AT_ONCE);
-    let names = Mutex::new(names.into_iter());
+    let names = Mutex::new(names.iter().enumerate());
     let next = || lock(&names).next();
     let load = |loaded: SyncSender<_>| {
-        while let Some((belonging, name)) = next() {
-            let object = objects.load(at, &name);
-            if loaded.send((belonging, name, object)).is_err() {
+        while let Some((index, name)) = next() {
+            let object = objects.load(at, name);
+            if loaded.send((index, object)).is_err() {
                 break; // What was loaded before was not taken.
             }
         }
@@ -38,8 +38,8 @@ pub(super) fn load_all<T: Send>(
             begun.map_err(|error| at.error("*", error))?;
         }
         drop(sender);
-        for (belonging, name, object) in loaded {
-            take(belonging, &name, object?)?;
+        for (index, object) in loaded {
+            take(index, object?)?;
         }
         Ok(())
     })

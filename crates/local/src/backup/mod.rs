@@ -12,6 +12,7 @@ mod missing;
 mod published;
 mod restore;
 mod selection;
+#[cfg(feature = "backup-series")]
 mod series;
 mod source;
 mod turns;
@@ -23,6 +24,7 @@ pub use file_name::FileName;
 pub(crate) use folder::resolved;
 pub use location::{AnyBackupLocation, BackupLocation};
 pub use restore::RestoreOptions;
+#[cfg(feature = "backup-series")]
 pub use series::{BackupSeries, SeriesBackup, UnreadableBackup};
 pub(crate) use turns::{Turn, Turns};
 

@@ -20,6 +20,7 @@ use super::published::{self, KEYS};
 use super::selection::{Selected, select};
 use crate::config::{BackupProgress, ProgressReporter};
 use crate::keyvalue::{Entry, split_row_key};
+use crate::replication::REPLICATION;
 use crate::shards::{self, Part};
 use crate::{Database, Error, Storage, documents};
 
@@ -245,8 +246,10 @@ impl Filling<'_> {
         }
         if count > 0 {
             match self.database.routed().filter(|_| !self.is_new) {
-                Some(routed) => routed.apply_transaction_with_keys(documents, keys)?,
-                None => documents::apply_with_keys(&self.database.data, &documents, &keys, None)?,
+                Some(routed) if REPLICATION => {
+                    routed.apply_transaction_with_keys(documents, keys)?
+                }
+                _ => documents::apply_with_keys(&self.database.data, &documents, &keys, None)?,
             };
             self.copied += count as u64;
             tell(
@@ -286,17 +289,31 @@ impl Objectwise<'_> {
             let container = collection.encoded();
             let documents = self.documents(collection, &container)?;
             let at = self.container(&container);
-            load_all(self.objects, at, documents, |id, _, contents| {
-                filling.add(collection, id, contents)
-            })?;
+            let names = documents.iter().map(|(_, name)| name.as_str());
+            load_all(
+                self.objects,
+                at,
+                &names.collect::<Vec<_>>(),
+                &mut |index, contents| {
+                    filling.add(collection, documents[index].0.clone(), contents)
+                },
+            )?;
         }
         let at = self.container(KEYS);
         let keys = self.objects.stored(at)?.into_iter();
         let keys = keys.filter_map(|name| Some((published::row_key(&name)?, name)));
-        load_all(self.objects, at, keys.collect(), |row, name, object| {
-            let entry = published::decode(&object).map_err(|error| at.error(name, error))?;
-            filling.add_key(&row, entry)
-        })
+        let keys = keys.collect::<Vec<_>>();
+        let names = keys.iter().map(|(_, name)| name.as_str());
+        load_all(
+            self.objects,
+            at,
+            &names.collect::<Vec<_>>(),
+            &mut |index, object| {
+                let (row, name) = &keys[index];
+                let entry = published::decode(&object).map_err(|error| at.error(name, error))?;
+                filling.add_key(row, entry)
+            },
+        )
     }
 
     fn container<'a>(&'a self, name: &'a str) -> Container<'a> {

@@ -17,6 +17,7 @@ use super::location::Container;
 use crate::database::Data;
 use crate::documents::{Documents, List, collection_of, has_rows};
 use crate::keyvalue::{Entry, Moment};
+use crate::replication::REPLICATION;
 use crate::shards::{self, Part};
 use crate::{Database, Error, Pages, Storage};
 
@@ -97,7 +98,7 @@ impl Source {
     }
 
     fn take(database: Database) -> Result<Self, Error> {
-        if let Some(routed) = database.routed_read() {
+        if REPLICATION && let Some(routed) = database.routed_read() {
             return routed.read_own_copy(&|here| Ok(Self::take(here.clone())))?;
         }
         let data = &database.data;

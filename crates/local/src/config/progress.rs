@@ -4,12 +4,13 @@ use std::fmt::{self, Debug};
 use std::ops::ControlFlow;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
-use std::sync::mpsc::{self, Receiver, Sender};
+use std::sync::mpsc::{self, Sender};
 use std::thread::JoinHandle;
 
 use bonsaidb_core::schema::ViewName;
 use bonsaidb_store as store;
 
+use crate::jobs::Job;
 use crate::watch::{self, Watch};
 use crate::{Error, jobs};
 
@@ -125,7 +126,7 @@ pub(crate) struct ProgressReporter<P> {
     listener: ProgressListener<P>,
     /// What follows this run alone.
     watch: Option<Watch>,
-    thread: Option<(Sender<P>, JoinHandle<()>)>,
+    thread: Option<(Sender<Job>, JoinHandle<()>)>,
 }
 
 impl<P> Clone for ProgressListener<P> {
@@ -177,18 +178,15 @@ impl<P: Progress> ProgressReporter<P> {
             let (database, count) = progress.position();
             watch.tell(database, count);
         }
-        if self.thread.is_none()
-            && let Some(listener) = self.listener.0.clone()
-        {
-            let (sender, receiver) = mpsc::channel();
-            match jobs::spawn_thread(move || call_for_each(&*listener, &receiver)) {
-                Ok(thread) => self.thread = Some((sender, thread)),
-                Err(error) => tracing::warn!(%error, "no thread for the listener for progress"),
-            }
+        let Some(listener) = self.listener.0.clone() else {
+            return;
+        };
+        if self.thread.is_none() {
+            self.thread = spawn_listener_thread();
         }
         if let Some((sender, _)) = &self.thread {
             // Fails if the thread is gone, which it is not before this is dropped.
-            let _ = sender.send(progress);
+            let _ = sender.send(Box::new(move || call(&*listener, &progress)));
         }
     }
 }
@@ -202,12 +200,19 @@ impl<P> Drop for ProgressReporter<P> {
     }
 }
 
-/// What the listener does is its own affair.
-fn call_for_each<P: Debug>(listener: &Listener<P>, told: &Receiver<P>) {
-    for progress in told {
-        if catch_unwind(AssertUnwindSafe(|| listener(&progress))).is_err() {
-            tracing::error!(?progress, "the listener for progress panicked");
-        }
+/// Starts a thread that runs the calls it is sent, in order.
+fn spawn_listener_thread() -> Option<(Sender<Job>, JoinHandle<()>)> {
+    let (sender, calls) = mpsc::channel::<Job>();
+    let thread = jobs::spawn_thread(Box::new(move || calls.into_iter().for_each(|call| call())));
+    let thread = thread
+        .inspect_err(|error| tracing::warn!(%error, "no thread for the listener for progress"));
+    Some((sender, thread.ok()?))
+}
+
+/// Calls the listener. Its panic is logged, and does not end the operation.
+fn call<P: Debug>(listener: &Listener<P>, progress: &P) {
+    if catch_unwind(AssertUnwindSafe(|| listener(progress))).is_err() {
+        tracing::error!(?progress, "the listener for progress panicked");
     }
 }
 

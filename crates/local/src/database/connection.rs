@@ -11,7 +11,8 @@ use bonsaidb_store::Pending;
 
 use crate::database::access::Access;
 use crate::guard::seen;
-use crate::replication::{Read, Routed, encode};
+use crate::replication::{REPLICATION, Read, Routed, encode};
+use crate::shards::SHARDING;
 use crate::{Database, Storage};
 
 impl Database {
@@ -60,13 +61,13 @@ impl Database {
         transaction: Transaction,
         keys: KeyTransaction,
     ) -> Result<Option<AppliedWithKeys>, Error> {
-        if let Some(sharded) = self.sharded() {
+        if SHARDING && let Some(sharded) = self.sharded() {
             sharded.check_with_keys(&transaction)?;
         }
         let routed = self.routed();
         routed.iter().try_for_each(Routed::await_lease)?;
         Needs::TransactionWithKeys(&transaction, &keys).check(self.session(), &self.data.name)?;
-        if let Some(routed) = routed {
+        if REPLICATION && let Some(routed) = routed {
             return routed
                 .with_token(Some(&token))
                 .apply_transaction_with_keys(transaction, keys);
@@ -81,10 +82,10 @@ impl Database {
         transaction: Transaction,
         token: Option<&WriteToken>,
     ) -> Result<Vec<OperationResult>, Error> {
-        if let Some(sharded) = self.sharded() {
+        if SHARDING && let Some(sharded) = self.sharded() {
             return sharded.apply(transaction, token);
         }
-        if let Some(routed) = self.routed() {
+        if REPLICATION && let Some(routed) = self.routed() {
             return self.apply_routed(&routed.with_token(token), transaction);
         }
         Needs::Transaction(&transaction).check(self.session(), &self.data.name)?;
@@ -146,7 +147,7 @@ macro_rules! route {
     (list_keys_in, $($rest:tt)*) => { route!(@key $($rest)*) };
     // Reads, and compaction, which each node does for itself.
     ($other:ident, $name:ident, $this:ident, $check:expr, $($pass:ident $argument:ident)*) => {{
-        if let Some(routed) = $this.routed_read() {
+        if REPLICATION && let Some(routed) = $this.routed_read() {
             return read!($name, $name, routed, $($argument)*);
         }
         $check?;
@@ -156,13 +157,13 @@ macro_rules! route {
         let routed = $this.routed();
         routed.iter().try_for_each(Routed::await_lease)?;
         $check?;
-        match routed {
-            Some(routed) => routed.$name($($argument),*),
-            None => Ok($this.access().$name($($argument),*)?),
+        if REPLICATION && let Some(routed) = routed {
+            return routed.$name($($argument),*);
         }
+        Ok($this.access().$name($($argument),*)?)
     }};
     (@key $name:ident, $this:ident, $check:expr, $pass:ident $argument:ident) => {{
-        if let Some(routed) = $this.routed() {
+        if REPLICATION && let Some(routed) = $this.routed() {
             return routed.$name(&$argument, || $check);
         }
         $check?;
@@ -180,13 +181,13 @@ macro_rules! shard {
     (list_keys_in, $($rest:tt)*) => { route!(list_keys_in, $($rest)*) };
     (compact_key_value_store, $($rest:tt)*) => { route!(compact_key_value_store, $($rest)*) };
     (apply_transaction_with_keys, $name:ident, $this:ident, $check:expr, $pass:ident $documents:ident $($rest:tt)*) => {{
-        if let Some(sharded) = $this.sharded() {
+        if SHARDING && let Some(sharded) = $this.sharded() {
             sharded.check_with_keys(&$documents)?;
         }
         route!($name, $name, $this, $check, $pass $documents $($rest)*)
     }};
     ($other:ident, $name:ident, $this:ident, $check:expr, $($pass:ident $argument:ident)*) => {{
-        if let Some(sharded) = $this.sharded() {
+        if SHARDING && let Some(sharded) = $this.sharded() {
             sharded.await_lease()?;
             $check?;
             return sharded.$name($($argument),*);

@@ -17,6 +17,7 @@ use crate::config::{
 use crate::database::relays::OpenRelay;
 use crate::database::replica::Observed;
 use crate::database::schema;
+use crate::database::unrepaired;
 use crate::description;
 #[cfg(feature = "async")]
 use crate::dispatch::Pace;
@@ -25,7 +26,6 @@ use crate::documents::{self, ABSENT, Collection, META_TABLE};
 use crate::jobs::Jobs;
 use crate::keyvalue::{EXPIRATIONS_TABLE, KEYS_TABLE, KeyValueStore};
 use crate::protection;
-use crate::recovery;
 use crate::shards::{self, Layout};
 use crate::transactions::follow::Commits;
 use crate::transactions::kept::Kept;
@@ -115,7 +115,7 @@ impl Data {
         options: DataOptions,
         outdated: Option<&Self>,
     ) -> Result<Self, Error> {
-        recovery::refuse_unfinished(name, &store.snapshot()?)?;
+        unrepaired::refuse(name, &store.snapshot()?)?;
         description::check_keys(name, &store.snapshot()?, &schematic)?;
         let is_replica = store.is_replicated() && !options.read_only;
         if !is_replica && !options.read_only {

@@ -10,6 +10,7 @@ mod relays;
 mod replica;
 mod schema;
 mod trim;
+pub(crate) mod unrepaired;
 
 use std::fmt::{self, Debug};
 use std::sync::Arc;

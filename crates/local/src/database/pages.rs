@@ -13,7 +13,8 @@ use bonsaidb_core::schema::{CollectionName, ViewName};
 use bonsaidb_store::Snapshot;
 
 use crate::documents::List;
-use crate::replication::Read;
+use crate::replication::{REPLICATION, Read};
+use crate::shards::SHARDING;
 use crate::views::{Reads, ViewIndex, ViewSnapshot};
 use crate::{Database, Error, Pages};
 
@@ -53,10 +54,10 @@ impl Database {
         limit: Option<u32>,
         collection: &CollectionName,
     ) -> Result<Pages<Vec<Header>>, core::Error> {
-        if let Some(sharded) = self.sharded() {
+        if SHARDING && let Some(sharded) = self.sharded() {
             return sharded.list_headers_in_pages(&ids, order, limit, collection);
         }
-        if let Some(routed) = self.routed_read() {
+        if REPLICATION && let Some(routed) = self.routed_read() {
             return routed.read_pages(
                 |here| here.list_headers_in_pages(ids.clone(), order, limit, collection),
                 || Read::HeaderPages(ids.clone(), order, limit, collection.clone()),
@@ -131,10 +132,10 @@ impl Database {
     ///
     /// Those of [`list_in_pages`](Self::list_in_pages) and [`query_in_pages`](Self::query_in_pages).
     pub fn select_in_pages(&self, selection: Selection) -> Result<Pages<Page>, core::Error> {
-        if let Some(sharded) = self.sharded() {
+        if SHARDING && let Some(sharded) = self.sharded() {
             return sharded.select_in_pages(&selection);
         }
-        if let Some(routed) = self.routed_read() {
+        if REPLICATION && let Some(routed) = self.routed_read() {
             return routed.read_pages(
                 |here| here.select_in_pages(selection.clone()),
                 || Read::Pages(selection.clone()),

@@ -406,7 +406,7 @@ impl<'a> Writes<'a> {
         if views.is_empty() {
             return Ok(Vec::new());
         }
-        views.sort_unstable_by_key(|view| &view.name);
+        crate::sort::sort_by(&mut views, |a, b| a.name.cmp(&b.name));
         loop {
             for view in &views {
                 match view.build(self.data) {

@@ -3,7 +3,7 @@
 #![doc = include_str!("json.md")]
 
 use std::cell::Cell;
-use std::collections::BTreeSet;
+use std::collections::HashSet;
 use std::fmt::{self, Display};
 
 use bonsaidb_core as core;
@@ -65,7 +65,7 @@ fn long_number(number: impl Display) -> Value {
 /// An object, if all keys are text, no two are the same, and it is not taken for another form.
 fn map(entries: Vec<(Value, Value)>) -> Value {
     let names = entries.iter().filter_map(|(key, _)| key.as_str());
-    let names = names.collect::<BTreeSet<_>>();
+    let names = names.collect::<HashSet<_>>();
     let is_form = names.len() == 1 && names.iter().all(|name| name.starts_with('$'));
     if names.len() < entries.len() || is_form {
         return json!({ "$map": entries });

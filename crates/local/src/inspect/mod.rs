@@ -216,7 +216,7 @@ impl Inspection {
                 })
             })
             .collect::<Result<Vec<_>, Error>>()?;
-        collections.sort_by(|a, b| a.name.cmp(&b.name));
+        crate::sort::sort_by(&mut collections, |a, b| a.name.cmp(&b.name));
         Ok(collections)
     }
 
@@ -371,7 +371,7 @@ impl Inspection {
         let mut first = Vec::new();
         for shard in &self.shards {
             first.extend(read(shard)?);
-            first.sort_by_cached_key(position);
+            crate::sort::sort_by(&mut first, |a, b| position(a).cmp(&position(b)));
             first.truncate(limit);
         }
         Ok(first)

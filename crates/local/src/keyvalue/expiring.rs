@@ -5,6 +5,7 @@ use bonsaidb_core::keyvalue::{Command, KeyOperation, Timestamp};
 use bonsaidb_core::operations::{DatabaseAction, KeyValueAction, Needs, Resource};
 
 use super::entry::row_key;
+use crate::replication::REPLICATION;
 use crate::{Database, DatabaseNonBlocking, Error};
 
 impl Database {
@@ -25,7 +26,7 @@ impl Database {
         };
         let action = DatabaseAction::KeyValue(KeyValueAction::ExecuteOperation);
         Needs::action(action, Resource::Key(&operation)).check(self.session(), self.name())?;
-        if let Some(routed) = self.routed() {
+        if REPLICATION && let Some(routed) = self.routed() {
             return Ok(routed
                 .entry(&operation, || Ok(()))?
                 .and_then(|entry| entry.expiration));

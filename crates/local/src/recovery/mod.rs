@@ -11,17 +11,18 @@ use std::path::PathBuf;
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::shown;
-use bonsaidb_store::{self as store, Mark, Read, Scope, Snapshot, Store};
+use bonsaidb_store::{self as store, Mark, Store};
 
 use crate::config::StorageConfiguration;
+use crate::database::unrepaired::UNFINISHED_RECOVERY_KEY;
 use crate::documents::{META_TABLE, packed};
 use crate::storage::Opening;
 use crate::{Error, Storage};
 
-/// A row of a database that is not repaired yet, which is refused until then: its indexes are those of before.
+/// The marker row of a database that is salvaged and not repaired yet.
 const UNFINISHED: Mark<'_> = Mark {
     table: META_TABLE,
-    key: b"recovery",
+    key: UNFINISHED_RECOVERY_KEY,
 };
 
 /// How many ids are in the text of what was lost.
@@ -99,18 +100,6 @@ impl Storage {
         store.close()?;
         Ok(recovered)
     }
-}
-
-/// Refuses a database whose recovery was interrupted.
-pub(crate) fn refuse_unfinished(name: &str, snapshot: &Snapshot) -> Result<(), Error> {
-    if let Some(meta) = snapshot.find_table(UNFINISHED.table, Scope::Replicated)
-        && snapshot.get(meta, UNFINISHED.key)?.is_some()
-    {
-        return Err(Error::UnfinishedRecovery {
-            database: name.to_owned(),
-        });
-    }
-    Ok(())
 }
 
 impl Display for RecoveredDatabase {

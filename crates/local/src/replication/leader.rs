@@ -16,6 +16,7 @@ use super::{Call, Request, Response, Write, deadline};
 use crate::database::Data;
 use crate::{Error, Storage, documents};
 
+#[cfg(feature = "replication")]
 impl Storage {
     /// Carries out a request that another node has forwarded. That node has checked the permissions.
     ///

@@ -6,14 +6,13 @@
 //! ```
 //!
 //! Every write becomes one [`Request`]: documents, keys, users and the list of databases alike.
-//!
-//! Without the feature `replication` a storage has no cluster, and the compiler leaves out what is behind `Database::routed`.
 
 #[cfg(feature = "replication")]
 mod answering;
 mod backoff;
 #[cfg(feature = "replication")]
 mod export;
+#[cfg(feature = "replication")]
 mod follower;
 mod forwarded;
 mod leader;
@@ -30,12 +29,16 @@ use bonsaidb_core::keyvalue::{AppliedWithKeys, KeyTransaction, Timestamp};
 use bonsaidb_core::transaction::{Transaction, WriteToken};
 use serde::{Deserialize, Serialize};
 
+#[cfg(feature = "replication")]
 pub use self::follower::note_entry;
 pub use self::forwarded::{Answered, ForwardedRead};
 pub(crate) use self::forwarded::{Read, encode};
 pub use self::listing::Listed;
 pub(crate) use self::routed::Routed;
 pub(crate) use self::tokens::Tokens;
+
+/// Whether this build can be a node of a cluster. Unoptimized builds generate no code for a branch that tests this constant first.
+pub(crate) const REPLICATION: bool = cfg!(feature = "replication");
 
 /// For how long an operation waits for a leader. An election takes less than two seconds.
 const PATIENCE: Duration = Duration::from_secs(5);

@@ -49,7 +49,7 @@ impl Database {
     /// Returns the way to the other nodes, if the database is replicated and its node runs.
     #[inline]
     pub(crate) fn routed(&self) -> Option<Routed<'_>> {
-        if !cfg!(feature = "replication") || !self.data.store.is_replicated() {
+        if !super::REPLICATION || !self.data.store.is_replicated() {
             return None;
         }
         Some(Routed {

@@ -19,3 +19,7 @@ mod sharded;
 pub(crate) use layout::{Layout, listed_shards};
 pub(crate) use name::Part;
 use sharded::Sharded;
+
+/// Whether this build has shards. Otherwise it [refuses](refusals::check_schema) to create or open a sharded database, and generates no
+/// code for a branch that tests this constant first.
+pub(crate) const SHARDING: bool = cfg!(feature = "shards");

@@ -23,6 +23,11 @@ pub(crate) fn check_schema(
             "database `{database}` cannot have {shards} shards: choose 1 to {SHARDS_MAX}"
         )));
     }
+    if shards > 1 && !super::SHARDING {
+        return Err(refusal(format!(
+            "database `{database}` has {shards} shards: turn on the feature `shards` of `bonsaidb`"
+        )));
+    }
     let unique = schematic
         .views()
         .find(|view| shards > 1 && view.update_policy() == ViewUpdatePolicy::Unique);

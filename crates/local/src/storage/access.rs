@@ -8,7 +8,7 @@ use bonsaidb_core::connection::SensitiveString;
 use bonsaidb_core::connection::{self, HasSession};
 use bonsaidb_core::schema::{NamedReference, SchemaName, SchemaSummary, SerializedCollection};
 
-use crate::replication::Listed;
+use crate::replication::{Listed, REPLICATION};
 use crate::shards::{self, Part, refusals};
 use crate::{Error, Storage};
 
@@ -62,12 +62,12 @@ impl Access<'_> {
         let created = match self.storage.cluster() {
             _ if name == ADMIN_DATABASE_NAME => false,
             Some(_) if is_listed()? => false,
-            Some(cluster) => {
+            Some(cluster) if REPLICATION => {
                 let is_encrypted = shared.protection.is_for(&schematic);
                 let parts = Listed::parts(&*cluster, name, schema, shards, false, is_encrypted)?;
                 self.storage.list_in_cluster(name, &parts)?
             }
-            None => shared.create(name, &schematic, shards, is_listed, || {
+            _ => shared.create(name, &schematic, shards, is_listed, || {
                 self.storage.list(name, schema, shards)
             })?,
         };
@@ -84,7 +84,7 @@ impl Access<'_> {
         }
         refusals::check_not_shard(name)?;
         let storage = self.storage;
-        if storage.cluster().is_some() {
+        if REPLICATION && storage.cluster().is_some() {
             return storage.unlist_in_cluster(name);
         }
         let is_listed = || storage.is_listed(name);

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use bonsaidb_core::schema::SchemaName;
 
 use crate::database::{Data, update_tables};
-use crate::replication::{Call, Listed};
+use crate::replication::{Call, Listed, REPLICATION};
 use crate::shards::Part;
 use crate::storage::found;
 use crate::storage::shared::Place;
@@ -66,7 +66,7 @@ impl Storage {
         }
         let is_encrypted = parts.iter().any(|part| part.data.store.is_encrypted());
         let mut keep = || parts.iter_mut().for_each(|part| part.is_finished = true);
-        let Some(cluster) = self.cluster() else {
+        let (true, Some(cluster)) = (REPLICATION, self.cluster()) else {
             return self.list(name, schema, shards).map(|()| keep());
         };
         let listed = Listed::parts(&*cluster, name, schema, shards, true, is_encrypted)?;

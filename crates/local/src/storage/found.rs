@@ -1,6 +1,5 @@
 //! What is found in the folder of a storage that is not as this program has left it.
 
-use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -97,13 +96,13 @@ pub(super) fn schema_of(
     let collections = snapshot
         .tables()
         .filter_map(|(name, _)| collection_of(name))
-        .collect::<BTreeSet<CollectionName>>();
+        .collect::<Vec<CollectionName>>();
     if collections.is_empty() {
         return Ok(None);
     }
     let has_all = |schema: &&Arc<Schematic>| {
-        let known = schema.collections().collect::<BTreeSet<_>>();
-        collections.iter().all(|name| known.contains(name))
+        let is_known = |name| schema.collections().any(|known| known == name);
+        collections.iter().all(is_known)
     };
     let mut fitting = schemas.iter().filter(has_all);
     Ok(match (fitting.next(), fitting.next()) {

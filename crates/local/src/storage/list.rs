@@ -108,13 +108,14 @@ impl Storage {
             }
         }
         // The first part of a database says how many shards it has: one with documents, or else a shard.
-        parts.sort_by_cached_key(|(name, holds_documents)| {
+        let order = |(name, holds_documents): &(String, bool)| {
             (
                 shards::name::plain(name).to_owned(),
                 !holds_documents,
                 shards::name::shard(name).is_none(),
             )
-        });
+        };
+        crate::sort::sort_by(&mut parts, |a, b| order(a).cmp(&order(b)));
         for (name, holds_documents) in parts {
             if !self.is_listed(&name)? {
                 self.list_by_part(&name, holds_documents)?;

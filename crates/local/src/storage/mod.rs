@@ -35,8 +35,11 @@ use bonsaidb_store::Store;
 pub(crate) use connection::expect_schema;
 pub use id::StorageId;
 pub use proof::Proof;
-pub use references::{delete_with_references, delete_with_references_async};
+pub use references::delete_with_references;
+#[cfg(feature = "async")]
+pub use references::delete_with_references_async;
 
+#[cfg(feature = "backup")]
 use crate::backup::{Turn, resolved};
 use crate::config::{BackupProgress, ProgressReporter, StorageConfiguration};
 use crate::database::{Data, Relays};
@@ -244,6 +247,7 @@ impl Storage {
     }
 
     /// Waits until no other backup is being made to a place.
+    #[cfg(feature = "backup")]
     pub(crate) fn backup_turn(&self, place: String) -> Result<Turn<'_>, Error> {
         // Its databases would stand beside those of the storage.
         if Path::new(&place) == resolved(self.path()) {
@@ -282,7 +286,7 @@ impl Storage {
 
     #[inline]
     pub(crate) fn cluster(&self) -> Option<Arc<dyn Cluster>> {
-        if cfg!(feature = "replication") {
+        if crate::replication::REPLICATION {
             self.shared.cluster()
         } else {
             None

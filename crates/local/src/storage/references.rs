@@ -4,7 +4,9 @@
 
 use bonsaidb_core::Error;
 use bonsaidb_core::admin::{AuthenticationToken, PermissionGroup, Role, User};
-use bonsaidb_core::connection::{AsyncConnection, Connection, IdentityId};
+#[cfg(feature = "async")]
+use bonsaidb_core::connection::AsyncConnection;
+use bonsaidb_core::connection::{Connection, IdentityId};
 use bonsaidb_core::document::CollectionDocument;
 use bonsaidb_core::schema::{Collection, SerializedCollection};
 use bonsaidb_core::transaction::Transaction;
@@ -18,7 +20,7 @@ const RETRIES_MAX: u32 = 8;
 /// # Errors
 ///
 /// Those of reading and changing these documents.
-#[twin]
+#[twin(optional)]
 pub async fn delete_with_references_async<C, A>(
     deleted: &CollectionDocument<C>,
     admin: &A,

@@ -20,7 +20,7 @@ use crate::config::{ProgressListener, ProgressReporter, VerificationProgress};
 use crate::description::Description;
 use crate::documents::{collection_of, lost};
 use crate::inspect::key_json;
-use crate::shards::{self, Part};
+use crate::shards::{self, Part, SHARDING};
 use crate::views::{Difference, StoredView, stored_views};
 use crate::{Database, DatabaseNonBlocking, Error, Storage};
 
@@ -110,7 +110,7 @@ impl Database {
             Some(&data.schematic),
             &data.verification,
         )?;
-        if let Some(sharded) = self.sharded() {
+        if SHARDING && let Some(sharded) = self.sharded() {
             problems.extend(sharded.each(Self::verify)?.concat());
         }
         Ok(problems)

@@ -89,7 +89,7 @@ pub(crate) fn stored_views(snapshot: &Snapshot) -> Result<Vec<StoredView>, Error
             }
         }
     }
-    views.sort_by(|a, b| a.name.cmp(&b.name));
+    crate::sort::sort_by(&mut views, |a, b| a.name.cmp(&b.name));
     Ok(views)
 }
 

@@ -7,7 +7,7 @@
 //!    in one world; a doc line that starts with `@async` or `@blocking` likewise, and it is taken as written.
 //! 4. An `async` block or closure is refused: a `return` or `?` in it would mean something else in the twin.
 //! 5. Arguments: `methods` (a trait or impl that holds both worlds: each `fn name_async` gets a sibling `fn name`),
-//!    `strip(Send, Sync)` (the twin's header loses these bounds), `cfg(..)` (put on the twin).
+//!    `strip(Send, Sync)` (the twin's header loses these bounds), `optional` (the async text needs the feature `async`).
 //! 6. Two equal texts are a mistake: the attribute is not needed there.
 //!
 //! Every token keeps the span it was written with, so that errors in either world point at the one text. The rules see
@@ -68,7 +68,7 @@ fn pair_items(
         return Err(not_needed());
     }
     let gate = options.gate();
-    Ok(quote!(#gate #twin #async_text))
+    Ok(quote!(#twin #gate #async_text))
 }
 
 /// For a trait or impl that holds both worlds: the items of its body called `name_async` are emitted twice, the rest once.
@@ -89,9 +89,9 @@ fn pair_methods(item: TokenStream, options: &Options) -> syn::Result<TokenStream
             let twin = rewrite(item.clone(), World::Blocking, &options.strip).checked()?;
             if !twin.is_empty() {
                 found_pair = true;
-                paired.extend(options.gate());
                 paired.extend(twin);
             }
+            paired.extend(options.gate());
         }
         paired.extend(rewrite(item, World::Async, &[]).checked()?);
     }

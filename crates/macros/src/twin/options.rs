@@ -10,7 +10,8 @@ pub struct Options {
     pub methods: bool,
     /// Bounds which the blocking header does without.
     pub strip: Vec<String>,
-    cfg: Option<TokenStream>,
+    /// The async text exists only with the feature `async` of the calling crate.
+    optional: bool,
 }
 
 impl Options {
@@ -21,18 +22,15 @@ impl Options {
             match (token.to_string().as_str(), arguments.peek()) {
                 (",", _) => {}
                 ("methods", _) => options.methods = true,
+                ("optional", _) => options.optional = true,
                 ("strip", Some(TokenTree::Group(bounds))) => {
                     options.strip = names(bounds.stream())?;
-                    arguments.next();
-                }
-                ("cfg", Some(TokenTree::Group(condition))) => {
-                    options.cfg = Some(condition.stream());
                     arguments.next();
                 }
                 _ => {
                     return Err(Error::new(
                         token.span(),
-                        "#[twin]: expected `methods`, `strip(..)` or `cfg(..)`",
+                        "#[twin]: expected `methods`, `optional` or `strip(..)`",
                     ));
                 }
             }
@@ -40,10 +38,9 @@ impl Options {
         Ok(options)
     }
 
-    /// The attribute that stands before each twin, if any.
+    /// The attribute that stands before each async text, if any.
     pub fn gate(&self) -> Option<TokenStream> {
-        let condition = self.cfg.as_ref()?;
-        Some(quote!(#[cfg(#condition)]))
+        self.optional.then(|| quote!(#[cfg(feature = "async")]))
     }
 }
 

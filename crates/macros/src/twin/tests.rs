@@ -320,32 +320,32 @@ fn strip_leaves_the_predicate_of_an_associated_type() {
 }
 
 #[test]
-fn cfg_stands_before_the_twin() {
+fn an_optional_async_text_needs_the_feature() {
     both(
-        r#"strip(Send), cfg(feature = "blocking")"#,
+        "strip(Send), optional",
         "/// Docs.\npub trait AsyncA: Send {}",
-        "#[cfg(feature = \"blocking\")] /// Docs.\npub trait A {}",
-        "/// Docs.\npub trait AsyncA: Send {}",
+        "/// Docs.\npub trait A {}",
+        "#[cfg(feature = \"async\")] /// Docs.\npub trait AsyncA: Send {}",
     );
 }
 
 #[test]
 fn methods_are_paired_and_the_rest_is_not() {
     both(
-        "methods, cfg(a)",
+        "methods",
         "#[async_trait] pub trait AsyncA: B { type C; /// D\n async fn e_async(&self) { f_async().await } fn g(); }",
         "",
-        "#[async_trait] pub trait AsyncA: B { type C; #[cfg(a)] /// D\n fn e(&self) { f() } /// D\n async fn e_async(&self) { f_async().await } fn g(); }",
+        "#[async_trait] pub trait AsyncA: B { type C; /// D\n fn e(&self) { f() } /// D\n async fn e_async(&self) { f_async().await } fn g(); }",
     );
 }
 
 #[test]
 fn methods_of_one_world_are_not_paired() {
     both(
-        "methods, cfg(x)",
+        "methods, optional",
         "impl A { #[only(async)] fn b_async() {} fn b() {} fn c_async() {} }",
         "",
-        "impl A { fn b_async() {} fn b() {} #[cfg(x)] fn c() {} fn c_async() {} }",
+        r#"impl A { #[cfg(feature = "async")] fn b_async() {} fn b() {} fn c() {} #[cfg(feature = "async")] fn c_async() {} }"#,
     );
 }
 

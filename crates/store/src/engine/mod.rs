@@ -18,6 +18,7 @@ mod page_file;
 mod pages;
 mod ranges;
 pub(crate) mod rows;
+#[cfg(feature = "salvage")]
 pub(crate) mod scan;
 mod sorted;
 

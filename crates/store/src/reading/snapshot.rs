@@ -18,7 +18,7 @@ use crate::value::Value;
 #[derive(Clone)]
 pub struct Snapshot {
     published: Arc<Published>,
-    _store: Arc<Shared>,
+    _store: Arc<dyn Send + Sync>,
 }
 
 impl Snapshot {

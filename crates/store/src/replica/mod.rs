@@ -238,10 +238,12 @@ impl Replica {
             });
             pipeline.undo(self.group().committed(), &cause);
         }
-        let taken_in = self.inner.submit(Kind::Followed(entry.sequence()), |plan| {
-            plan.follow(entry)?;
-            own(plan, entry)
-        });
+        let taken_in = self
+            .inner
+            .submit(Kind::Followed(entry.sequence()), &mut |plan| {
+                plan.follow(entry)?;
+                own(plan, entry)
+            });
         // It is known to be committed, so there is nothing to wait for.
         let Pending {
             answer, awaited, ..

@@ -13,6 +13,7 @@ use crate::store::Store;
 use crate::sync::lock;
 use crate::transaction::writes::{Effect, Writes};
 
+#[cfg(feature = "replication")]
 impl Store {
     /// Has a group decide on all that is written to a database from here on. `founders` says who is in it, in the words of
     /// [`Members`](super::Content::Members), where the data of this node is what the group begins with; nodes that join it do not know yet.

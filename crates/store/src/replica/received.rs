@@ -153,6 +153,7 @@ impl std::fmt::Debug for ReceivedCopy {
     }
 }
 
+#[cfg(feature = "replication")]
 impl Store {
     /// Begins or resumes to receive a [copy](Replica::copy) from another node, beside a replicated database that is in use. The copy of a
     /// state without entries is empty, and needs no parts.

@@ -100,10 +100,10 @@ impl Inner {
     pub(crate) fn carry_out<T, E: From<Error>>(
         self: &Arc<Self>,
         kind: Kind,
-        mut plan: impl FnMut(&mut Plan<'_>) -> Result<T, E>,
+        plan: &mut dyn FnMut(&mut Plan<'_>) -> Result<T, E>,
     ) -> Result<(T, Option<LogIndex>), E> {
         loop {
-            match self.submit(kind, &mut plan)?.settle() {
+            match self.submit(kind, plan)?.settle() {
                 Err(Error::Displaced { .. }) => {}
                 settled => return settled?,
             }
@@ -114,7 +114,7 @@ impl Inner {
     pub(crate) fn submit<T, E: From<Error>>(
         self: &Arc<Self>,
         kind: Kind,
-        mut plan: impl FnMut(&mut Plan<'_>) -> Result<T, E>,
+        plan: &mut dyn FnMut(&mut Plan<'_>) -> Result<T, E>,
     ) -> Result<Pending<(T, Option<LogIndex>), E>, Error> {
         let mut last = None;
         let submitted = self.plan_until_admitted(kind, &mut |planned| {

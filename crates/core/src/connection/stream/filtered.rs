@@ -1,10 +1,12 @@
 //! Streams that leave out some of their items.
 
 use std::fmt::{self, Debug};
-use std::pin::Pin;
-use std::task::{Context, Poll};
+#[cfg(feature = "async")]
+use std::{pin::Pin, task::Context, task::Poll};
 
-use super::{AsyncStream, Stream};
+#[cfg(feature = "async")]
+use super::AsyncStream;
+use super::Stream;
 use crate::Error;
 
 /// A stream that leaves out items, from [`Stream::filter`] or [`AsyncStream::filter`].
@@ -41,6 +43,7 @@ impl<T, F: FnMut(&T) -> bool> Iterator for Filtered<Stream<T>, F> {
     }
 }
 
+#[cfg(feature = "async")]
 impl<T, F> Filtered<AsyncStream<T>, F> {
     /// Returns the text by which `after` goes on behind the last item that was looked at. See [`AsyncStream::token`].
     #[must_use]
@@ -49,6 +52,7 @@ impl<T, F> Filtered<AsyncStream<T>, F> {
     }
 }
 
+#[cfg(feature = "async")]
 impl<T, F: FnMut(&T) -> bool> Filtered<AsyncStream<T>, F> {
     /// Returns the next item that is not left out. Nothing is lost when the future is dropped.
     pub async fn next(&mut self) -> Option<Result<T, Error>> {
@@ -64,6 +68,7 @@ impl<T, F: FnMut(&T) -> bool> Filtered<AsyncStream<T>, F> {
 /// What `filter` holds is never pinned.
 impl<S, F> Unpin for Filtered<S, F> {}
 
+#[cfg(feature = "async")]
 impl<T, F: FnMut(&T) -> bool> futures_core::Stream for Filtered<AsyncStream<T>, F> {
     type Item = Result<T, Error>;
 

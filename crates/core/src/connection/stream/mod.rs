@@ -6,12 +6,11 @@
 mod filtered;
 mod items;
 mod pages;
+#[cfg(feature = "async")]
+mod polling;
 mod token;
 
 use std::fmt::{self, Debug};
-use std::future::poll_fn;
-use std::pin::Pin;
-use std::task::{Context, Poll, ready};
 
 use bonsaidb_macros::twin;
 
@@ -21,12 +20,18 @@ pub(crate) use self::items::{
     Take, collection_document, document, mapping, mapping_with_collection_document,
     mapping_with_document,
 };
-pub use self::pages::{AsyncPages, DamagedDocument, Page, Pages, Selection};
-pub(crate) use self::pages::{read_at_once, read_at_once_async};
+#[cfg(feature = "async")]
+pub use self::pages::AsyncPages;
+pub(crate) use self::pages::read_at_once;
+#[cfg(feature = "async")]
+pub(crate) use self::pages::read_at_once_async;
+pub use self::pages::{DamagedDocument, Page, Pages, Selection};
 pub use self::token::Position;
 pub(crate) use self::token::{Source, ids_after, position};
 use crate::Error;
-use crate::connection::{AsyncLowLevelConnection, LowLevelConnection};
+#[cfg(feature = "async")]
+use crate::connection::AsyncLowLevelConnection;
+use crate::connection::LowLevelConnection;
 
 /// The items of a list or a query, one after the other, from the state of the moment when it began.
 ///
@@ -104,29 +109,18 @@ use crate::connection::{AsyncLowLevelConnection, LowLevelConnection};
 /// @async }
 /// @async ```
 #[must_use]
-#[twin]
+#[twin(optional)]
 pub struct AsyncStream<T> {
     items: Items<T>,
     /// Nothing after the last page.
     #[only(async)]
-    reading: Option<Reading>,
+    reading: Option<polling::Reading>,
     /// Nothing after the last page.
     #[only(blocking)]
     pages: Option<Box<dyn Pages>>,
 }
 
-/// What reads the next page. It stays with the stream when a call of `next` is given up, so nothing is lost then.
-type Reading =
-    Pin<Box<dyn Future<Output = Result<Option<(Page, Box<dyn AsyncPages>)>, Error>> + Send>>;
-
-fn read(mut pages: Box<dyn AsyncPages>) -> Reading {
-    Box::pin(async move {
-        let page = pages.next_page().await?;
-        Ok(page.map(|page| (page, pages)))
-    })
-}
-
-#[twin]
+#[twin(optional)]
 impl<T> AsyncStream<T> {
     /// Begins, and waits for the first page. `token` is where the selection begins.
     pub(crate) async fn begin<C: AsyncLowLevelConnection>(
@@ -144,7 +138,7 @@ impl<T> AsyncStream<T> {
         Ok(Self {
             items,
             #[only(async)]
-            reading: has_more.then(|| read(pages)),
+            reading: has_more.then(|| polling::read(pages)),
             #[only(blocking)]
             pages: has_more.then_some(pages),
         })
@@ -164,42 +158,6 @@ impl<T> AsyncStream<T> {
     /// keys are the better way. Errors are not left out.
     pub const fn filter<F: FnMut(&T) -> bool>(self, filter: F) -> Filtered<Self, F> {
         Filtered::new(self, filter)
-    }
-}
-
-impl<T> AsyncStream<T> {
-    /// Returns the next item, or nothing after the last one. Nothing is lost when the future is dropped.
-    pub async fn next(&mut self) -> Option<Result<T, Error>> {
-        poll_fn(|context| self.poll_item(context)).await
-    }
-
-    fn poll_item(&mut self, context: &mut Context<'_>) -> Poll<Option<Result<T, Error>>> {
-        loop {
-            if let Some(item) = self.items.next() {
-                return Poll::Ready(Some(item));
-            }
-            let Some(reading) = &mut self.reading else {
-                return Poll::Ready(None);
-            };
-            let page = ready!(reading.as_mut().poll(context));
-            self.reading = None;
-            match page {
-                Ok(Some((page, pages))) => {
-                    self.items.fill(page);
-                    self.reading = Some(read(pages));
-                }
-                Ok(None) => return Poll::Ready(None),
-                Err(error) => return Poll::Ready(Some(Err(error))),
-            }
-        }
-    }
-}
-
-impl<T> futures_core::Stream for AsyncStream<T> {
-    type Item = Result<T, Error>;
-
-    fn poll_next(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
-        self.get_mut().poll_item(context)
     }
 }
 
@@ -224,7 +182,7 @@ impl<T> Iterator for Stream<T> {
     }
 }
 
-#[twin]
+#[twin(optional)]
 impl<T> Debug for AsyncStream<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("AsyncStream")

@@ -2,15 +2,16 @@
 
 use std::mem;
 
+#[cfg(feature = "async")]
 use async_trait::async_trait;
 use bonsaidb_macros::twin;
 use serde::{Deserialize, Serialize};
 
 use super::{Position, Source};
 use crate::Error;
-use crate::connection::{
-    AccessPolicy, AsyncLowLevelConnection, LowLevelConnection, Range, SerializedQueryKey, Sort,
-};
+#[cfg(feature = "async")]
+use crate::connection::AsyncLowLevelConnection;
+use crate::connection::{AccessPolicy, LowLevelConnection, Range, SerializedQueryKey, Sort};
 use crate::document::{DocumentId, OwnedDocument};
 use crate::schema::view::map::{MappedSerializedDocuments, Serialized};
 use crate::schema::{CollectionName, ViewName};
@@ -121,7 +122,7 @@ impl TryFrom<Page> for MappedSerializedDocuments {
 }
 
 /// What was selected, page by page, from the state of one moment. Dropping it ends the reading.
-#[twin]
+#[twin(optional)]
 #[async_trait]
 pub trait AsyncPages: Send {
     /// Returns the next page, or nothing after the last one. After an error there are no more.
@@ -135,7 +136,7 @@ pub trait AsyncPages: Send {
 /// One page with everything.
 struct AtOnce(Option<Page>);
 
-#[twin]
+#[twin(optional)]
 #[async_trait]
 impl AsyncPages for AtOnce {
     async fn next_page(&mut self) -> Result<Option<Page>, Error> {
@@ -144,7 +145,7 @@ impl AsyncPages for AtOnce {
 }
 
 /// Reads everything by the operations that every connection has.
-#[twin]
+#[twin(optional)]
 pub(crate) async fn read_at_once_async<C: AsyncLowLevelConnection + ?Sized>(
     connection: &C,
     selection: Selection,

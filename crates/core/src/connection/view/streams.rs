@@ -4,12 +4,14 @@ use std::borrow::Borrow;
 
 use bonsaidb_macros::twin;
 
-use super::{AsyncView, View};
+#[cfg(feature = "async")]
+use super::AsyncView;
+use super::View;
 use crate::Error;
 use crate::connection::stream::{self, Source, Take};
-use crate::connection::{
-    AsyncLowLevelConnection, AsyncStream, LowLevelConnection, QueryKey, Selection, Stream,
-};
+#[cfg(feature = "async")]
+use crate::connection::{AsyncLowLevelConnection, AsyncStream};
+use crate::connection::{LowLevelConnection, QueryKey, Selection, Stream};
 use crate::document::OwnedDocument;
 use crate::key::KeyEncoding;
 use crate::schema::view::map::{
@@ -19,7 +21,7 @@ use crate::schema::view::map::{
 use crate::schema::{SerializedCollection, SerializedView};
 
 /// Streams, and going on behind their last item.
-#[twin]
+#[twin(optional)]
 impl<Cn, V, Key> AsyncView<'_, Cn, V, Key>
 where
     V: SerializedView,

@@ -6,7 +6,9 @@ use transmog::{Format, OwnedDeserializer};
 use transmog_pot::Pot;
 
 use crate::Error;
-use crate::connection::{self, AsyncConnection, Connection};
+#[cfg(feature = "async")]
+use crate::connection::AsyncConnection;
+use crate::connection::{self, Connection};
 use crate::schema::view::View;
 use crate::serialization::POT;
 
@@ -53,6 +55,7 @@ pub trait SerializedView: View {
     }
 
     /// Returns the builder for queries, as [`AsyncConnection::view`] does.
+    #[cfg(feature = "async")]
     fn entries_async<Database: AsyncConnection>(
         database: &Database,
     ) -> connection::AsyncView<'_, Database, Self, Self::Key> {

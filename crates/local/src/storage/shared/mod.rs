@@ -16,6 +16,7 @@ use bonsaidb_core::schema::{Schema, SchemaName, Schematic};
 use bonsaidb_store::Store;
 
 use crate::Error;
+#[cfg(feature = "backup")]
 use crate::backup::Turns;
 use crate::config::{
     BackupProgress, CompactionProgress, Compression, IndexingProgress, KeyValuePersistence,
@@ -59,6 +60,7 @@ pub(super) struct Shared {
     pub verification: ProgressListener<VerificationProgress>,
     pub compaction: ProgressListener<CompactionProgress>,
     pub backups: ProgressListener<BackupProgress>,
+    #[cfg(feature = "backup")]
     pub backup_turns: Turns,
     key_writer: Arc<Jobs>,
     subscriber_bytes: usize,
@@ -141,6 +143,7 @@ impl Shared {
             verification: configuration.verification,
             compaction: configuration.compaction,
             backups: configuration.backups,
+            #[cfg(feature = "backup")]
             backup_turns: Turns::default(),
             key_writer: Arc::new(Jobs::new(1)),
             subscriber_bytes: configuration.subscriber_bytes,

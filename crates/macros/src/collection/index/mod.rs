@@ -317,11 +317,13 @@ impl<'a> Index<'a> {
                     #core::connection::Connection::view::<#view>(database)
                 }
 
-                #[doc = #query]
-                #vis fn #function_async<Database: #core::connection::AsyncConnection>(
-                    database: &Database,
-                ) -> #core::connection::AsyncView<'_, Database, #view, <#view as #core::schema::View>::Key> {
-                    #core::connection::AsyncConnection::view::<#view>(database)
+                #core::__if_async! {
+                    #[doc = #query]
+                    #vis fn #function_async<Database: #core::connection::AsyncConnection>(
+                        database: &Database,
+                    ) -> #core::connection::AsyncView<'_, Database, #view, <#view as #core::schema::View>::Key> {
+                        #core::connection::AsyncConnection::view::<#view>(database)
+                    }
                 }
             }
         }

@@ -1,0 +1,58 @@
+//! Polling of an [`AsyncStream`]: the one part of a stream that has no blocking twin.
+
+use std::future::poll_fn;
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
+
+use super::{AsyncPages, AsyncStream, Page};
+use crate::Error;
+
+/// What reads the next page. It stays with the stream when a call of `next` is given up, so nothing is lost then.
+pub(super) type Reading =
+    Pin<Box<dyn Future<Output = Result<Option<(Page, Box<dyn AsyncPages>)>, Error>> + Send>>;
+
+pub(super) fn read(mut pages: Box<dyn AsyncPages>) -> Reading {
+    Box::pin(async move {
+        let page = pages.next_page().await?;
+        Ok(page.map(|page| (page, pages)))
+    })
+}
+
+impl<T> AsyncStream<T> {
+    /// Returns the next item, or nothing after the last one. Nothing is lost when the future is dropped.
+    pub async fn next(&mut self) -> Option<Result<T, Error>> {
+        poll_fn(|context| self.poll_item(context)).await
+    }
+
+    pub(super) fn poll_item(
+        &mut self,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<Result<T, Error>>> {
+        loop {
+            if let Some(item) = self.items.next() {
+                return Poll::Ready(Some(item));
+            }
+            let Some(reading) = &mut self.reading else {
+                return Poll::Ready(None);
+            };
+            let page = ready!(reading.as_mut().poll(context));
+            self.reading = None;
+            match page {
+                Ok(Some((page, pages))) => {
+                    self.items.fill(page);
+                    self.reading = Some(read(pages));
+                }
+                Ok(None) => return Poll::Ready(None),
+                Err(error) => return Poll::Ready(Some(Err(error))),
+            }
+        }
+    }
+}
+
+impl<T> futures_core::Stream for AsyncStream<T> {
+    type Item = Result<T, Error>;
+
+    fn poll_next(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
+        self.get_mut().poll_item(context)
+    }
+}
