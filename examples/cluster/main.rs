@@ -1,25 +1,291 @@
-//! Three servers that take over from each other: the leader is killed, or stands still, every few seconds. What writes, reads
-//! and subscribes meanwhile is written as for one server, and goes on.
+//! Three servers that take over from each other: the leader is killed or paused every few seconds. The writer, the reader and the
+//! subscriber are written as for one server, and continue.
 //!
 //! ```text
-//! cargo run --example cluster [SECONDS]
+//! cargo run --features network --bin cluster [SECONDS]
 //! ```
+//!
+//! Each server is a process of its own: this program, with the commands that every program with a server has.
 
-#[cfg(feature = "network")]
-mod servers;
+use std::collections::BTreeSet;
+use std::net::TcpListener;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, Instant};
 
-#[cfg(feature = "network")]
-use servers::main;
+use bonsaidb::AnyServerConnection;
+use bonsaidb::cli::{CommandLine, NoSubcommand};
+use bonsaidb::client::AsyncClient;
+use bonsaidb::client::fabruic::Certificate;
+use bonsaidb::client::url::Url;
+use bonsaidb::core::async_trait::async_trait;
+use bonsaidb::core::connection::AsyncStorageConnection;
+use bonsaidb::core::permissions::Permissions;
+use bonsaidb::core::pubsub::{AsyncPubSub, AsyncSubscriber};
+use bonsaidb::core::schema::{Collection, SerializedCollection};
+use bonsaidb::local::config::Builder;
+use bonsaidb::server::{NoBackend, ServerConfiguration};
+use serde::{Deserialize, Serialize};
+use tokio::time::{sleep, timeout};
 
-/// Servers are behind a feature, so that the other examples build fast. Cargo does not turn one on for an example.
-#[cfg(not(feature = "network"))]
-fn main() -> std::io::Result<()> {
-    let status = std::process::Command::new(env!("CARGO"))
-        .current_dir(env!("CARGO_MANIFEST_DIR"))
-        .args(["run", "--features", "network", "--example", "cluster"])
-        .args((!cfg!(debug_assertions)).then_some("--release"))
-        .arg("--")
-        .args(std::env::args().skip(1))
-        .status()?;
-    std::process::exit(status.code().unwrap_or(1))
+#[derive(Debug, Serialize, Deserialize, Collection)]
+#[collection(name = "measurements")]
+struct Measurement {
+    number: u64,
+}
+
+/// One of the servers.
+struct Server {
+    folder: PathBuf,
+    port: u16,
+    process: Option<Child>,
+}
+
+/// How a server is opened in its own process.
+struct Opened(PathBuf);
+
+#[async_trait]
+impl CommandLine for Opened {
+    type Backend = NoBackend;
+    type Subcommand = NoSubcommand;
+
+    async fn configuration(&mut self) -> anyhow::Result<ServerConfiguration> {
+        Ok(ServerConfiguration::new(&self.0)
+            .with_schema::<Measurement>()?
+            .default_permissions(Permissions::allow_all()))
+    }
+
+    async fn execute(
+        &mut self,
+        command: NoSubcommand,
+        _: AnyServerConnection<NoBackend>,
+    ) -> anyhow::Result<()> {
+        match command {}
+    }
+}
+
+type Failure = Box<dyn std::error::Error + Send + Sync>;
+
+#[tokio::main]
+async fn main() -> Result<(), Failure> {
+    let mut arguments = std::env::args().collect::<Vec<_>>();
+    if arguments.get(1).is_some_and(|first| first == "--folder") {
+        let folder = arguments.drain(1..3).next_back();
+        let folder = folder.ok_or("the folder is missing")?;
+        return Ok(Opened(folder.into()).run_from(arguments).await?);
+    }
+    let seconds = arguments.get(1).map_or(Ok(20), |text| text.parse())?;
+    let folder = std::env::temp_dir().join(format!("bonsaidb-cluster-{}", std::process::id()));
+    let done = show(&folder, Duration::from_secs(seconds)).await;
+    std::fs::remove_dir_all(&folder)?;
+    done
+}
+
+impl Server {
+    fn new(folder: PathBuf) -> Result<Self, Failure> {
+        std::fs::create_dir_all(&folder)?;
+        let port = TcpListener::bind(("127.0.0.1", 0))?.local_addr()?.port();
+        Ok(Self {
+            folder,
+            port,
+            process: None,
+        })
+    }
+
+    fn command(&self, arguments: &[&str]) -> Result<Command, Failure> {
+        let mut command = Command::new(std::env::current_exe()?);
+        command.arg("--folder").arg(&self.folder).args(arguments);
+        Ok(command)
+    }
+
+    /// Runs a command, and returns what it prints. It fails when the command does.
+    fn run(&self, arguments: &[&str]) -> Result<String, Failure> {
+        let output = self.command(arguments)?.output()?;
+        if !output.status.success() {
+            return Err(String::from_utf8_lossy(&output.stderr).into_owned().into());
+        }
+        Ok(String::from_utf8(output.stdout)?)
+    }
+
+    fn start(&mut self) -> Result<(), Failure> {
+        let quic = format!("127.0.0.1:{}", self.port);
+        let mut command =
+            self.command(&["serve", "--listen-on", &quic, "--http", "127.0.0.1:0"])?;
+        let log = std::fs::File::create(self.folder.join("log"))?;
+        self.process = Some(command.stderr(log).stdout(Stdio::null()).spawn()?);
+        Ok(())
+    }
+
+    fn kill(&mut self) -> Result<(), Failure> {
+        if let Some(mut process) = self.process.take() {
+            process.kill()?; // without a word, as when the power fails
+            process.wait()?;
+        }
+        Ok(())
+    }
+
+    /// Sends the process a signal.
+    fn signal(&self, signal: &str) -> Result<(), Failure> {
+        let id = self
+            .process
+            .as_ref()
+            .map(|process| process.id().to_string());
+        let sent = Command::new("kill").arg(signal).args(id).status()?;
+        if sent.success() {
+            Ok(())
+        } else {
+            Err("`kill` has failed".into())
+        }
+    }
+
+    /// Whether it is the leader.
+    fn leads(&self) -> bool {
+        let status = self.run(&["cluster", "status"]);
+        // It fails when a server is missing, and says so beside the list.
+        let status = status.unwrap_or_default();
+        status.lines().any(|line| line.ends_with("leads, this one"))
+    }
+}
+
+impl Drop for Server {
+    fn drop(&mut self) {
+        let _ = self.kill(); // It may be gone.
+    }
+}
+
+/// Makes a cluster of three servers.
+async fn make_cluster(folder: &Path) -> Result<Vec<Server>, Failure> {
+    let mut servers = Vec::new();
+    for name in ["one", "two", "three"] {
+        servers.push(Server::new(folder.join(name))?);
+    }
+    servers[0].start()?;
+    while servers[0].run(&["cluster", "init", "127.0.0.1"]).is_err() {
+        sleep(Duration::from_millis(50)).await;
+    }
+    for number in 1..servers.len() {
+        let invitation = servers[0].run(&["cluster", "add"])?;
+        let join = invitation.lines().find(|line| line.contains("join"));
+        let join = join.ok_or("no invitation")?.split_whitespace();
+        servers[number].run(&join.collect::<Vec<_>>())?;
+        servers[number].start()?;
+        println!("server {} has joined", number + 1);
+    }
+    while servers[0].run(&["cluster", "status"]).is_err() {
+        sleep(Duration::from_millis(50)).await;
+    }
+    println!("three servers vote");
+    Ok(servers)
+}
+
+/// Has the leader fail, again and again: it is killed, or stands still and does not know that others take over.
+async fn disturb(
+    servers: &mut [Server],
+    begin: Instant,
+    time: Duration,
+    [read, heard]: [&AtomicU64; 2],
+) -> Result<(), Failure> {
+    let say = |server: usize, event: &str| {
+        let [read, heard] = [read, heard].map(|count| count.load(Ordering::Relaxed));
+        let seconds = begin.elapsed().as_secs_f32();
+        println!(
+            "[{seconds:>4.1} s] server {} {event:<13} {read:>6} read, {heard:>6} heard",
+            server + 1
+        );
+    };
+    let mut is_killed = true;
+    while begin.elapsed() + Duration::from_secs(6) < time {
+        sleep(Duration::from_secs(2)).await;
+        let Some(leader) = servers.iter().position(Server::leads) else {
+            continue;
+        };
+        say(leader, "leads");
+        if is_killed {
+            servers[leader].kill()?;
+            say(leader, "was killed");
+            sleep(Duration::from_secs(3)).await;
+            servers[leader].start()?;
+        } else {
+            servers[leader].signal("-STOP")?;
+            say(leader, "stands still");
+            sleep(Duration::from_secs(3)).await;
+            servers[leader].signal("-CONT")?;
+        }
+        say(leader, "is back");
+        is_killed = !is_killed;
+    }
+    Ok(())
+}
+
+async fn show(folder: &Path, time: Duration) -> Result<(), Failure> {
+    let mut servers = make_cluster(folder).await?;
+    // All have the same certificate, which clients have to know since no authority vouches for it.
+    let certificate = std::fs::read(servers[0].folder.join("pinned-certificate.der"))?;
+    let url = |server: &Server| Url::parse(&format!("bonsaidb://localhost:{}", server.port));
+    let mut client =
+        AsyncClient::build(url(&servers[0])?).with_certificate(Certificate::from_der(certificate)?);
+    for server in &servers[1..] {
+        client = client.with_url(url(server)?);
+    }
+    let client = client.build()?;
+    let database = client
+        .create_database::<Measurement>("measurements", true)
+        .await?;
+
+    let subscriber = database.create_subscriber().await?;
+    subscriber.subscribe_to(&"written").await?;
+
+    let mut acknowledged = BTreeSet::new();
+    let (longest, read, heard) = (AtomicU64::new(0), AtomicU64::new(0), AtomicU64::new(0));
+    let begin = Instant::now();
+    let write = async {
+        let mut number = 0;
+        while begin.elapsed() < time {
+            let asked = Instant::now();
+            Measurement { number }.push_into_async(&database).await?;
+            acknowledged.insert(number);
+            database.publish(&"written", &number).await?;
+            let took = u64::try_from(asked.elapsed().as_millis())?;
+            longest.fetch_max(took, Ordering::Relaxed);
+            number += 1;
+        }
+        Ok::<_, Failure>(())
+    };
+    let count = async {
+        while begin.elapsed() < time {
+            let count = Measurement::all_async(&database).count().await?;
+            read.store(count, Ordering::Relaxed);
+            sleep(Duration::from_millis(100)).await;
+        }
+        Ok::<_, Failure>(())
+    };
+    let listen = async {
+        let left = || time.saturating_sub(begin.elapsed());
+        while let Ok(message) = timeout(left(), subscriber.receiver().receive_async()).await {
+            message?;
+            heard.fetch_add(1, Ordering::Relaxed);
+        }
+        Ok::<_, Failure>(())
+    };
+    tokio::try_join!(
+        write,
+        count,
+        listen,
+        disturb(&mut servers, begin, time, [&read, &heard])
+    )?;
+
+    let there = Measurement::all_async(&database).await?;
+    let there = there.iter().map(|one| one.contents.number);
+    let there_count = there.len();
+    let there = there.collect::<BTreeSet<_>>();
+    let lost = acknowledged.difference(&there).count();
+    println!(
+        "{} acknowledged, {lost} lost, {} twice; {} messages; the longest write took {} ms",
+        acknowledged.len(),
+        there_count - there.len(),
+        heard.load(Ordering::Relaxed),
+        longest.load(Ordering::Relaxed)
+    );
+    Ok(())
 }

@@ -1,6 +1,6 @@
 //! The console of the program `notes`, as people use it: from the link that the server prints to two tabs that change one document.
 //!
-//! It needs `chromium`. Where `BONSAIDB_AXE` names the file of axe-core, that looks for what keeps people from using a page.
+//! It needs `chromium`. `BONSAIDB_AXE` names the file of axe-core, which checks the accessibility of each page.
 
 use std::io::{BufRead, BufReader};
 use std::net::TcpListener;
@@ -96,11 +96,8 @@ const GROUPS: &str =
     "[...document.querySelectorAll('main tbody tr')].map(row => row.textContent).join(', ')";
 
 #[tokio::test]
+#[ignore = "needs Chromium and axe-core, which `.ci/browser` installs"]
 async fn people_use_the_console() -> anyhow::Result<()> {
-    if !Chromium::is_installed() {
-        println!("skipped: there is no `chromium`");
-        return Ok(());
-    }
     let folder = tempfile::tempdir()?;
     let (_server, link) = Server::start(folder.path())?;
     let mut browser = Browser(Chromium::start().await?);
@@ -222,10 +219,7 @@ async fn name_a_key(browser: &mut Browser, one: &Tab, two: &Tab) -> anyhow::Resu
 
 /// Has axe-core look at every page.
 async fn check_accessibility(browser: &mut Browser, tab: &Tab) -> anyhow::Result<()> {
-    let Some(axe) = std::env::var_os("BONSAIDB_AXE") else {
-        println!("skipped: accessibility, for which `.ci/browser` fetches axe-core");
-        return Ok(());
-    };
+    let axe = std::env::var_os("BONSAIDB_AXE").context("BONSAIDB_AXE is not set")?;
     let axe = std::fs::read_to_string(axe)?;
     browser.0.evaluate(tab, &format!("{axe}; 0")).await?;
     let mut found = Vec::new();

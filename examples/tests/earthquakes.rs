@@ -61,20 +61,12 @@ impl Folder {
 }
 
 fn run(data: &Path, file: Option<&Path>) -> Output {
-    let this = std::env::current_exe().expect("the path of the test");
-    let target = this.ancestors().nth(2).expect("<target>/deps/<test>");
-    let program = target.join("examples").join("earthquakes");
-    Command::new(&program)
+    Command::new(env!("CARGO_BIN_EXE_earthquakes"))
         .args(file)
         .arg("--data")
         .arg(data)
         .output()
-        .unwrap_or_else(|error| {
-            panic!(
-                "{}: {error}; examples are built by `cargo test --workspace`",
-                program.display()
-            )
-        })
+        .expect("the program starts")
 }
 
 fn report(id: &str, magnitude: f64) -> Value {

@@ -124,13 +124,8 @@ fn notes(folder: &Path, arguments: &[&str]) -> Command {
 }
 
 #[test]
+#[ignore = "needs curl and bash"]
 fn examples_answer_what_the_page_says() {
-    for program in ["bash", "curl"] {
-        if Command::new(program).arg("--version").output().is_err() {
-            println!("skipped: {program} is missing");
-            return;
-        }
-    }
     let folder = tempfile::tempdir().unwrap();
     let server = Server::start(folder.path());
     let examples = examples();

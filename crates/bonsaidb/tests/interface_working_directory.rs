@@ -1,4 +1,4 @@
-//! Storages in the working directory. It belongs to the whole process, so this is one test alone.
+//! Storages in the working directory. It belongs to the whole process, so this test has its own.
 
 use bonsaidb::core::connection::StorageConnection;
 use bonsaidb::local::config::{Builder, StorageConfiguration};
@@ -6,6 +6,10 @@ use bonsaidb::local::{Storage, StorageNonBlocking};
 
 #[test]
 fn no_path_and_an_empty_path_are_in_the_working_directory() {
+    bonsaidb_testkit::process::isolated(open_in_the_working_directory);
+}
+
+fn open_in_the_working_directory() {
     let folder = tempfile::tempdir().unwrap();
     std::env::set_current_dir(folder.path()).unwrap();
     let named = Storage::open(StorageConfiguration::default()).unwrap();

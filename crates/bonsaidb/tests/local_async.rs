@@ -62,7 +62,7 @@ impl Registry for Configuration {
 }
 
 mod memory {
-    bonsaidb_testkit::conformance!(asynchronous, crate::local_async::Local::in_memory());
+    bonsaidb_testkit::sample!(asynchronous, crate::local_async::Local::in_memory());
 }
 
 mod disk {

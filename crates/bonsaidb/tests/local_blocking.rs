@@ -1,4 +1,4 @@
-//! Blocking connections to a storage on this machine, in memory, on disk, and as a replica in a cluster.
+//! Blocking connections to a storage on this machine, in memory, on disk, and as a node of a cluster.
 
 use bonsaidb::core::permissions::Permissions;
 use bonsaidb::core::schema::Schema;
@@ -8,9 +8,12 @@ use bonsaidb::local::{Database, Storage};
 use bonsaidb_testkit::suite::{Registry, Schemas, World};
 use tempfile::TempDir;
 
+use self::cluster::{Cluster, Role};
+
+mod cluster;
+
 struct Local {
-    #[cfg(feature = "cluster")]
-    cluster: Option<replica::Cluster>,
+    cluster: Option<Cluster>,
     folder: TempDir,
     is_in_memory: bool,
 }
@@ -18,7 +21,6 @@ struct Local {
 impl Local {
     fn in_memory() -> Self {
         Self {
-            #[cfg(feature = "cluster")]
             cluster: None,
             folder: tempfile::tempdir().unwrap(),
             is_in_memory: true,
@@ -44,6 +46,13 @@ impl Local {
             ..Self::in_memory()
         }
     }
+
+    fn in_cluster(role: Role) -> Self {
+        Self {
+            cluster: Some(Cluster::new(role)),
+            ..Self::on_disk()
+        }
+    }
 }
 
 impl World for Local {
@@ -52,9 +61,8 @@ impl World for Local {
 
     fn open(&self, schemas: Schemas) -> Storage {
         let storage = self.open_in("storage", schemas);
-        #[cfg(feature = "cluster")]
         if let Some(cluster) = &self.cluster {
-            cluster.start(&self.open_in("leader", schemas), &storage);
+            cluster.start(&storage, |name| self.open_in(name, schemas));
         }
         storage
     }
@@ -73,7 +81,7 @@ impl Registry for Configuration {
 }
 
 mod memory {
-    bonsaidb_testkit::conformance!(blocking, crate::local_blocking::Local::in_memory());
+    bonsaidb_testkit::sample!(blocking, crate::local_blocking::Local::in_memory());
 }
 
 mod disk {
@@ -81,75 +89,30 @@ mod disk {
     bonsaidb_testkit::durability!(blocking, crate::local_blocking::Local::on_disk());
 }
 
-/// Every write is forwarded, and every read is answered from what was replicated.
-#[cfg(feature = "cluster")]
-mod replica {
-    use std::collections::BTreeMap;
-    use std::net::UdpSocket;
-    use std::sync::{Arc, OnceLock};
-
-    use bonsaidb::local::Storage;
-    use bonsaidb::server::cluster::{Labels, Node, NodeId, SelectNodes, Wish};
-
-    #[derive(Default)]
-    pub struct Cluster {
-        nodes: OnceLock<[Node; 2]>,
-        is_elsewhere: bool,
-    }
-
-    struct Only(NodeId);
-
-    impl SelectNodes for Only {
-        fn select_nodes(&self, _: &str, _: &BTreeMap<NodeId, Labels>) -> Wish {
-            Wish::default().with_nodes([self.0])
-        }
-    }
-
-    /// The node has no database but `_admin`, so reads are forwarded as well.
-    mod elsewhere {
-        bonsaidb_testkit::conformance!(
-            blocking,
-            crate::local_blocking::Local {
-                cluster: Some(crate::local_blocking::replica::Cluster {
-                    is_elsewhere: true,
-                    ..Default::default()
-                }),
-                ..crate::local_blocking::Local::on_disk()
-            }
-        );
-    }
-
-    impl Cluster {
-        #[tokio::main(flavor = "current_thread")]
-        pub async fn start(&self, leader: &Storage, replica: &Storage) {
-            let free = || {
-                UdpSocket::bind("127.0.0.1:0")
-                    .unwrap()
-                    .local_addr()
-                    .unwrap()
-                    .to_string()
-            };
-            let leader = Node::found(leader, &free()).await.unwrap();
-            let replica = Node::join(
-                replica,
-                &free(),
-                &leader.address(),
-                &leader.invite().unwrap(),
-            )
-            .await
-            .unwrap();
-            if self.is_elsewhere {
-                replica.set_selector(Arc::new(Only(leader.id())));
-            }
-            self.nodes.set([leader, replica]).unwrap();
-        }
-    }
-
+mod leader {
     bonsaidb_testkit::conformance!(
         blocking,
-        crate::local_blocking::Local {
-            cluster: Some(crate::local_blocking::replica::Cluster::default()),
-            ..crate::local_blocking::Local::on_disk()
-        }
+        crate::local_blocking::Local::in_cluster(crate::local_blocking::Role::Leader)
+    );
+}
+
+mod follower {
+    bonsaidb_testkit::conformance!(
+        blocking,
+        crate::local_blocking::Local::in_cluster(crate::local_blocking::Role::Follower)
+    );
+}
+
+mod elsewhere {
+    bonsaidb_testkit::conformance!(
+        blocking,
+        crate::local_blocking::Local::in_cluster(crate::local_blocking::Role::Elsewhere)
+    );
+}
+
+mod learner {
+    bonsaidb_testkit::sample!(
+        blocking,
+        crate::local_blocking::Local::in_cluster(crate::local_blocking::Role::Learner)
     );
 }

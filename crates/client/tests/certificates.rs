@@ -1,7 +1,6 @@
 //! Whom clients believe that it is the server.
 
 use std::net::Ipv4Addr;
-use std::process::Command;
 
 use crate::remote::{Way, open_to_all, reach};
 use bonsaidb_client::fabruic::KeyPair;
@@ -10,6 +9,7 @@ use bonsaidb_client::{AsyncClient, Error};
 use bonsaidb_core as core;
 use bonsaidb_core::connection::AsyncStorageConnection;
 use bonsaidb_server::Server;
+use bonsaidb_testkit::process;
 use data_encoding::BASE64;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -172,7 +172,6 @@ async fn without_a_pinned_certificate_the_authorities_of_the_system_count() {
     while TcpStream::connect(address).await.is_err() {
         tokio::task::yield_now().await;
     }
-    let this = "certificates::without_a_pinned_certificate_the_authorities_of_the_system_count";
     for scheme in ["bonsaidb", "wss"] {
         for (trusted, name) in [
             (true, "localhost"),
@@ -180,17 +179,15 @@ async fn without_a_pinned_certificate_the_authorities_of_the_system_count() {
             (true, "127.0.0.1"),
         ] {
             let url = format!("{scheme}://{name}:{}", address.port());
-            let mut client = Command::new(std::env::current_exe().unwrap());
-            client.args(["--exact", this]).env(CLIENT_OF, &url);
+            let mut client = process::this_test();
+            client.env(CLIENT_OF, &url);
             if trusted {
                 client.env("SSL_CERT_FILE", &authorities);
             }
-            let output = tokio::task::spawn_blocking(move || client.output().unwrap());
-            let output = output.await.unwrap();
-            let text = String::from_utf8_lossy(&output.stdout).into_owned();
-            assert!(text.contains("running 1 test"), "{text}");
+            let result = tokio::task::spawn_blocking(move || process::run(&mut client));
+            let result = result.await.unwrap();
             let is_right = trusted && name == "localhost";
-            assert_eq!(output.status.success(), is_right, "{url} {trusted} {text}");
+            assert_eq!(result.is_ok(), is_right, "{url} {trusted} {result:?}");
         }
     }
 }

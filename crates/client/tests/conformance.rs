@@ -9,7 +9,7 @@ use bonsaidb_testkit::suite::{AsyncWorld, Schemas, World};
 use tokio::runtime::Runtime;
 
 mod pipe {
-    bonsaidb_testkit::conformance!(
+    bonsaidb_testkit::sample!(
         asynchronous,
         crate::conformance::Remote::by(crate::conformance::Way::Pipe)
     );
@@ -23,7 +23,7 @@ mod quic {
 }
 
 mod websocket {
-    bonsaidb_testkit::conformance!(
+    bonsaidb_testkit::sample!(
         asynchronous,
         crate::conformance::Remote::by(crate::conformance::Way::WebSocket)
     );
@@ -53,7 +53,7 @@ impl World for Blocking {
 }
 
 mod blocking {
-    bonsaidb_testkit::conformance!(
+    bonsaidb_testkit::sample!(
         blocking,
         crate::conformance::Blocking(crate::conformance::Remote::by(
             crate::conformance::Way::Socket

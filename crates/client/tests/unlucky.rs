@@ -1,7 +1,5 @@
 //! Strangers at the ports of a server, and clients in trouble: those that mean well are served.
 
-mod remote;
-
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::time::Duration;
 
@@ -12,10 +10,11 @@ use bonsaidb_core::connection::AsyncStorageConnection;
 use bonsaidb_local::argon2::ParamsBuilder;
 use bonsaidb_local::config::ArgonParams;
 use bonsaidb_server::Server;
-use remote::{Way, open_to_all, reach};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpStream, UdpSocket};
 use tokio::time::timeout;
+
+use crate::remote::{Way, open_to_all, reach};
 
 fn free_port() -> SocketAddr {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
@@ -81,30 +80,34 @@ fn open_files() -> usize {
     std::fs::read_dir("/proc/self/fd").map_or(0, Iterator::count)
 }
 
-#[tokio::test]
-async fn strangers_that_say_nothing_do_not_keep_others_out() {
-    let folder = tempfile::tempdir().unwrap();
-    let server = Server::open(open_to_all(&folder)).await.unwrap();
-    let [plain, ..] = everywhere(&server).await;
-    let url = Url::parse(&format!("ws://{plain}")).unwrap();
-    let before = open_files();
-    let mut silent = Vec::new();
-    for _ in 0..3_000 {
-        // Where a process may not have as many files, fewer do.
-        match timeout(Duration::from_secs(10), TcpStream::connect(plain)).await {
-            Ok(Ok(stream)) => silent.push(stream),
-            _ => break,
+#[test]
+fn strangers_that_say_nothing_do_not_keep_others_out() {
+    #[tokio::main(flavor = "current_thread")]
+    async fn test() {
+        let folder = tempfile::tempdir().unwrap();
+        let server = Server::open(open_to_all(&folder)).await.unwrap();
+        let [plain, ..] = everywhere(&server).await;
+        let url = Url::parse(&format!("ws://{plain}")).unwrap();
+        let before = open_files();
+        let mut silent = Vec::new();
+        for _ in 0..3_000 {
+            // Where a process may not have as many files, fewer do.
+            match timeout(Duration::from_secs(10), TcpStream::connect(plain)).await {
+                Ok(Ok(stream)) => silent.push(stream),
+                _ => break,
+            }
         }
+        silent.truncate(silent.len() - 100);
+        let client = AsyncClient::new(url).unwrap();
+        client.list_databases().await.unwrap();
+        let of_server = open_files() - before.min(open_files());
+        assert!(
+            of_server < silent.len() + 1_200,
+            "{of_server} with {}",
+            silent.len()
+        );
     }
-    silent.truncate(silent.len() - 100);
-    let client = AsyncClient::new(url).unwrap();
-    client.list_databases().await.unwrap();
-    let of_server = open_files() - before.min(open_files());
-    assert!(
-        of_server < silent.len() + 1_200,
-        "{of_server} with {}",
-        silent.len()
-    );
+    bonsaidb_testkit::process::isolated(test);
 }
 
 #[tokio::test]

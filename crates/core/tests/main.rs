@@ -1,5 +1,6 @@
 //! The tests of this crate from outside, a module for each behaviour. They are one program, because that compiles much faster.
 
+mod derives;
 mod key_composite;
 mod key_derive;
 mod key_descriptions;

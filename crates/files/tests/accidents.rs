@@ -2,13 +2,14 @@
 
 use std::io::{BufRead, BufReader, Write};
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use bonsaidb_core::connection::{Connection, Range, Sort};
 use bonsaidb_core::transaction::{Operation, Transaction};
 use bonsaidb_files::{BonsaiFiles, FileConfig, FilesSchema, Truncate};
 use bonsaidb_local::Database;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
+use bonsaidb_testkit::process::{is_child, this_test};
 
 const FOLDER: &str = "BONSAIDB_KILLED_APPENDER_FOLDER";
 const LINES_AT_ONCE: usize = 1_000;
@@ -56,12 +57,9 @@ fn a_missing_block_is_an_error_and_the_file_can_be_deleted() {
     assert!(blocks(&db).is_empty());
 }
 
-/// Not a test of its own: the process that is killed.
-#[test]
+/// The process that is killed.
 fn appender() {
-    let Ok(folder) = std::env::var(FOLDER) else {
-        return;
-    };
+    let folder = std::env::var(FOLDER).unwrap();
     let db = open(Path::new(&folder));
     let mut file = BonsaiFiles::load_or_create("log", false, &db).unwrap();
     let mut writer = file.append_buffered();
@@ -77,9 +75,11 @@ fn appender() {
 
 #[test]
 fn a_killed_program_leaves_what_it_had_appended() {
+    if is_child() {
+        return appender();
+    }
     let folder = tempfile::tempdir().unwrap();
-    let mut process = Command::new(std::env::current_exe().unwrap())
-        .args(["--exact", "appender", "--nocapture"])
+    let mut process = this_test()
         .env(FOLDER, folder.path())
         .stdout(Stdio::piped())
         .spawn()

@@ -1,11 +1,11 @@
 //! Storages written by builds before this one open, hold what they held, and can be written.
 //!
 //! Each file in `tests/golden` is the folder of a storage as one version of the format left it: once
-//! closed, once not, with records in the log that no database's own file has. `write_fixtures` makes
+//! closed, once not, with records in the log that no database's own file has. This command makes
 //! those of this build, named for the version in `BONSAIDB_GOLDEN`:
 //!
 //! ```sh
-//! BONSAIDB_GOLDEN=vN cargo test -p bonsaidb-local golden::write_fixtures
+//! BONSAIDB_GOLDEN=vN cargo test -p bonsaidb-local golden::what_this_build_writes
 //! ```
 //!
 //! A fixture is never changed or removed. The file is a list of files: the length of the name, 2
@@ -416,20 +416,11 @@ fn what_this_build_writes_is_what_is_expected() {
         });
         assert_eq!(logged.count() > 0, name == "crashed");
         check_and_use(copy.path(), VERSIONS.len());
-    });
-}
-
-/// Not a test of its own: writes fixtures when it is told a version.
-#[test]
-fn write_fixtures() {
-    let Ok(version) = std::env::var("BONSAIDB_GOLDEN") else {
-        return;
-    };
-    make(|name, folder| {
-        let path = golden(&format!("{version}-{name}"));
-        assert!(!path.exists(), "a fixture is never changed");
-        fs::create_dir_all(path.parent().unwrap()).unwrap();
-        fs::write(path, pack(folder)).unwrap();
+        if let Ok(version) = std::env::var("BONSAIDB_GOLDEN") {
+            let path = golden(&format!("{version}-{name}"));
+            assert!(!path.exists(), "a fixture is never changed");
+            fs::write(path, packed).unwrap();
+        }
     });
 }
 

@@ -8,7 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{BufRead, BufReader, Write};
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::thread;
 
 use bonsaidb_core::connection::Connection;
@@ -20,6 +20,7 @@ use bonsaidb_core::schema::{
 use bonsaidb_core::transaction::{OperationResult, Transaction};
 use bonsaidb_local::Database;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
+use bonsaidb_testkit::process;
 use serde::{Deserialize, Serialize};
 
 const FOLDER: &str = "BONSAIDB_KILLED_WRITER_FOLDER";
@@ -83,12 +84,9 @@ fn open(folder: &Path, is_small: bool) -> Database {
     Database::open::<Entry>(configuration).unwrap()
 }
 
-/// Not a test of its own: the process that is killed.
-#[test]
+/// The process that is killed.
 fn writer() {
-    let Ok(folder) = std::env::var(FOLDER) else {
-        return;
-    };
+    let folder = std::env::var(FOLDER).unwrap();
     let db = open(Path::new(&folder), std::env::var(SMALL).is_ok());
     let begin = db.last_transaction_id().unwrap().unwrap_or(0);
     thread::scope(|scope| {
@@ -124,13 +122,15 @@ fn writer() {
 
 #[test]
 fn what_a_killed_process_acknowledged_is_there() {
+    if process::is_child() {
+        return writer();
+    }
     let folder = tempfile::tempdir().unwrap();
     let mut acknowledged = BTreeMap::new();
     let rounds = std::env::var("KILL_ROUNDS").map_or(ROUNDS, |rounds| rounds.parse().unwrap());
     for round in 0..rounds {
         let is_small = round % 2 == 1;
-        let mut child = Command::new(std::env::current_exe().unwrap())
-            .args(["--exact", "kill::writer", "--nocapture", "--test-threads=1"])
+        let mut child = process::this_test()
             .env(FOLDER, folder.path())
             .envs(is_small.then_some((SMALL, "1")))
             .stdout(Stdio::piped())

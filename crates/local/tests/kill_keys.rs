@@ -6,7 +6,7 @@
 
 use std::io::{BufRead, BufReader, Write};
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::thread;
 use std::time::Duration;
 
@@ -18,6 +18,7 @@ use bonsaidb_local::Database;
 use bonsaidb_local::config::{
     Builder, KeyValuePersistence, PersistenceThreshold, StorageConfiguration,
 };
+use bonsaidb_testkit::process;
 use serde::{Deserialize, Serialize};
 
 const FOLDER: &str = "BONSAIDB_KILLED_KEYS_FOLDER";
@@ -47,12 +48,9 @@ fn open(folder: &Path, way: u64) -> Database {
     Database::open::<Entry>(configuration).unwrap()
 }
 
-/// Not a test of its own: the process that is killed.
-#[test]
+/// The process that is killed.
 fn writer() {
-    let Ok(folder) = std::env::var(FOLDER) else {
-        return;
-    };
+    let folder = std::env::var(FOLDER).unwrap();
     let way = std::env::var(WAY).unwrap().parse().unwrap();
     let db = &open(Path::new(&folder), way);
     let begin = db.get_key("last").into_u64().unwrap().unwrap_or(0);
@@ -84,17 +82,14 @@ fn writer() {
 
 #[test]
 fn keys_of_a_killed_process_are_as_they_were_at_one_moment() {
+    if process::is_child() {
+        return writer();
+    }
     let rounds = std::env::var("KILL_ROUNDS").map_or(ROUNDS, |rounds| rounds.parse().unwrap());
     for way in 0..WAYS {
         let folder = tempfile::tempdir().unwrap();
         for round in 0..rounds {
-            let mut child = Command::new(std::env::current_exe().unwrap())
-                .args([
-                    "--exact",
-                    "kill_keys::writer",
-                    "--nocapture",
-                    "--test-threads=1",
-                ])
+            let mut child = process::this_test()
                 .env(FOLDER, folder.path())
                 .env(WAY, way.to_string())
                 .stdout(Stdio::piped())

@@ -1,48 +1,103 @@
 //! The tests of this crate from outside, a module for each behaviour. They are one program, because that compiles much faster.
 
+// These run in a build without features as well.
+mod model;
+#[cfg(feature = "recovery")]
+mod recovery;
+#[cfg(not(feature = "shards"))]
+mod without_shards;
+
+#[cfg(feature = "full")]
 mod accounts;
+#[cfg(feature = "full")]
 mod async_closing;
+#[cfg(feature = "full")]
 mod backup;
+#[cfg(feature = "full")]
 mod backups;
+#[cfg(feature = "full")]
 mod belonging;
+#[cfg(feature = "full")]
 mod building_views;
+#[cfg(feature = "full")]
 mod compression;
+#[cfg(feature = "full")]
 mod damage;
+#[cfg(feature = "full")]
 mod damaged_documents;
+#[cfg(feature = "full")]
 mod damaged_pages;
+#[cfg(feature = "full")]
 mod damaged_series;
+#[cfg(feature = "full")]
 mod describing;
+#[cfg(feature = "full")]
 mod duplicates;
+#[cfg(feature = "full")]
 mod encryption;
+#[cfg(feature = "full")]
 mod executed_transactions;
+#[cfg(feature = "full")]
 mod foreign_folders;
+#[cfg(feature = "full")]
 mod foreign_ids;
+#[cfg(feature = "full")]
 mod full_disk;
+#[cfg(feature = "full")]
 mod golden;
+#[cfg(feature = "full")]
 mod keys;
+#[cfg(feature = "full")]
 mod kill;
+#[cfg(feature = "full")]
 mod kill_keys;
+#[cfg(feature = "full")]
 mod large_views;
+#[cfg(feature = "full")]
 mod last_id;
+#[cfg(feature = "full")]
 mod long_documents;
+#[cfg(feature = "full")]
 mod lost_files;
+#[cfg(feature = "full")]
 mod many_databases;
+#[cfg(feature = "full")]
 mod many_records;
+#[cfg(feature = "full")]
 mod messages;
+#[cfg(feature = "full")]
 mod pages;
+#[cfg(feature = "full")]
 mod power_loss;
+#[cfg(feature = "full")]
 mod published_backup;
+#[cfg(feature = "full")]
 mod read_only;
+#[cfg(feature = "full")]
 mod reduce;
+#[cfg(feature = "full")]
 mod reduce_law;
+#[cfg(feature = "full")]
 mod repeated_writes;
+#[cfg(feature = "full")]
 mod series;
+#[cfg(feature = "full")]
 mod shards;
+#[cfg(feature = "full")]
+mod spans;
+#[cfg(feature = "full")]
 mod statistics;
+#[cfg(feature = "full")]
 mod streams;
+#[cfg(feature = "full")]
 mod syncs;
+#[cfg(feature = "full")]
 mod tampering;
+#[cfg(feature = "full")]
 mod unreadable;
+#[cfg(feature = "full")]
 mod verifying;
+#[cfg(feature = "full")]
 mod versions;
+#[cfg(feature = "full")]
 mod view_errors;

@@ -1,11 +1,10 @@
 //! Certificates by ACME, from `pebble`, the authority for tests that belongs to Let's Encrypt. It asks for real: it connects to
-//! the server by TLS. Where it is not installed, these tests say that they are skipped.
+//! the server by TLS. `.ci/run` installs it.
 
 #![cfg(feature = "acme")]
 
 use std::fmt::{Debug, Write as _};
 use std::future::Future;
-use std::io::Write as _;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -19,6 +18,7 @@ use bonsaidb_core::permissions::Permissions;
 use bonsaidb_local::config::Builder;
 use bonsaidb_server::fabruic::CertificateChain;
 use bonsaidb_server::{Server, ServerConfiguration};
+use bonsaidb_testkit::process;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -29,9 +29,9 @@ use tracing::span::{Attributes, Id, Record};
 use tracing::{Event, Metadata, Subscriber};
 
 #[test]
+#[ignore = "needs the program `pebble`"]
 fn an_order_that_fails_is_repeated_and_a_restart_orders_nothing() {
-    let this = "an_order_that_fails_is_repeated_and_a_restart_orders_nothing";
-    with_pebble(this, 90 * 24 * 3600, async |mut pebble, log| {
+    with_pebble(90 * 24 * 3600, async |mut pebble, log| {
         let server = pebble.server().await;
         // The authority connects to another port than this one.
         listen(&server, free_port()).await;
@@ -65,9 +65,9 @@ fn an_order_that_fails_is_repeated_and_a_restart_orders_nothing() {
 }
 
 #[test]
+#[ignore = "needs the program `pebble`"]
 fn a_certificate_is_renewed_and_used_by_listeners_that_run_already() {
-    let this = "a_certificate_is_renewed_and_used_by_listeners_that_run_already";
-    with_pebble(this, 6, async |pebble, log| {
+    with_pebble(6, async |pebble, log| {
         let server = pebble.server().await;
         listen(&server, pebble.asks_on).await;
         let first = certificate(&server).await;
@@ -92,12 +92,12 @@ fn a_certificate_is_renewed_and_used_by_listeners_that_run_already() {
 /// There is a certificate of an earlier server that had no domain.
 #[cfg(all(feature = "cli", feature = "websockets"))]
 #[test]
+#[ignore = "needs the program `pebble`"]
 fn a_domain_is_all_that_serving_takes() {
     use bonsaidb_server::{NoBackend, cli};
     use clap::Parser;
 
-    let this = "a_domain_is_all_that_serving_takes";
-    with_pebble(this, 90 * 24 * 3600, async |pebble, log| {
+    with_pebble(90 * 24 * 3600, async |pebble, log| {
         let server = pebble.server_called("another-name").await;
         server.install_self_signed_certificate(false).await.unwrap();
         let [https, http, quic] =
@@ -141,11 +141,7 @@ fn a_domain_is_all_that_serving_takes() {
 }
 
 /// Has a test run in a process of its own, which trusts the authority: the list of authorities is read once by each process.
-fn with_pebble<F: Future<Output = ()>>(
-    name: &str,
-    lifetime_seconds: u32,
-    test: impl FnOnce(Pebble, Log) -> F,
-) {
+fn with_pebble<F: Future<Output = ()>>(lifetime_seconds: u32, test: impl FnOnce(Pebble, Log) -> F) {
     const FOLDER: &str = "BONSAIDB_TEST_ACME";
     if let Some(folder) = std::env::var_os(FOLDER) {
         let log = Log::default();
@@ -157,23 +153,14 @@ fn with_pebble<F: Future<Output = ()>>(
             assert!(in_time.is_ok(), "nothing happens any more: {log:?}");
         });
     }
-    if Command::new("pebble").arg("-help").output().is_err() {
-        let skipped = format!("skipped: {name}, since `pebble` is not installed\n");
-        // Unlike `eprintln`, this is seen when the test passes.
-        return std::io::stderr().write_all(skipped.as_bytes()).unwrap();
-    }
     let folder = tempfile::tempdir().unwrap();
-    let mut process = Command::new(std::env::current_exe().unwrap());
-    process.args(["--exact", name, "--nocapture"]);
-    process.env(FOLDER, folder.path());
-    process.env("SSL_CERT_FILE", trusted(folder.path()));
-    let output = process.output().unwrap();
-    let [said, complained] =
-        [&output.stdout, &output.stderr].map(|text| String::from_utf8_lossy(text));
-    assert!(said.contains("running 1 test"), "{said}");
-    let pebble = std::fs::read_to_string(folder.path().join("pebble.log"));
-    let pebble = pebble.unwrap_or_default();
-    assert!(output.status.success(), "{said}{complained}{pebble}");
+    let mut child = process::this_test();
+    child.env(FOLDER, folder.path());
+    child.env("SSL_CERT_FILE", trusted(folder.path()));
+    if let Err(output) = process::run(&mut child) {
+        let pebble = std::fs::read_to_string(folder.path().join("pebble.log"));
+        panic!("{output}{}", pebble.unwrap_or_default());
+    }
 }
 
 /// The file with the authorities that are trusted.

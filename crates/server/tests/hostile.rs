@@ -222,41 +222,45 @@ struct Note {
 }
 
 /// Of two hundred answers of two megabytes each, few are made before the client reads.
-#[tokio::test]
-async fn answers_that_nobody_reads_do_not_fill_the_memory() {
-    let server = server(Permissions::allow_all()).await;
-    server.as_blocking().register_schema::<Note>().unwrap();
-    let notes = server.create_database::<Note>("notes", true).await.unwrap();
-    let text = "x".repeat(2 << 20);
-    Note { text }.push_into_async(&notes).await.unwrap();
-    let mut deaf = Raw::greeted(&server).await;
-    let get = GetFromCollection {
-        id: DocumentId::from_u64(1),
-        collection: Note::collection_name(),
-    };
-    let get = Request {
-        session: 0,
-        milliseconds: 10_000,
-        write: None,
-        database: Some("notes"),
-        subscriber: 0,
-        tag: GetFromCollection::TAG,
-        arguments: &encode(&get).unwrap(),
-    };
-    let get = encode(&get).unwrap();
-    for id in 1..=200 {
-        deaf.send(REQUEST, id, &get).await;
+#[test]
+fn answers_that_nobody_reads_do_not_fill_the_memory() {
+    #[tokio::main(flavor = "current_thread")]
+    async fn test() {
+        let server = server(Permissions::allow_all()).await;
+        server.as_blocking().register_schema::<Note>().unwrap();
+        let notes = server.create_database::<Note>("notes", true).await.unwrap();
+        let text = "x".repeat(2 << 20);
+        Note { text }.push_into_async(&notes).await.unwrap();
+        let mut deaf = Raw::greeted(&server).await;
+        let get = GetFromCollection {
+            id: DocumentId::from_u64(1),
+            collection: Note::collection_name(),
+        };
+        let get = Request {
+            session: 0,
+            milliseconds: 10_000,
+            write: None,
+            database: Some("notes"),
+            subscriber: 0,
+            tag: GetFromCollection::TAG,
+            arguments: &encode(&get).unwrap(),
+        };
+        let get = encode(&get).unwrap();
+        for id in 1..=200 {
+            deaf.send(REQUEST, id, &get).await;
+        }
+        answers(&server).await;
+        sleep(Duration::from_millis(100)).await;
+        let memory = resident_bytes();
+        assert!(memory < 250 << 20, "{memory}");
+        // All of them come when they are wanted.
+        let mut answered = 0;
+        while answered < 200 {
+            let (kind, ..) = deaf.receive().await.unwrap();
+            answered += usize::from(kind == ANSWER);
+        }
     }
-    answers(&server).await;
-    sleep(Duration::from_millis(100)).await;
-    let memory = resident_bytes();
-    assert!(memory < 250 << 20, "{memory}");
-    // All of them come when they are wanted.
-    let mut answered = 0;
-    while answered < 200 {
-        let (kind, ..) = deaf.receive().await.unwrap();
-        answered += usize::from(kind == ANSWER);
-    }
+    bonsaidb_testkit::process::isolated(test);
 }
 
 /// The memory of this process, on Linux; elsewhere nothing is known.

@@ -1,7 +1,6 @@
 //! Files that are not what this crate wrote: an error or no harm, never a panic, never wrong data.
 
 use std::ops::Range;
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
 use bonsaidb_store::{
@@ -101,45 +100,58 @@ fn use_it(folder: &FaultyFolder, content: &Content) -> Result<(), Error> {
     store.close()
 }
 
-fn use_damaged(folder: &FaultyFolder, content: &Content) {
-    let used = catch_unwind(AssertUnwindSafe(|| use_it(folder, content)));
-    assert!(used.is_ok(), "a panic got out");
+/// Uses a damaged file. Returns whether that worked; an error must say that the file is damaged.
+fn use_damaged(folder: &FaultyFolder, content: &Content) -> bool {
+    match use_it(folder, content) {
+        Ok(()) => true,
+        Err(Error::Corrupted { .. } | Error::Damaged { .. } | Error::DamagedPage { .. }) => false,
+        Err(other) => panic!("the error does not name the damage: {other:?}"),
+    }
+}
+
+/// Damages a file once for each seed. Most damage leaves it usable: a store that refused every damaged file would fail here.
+fn damage_with_seeds(count: u64, damage: impl Fn(&mut [u8], &mut Random)) {
+    let (original, content) = original();
+    use_it(&original.fork(), &content).expect("the file is whole");
+    let (mut tried, mut usable) = (0, 0);
+    with_seeds(count, |seed| {
+        let mut bytes = original.content(FILE).unwrap();
+        damage(&mut bytes, &mut Random::new(seed));
+        let folder = original.fork();
+        folder.set_content(FILE, bytes);
+        tried += 1;
+        usable += u64::from(use_damaged(&folder, &content));
+    });
+    eprintln!("USABLE {usable} {tried}");
+    assert!(
+        tried == 1 || usable * 4 >= tried,
+        "{usable} of {tried} were usable"
+    );
 }
 
 #[test]
 fn flipped_bits_are_errors_or_harmless() {
-    let (original, content) = original();
-    let bytes = original.content(FILE).unwrap();
-    // Most of the file is free; most bits to flip should be among those in use.
-    let used: Vec<usize> = (0..bytes.len()).filter(|i| bytes[*i] != 0).collect();
-    with_seeds(300, |seed| {
-        let mut random = Random::new(seed);
-        let mut damaged = bytes.clone();
+    damage_with_seeds(300, |bytes, random| {
+        // Most of the file is free; most bits to flip should be among those in use.
+        let used: Vec<usize> = (0..bytes.len()).filter(|i| bytes[*i] != 0).collect();
         for _ in 0..=random.below(3) {
             let position = if random.chance(90) {
                 used[random.below(used.len())]
             } else {
-                random.below(damaged.len())
+                random.below(bytes.len())
             };
-            damaged[position] ^= 1 << random.below(8);
+            bytes[position] ^= 1 << random.below(8);
         }
-        let folder = original.fork();
-        folder.set_content(FILE, damaged);
-        use_damaged(&folder, &content);
     });
 }
 
 #[test]
 fn pages_of_zeros_or_garbage_are_errors_or_harmless() {
-    let (original, content) = original();
-    let bytes = original.content(FILE).unwrap();
-    with_seeds(100, |seed| {
-        let mut random = Random::new(seed);
-        let mut damaged = bytes.clone();
+    damage_with_seeds(100, |bytes, random| {
         for _ in 0..=random.below(3) {
-            let page = random.below(damaged.len() / 4096) * 4096;
+            let page = random.below(bytes.len() / 4096) * 4096;
             let is_garbage = random.chance(50);
-            for byte in &mut damaged[page..page + 4096] {
+            for byte in &mut bytes[page..page + 4096] {
                 *byte = if is_garbage {
                     random.number().to_le_bytes()[0]
                 } else {
@@ -147,9 +159,6 @@ fn pages_of_zeros_or_garbage_are_errors_or_harmless() {
                 };
             }
         }
-        let folder = original.fork();
-        folder.set_content(FILE, damaged);
-        use_damaged(&folder, &content);
     });
 }
 

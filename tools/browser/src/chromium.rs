@@ -17,14 +17,11 @@ use tokio_tungstenite::{WebSocketStream, client_async};
 /// How long anything may take.
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// Returns the folder with the compiled pages, which `.ci/browser` has made. Without it, tests of browsers are skipped.
+/// Returns the folder with the compiled pages, which `.ci/browser` has made.
 #[must_use]
-pub fn pages() -> Option<PathBuf> {
-    let pages = std::env::var_os("BONSAIDB_PAGES").map(PathBuf::from);
-    if pages.is_none() {
-        println!("skipped: `.ci/browser` compiles the pages and runs this");
-    }
-    pages
+pub fn pages() -> PathBuf {
+    let pages = std::env::var_os("BONSAIDB_PAGES");
+    PathBuf::from(pages.expect("BONSAIDB_PAGES is not set: run this test by `.ci/browser`"))
 }
 
 /// A browser. It ends when it is dropped.
@@ -106,13 +103,6 @@ impl Chromium {
             socket,
             last_id: 0,
         })
-    }
-
-    /// Returns whether there is a `chromium` on the path.
-    #[must_use]
-    pub fn is_installed() -> bool {
-        let path = std::env::var_os("PATH").unwrap_or_default();
-        std::env::split_paths(&path).any(|folder| folder.join("chromium").is_file())
     }
 
     /// Opens a page in a tab of its own.

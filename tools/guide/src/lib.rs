@@ -67,6 +67,26 @@ chapters! {
     Views "views.md"
 }
 
+macro_rules! derives {
+    ($($derive:ident $file:literal)*) => {$(
+        #[cfg(doctest)]
+        #[doc = include_str!(concat!("../../../crates/macros/src/docs/", $file))]
+        struct $derive;
+    )*};
+}
+
+derives! {
+    DeriveAction "action.md"
+    DeriveActionable "actionable.md"
+    DeriveApi "api.md"
+    DeriveCollection "collection.md"
+    DeriveFileConfig "file_config.md"
+    DeriveKey "key.md"
+    DeriveSchema "schema.md"
+    DeriveView "view.md"
+    DeriveViewSchema "view_schema.md"
+}
+
 // The programs of these pages have no hidden lines. `build.rs` makes the copies that run in a temporary folder.
 #[cfg(doctest)]
 #[doc = include_str!(concat!(env!("OUT_DIR"), "/readme.md"))]

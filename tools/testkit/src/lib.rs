@@ -7,6 +7,8 @@ pub mod disk;
 pub mod files;
 #[cfg(not(target_family = "wasm"))]
 pub mod hooked;
+#[cfg(not(target_family = "wasm"))]
+pub mod process;
 pub mod seeds;
 #[allow(
     clippy::wildcard_imports, // a topic's module of behaviours uses what the file above it does

@@ -9,7 +9,7 @@ use crate::Finding;
 use crate::workspace::Package;
 
 /// (package, rank, packages of a lower rank that it knows nothing of)
-const RANKS: [(&str, u8, &[&str]); 20] = [
+const RANKS: [(&str, u8, &[&str]); 21] = [
     ("bonsaidb-macros", 0, &[]),
     ("bonsaidb-store", 0, &[]),
     ("bonsaidb-core", 1, &["bonsaidb-store"]),
@@ -23,6 +23,7 @@ const RANKS: [(&str, u8, &[&str]); 20] = [
     ("bonsaidb-keystorage-s3", 3, &["bonsaidb-store"]),
     ("bonsaidb", 5, &["bonsaidb-store"]),
     ("bonsaidb-examples", EXAMPLES, &[]),
+    ("small-examples", EXAMPLES, &["bonsaidb-store"]),
     ("bonsaidb-todo", EXAMPLES, &["bonsaidb-store"]),
     ("bonsaidb-bindgen", TOOLS, &[]),
     ("bonsaidb-testkit", TOOLS, &[]),

@@ -11,7 +11,13 @@ use serde_json::Value;
 const JUDGED: [&str; 3] = ["crates", "tools", "examples"];
 
 /// Folders that are workspaces of their own, so that what they need is built on demand only.
-const APART: [&str; 3] = ["tools/bench-peers", "tools/bindgen", "tools/fuzz"];
+const APART: [&str; 5] = [
+    "tools/bench-peers",
+    "tools/bindgen",
+    "tools/chaos",
+    "tools/fuzz",
+    "tools/s3-tests",
+];
 
 /// This workspace, and those that live in it.
 #[derive(Debug)]

@@ -1,7 +1,5 @@
 //! A server and its clients in one process, by each way that there is between them.
 
-#![allow(dead_code)] // each test has other needs
-
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex};

@@ -113,6 +113,42 @@ macro_rules! conformance {
     };
 }
 
+/// A fixed sample of [`conformance!`](crate::conformance), called like it. It is for a kind of connection that differs from a fully
+/// tested one only in what carries the operations. It has each topic, and what a carrier can break: large values, errors, streams,
+/// concurrency, sessions and messages from the server.
+#[macro_export]
+macro_rules! sample {
+    ($how:ident, $world:expr) => {
+        $crate::sample! { $how, $world,
+            documents: pushed_documents_are_read_back documents_may_be_empty_or_large concurrent_modifications_all_count;
+            transactions: a_conflict_carries_the_stored_header many_operations_fit compaction_keeps_everything;
+            versions: a_migration_converts_each_document_once;
+            ids: concurrent_pushes_never_share_an_id;
+            keys: tuples;
+            lazy_views: queries_with_documents_hold_each_document_once;
+            reducing: grouped_reduce_answers_by_key;
+            access_policies: updating_afterwards_answers_what_was_indexed;
+            failing_views: a_panicking_map_fails_its_calls_only;
+            eager_views: every_write_shows_without_updating;
+            unique_views: a_violation_names_both_headers;
+            streaming: what_is_written_meanwhile_does_not_show a_stream_belongs_to_nobody_else;
+            executed: changes_are_recorded_in_order;
+            following: changes_come_once_and_in_order;
+            key_value: keys_are_as_long_as_half_a_mebibyte documents_and_keys_change_together_or_not_at_all;
+            publishing: messages_come_in_the_order_of_their_publisher a_subscriber_ends_with_its_session;
+            files: any_part_of_a_file_can_be_read;
+            storage: a_deleted_database_is_gone;
+            admin: identities_are_assumed;
+            permissions: a_database_leads_back_to_a_restricted_storage;
+            logins: a_password_proves_a_user a_token_proves_its_identity;
+            every_action: every_action_needs_its_permission;
+        }
+    };
+    ($how:ident, $world:expr, $($topic:ident: $($name:ident)*;)*) => {
+        $($crate::behaviour_tests! { $how, $world, $topic, $($name)* })*
+    };
+}
+
 /// One test for everything that must outlive the storage's handles. Called like [`conformance!`](crate::conformance).
 #[macro_export]
 macro_rules! durability {

@@ -5,10 +5,11 @@
 //! code, so the compiler tells.
 //!
 //! A kind of connection implements one of the two worlds and calls [`conformance!`](crate::conformance) for one test per
-//! behaviour, and [`durability!`](crate::durability) if what it stores outlives it:
+//! behaviour, and [`durability!`](crate::durability) if what it stores outlives it. A kind that differs from another only
+//! in its carrier calls [`sample!`](crate::sample) instead:
 //!
 //! ```text
-//! mod memory { bonsaidb_testkit::conformance!(blocking, crate::Local::in_memory()); }
+//! mod memory { bonsaidb_testkit::sample!(blocking, crate::Local::in_memory()); }
 //! mod disk {
 //!     bonsaidb_testkit::conformance!(blocking, crate::Local::on_disk());
 //!     bonsaidb_testkit::durability!(blocking, crate::Local::on_disk());

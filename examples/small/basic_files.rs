@@ -2,9 +2,9 @@
 
 use std::io::{Read, Seek, SeekFrom, Write};
 
-use bonsaidb_files::{BonsaiFiles, FileConfig, FilesSchema};
-use bonsaidb_local::Database;
-use bonsaidb_local::config::{Builder, StorageConfiguration};
+use bonsaidb::files::{BonsaiFiles, FileConfig, FilesSchema};
+use bonsaidb::local::Database;
+use bonsaidb::local::config::{Builder, StorageConfiguration};
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     let folder = tempfile::tempdir()?; // your program: a path that stays

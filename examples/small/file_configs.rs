@@ -1,10 +1,10 @@
 //! Two kinds of files in one database, in a schema that is written by hand: photos with captions, and the ordinary ones.
 
-use bonsaidb_core::Error;
-use bonsaidb_core::schema::{CollectionName, Qualified, Schema, SchemaName, Schematic};
-use bonsaidb_files::{BonsaiFiles, FileConfig};
-use bonsaidb_local::Database;
-use bonsaidb_local::config::{Builder, StorageConfiguration};
+use bonsaidb::core::Error;
+use bonsaidb::core::schema::{CollectionName, Qualified, Schema, SchemaName, Schematic};
+use bonsaidb::files::{BonsaiFiles, FileConfig};
+use bonsaidb::local::Database;
+use bonsaidb::local::config::{Builder, StorageConfiguration};
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug)]

@@ -11,7 +11,7 @@ struct Server(Child);
 
 impl Server {
     fn start(pages: &Path, address: &str, data: &Path) -> Self {
-        let server = Command::new(env!("CARGO_BIN_EXE_bonsaidb-todo"))
+        let server = Command::new(env!("CARGO_BIN_EXE_todo"))
             .arg(pages)
             .arg(address)
             .arg(data)
@@ -34,8 +34,9 @@ const TASKS: &str = "[...document.querySelectorAll('li')].map(item => \
 const STATUS: &str = "document.querySelector('#status').textContent";
 
 #[tokio::test]
+#[ignore = "needs Chromium, and the page that `.ci/browser` compiles"]
 async fn two_tabs_show_the_same_list() -> anyhow::Result<()> {
-    let Some(pages) = pages() else { return Ok(()) };
+    let pages = pages();
     let data = tempfile::tempdir()?;
     let address = TcpListener::bind("127.0.0.1:0")?.local_addr()?.to_string();
     let server = Server::start(&pages, &address, data.path());

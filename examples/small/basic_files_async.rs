@@ -2,9 +2,9 @@
 
 use std::io::SeekFrom;
 
-use bonsaidb_files::{BonsaiFiles, FileConfig, FilesSchema};
-use bonsaidb_local::AsyncDatabase;
-use bonsaidb_local::config::{Builder, StorageConfiguration};
+use bonsaidb::files::{BonsaiFiles, FileConfig, FilesSchema};
+use bonsaidb::local::AsyncDatabase;
+use bonsaidb::local::config::{Builder, StorageConfiguration};
 use tokio::io::{AsyncReadExt, AsyncSeekExt, AsyncWriteExt};
 
 #[tokio::main]

@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
-use bonsaidb_browser::{Chromium, Host, pages};
+use crate::{Chromium, Host, pages};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs Chromium, and pages that `.ci/browser` compiles"]
 async fn the_suites_pass_in_a_browser() {
-    let Some(pages) = pages() else { return };
+    let pages = pages();
     let filter = std::env::var("BONSAIDB_ONLY").unwrap_or_default();
     let mut host = Host::start(&pages, &filter).await.unwrap();
     let mut chromium = Chromium::start().await.unwrap();

@@ -1,0 +1,11 @@
+//! The derives, as programs use them.
+
+mod actions;
+mod collections;
+mod dispatchers;
+mod hygiene;
+mod keys;
+mod messages;
+mod renamed;
+mod versions;
+mod views;

@@ -1,4 +1,0 @@
-//! The tests that also run on a build without any feature.
-
-mod model;
-mod recovery;
