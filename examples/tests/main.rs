@@ -1,5 +1,6 @@
 //! The tests of all examples, in one program.
 
+mod browser_suite;
 mod cluster;
 mod console;
 mod earthquakes;

@@ -65,7 +65,8 @@ mod memory {
     bonsaidb_testkit::sample!(asynchronous, crate::local_async::Local::in_memory());
 }
 
+// The whole suite runs on these handles behind a server: see the tests of `bonsaidb-client`.
 mod disk {
-    bonsaidb_testkit::conformance!(asynchronous, crate::local_async::Local::on_disk());
+    bonsaidb_testkit::sample!(asynchronous, crate::local_async::Local::on_disk());
     bonsaidb_testkit::durability!(asynchronous, crate::local_async::Local::on_disk());
 }

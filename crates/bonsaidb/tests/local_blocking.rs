@@ -60,11 +60,10 @@ impl World for Local {
     type Database = Database;
 
     fn open(&self, schemas: Schemas) -> Storage {
-        let storage = self.open_in("storage", schemas);
-        if let Some(cluster) = &self.cluster {
-            cluster.start(&storage, |name| self.open_in(name, schemas));
+        match &self.cluster {
+            Some(cluster) => cluster.empty_storage(|name| self.open_in(name, schemas)),
+            None => self.open_in("storage", schemas),
         }
-        storage
     }
 
     fn restricted(&self, storage: &Storage, permissions: Permissions) -> Storage {
@@ -90,29 +89,25 @@ mod disk {
 }
 
 mod leader {
-    bonsaidb_testkit::conformance!(
-        blocking,
-        crate::local_blocking::Local::in_cluster(crate::local_blocking::Role::Leader)
-    );
+    use super::{Local, Role};
+
+    bonsaidb_testkit::conformance!(blocking_by_topic, Local::in_cluster(Role::Leader));
 }
 
 mod follower {
-    bonsaidb_testkit::conformance!(
-        blocking,
-        crate::local_blocking::Local::in_cluster(crate::local_blocking::Role::Follower)
-    );
+    use super::{Local, Role};
+
+    bonsaidb_testkit::conformance!(blocking_by_topic, Local::in_cluster(Role::Follower));
 }
 
 mod elsewhere {
-    bonsaidb_testkit::conformance!(
-        blocking,
-        crate::local_blocking::Local::in_cluster(crate::local_blocking::Role::Elsewhere)
-    );
+    use super::{Local, Role};
+
+    bonsaidb_testkit::conformance!(blocking_by_topic, Local::in_cluster(Role::Elsewhere));
 }
 
 mod learner {
-    bonsaidb_testkit::sample!(
-        blocking,
-        crate::local_blocking::Local::in_cluster(crate::local_blocking::Role::Learner)
-    );
+    use super::{Local, Role};
+
+    bonsaidb_testkit::sample!(blocking_by_topic, Local::in_cluster(Role::Learner));
 }

@@ -115,7 +115,7 @@ async fn a_flood_of_logins_does_not_hold_up_those_who_are_in() {
     let folder = tempfile::tempdir().unwrap();
     let mut configuration = open_to_all(&folder);
     let mut slow = ParamsBuilder::new();
-    slow.m_cost(8_192).t_cost(8).p_cost(1);
+    slow.m_cost(4_096).t_cost(2).p_cost(1);
     configuration.storage.argon.params = ArgonParams::Params(slow);
     let server = Server::open(configuration).await.unwrap();
     for number in 0..50 {

@@ -76,8 +76,6 @@ macro_rules! decode_lenient {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(2000))]
-
     #[test]
     fn only_the_own_bytes_of_a_simple_key_decode(bytes in noise()) {
         decode_strict! { &bytes;

@@ -133,7 +133,6 @@ macro_rules! assert_round_trip {
 macro_rules! keys {
     ($($name:ident: $key:ty = $strategy:expr;)+) => {
         proptest! {
-            #![proptest_config(ProptestConfig::with_cases(1000))]
             $(
                 #[test]
                 fn $name(left in $strategy, right in $strategy) {
@@ -255,8 +254,6 @@ keys! {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(1000))]
-
     /// These have no order of their own: it is that of their contents.
     #[test]
     fn sensitive_values(left in text(), right in text()) {

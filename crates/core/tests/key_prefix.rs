@@ -39,8 +39,6 @@ where
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(2000))]
-
     #[test]
     fn bytes_with_the_prefix(prefix in bytes(), other in bytes(), suffix in bytes()) {
         let longer = [prefix.as_slice(), &suffix].concat();

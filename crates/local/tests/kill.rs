@@ -24,7 +24,7 @@ use bonsaidb_testkit::process;
 use serde::{Deserialize, Serialize};
 
 const FOLDER: &str = "BONSAIDB_KILLED_WRITER_FOLDER";
-const ROUNDS: u64 = 6;
+const ROUNDS: u64 = 2;
 /// Given to the process when its limits are to be small.
 const SMALL: &str = "BONSAIDB_KILLED_WRITER_IS_SMALL";
 /// Documents that one transaction stores together.

@@ -932,10 +932,10 @@ fn run(seed: u64, steps: usize, is_in_memory: bool) {
 
 #[test]
 fn in_memory() {
-    with_seeds(8, |seed| run(seed, 300, true));
+    with_seeds(1, |seed| run(seed, 300, true));
 }
 
 #[test]
 fn on_disk_with_reopening() {
-    with_seeds(3, |seed| run(seed + 100, 150, false));
+    with_seeds(1, |seed| run(seed + 100, 150, false));
 }

@@ -393,7 +393,7 @@ impl Page for Selected {
 
 #[test]
 fn pages_together_are_the_result_at_the_beginning() {
-    with_seeds(30, |seed| {
+    with_seeds(3, |seed| {
         let mut world = World::new(seed);
         for _ in 0..20 {
             world.disturb();

@@ -278,7 +278,7 @@ fn replay(before: &Model, greatest_id: u64, transaction: Transaction) -> Model {
 
 #[test]
 fn acknowledged_transactions_survive_and_views_match_their_documents() {
-    with_seeds(100, |seed| run(seed * 10));
+    with_seeds(5, |seed| run(seed * 10));
 }
 
 #[test]

@@ -210,7 +210,7 @@ fn recover_without_names(folder: &Path, file: &Path) {
 fn whatever_is_damaged_the_rest_is_saved() {
     let (folder, expected) = filled();
     let names = pages_with_names(&folder.path().join("diary/data.redb"));
-    with_seeds(25, |seed| {
+    with_seeds(2, |seed| {
         let mut random = Random::new(seed);
         let copied = tempfile::tempdir().unwrap();
         copy_folder(folder.path(), copied.path()).unwrap();

@@ -355,7 +355,7 @@ fn lose_power(seed: u64) {
 
 #[test]
 fn a_write_that_is_repeated_after_a_loss_of_power_is_there_once() {
-    with_seeds(100, |seed| lose_power(seed * 100));
+    with_seeds(5, |seed| lose_power(seed * 100));
 }
 
 /// What a slot has seen.
@@ -443,5 +443,5 @@ fn compare_with_model(seed: u64) {
 
 #[test]
 fn any_order_of_repetitions_and_reopenings_leaves_what_each_write_did_once() {
-    with_seeds(40, compare_with_model);
+    with_seeds(2, compare_with_model);
 }

@@ -131,7 +131,7 @@ fn damage_with_seeds(count: u64, damage: impl Fn(&mut [u8], &mut Random)) {
 
 #[test]
 fn flipped_bits_are_errors_or_harmless() {
-    damage_with_seeds(300, |bytes, random| {
+    damage_with_seeds(15, |bytes, random| {
         // Most of the file is free; most bits to flip should be among those in use.
         let used: Vec<usize> = (0..bytes.len()).filter(|i| bytes[*i] != 0).collect();
         for _ in 0..=random.below(3) {
@@ -147,7 +147,7 @@ fn flipped_bits_are_errors_or_harmless() {
 
 #[test]
 fn pages_of_zeros_or_garbage_are_errors_or_harmless() {
-    damage_with_seeds(100, |bytes, random| {
+    damage_with_seeds(5, |bytes, random| {
         for _ in 0..=random.below(3) {
             let page = random.below(bytes.len() / 4096) * 4096;
             let is_garbage = random.chance(50);

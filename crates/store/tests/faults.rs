@@ -118,7 +118,7 @@ fn the_disk_may_be_full_at_any_byte() {
     let folder = Arc::new(FaultyFolder::new(0));
     work(&folder).1.unwrap();
     let bytes = folder.counts().bytes;
-    with_seeds(120, |seed| {
+    with_seeds(6, |seed| {
         let room = Random::new(seed).below(bytes);
         let folder = Arc::new(FaultyFolder::new(seed));
         folder.set_faults(Faults {

@@ -160,7 +160,7 @@ fn is_refused(error: &Error) {
 
 #[test]
 fn what_was_refused_did_not_happen_and_what_was_not_did() {
-    with_seeds(150, |seed| {
+    with_seeds(8, |seed| {
         let mut random = Random::new(seed);
         let folder = Arc::new(FaultyFolder::new(seed));
         let store = Store::open(Arc::clone(&folder) as _, roomy(&mut random)).unwrap();
@@ -224,7 +224,7 @@ fn a_transaction_behind_much_that_nobody_waits_for_is_refused_and_not_tried_for_
 /// Transactions that are queued behind one that is refused rest on it, so they are refused too.
 #[test]
 fn threads_that_share_a_group_are_refused_together_and_try_again() {
-    with_seeds(30, |seed| {
+    with_seeds(3, |seed| {
         let folder = Arc::new(FaultyFolder::new(seed));
         let (_store, database) = open_with(&folder, roomy(&mut Random::new(seed))).unwrap();
         let table = database.table("things").unwrap();

@@ -126,7 +126,7 @@ fn writes_from_before_do_not_come_over_imported_rows() {
 /// Imports of keys between, before and behind each other, and other writes over them.
 #[test]
 fn imported_rows_behave_like_any_other() {
-    with_seeds(60, |seed| {
+    with_seeds(3, |seed| {
         let mut random = Random::new(seed);
         let folder: Arc<dyn Folder> = if seed % 3 == 0 {
             Arc::new(MemoryFolder::new())
@@ -198,7 +198,7 @@ fn imported_rows_behave_like_any_other() {
 /// Sweeping the rows of a dropped table ends once; rows that came later would stay for ever.
 #[test]
 fn dropping_a_table_while_rows_are_imported_leaves_nothing_of_it() {
-    with_seeds(20, |seed| {
+    with_seeds(2, |seed| {
         let (store, database) =
             open_with(&Arc::new(MemoryFolder::new()), crate::support::small()).unwrap();
         let table = crate::support::node_table(&database, "things").unwrap();

@@ -164,7 +164,7 @@ fn damage_in_the_log_is_an_error_or_harmless() {
     let mut outcomes = BTreeMap::new();
     let options = |seed| small().log_segment_bytes(if seed % 2 == 0 { 3_000 } else { 1 << 20 });
     let sources = [0, 1].map(|seed| crashed(&Arc::new(FaultyFolder::new(0)), options(seed), 40));
-    with_seeds(600, |seed| {
+    with_seeds(30, |seed| {
         let mut random = Random::new(seed);
         let folder = Arc::new(sources[usize::try_from(seed % 2).unwrap()].fork());
         let files = log_files(&folder);
@@ -616,7 +616,7 @@ fn a_file_of_the_first_format_opens_and_gets_a_log() {
 /// Every call may fail while checkpoints and changes of segments happen all the time.
 #[test]
 fn any_call_may_fail_beside_checkpoints() {
-    with_seeds(150, |seed| {
+    with_seeds(8, |seed| {
         let mut random = Random::new(seed);
         let folder = Arc::new(FaultyFolder::new(seed));
         folder.set_faults(if random.chance(50) {

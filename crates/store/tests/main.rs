@@ -1,5 +1,6 @@
 //! The tests of this crate from outside, a module for each behaviour. They are one program, because that compiles much faster.
 
+mod child_process;
 mod damage;
 mod damaged_pages;
 mod encryption;
@@ -19,6 +20,7 @@ mod opening;
 mod power_loss;
 mod read_only;
 mod replicas;
+mod simulated_disk;
 mod statistics;
 mod support;
 mod transactions;

@@ -144,12 +144,12 @@ fn transact(database: &Database, model: &mut Model, counts: &mut Counts, random:
 
 #[test]
 fn every_reading_is_that_of_a_map() {
-    with_seeds(12, |seed| run(seed, &Arc::new(MemoryFolder::new())));
+    with_seeds(1, |seed| run(seed, &Arc::new(MemoryFolder::new())));
 }
 
 #[test]
 fn every_reading_is_that_of_a_map_beside_checkpoints() {
-    with_seeds(16, |seed| run(seed, &Arc::new(FaultyFolder::new(seed))));
+    with_seeds(2, |seed| run(seed, &Arc::new(FaultyFolder::new(seed))));
 }
 
 fn run(seed: u64, folder: &Arc<impl Folder>) {

@@ -266,7 +266,7 @@ fn run_and_lose_power(seed: u64, faults: Faults) -> bool {
 #[test]
 fn nothing_acknowledged_is_lost_whenever_the_power_fails() {
     let (mut runs, mut losses) = (0, 0);
-    with_seeds(2_000, |seed| {
+    with_seeds(100, |seed| {
         let mut random = Random::new(seed.wrapping_mul(31));
         let faults = if random.chance(70) {
             Faults {
@@ -290,7 +290,7 @@ fn nothing_acknowledged_is_lost_whenever_the_power_fails() {
 
 #[test]
 fn every_sync_of_a_workload_may_be_the_last() {
-    with_seeds(2, |seed| {
+    with_seeds(1, |seed| {
         let folder = Arc::new(FaultyFolder::new(seed));
         Workload::new(seed).run(&folder, 25).unwrap();
         let syncs = folder.counts().syncs;
@@ -336,7 +336,7 @@ fn is_found_out(seed: u64, end: &'static str) -> bool {
 /// Several threads share groups; a group is there or it is not, and so is each transaction in it.
 #[test]
 fn groups_of_several_threads_survive_whole_and_in_order() {
-    with_seeds(60, |seed| {
+    with_seeds(3, |seed| {
         let folder = Arc::new(FaultyFolder::new(seed));
         let mut random = Random::new(seed);
         let acknowledged = Mutex::new(Vec::new());

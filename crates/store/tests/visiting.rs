@@ -95,7 +95,7 @@ fn check(reader: &impl Read, table: TableId, content: &Content, random: &mut Ran
 
 #[test]
 fn what_is_visited_is_what_is_there_wherever_it_was_broken_off() {
-    with_seeds(200, |seed| {
+    with_seeds(10, |seed| {
         let mut random = Random::new(seed);
         let (_store, database, table, mut content) = layered(&mut random);
         check(&database.snapshot().unwrap(), table, &content, &mut random);

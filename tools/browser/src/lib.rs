@@ -6,8 +6,6 @@
 mod chromium;
 #[cfg(not(target_family = "wasm"))]
 mod host;
-#[cfg(test)]
-mod suites;
 
 #[cfg(not(target_family = "wasm"))]
 pub use self::chromium::{Chromium, Tab, pages};

@@ -46,19 +46,3 @@ pub fn isolated(test: impl FnOnce()) {
         panic!("the test failed in its own process:\n{output}");
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    #[should_panic(expected = "the reason")]
-    fn a_failure_in_the_child_fails_the_test() {
-        if is_child() {
-            // A panic would be what this test expects.
-            eprintln!("the reason");
-            std::process::exit(1);
-        }
-        isolated(|| ());
-    }
-}

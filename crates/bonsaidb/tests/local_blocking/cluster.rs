@@ -4,7 +4,12 @@ use std::collections::BTreeMap;
 use std::net::UdpSocket;
 use std::sync::{Arc, OnceLock};
 
-use bonsaidb::local::Storage;
+use bonsaidb::core::admin::{
+    self, ADMIN_DATABASE_NAME, AuthenticationToken, PermissionGroup, User,
+};
+use bonsaidb::core::connection::StorageConnection;
+use bonsaidb::core::schema::SerializedCollection;
+use bonsaidb::local::{Database, Storage};
 use bonsaidb::server::cluster::{Labels, Mode, Node, NodeId, SelectNodes, Wish};
 
 /// The role of the tested node for every database that a test creates.
@@ -22,7 +27,8 @@ pub enum Role {
 
 pub struct Cluster {
     role: Role,
-    nodes: OnceLock<Vec<Node>>,
+    /// The nodes, and the storage under test.
+    running: OnceLock<(Vec<Node>, Storage)>,
 }
 
 /// Places each database on these nodes. The first one leads.
@@ -36,13 +42,30 @@ impl SelectNodes for Fixed {
 
 impl Cluster {
     pub fn new(role: Role) -> Self {
-        let nodes = OnceLock::new();
-        Self { role, nodes }
+        let running = OnceLock::new();
+        Self { role, running }
     }
 
-    /// Makes `tested` a node. `open` opens the storage of another node, by the name of its folder.
+    /// Returns the storage under test, without databases or accounts. The first call starts the cluster: `open` opens the storage of a
+    /// node, by the name of its folder.
+    pub fn empty_storage(&self, open: impl Fn(&str) -> Storage) -> Storage {
+        let (_, storage) = self.running.get_or_init(|| self.start(open));
+        for database in storage.list_databases().unwrap() {
+            if database.name != ADMIN_DATABASE_NAME {
+                storage.delete_database(&database.name).unwrap();
+            }
+        }
+        let admin = storage.admin();
+        delete_all::<AuthenticationToken>(&admin);
+        delete_all::<User>(&admin);
+        delete_all::<admin::Role>(&admin);
+        delete_all::<PermissionGroup>(&admin);
+        storage.clone()
+    }
+
     #[tokio::main(flavor = "current_thread")]
-    pub async fn start(&self, tested: &Storage, open: impl Fn(&str) -> Storage) {
+    async fn start(&self, open: impl Fn(&str) -> Storage) -> (Vec<Node>, Storage) {
+        let tested = open("tested");
         let (storages, place) = match self.role {
             Role::Leader => (vec![tested.clone(), open("second"), open("third")], 0),
             Role::Follower => (vec![open("first"), tested.clone(), open("third")], 1),
@@ -67,7 +90,13 @@ impl Cluster {
         };
         let holders = Fixed(holders.iter().map(Node::id).collect());
         nodes[place].set_selector(Arc::new(holders));
-        self.nodes.set(nodes).unwrap();
+        (nodes, tested)
+    }
+}
+
+fn delete_all<C: SerializedCollection>(admin: &Database) {
+    for document in C::all(admin).query().unwrap() {
+        document.delete(admin).unwrap();
     }
 }
 

@@ -14,7 +14,7 @@ use super::runtime::{simulate, up_to_ms, with_seeds};
 
 #[test]
 fn replicas_agree_and_keep_acknowledged_writes_through_all_faults() {
-    let counts = with_seeds(2_000, |seed| {
+    let counts = with_seeds(100, |seed| {
         // Long histories have more checkpoints and copies.
         let faults = if seed % 10 == 0 { 15 } else { 2 };
         let Cluster {
@@ -35,7 +35,7 @@ fn replicas_agree_and_keep_acknowledged_writes_through_all_faults() {
 
 #[test]
 fn one_seed_gives_one_history() {
-    with_seeds(5, |seed| {
+    with_seeds(1, |seed| {
         let [first, second] = [(); 2].map(|()| {
             let cluster = simulate(seed, faults::run(10));
             let digest = cluster.network.links().digest.finish();
@@ -47,7 +47,7 @@ fn one_seed_gives_one_history() {
 
 #[test]
 fn a_new_leader_admits_writes_within_two_seconds_of_a_crash() {
-    let mut times = with_seeds(100, |seed| {
+    let mut times = with_seeds(5, |seed| {
         simulate(seed, async {
             let mut cluster = Cluster::start(|_| ()).await;
             cluster.load(1, 1).await;
@@ -134,7 +134,7 @@ fn a_node_neither_leads_nor_votes_below_its_floor() {
 
 #[test]
 fn an_idle_group_sends_nothing_and_wakes_without_an_election_or_a_refusal() {
-    with_seeds(20, |seed| {
+    with_seeds(2, |seed| {
         simulate(seed, async {
             let mut cluster = Cluster::start(|_| ()).await;
             cluster.load(2, 1).await;

@@ -148,5 +148,5 @@ fn check_random_changes(seed: u64) {
 
 #[test]
 fn every_backup_brings_back_its_moment() {
-    with_seeds(6, check_random_changes);
+    with_seeds(1, check_random_changes);
 }

@@ -3,7 +3,7 @@
 use super::Random;
 
 /// What a disk writes as a whole or not at all.
-pub(super) const SECTOR_BYTES: usize = 512;
+pub const SECTOR_BYTES: usize = 512;
 
 #[derive(Debug)]
 pub(super) struct File {

@@ -10,8 +10,6 @@
 
 mod device;
 mod file;
-#[cfg(test)]
-mod tests;
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -20,6 +18,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use bonsaidb_store::{Backing, Folder, OpenMode};
 
 use self::device::{Disk, Target, error};
+pub use self::file::SECTOR_BYTES;
 use self::file::{Change, File};
 
 /// Numbers that look random and follow from a seed (`SplitMix64`).

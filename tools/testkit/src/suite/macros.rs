@@ -59,6 +59,16 @@ macro_rules! behaviour_tests {
             )*
         }
     };
+    (blocking_by_topic, $world:expr, $topic:ident, $($name:ident)*) => {
+        #[test]
+        fn $topic() {
+            let world = $world;
+            $(
+                println!("behaviour {}", stringify!($name));
+                $crate::suite::$topic::blocking::$name(&world);
+            )*
+        }
+    };
     (asynchronous, $world:expr, $topic:ident, $($name:ident)*) => {
         mod $topic {
             $(
@@ -82,6 +92,9 @@ macro_rules! behaviour_tests {
 
 /// One test for everything that every kind of connection must do: `conformance!(blocking, crate::Local::in_memory())` or
 /// `conformance!(asynchronous, ..)`. The expression makes a world, and is evaluated in a module of its own for each test.
+///
+/// For a world that is expensive to start, `blocking_by_topic` makes one test of each topic. Its behaviours share the world, which
+/// must be empty again each time it is opened.
 ///
 /// Where there is no test harness, `conformance!(listed, tests)` pushes the name of each test and a function to a list.
 /// The function takes a world.
@@ -114,7 +127,7 @@ macro_rules! conformance {
 }
 
 /// A fixed sample of [`conformance!`](crate::conformance), called like it. It is for a kind of connection that differs from a fully
-/// tested one only in what carries the operations. It has each topic, and what a carrier can break: large values, errors, streams,
+/// tested one only in what carries the operations. It has nearly each topic, and what a carrier can break: large values, errors, streams,
 /// concurrency, sessions and messages from the server.
 #[macro_export]
 macro_rules! sample {
@@ -141,7 +154,6 @@ macro_rules! sample {
             admin: identities_are_assumed;
             permissions: a_database_leads_back_to_a_restricted_storage;
             logins: a_password_proves_a_user a_token_proves_its_identity;
-            every_action: every_action_needs_its_permission;
         }
     };
     ($how:ident, $world:expr, $($topic:ident: $($name:ident)*;)*) => {

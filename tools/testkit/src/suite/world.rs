@@ -35,7 +35,8 @@ pub trait AsyncWorld: Send + Sync + 'static {
         + 'static;
 
     /// Opens the storage. A second call comes after every handle of the first was dropped, and only in the behaviours of
-    /// [`durability!`](crate::durability): then the storage holds what it held.
+    /// [`durability!`](crate::durability): then the storage holds what it held. A world that behaviours
+    /// [share](crate::conformance) is opened once by each, and is empty each time.
     async fn open(&self, schemas: Schemas) -> Self::Storage;
 
     /// Whether a network lies before the storage. Then programs are believed which schema a database has, and do not know

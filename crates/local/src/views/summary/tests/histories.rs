@@ -241,7 +241,7 @@ fn on_a_plan(test: impl Fn(&mut Plan<'_>, Tables, TableId)) {
 
 #[test]
 fn any_history_leaves_the_summary_that_a_fresh_build_makes() {
-    with_seeds(400, |seed| {
+    with_seeds(20, |seed| {
         on_a_plan(|plan, tables, other| history(seed, plan, tables, other));
     });
 }

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use super::file::SECTOR_BYTES;
-use super::*;
+use bonsaidb_store::{Folder, OpenMode};
+use bonsaidb_testkit::disk::*;
 
 /// All contents in which a file of three sectors, one of them rewritten, can be found.
 fn found_after_loss(synced: bool) -> BTreeSet<Vec<u8>> {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::{Chromium, Host, pages};
+use bonsaidb_browser::{Chromium, Host, pages};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs Chromium, and pages that `.ci/browser` compiles"]
