@@ -1,7 +1,7 @@
 //! A week of the world's earthquakes: import a file of reports, then ask views about them.
 //!
 //! ```text
-//! cargo run --release --example earthquakes [-- [FILE] [--data DIR]]
+//! cargo run --bin earthquakes [-- [FILE] [--data DIR]]
 //! ```
 //!
 //! What it shows, and where:

@@ -1,6 +1,6 @@
 //! Recipes that survive a slip of the hand: a backup of everything, and one database of it brought back beside the other.
 //!
-//! `cargo run --example backup`
+//! `cargo run -p small-examples --bin backup`
 
 use std::error::Error;
 use std::path::Path;

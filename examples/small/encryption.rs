@@ -1,6 +1,6 @@
 //! A diary that cannot be read by those who find the disk.
 //!
-//! `cargo run --example encryption`
+//! `cargo run -p small-examples --bin encryption`
 
 use std::error::Error;
 use std::fs;

@@ -1,6 +1,6 @@
 //! A disk has damaged a database. What can be read of it is saved; `docs/operations/damage.md` explains what this prints.
 //!
-//! `cargo run --example recovery [FOLDER]`
+//! `cargo run -p small-examples --bin recovery [FOLDER]`
 
 use std::error::Error;
 use std::fs;

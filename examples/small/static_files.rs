@@ -1,6 +1,6 @@
 //! A website whose files are in the database, over HTTP with ranges and entity tags, as browsers and players ask for them.
 //!
-//! `cargo run --example static-files -- FOLDER [ADDRESS]` copies a folder into a database and serves it until it is stopped. Without a
+//! `cargo run -p small-examples --features network --bin static-files -- FOLDER [ADDRESS]` copies a folder into a database and serves it until it is stopped. Without a
 //! folder there are two pages, three requests and an end.
 use std::io::{self, Read, SeekFrom, Write};
 use std::net::{SocketAddr, TcpStream};

@@ -96,7 +96,7 @@ const GROUPS: &str =
     "[...document.querySelectorAll('main tbody tr')].map(row => row.textContent).join(', ')";
 
 #[tokio::test]
-#[ignore = "needs Chromium and axe-core, which `.ci/browser` installs"]
+#[ignore = "needs Chromium and axe-core, which `.ci/ignored` installs"]
 async fn people_use_the_console() -> anyhow::Result<()> {
     let folder = tempfile::tempdir()?;
     let (_server, link) = Server::start(folder.path())?;

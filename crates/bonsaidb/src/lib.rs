@@ -40,18 +40,23 @@
 //!
 //! | feature | adds |
 //! |---|---|
-//! | `local` (default) | the module `local`: the database in your process |
-//! | `server` | the module `server`: QUIC and Unix sockets. Turns on `local`, `async` and both kinds of login |
+//! | `embedded` (default) | the module `local`: the database in your process, with the blocking API |
+//! | `local` | `embedded`, and the rest of what BonsaiDb 0.5 has with this feature: `backup`, the async traits, the derives `Actionable` and `Dispatcher`, `EnumKey` and the deprecated key encodings |
+//! | `server` | the module `server`: QUIC and Unix sockets. Turns on `local`, `async`, `backup-series`, `recovery`, `shards` and both kinds of login |
 //! | `client` | the module `client`: the same traits over a network |
 //! | `cluster` | `server::cluster`: replication, failover and placement. Turns on `server` |
 //! | `files` | the module `files`: large files in a database |
 //! | `cli` | with `server` and `client`, the module `cli` and the binary `bonsaidb` |
 //! | `keystorage-s3` | `keystorage::s3`: vault keys and backups on S3 |
-//! | `async` | async handles of `local` and `files`, on Tokio |
+//! | `async` | the async traits, and async handles of `local` and `files`, on Tokio |
+//! | `backup` | `Storage::backup` and `restore`: full backups |
+//! | `backup-series` | `BackupSeries`: incremental backups and point-in-time restore. Turns on `backup` |
+//! | `recovery` | `Storage::recover_database`: salvaging a damaged database |
+//! | `shards` | sharded databases |
 //! | `compression` | LZ4 for stored values |
 //! | `encryption` | encryption at rest |
 //! | `password-hashing`, `token-authentication` | logins by password, and by token |
-//! | `instrument` | a `tracing` span, at the level `TRACE`, around each blocking operation of `local` |
+//! | `instrument` | a `tracing` span, at the level `TRACE`, around each operation of `local`, with the database in the field `db.namespace` |
 //! | `uuid` | `Uuid` as a key |
 //! | `websockets` | WebSockets for `server` and `client` |
 //! | `http` | with `server`: the JSON API, the console and metrics |
@@ -67,7 +72,7 @@
 //! | to | see |
 //! |---|---|
 //! | store and read values | [`SerializedCollection`](core::schema::SerializedCollection) |
-//! | go through many of them, or in pages | [`Stream`](core::connection::Stream), [`AsyncStream`](core::connection::AsyncStream) |
+//! | go through many of them, or in pages | [`Stream`](core::connection::Stream), `core::connection::AsyncStream` |
 //! | change values that others change, too | [`CollectionDocument`](core::document::CollectionDocument) |
 //! | choose primary keys and formats | [`Collection`](core::schema::Collection), [`key`](core::key) |
 //! | find documents by name | [`NamedCollection`](core::schema::NamedCollection) |

@@ -34,8 +34,7 @@ macro_rules! guarded {
         ) -> $output:ty; $($needs:tt)*
     })*) => {
         $($(#[$cfg])* fn $name<$($generics)*>(&self, $($argument: $param),*) -> Result<$output, Error> {
-            #[cfg(feature = "instrument")]
-            let _span = tracing::trace_span!(stringify!($name)).entered();
+            $crate::span::enter_operation!($name);
             let $this = self;
             $(let $argument = $crate::guard::passed!($pass $argument);)*
             {

@@ -50,6 +50,7 @@ mod recovery;
 pub mod replication;
 mod shards;
 mod sort;
+mod span;
 pub mod statistics;
 mod storage;
 mod sync;

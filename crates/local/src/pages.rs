@@ -107,6 +107,7 @@ impl<T: Default> Pages<T> {
     ///
     /// Those of the operation. After an error there are no more pages.
     pub fn next(&mut self, bytes: usize) -> Result<T, core::Error> {
+        crate::span::enter_operation!(next_page, self.database);
         Ok(self.take_next(bytes)?)
     }
 

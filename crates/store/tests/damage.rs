@@ -102,10 +102,16 @@ fn use_it(folder: &FaultyFolder, content: &Content) -> Result<(), Error> {
 
 /// Uses a damaged file. Returns whether that worked; an error must say that the file is damaged.
 fn use_damaged(folder: &FaultyFolder, content: &Content) -> bool {
-    match use_it(folder, content) {
-        Ok(()) => true,
-        Err(Error::Corrupted { .. } | Error::Damaged { .. } | Error::DamagedPage { .. }) => false,
-        Err(other) => panic!("the error does not name the damage: {other:?}"),
+    let used = use_it(folder, content);
+    assert!(used.as_ref().err().is_none_or(names_damage), "{used:?}");
+    used.is_ok()
+}
+
+fn names_damage(error: &Error) -> bool {
+    match error {
+        Error::Poisoned { cause, .. } | Error::CommitFailed { cause, .. } => names_damage(cause),
+        Error::Corrupted { .. } | Error::Damaged { .. } | Error::DamagedPage { .. } => true,
+        _ => false,
     }
 }
 

@@ -117,7 +117,7 @@ fn writes_are_refused_when_memory_is_used_up_and_taken_when_there_is_room() {
 #[test]
 fn an_import_without_room_is_refused_and_leaves_everything_in_use() {
     let (mut refusals, mut kept) = (0, 0);
-    with_seeds(2, |seed| {
+    with_seeds(20, |seed| {
         let folder = Arc::new(FaultyFolder::new(seed));
         let options = small()
             .cache_bytes([0, 1 << 20][usize::from(seed % 2 == 0)])

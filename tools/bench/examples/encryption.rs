@@ -1,6 +1,6 @@
 //! Measures what encryption costs: the same work with and without, by turns.
 //!
-//! `cargo run --release -p bonsaidb-bench --example encryption [ROUNDS]`, 5 unless said otherwise.
+//! `cargo run --release -p bonsaidb-bench --features examples --example encryption [ROUNDS]`, 5 unless said otherwise.
 
 use std::error::Error;
 use std::time::Instant;

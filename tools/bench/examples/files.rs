@@ -1,6 +1,6 @@
 //! Measures one long file: how fast it is written and read, what any place in it costs, and the memory that all of it takes.
 //!
-//! `cargo run --release -p bonsaidb-bench --example files [GIGABYTES] [FOLDER]`, 1 GB in the temporary folder unless said
+//! `cargo run --release -p bonsaidb-bench --features examples --example files [GIGABYTES] [FOLDER]`, 1 GB in the temporary folder unless said
 //! otherwise. `docs/reference/sizes-and-memory.md` has the figures of 10 GB.
 
 use std::error::Error;

@@ -1,6 +1,6 @@
 //! Measures the key-value store and PubSub, and Redis beside them if `redis-server` is installed.
 //!
-//! `cargo run --release -p bonsaidb-bench --example keys [NAME] [OPERATIONS]` measures everything, or the one
+//! `cargo run --release -p bonsaidb-bench --features examples --example keys [NAME] [OPERATIONS]` measures everything, or the one
 //! with this name. Each measurement takes a second, five times over; with OPERATIONS it does so many once, which is for profilers.
 //! `docs/reference/benchmarks.md` has the figures.
 

@@ -17,11 +17,11 @@ use tokio_tungstenite::{WebSocketStream, client_async};
 /// How long anything may take.
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// Returns the folder with the compiled pages, which `.ci/browser` has made.
+/// Returns the folder with the compiled pages, which `.ci/ignored` has made.
 #[must_use]
 pub fn pages() -> PathBuf {
     let pages = std::env::var_os("BONSAIDB_PAGES");
-    PathBuf::from(pages.expect("BONSAIDB_PAGES is not set: run this test by `.ci/browser`"))
+    PathBuf::from(pages.expect("BONSAIDB_PAGES is not set: run this test by `.ci/ignored`"))
 }
 
 /// A browser. It ends when it is dropped.

@@ -10,6 +10,9 @@ use crate::workspace::Workspace;
 /// Macros that are for work in progress.
 const UNFINISHED: [&str; 3] = ["todo", "unimplemented", "dbg"];
 
+/// The crates whose debug assertions are on in the profiles of `Cargo.toml`.
+const ASSERTING: [&str; 3] = ["crates/local/", "crates/store/", "crates/wire/"];
+
 /// Checks one Rust file.
 pub(crate) fn source(path: &str, text: &str) -> Vec<Finding> {
     let code = code_of(text);
@@ -30,6 +33,14 @@ pub(crate) fn source(path: &str, text: &str) -> Vec<Finding> {
             let line = line(&code, at);
             problems.push(format!(
                 "line {line}: `matches!` does nothing by itself, assert it"
+            ));
+        }
+    }
+    if !ASSERTING.iter().any(|folder| path.starts_with(folder)) {
+        for (at, _) in code.match_indices("debug_assert") {
+            let line = line(&code, at);
+            problems.push(format!(
+                "line {line}: debug assertions are off in this crate; see `ASSERTING`"
             ));
         }
     }
@@ -148,6 +159,13 @@ mod tests {
             let text = format!("// {name}!()\nlet a = \"{name}!()\"; my_{name}!();");
             assert!(problems(&text).is_empty(), "{name}");
         }
+    }
+
+    #[test]
+    fn a_debug_assertion_needs_a_crate_that_runs_it() {
+        let text = "//! A file.\nfn a() { debug_assert_eq!(1, 1); }";
+        assert!(source("crates/store/src/a.rs", text).is_empty());
+        assert_eq!(source("crates/client/src/a.rs", text).len(), 1);
     }
 
     #[test]

@@ -43,6 +43,11 @@ fn spawn_blocking(
     runtime: &Handle,
     work: Box<dyn FnOnce() -> Outcome + Send>,
 ) -> tokio::task::JoinHandle<Outcome> {
+    #[cfg(feature = "instrument")]
+    let work = {
+        let caller = tracing::Span::current();
+        move || caller.in_scope(work)
+    };
     runtime.spawn_blocking(work)
 }
 

@@ -63,8 +63,24 @@ impl AsyncDatabase {
         .await
     }
 
+    /// Applies a transaction, within its span.
+    pub(super) fn commit(
+        &self,
+        database: Database,
+        transaction: Transaction,
+        token: Option<WriteToken>,
+    ) -> impl Future<Output = Result<Vec<OperationResult>, Error>> {
+        let commit = self.dispatch_commit(database, transaction, token);
+        #[cfg(feature = "instrument")]
+        let commit = {
+            let span = crate::span::operation_span!(apply_transaction, self.database);
+            tracing::Instrument::instrument(commit, span)
+        };
+        commit
+    }
+
     /// Applies a transaction: a small one by the committers, others on a blocking thread.
-    pub(super) async fn commit(
+    async fn dispatch_commit(
         &self,
         database: Database,
         transaction: Transaction,

@@ -13,6 +13,7 @@ use crate::database::access::Access;
 use crate::guard::seen;
 use crate::replication::{REPLICATION, Read, Routed, encode};
 use crate::shards::SHARDING;
+use crate::span::enter_operation;
 use crate::{Database, Storage};
 
 impl Database {
@@ -44,6 +45,7 @@ impl Database {
         token: WriteToken,
         transaction: Transaction,
     ) -> Result<Vec<OperationResult>, Error> {
+        enter_operation!(apply_transaction, self);
         self.apply(transaction, Some(&token))
     }
 
@@ -61,6 +63,7 @@ impl Database {
         transaction: Transaction,
         keys: KeyTransaction,
     ) -> Result<Option<AppliedWithKeys>, Error> {
+        enter_operation!(apply_transaction_with_keys, self);
         if SHARDING && let Some(sharded) = self.sharded() {
             sharded.check_with_keys(&transaction)?;
         }
@@ -204,6 +207,7 @@ macro_rules! routed {
         ) -> $output:ty; $($needs:tt)*
     })*) => {
         $($(#[$cfg])* fn $name(&self, $($argument: $param),*) -> Result<$output, Error> {
+            enter_operation!($name, self);
             shard!($name, $name, self, {
                 $(#[allow(unused_variables)] let $argument: $seen = seen!($pass $argument);)*
                 let needs: Needs<'_> = $($needs)*;

@@ -15,6 +15,7 @@ use bonsaidb_store::Snapshot;
 use crate::documents::List;
 use crate::replication::{REPLICATION, Read};
 use crate::shards::SHARDING;
+use crate::span::enter_operation;
 use crate::views::{Reads, ViewIndex, ViewSnapshot};
 use crate::{Database, Error, Pages};
 
@@ -54,6 +55,7 @@ impl Database {
         limit: Option<u32>,
         collection: &CollectionName,
     ) -> Result<Pages<Vec<Header>>, core::Error> {
+        enter_operation!(read_in_pages, self);
         if SHARDING && let Some(sharded) = self.sharded() {
             return sharded.list_headers_in_pages(&ids, order, limit, collection);
         }
@@ -132,6 +134,7 @@ impl Database {
     ///
     /// Those of [`list_in_pages`](Self::list_in_pages) and [`query_in_pages`](Self::query_in_pages).
     pub fn select_in_pages(&self, selection: Selection) -> Result<Pages<Page>, core::Error> {
+        enter_operation!(read_in_pages, self);
         if SHARDING && let Some(sharded) = self.sharded() {
             return sharded.select_in_pages(&selection);
         }

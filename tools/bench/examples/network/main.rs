@@ -1,6 +1,6 @@
 //! Measures servers: how much processor time a request takes at the server, and how many are answered in a second.
 //!
-//! `cargo run --release -p bonsaidb-bench --example network [WORD]..` measures every cell of the table, or those whose name has
+//! `cargo run --release -p bonsaidb-bench --features examples --example network [WORD]..` measures every cell of the table, or those whose name has
 //! one of the words: an operation, a transport, a depth. `docs/reference/benchmarks.md` has the figures.
 //!
 //! A server runs in a process of its own, and this one has its clients. Beside the database there is an *echo*: the same
