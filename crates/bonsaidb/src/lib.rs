@@ -41,7 +41,8 @@
 //! | feature | adds |
 //! |---|---|
 //! | `embedded` (default) | the module `local`: the database in your process, with the blocking API |
-//! | `local` | `embedded`, and the rest of what BonsaiDb 0.5 has with this feature: `backup`, the async traits, the derives `Actionable` and `Dispatcher`, `EnumKey` and the deprecated key encodings |
+//! | `local` | all that BonsaiDb 0.5 has with this feature: `embedded`, `backup` and `compat` |
+//! | `compat` | what `core` has in 0.5 besides: the async traits, the derives `Actionable` and `Dispatcher`, `EnumKey` and the deprecated key encodings |
 //! | `server` | the module `server`: QUIC and Unix sockets. Turns on `local`, `async`, `backup-series`, `recovery`, `shards` and both kinds of login |
 //! | `client` | the module `client`: the same traits over a network |
 //! | `cluster` | `server::cluster`: replication, failover and placement. Turns on `server` |

@@ -24,7 +24,7 @@ use bonsaidb_testkit::process;
 use serde::{Deserialize, Serialize};
 
 const FOLDER: &str = "BONSAIDB_KILLED_WRITER_FOLDER";
-const ROUNDS: u64 = 2;
+const ROUNDS: u64 = 4;
 /// Given to the process when its limits are to be small.
 const SMALL: &str = "BONSAIDB_KILLED_WRITER_IS_SMALL";
 /// Documents that one transaction stores together.
@@ -154,6 +154,7 @@ fn what_a_killed_process_acknowledged_is_there() {
             }
         }
         child.wait().unwrap();
+        assert_eq!(wanted, 0, "the writer ended before it was killed");
         check(&open(folder.path(), round % 4 < 2), &acknowledged);
     }
 }

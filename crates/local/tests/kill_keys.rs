@@ -112,6 +112,7 @@ fn keys_of_a_killed_process_are_as_they_were_at_one_moment() {
                 }
             }
             child.wait().unwrap();
+            assert_eq!(wanted, 0, "the writer ended before it was killed");
             check(&open(folder.path(), way), written, entries);
         }
     }

@@ -54,9 +54,10 @@ impl Dependencies {
         Self(dependencies)
     }
 
-    /// Returns the identifier by which code names `package`, if that is a dependency.
+    /// Returns the identifier by which code names `package`, if that is a dependency. Of several versions, one under its own name comes first.
     pub fn crate_name(&self, package: &str) -> Option<String> {
-        let dependency = self.0.iter().find(|one| one.package == package)?;
+        let versions = self.0.iter().filter(|one| one.package == package);
+        let dependency = versions.min_by_key(|one| one.key != package)?;
         Some(dependency.key.replace('-', "_"))
     }
 }
@@ -139,6 +140,15 @@ mod tests {
         ] {
             assert_eq!(name(&[("/root/app", manifest)]).as_deref(), Some(expected));
         }
+    }
+
+    #[test]
+    fn a_second_version_under_another_name_is_passed_over() {
+        let manifest = "[dependencies]\na = { package = 'bonsaidb-core' }\nbonsaidb-core = '1'\nz.package = 'bonsaidb-core'";
+        assert_eq!(
+            name(&[("/root/app", manifest)]).as_deref(),
+            Some("bonsaidb_core")
+        );
     }
 
     #[test]

@@ -128,7 +128,6 @@ fn damage_with_seeds(count: u64, damage: impl Fn(&mut [u8], &mut Random)) {
         tried += 1;
         usable += u64::from(use_damaged(&folder, &content));
     });
-    eprintln!("USABLE {usable} {tried}");
     assert!(
         tried == 1 || usable * 4 >= tried,
         "{usable} of {tried} were usable"

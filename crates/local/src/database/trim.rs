@@ -131,7 +131,7 @@ impl Data {
             tracing::warn!(
                 db.namespace = %self.name,
                 bytes,
-                "history is kept until a `BackupSeries` has it: add a backup, or open the storage without `keep_history`"
+                "history is kept until a `BackupSeries` (feature `backup-series`) has it: add a backup, or open the storage without `keep_history`"
             );
         }
         Ok(())

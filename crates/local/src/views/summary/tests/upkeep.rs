@@ -369,7 +369,7 @@ fn a_summary_of_the_format_before_is_built_anew() {
 /// The power fails at any call of the disk: entries, what is touched and the summary stay in step.
 #[test]
 fn after_a_power_loss_the_summary_is_brought_up_to_date() {
-    with_seeds(2, |seed| {
+    with_seeds(4, |seed| {
         let mut random = Random::new(seed);
         let view = Reducing::new(concatenation);
         let is_strict = seed % 2 == 0;
