@@ -4,7 +4,8 @@ use bonsaidb_core::permissions::bonsai::{BonsaiAction, ServerAction};
 use bonsaidb_core::permissions::{Permissions, Statement};
 use bonsaidb_gateway::{Access, Body, Method, Request, answer};
 use bonsaidb_local::AsyncStorage;
-use bonsaidb_local::config::{Builder, StorageConfiguration};
+use bonsaidb_local::argon2::ParamsBuilder;
+use bonsaidb_local::config::{ArgonParams, Builder, StorageConfiguration};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -28,7 +29,11 @@ async fn ask(storage: &AsyncStorage, method: Method, target: &str, body: Value) 
 impl World {
     async fn new() -> Self {
         let folder = tempfile::tempdir().unwrap();
-        let configuration = StorageConfiguration::new(folder.path());
+        let mut configuration = StorageConfiguration::new(folder.path());
+        // As little work as there can be.
+        let mut params = ParamsBuilder::new();
+        params.m_cost(8).t_cost(1).p_cost(1);
+        configuration.argon.params = ArgonParams::Params(params);
         let configuration = configuration.with_schema::<()>().unwrap();
         let storage = AsyncStorage::open(configuration).await.unwrap();
         Self {

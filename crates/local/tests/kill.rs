@@ -6,7 +6,7 @@
 //! `KILL_ROUNDS=n` runs that many rounds.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::{BufRead, BufReader, Write};
+use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::process::Stdio;
 use std::thread;
@@ -110,7 +110,7 @@ fn writer() {
                         let id = header.id.deserialize::<u64>().unwrap();
                         line = format!("{line} {id}");
                     }
-                    writeln!(std::io::stdout(), "{line} {group}").unwrap();
+                    println!("{line} {group}");
                     if count % 8 == 0 {
                         db.view::<ByGroup>().with_key(&group).query().unwrap();
                     }

@@ -4,7 +4,7 @@
 //!
 //! The test starts its own binary as the process to kill. `KILL_ROUNDS=n` runs that many rounds of each way.
 
-use std::io::{BufRead, BufReader, Write};
+use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::process::Stdio;
 use std::thread;
@@ -63,7 +63,7 @@ fn writer() {
                 db.execute_key_transaction(both).unwrap();
                 if number % 500 == 0 {
                     db.compact_key_value_store().unwrap();
-                    writeln!(std::io::stdout(), "written {number}").unwrap();
+                    println!("written {number}");
                 }
             }
         });
@@ -74,7 +74,7 @@ fn writer() {
                 let count = KeyTransaction::new().increment("entries", 1_u64);
                 let applied = db.apply_transaction_with_keys(entry, count).unwrap();
                 let count = applied.unwrap().keys;
-                writeln!(std::io::stdout(), "entries {count:?}").unwrap();
+                println!("entries {count:?}");
             }
         });
     });

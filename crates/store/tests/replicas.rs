@@ -584,7 +584,7 @@ impl Cluster {
 #[test]
 fn replicas_are_equal_and_have_what_was_acknowledged() {
     let (mut acknowledged, mut copies) = (0, 0);
-    with_seeds(3, |seed| {
+    with_seeds(12, |seed| {
         let mut cluster = Cluster::new(seed);
         cluster.elect();
         for _ in 0..1_500 {

@@ -36,7 +36,7 @@ pub(crate) fn source(path: &str, text: &str) -> Vec<Finding> {
             ));
         }
     }
-    if !ASSERTING.iter().any(|folder| path.starts_with(folder)) {
+    if !path.starts_with("tools/") && !ASSERTING.iter().any(|folder| path.starts_with(folder)) {
         for (at, _) in code.match_indices("debug_assert") {
             let line = line(&code, at);
             problems.push(format!(
