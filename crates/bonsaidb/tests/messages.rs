@@ -1,4 +1,4 @@
-//! What programs are told when something goes wrong: `docs/reference/errors.md` is made here, of errors that happened.
+//! Error messages: this test generates `docs/reference/errors.md` from errors that it provokes.
 //!
 //! After a change: `WRITE_ERRORS=1 cargo test -p bonsaidb --all-features messages::`, then read the page as a reader would who
 //! does not know this code.

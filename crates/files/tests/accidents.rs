@@ -1,4 +1,4 @@
-//! What is left of files after accidents, and what programs are told.
+//! Files after crashes and failures, and the errors that programs get.
 
 use std::io::{BufRead, BufReader, Write};
 use std::path::Path;

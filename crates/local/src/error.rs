@@ -1,4 +1,4 @@
-//! What can go wrong on this machine.
+//! The errors of the embedded database.
 
 use std::io;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,4 @@
-//! How generated code names the core crate.
+//! The path by which generated code names the core crate.
 //!
 //! The first of these among the dependencies of the crate that is being compiled, under whatever name it has there:
 //! `bonsaidb`, `bonsaidb-server`, `bonsaidb-local`, `bonsaidb-client`, `bonsaidb-core`. All but the last re-export it as

@@ -1,4 +1,4 @@
-//! What is found after the power failed.
+//! Recovery after a loss of power.
 //!
 //! Strategy: a random workload runs on a disk that loses power at a chosen sync or call. It keeps
 //! a model of the content after each transaction and knows which ones were acknowledged. The disk

@@ -1,4 +1,4 @@
-//! What the simulated disk keeps, and what it loses.
+//! The test kit's simulated disk: the writes that survive a loss of power.
 
 use std::collections::BTreeSet;
 

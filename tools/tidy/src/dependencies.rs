@@ -1,4 +1,4 @@
-//! Which package may depend on which.
+//! The allowed dependencies between packages.
 //!
 //! 1. A package depends on packages of a lower rank only. Dependencies for development are free.
 //! 2. What a package must not know at all, it does not depend on, whatever the ranks say.

@@ -1,4 +1,4 @@
-//! What every source file and every manifest keeps to.
+//! The rules for every source file and every manifest.
 
 use std::fs;
 use std::io;

@@ -1,4 +1,4 @@
-//! What Cargo knows of this workspace, and which files are in it.
+//! The packages and source files of this workspace, from `cargo metadata`.
 
 use std::error::Error;
 use std::path::{Path, PathBuf};

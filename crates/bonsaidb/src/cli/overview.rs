@@ -1,4 +1,4 @@
-//! What a storage says of itself: which databases there are, whether it answers, whether it is damaged.
+//! The overview commands: the list of databases, health and verification.
 
 use std::time::{Duration, Instant};
 

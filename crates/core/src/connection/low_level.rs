@@ -1,4 +1,4 @@
-//! What every backend supplies, by id, name and bytes, and the typed operations built on it.
+//! The low-level connection trait: untyped operations that every backend implements, and the typed ones built on them.
 
 use std::borrow::Borrow;
 

@@ -1,4 +1,4 @@
-//! Who may do what.
+//! Permissions: the actions that a session may perform on resources.
 //!
 //! The general part is [`actionable`](crate::actionable), whose types are repeated here; [`bonsai`] holds the names
 //! of everything in BonsaiDb that can be acted upon and of everything that can be done.

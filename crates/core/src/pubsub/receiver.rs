@@ -1,4 +1,4 @@
-//! Where messages come out.
+//! The receiving end of a subscription.
 
 use std::thread;
 

@@ -1,4 +1,4 @@
-//! What derived actions are called.
+//! The names of derived actions.
 
 use std::fmt::Debug;
 

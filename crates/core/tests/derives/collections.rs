@@ -1,4 +1,4 @@
-//! What a derived collection answers.
+//! The behaviour of derived collections.
 
 #![allow(deprecated)] // collections without serde are all that is needed here
 

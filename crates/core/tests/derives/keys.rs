@@ -1,4 +1,4 @@
-//! How derived keys encode, decode and describe themselves.
+//! The encoding, decoding and description of derived keys.
 
 use std::borrow::Cow;
 use std::error::Error;

@@ -1,4 +1,4 @@
-//! What derived views and schemas answer.
+//! The behaviour of derived views and schemas.
 
 use std::borrow::Cow;
 

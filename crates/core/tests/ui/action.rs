@@ -1,4 +1,4 @@
-//! What `#[derive(Action)]` refuses.
+//! Misuse of `#[derive(Action)]`.
 
 use bonsaidb_macros::Action;
 

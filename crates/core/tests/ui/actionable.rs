@@ -1,4 +1,4 @@
-//! What `#[derive(Actionable)]` and `#[derive(Dispatcher)]` refuse.
+//! Misuse of `#[derive(Actionable)]` and `#[derive(Dispatcher)]`.
 
 use bonsaidb_core::permissions::{Actionable, Dispatcher};
 

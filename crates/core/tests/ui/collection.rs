@@ -1,4 +1,4 @@
-//! What `#[derive(Collection)]` refuses.
+//! Misuse of `#[derive(Collection)]`.
 #![allow(deprecated)] // what was forgotten besides
 
 use bonsaidb_macros::Collection;

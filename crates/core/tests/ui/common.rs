@@ -1,4 +1,4 @@
-//! What every attribute refuses, and where.
+//! Mistakes that all attributes report, and their spans.
 #![allow(deprecated)] // what was forgotten besides
 
 use bonsaidb_macros::{Collection, Key, Schema, View, ViewSchema};

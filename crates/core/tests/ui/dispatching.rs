@@ -1,4 +1,4 @@
-//! What is told of handlers that are missing or decide nothing.
+//! Handlers that are missing or check no permission.
 
 use bonsaidb_core::async_trait::async_trait;
 use bonsaidb_core::permissions::{Actionable, Dispatcher, PermissionDenied, Permissions};

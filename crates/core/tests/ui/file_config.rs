@@ -1,4 +1,4 @@
-//! What `#[file_config(..)]` refuses, and where.
+//! Misuse of `#[file_config(..)]`.
 
 use bonsaidb_files::FileConfig;
 

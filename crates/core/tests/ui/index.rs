@@ -1,4 +1,4 @@
-//! What `#[index(..)]` refuses. The collection and its other indexes are there nevertheless.
+//! Misuse of `#[index(..)]`. The collection and its other indexes are still generated.
 
 use bonsaidb_macros::Collection;
 use serde::{Deserialize, Serialize};

@@ -1,4 +1,4 @@
-//! What `#[derive(Key)]` refuses.
+//! Misuse of `#[derive(Key)]`.
 
 use bonsaidb_macros::Key;
 

@@ -1,4 +1,4 @@
-//! What is said where a trait was not derived: what to write.
+//! The hints for a trait that was not derived.
 #![allow(deprecated)] // what was forgotten besides
 
 use bonsaidb_core::connection::Connection;

@@ -1,4 +1,4 @@
-//! What is said of previous versions that cannot be converted.
+//! Previous versions that cannot be converted.
 
 use bonsaidb_core::schema::Collection;
 use serde::{Deserialize, Serialize};

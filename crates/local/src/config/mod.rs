@@ -1,4 +1,4 @@
-//! How a storage is opened.
+//! The configuration of a storage.
 
 #[cfg(feature = "password-hashing")]
 mod argon;

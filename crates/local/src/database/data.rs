@@ -1,4 +1,4 @@
-//! What all handles of a database share: its tables and views.
+//! The state that all handles of a database share: its tables and views.
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Debug};

@@ -1,4 +1,4 @@
-//! What tells a repetition from another transaction, which a client sends under the same token by mistake.
+//! The checksum of a transaction, which tells a retry from a different transaction sent under the same token.
 //!
 //! It is stored, and a later build has to come to the same. So it is made of the fields themselves: what Pot makes
 //! of a value depends on where the compiler has put the names of its fields.

@@ -1,4 +1,4 @@
-//! When keys expire, for tools that show them.
+//! The expiration times of keys, for tools that show them.
 
 use bonsaidb_core::connection::HasSession;
 use bonsaidb_core::keyvalue::{Command, KeyOperation, Timestamp};

@@ -1,4 +1,4 @@
-//! What the leader of a database does with a request.
+//! The handling of a request on the leader of a database.
 //!
 //! Invariants:
 //! 1. The tables are those of the leader's schema before it plans a write.

@@ -1,4 +1,4 @@
-//! What sharded databases refuse: why, and what to do instead.
+//! The errors for operations that sharded databases do not support, each with its alternative.
 
 use bonsaidb_core::Error;
 use bonsaidb_core::limits::SHARDS_MAX;

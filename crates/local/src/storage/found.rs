@@ -1,4 +1,4 @@
-//! What is found in the folder of a storage that is not as this program has left it.
+//! Checks of a storage's folder for files that are unlisted, foreign or unfinished.
 
 use std::path::Path;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! How databases become replicated.
+//! The conversion of a database into a replicated one, and the opening of its replica.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! What every kind of connection must do, stated once.
+//! The conformance suite: the behaviours of every kind of connection, written once.
 //!
 //! A behaviour is an async function over an [`AsyncWorld`]; its blocking twin is the same text over a [`World`]. Each topic
 //! is a file with a module of behaviours and, below it, the list of their names. A behaviour missing from the list is dead

@@ -1,4 +1,4 @@
-//! Where a behaviour runs: how storages are opened and handles restricted. One implementation per kind of connection.
+//! The environment of a behaviour: it opens storages and restricts handles. One implementation per kind of connection.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;

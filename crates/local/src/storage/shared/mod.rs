@@ -1,4 +1,4 @@
-//! What all handles of a storage share: the store, the schemas and the open databases.
+//! The state that all handles of a storage share: the store, the schemas and the open databases.
 
 mod creation;
 mod databases;

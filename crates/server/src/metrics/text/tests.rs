@@ -1,4 +1,4 @@
-//! What is printed, read by a parser that accepts nothing else than the format.
+//! The printed metrics, checked by a strict parser of the format.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
