@@ -162,6 +162,7 @@ impl Storage {
 
     /// Takes note that there is a complete backup, made at this time.
     #[doc(hidden)] // for servers, which find those of earlier processes
+    #[cfg(feature = "backup")]
     pub fn note_backup(&self, made_at: SystemTime) {
         let since = made_at.duration_since(UNIX_EPOCH).unwrap_or_default();
         let last = &self.counters().last_backup_s;
