@@ -249,6 +249,7 @@ async fn show(folder: &Path, time: Duration) -> Result<(), Failure> {
             let took = u64::try_from(asked.elapsed().as_millis())?;
             longest.fetch_max(took, Ordering::Relaxed);
             number += 1;
+            sleep(Duration::from_millis(20)).await; // until the next measurement
         }
         Ok::<_, Failure>(())
     };

@@ -86,6 +86,11 @@ mod memory {
 mod disk {
     bonsaidb_testkit::conformance!(blocking, crate::local_blocking::Local::on_disk());
     bonsaidb_testkit::durability!(blocking, crate::local_blocking::Local::on_disk());
+
+    #[test]
+    fn every_type_of_key_is_sorted() {
+        bonsaidb_testkit::suite::keys::every_type_is_sorted(&super::Local::on_disk());
+    }
 }
 
 mod leader {

@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use bonsaidb_core as core;
 use bonsaidb_core::connection::{Session, SessionAuthentication};
+use bonsaidb_core::opaque::Opaque;
 use bonsaidb_wire::decode;
 use bonsaidb_wire::handles::{EndSession, NewSession, ResumeSession, Secret};
 use tokio::sync::Mutex;
@@ -17,7 +18,7 @@ use crate::link::{Link, on_connection};
 #[derive(Debug)]
 pub(crate) struct RemoteSession {
     pub session: Session,
-    link: Arc<Link>,
+    link: Opaque<Arc<Link>>,
     secret: Secret,
     /// The connection on which the server knows the session, and what it is called there.
     place: Mutex<Place>,
@@ -32,7 +33,7 @@ struct Place {
 }
 
 impl RemoteSession {
-    pub fn new(link: Arc<Link>, connection: u64, new: NewSession) -> Self {
+    pub fn new(link: Opaque<Arc<Link>>, connection: u64, new: NewSession) -> Self {
         let number = new.number;
         Self {
             session: new.session,

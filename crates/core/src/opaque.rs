@@ -4,6 +4,7 @@
 //! storage or a server those are thousands, and took most of the time to compile, also in programs. Here it is proven once.
 
 use std::borrow::Borrow;
+use std::fmt::{self, Debug};
 use std::ops::Deref;
 use std::sync::Arc;
 
@@ -20,6 +21,12 @@ impl<T: Send + Sync + 'static> Opaque<T> {
 impl<T> Clone for Opaque<T> {
     fn clone(&self) -> Self {
         Self(Arc::clone(&self.0))
+    }
+}
+
+impl<T: Debug> Debug for Opaque<T> {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        T::fmt(self, formatter)
     }
 }
 

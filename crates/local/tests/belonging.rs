@@ -13,6 +13,7 @@ use bonsaidb_core::schema::{
 };
 use bonsaidb_local::Database;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
+use bonsaidb_testkit::seeds::effort;
 use serde::{Deserialize, Serialize};
 
 const DOCUMENTS: u64 = 40;
@@ -120,7 +121,7 @@ where
 #[test]
 fn each_mapping_matches_its_document_while_others_write() {
     while_others_write(|db| {
-        for _ in 0..100 {
+        for _ in 0..effort(15, 100) {
             for policy in POLICIES {
                 let lazy = checked::<ByCount>(db, policy);
                 if !matches!(policy, AccessPolicy::NoUpdate) {

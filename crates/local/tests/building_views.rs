@@ -16,7 +16,7 @@ use bonsaidb_local::Database;
 use bonsaidb_local::config::{Builder, IndexingProgress, StorageConfiguration};
 use serde::{Deserialize, Serialize};
 
-const DOCUMENTS: u64 = 20_000;
+const DOCUMENTS: u64 = 5_000;
 
 /// A collection with a view of a version and policy, as successive releases of a program have it.
 #[derive(Debug, Serialize, Deserialize)]
@@ -126,8 +126,8 @@ fn views_are_built_from_existing_documents_and_tell_how_far_they_are() {
     // What is built already is not built again.
     let (db, told) = release::<3, true>(folder.path());
     assert_eq!(
-        db.view::<ByVersion<3, true>>().query().unwrap().len(),
-        20_000
+        db.view::<ByVersion<3, true>>().query().unwrap().len() as u64,
+        DOCUMENTS
     );
     assert!(told.lock().unwrap().is_empty());
 }

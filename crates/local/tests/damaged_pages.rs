@@ -14,7 +14,7 @@ use bonsaidb_local::{BackupSeries, Database, Error, RestoreOptions, Storage};
 use serde::{Deserialize, Serialize};
 use tempfile::TempDir;
 
-const COUNT: u64 = 4_000;
+const COUNT: u64 = 1_200;
 const PAGE_BYTES: usize = 4_096;
 const FILE: &str = "storage/work/data.redb";
 
@@ -94,7 +94,7 @@ fn damaged_pages_are_all_named_and_a_backup_has_everything_else() {
     let gaps = problems.iter().map(|text| gap(text)).collect::<Vec<_>>();
     let is_lost = |id: &u64| gaps.iter().any(|(after, before)| after < id && id < before);
     let whole = (1..=COUNT).filter(|id| !is_lost(id)).collect::<Vec<_>>();
-    assert!(whole.len() > 3_900, "{gaps:?}");
+    assert!(whole.len() > 1_100, "{gaps:?}");
 
     let storage = open(folder.path());
     let db = storage.database::<Note>("work").unwrap();

@@ -18,6 +18,7 @@ use bonsaidb_core::transaction::{Operation, Transaction};
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use bonsaidb_local::{Database, Storage};
 use bonsaidb_testkit::disk::{Faults, FaultyFolder, Random};
+use bonsaidb_testkit::seeds::fault_points;
 use serde::{Deserialize, Serialize};
 
 /// A collection in a release of the program without views and in one with them.
@@ -417,7 +418,7 @@ fn a_build_that_the_power_ended_is_gone_on_with() {
     };
     let syncs = build(&original.fork(), Faults::default()).unwrap();
     assert!(syncs > 10, "{syncs} syncs");
-    for sync in 1..=syncs {
+    for sync in fault_points(1..=syncs, 3) {
         let disk = original.fork();
         let faults = Faults {
             power_off_at_sync: Some(sync),

@@ -1,4 +1,4 @@
-//! 60,000 records with two views, compared with a plain computation over all of them: after they
+//! Many records with two views, compared with a plain computation over all of them: after they
 //! are inserted, after a third is changed, after a quarter is deleted, and after reopening.
 //!
 //! The records are a week's reports of earthquakes, repeated with deterministic variation.
@@ -18,9 +18,9 @@ use bonsaidb_core::schema::{
 use bonsaidb_core::transaction::{Operation, Transaction};
 use bonsaidb_local::Database;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
+use bonsaidb_testkit::seeds::effort;
 use serde::{Deserialize, Serialize};
 
-const RECORDS: u64 = 60_000;
 const RECORDS_PER_TRANSACTION: usize = 1_000;
 /// In the middle of the records.
 const EPOCH_MS: i64 = 1_500_000_000_000;
@@ -182,7 +182,7 @@ fn quakes() -> Vec<Quake> {
         Path::new(env!("CARGO_MANIFEST_DIR")).join("../../examples/earthquakes/earthquakes.json");
     let feed: Feed = serde_json::from_slice(&std::fs::read(file).unwrap()).unwrap();
     assert_eq!(feed.features.len(), 1_707);
-    let records = feed.features.iter().cycle().zip(0..RECORDS.cast_signed());
+    let records = feed.features.iter().cycle().zip(0..effort(4_000, 60_000));
     records
         .map(|(Feature { properties }, number)| Quake {
             network: properties.net.clone(),
@@ -389,8 +389,8 @@ fn delete(db: &Database, quakes: &mut Quakes) {
         db,
         others.map(|header| Operation::delete(collection.clone(), header)),
     );
-    let left = RECORDS - quakes.len() as u64;
-    assert!((RECORDS / 5..RECORDS / 3).contains(&left), "{left}");
+    let gone = before - quakes.len();
+    assert!((before / 5..before / 3).contains(&gone), "{gone}");
 }
 
 #[test]

@@ -20,7 +20,7 @@ use bonsaidb_core::transaction::{Operation, Transaction};
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use bonsaidb_local::{Database, Storage};
 use bonsaidb_testkit::disk::{Faults, FaultyFolder, Random};
-use bonsaidb_testkit::seeds::with_seeds;
+use bonsaidb_testkit::seeds::{effort, fault_points, with_seeds};
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Collection)]
@@ -283,7 +283,7 @@ fn acknowledged_transactions_survive_and_views_match_their_documents() {
 
 #[test]
 fn a_full_disk_loses_nothing_and_can_be_written_after_reopening() {
-    for step in 0..20 {
+    for step in fault_points(0..20, 3) {
         let room_bytes = step * 17_919;
         let folder = tempfile::tempdir().unwrap();
         let disk = FaultyFolder::new(room_bytes as u64);
@@ -356,7 +356,7 @@ fn create_and_delete(disk: &FaultyFolder, path: &Path, reached: &mut Reached) ->
 #[test]
 fn a_database_is_listed_with_its_files_or_there_is_nothing_of_it() {
     let (mut listed, mut calls) = (0, 0);
-    for call in 1.. {
+    for call in fault_points(1.., 3) {
         let folder = tempfile::tempdir().unwrap();
         let disk = FaultyFolder::new(call);
         disk.set_faults(Faults {
@@ -369,7 +369,7 @@ fn a_database_is_listed_with_its_files_or_there_is_nothing_of_it() {
             result.unwrap();
             break;
         }
-        calls += 1;
+        calls = call;
         let disk = disk.restart(call);
         let configuration = StorageConfiguration::new(folder.path())
             .with_schema::<Item>()
@@ -394,5 +394,5 @@ fn a_database_is_listed_with_its_files_or_there_is_nothing_of_it() {
         let db = storage.create_database::<Item>("items", false).unwrap();
         assert_eq!(Item::all(&db).count().unwrap(), 0);
     }
-    assert!(calls > 100 && listed > 3, "{listed} of {calls}");
+    assert!(calls > 100 && listed > effort(1, 3), "{listed} of {calls}");
 }

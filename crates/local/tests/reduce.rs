@@ -19,6 +19,7 @@ use bonsaidb_core::transaction::{Operation, Transaction};
 use bonsaidb_local::Database;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use bonsaidb_testkit::disk::Random;
+use bonsaidb_testkit::seeds::effort;
 use serde::{Deserialize, Serialize};
 use tempfile::TempDir;
 
@@ -352,7 +353,7 @@ fn every_policy_answers_as_computed() {
         let mut model = Model::new();
         let sensors = [5, 60, 400][usize::try_from(seed).unwrap() % 3];
         change(&db, &mut model, &mut random, 300, sensors);
-        for round in 0..8 {
+        for round in 0..effort(2, 8) {
             let context = format!("seed {seed}, round {round}");
             for kind in kinds() {
                 if random.chance(60) {
@@ -484,7 +485,7 @@ fn summaries_outlive_the_process() {
     let folder = tempfile::tempdir().unwrap();
     let configuration = || StorageConfiguration::new(folder.path().join("db"));
     let mut model = Model::new();
-    for round in 0..4 {
+    for round in 0..effort(2, 4) {
         let db = Database::open::<Reading>(configuration()).unwrap();
         let context = format!("opening {round}");
         change(&db, &mut model, &mut random, 200, 60);

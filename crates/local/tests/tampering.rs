@@ -10,6 +10,7 @@ use bonsaidb_core::document::KeyId;
 use bonsaidb_core::schema::{Collection, SerializedCollection};
 use bonsaidb_local::Storage;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
+use bonsaidb_testkit::seeds::fault_points;
 use serde::{Deserialize, Serialize};
 
 /// The pages of a file are encrypted in blocks of this length.
@@ -88,7 +89,7 @@ fn what_was_changed_moved_or_put_back_without_keys_is_told() {
     let block = |number: usize| number * BLOCK_BYTES..(number + 1) * BLOCK_BYTES;
     let is_used = |number: &usize| now[block(*number)].iter().any(|byte| *byte != 0);
     let used = (HEADER_BLOCKS..blocks(&now)).filter(is_used);
-    let used = used.collect::<Vec<_>>();
+    let used = fault_points(used, 3).collect::<Vec<_>>();
     let mut told = [0; 3];
     for (at, &number) in used.iter().enumerate() {
         let mut changed = now.clone();

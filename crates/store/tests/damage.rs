@@ -7,6 +7,7 @@ use bonsaidb_store::{
     Database, Direction, Error, Import, MemoryFolder, OpenMode, Read, Snapshot, TableId,
 };
 use bonsaidb_testkit::disk::{FaultyFolder, Random};
+use bonsaidb_testkit::seeds::fault_points;
 
 use crate::support::{ALL, Content, content, open_in, put, with_seeds};
 
@@ -177,7 +178,8 @@ fn damage_to_inner_pages_hides_no_rows() {
     let pages = (4_096..bytes.len()).step_by(4_096);
     let inner: Vec<usize> = pages.filter(|page| bytes[*page] == 2).collect();
     assert!(!inner.is_empty());
-    for place in inner.iter().flat_map(|page| (*page..page + 600).step_by(4)) {
+    let places = inner.iter().flat_map(|page| (*page..page + 600).step_by(4));
+    for place in fault_points(places, 3) {
         let mut damaged = bytes.clone();
         for byte in &mut damaged[place..place + 16] {
             *byte = random.number().to_le_bytes()[0];

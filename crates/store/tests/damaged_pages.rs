@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use bonsaidb_store::{Between, Database, Direction, Error, Read, Snapshot, Store, TableId};
 use bonsaidb_testkit::disk::FaultyFolder;
+use bonsaidb_testkit::seeds::{effort, fault_points};
 
 use crate::support::{ALL, Content, KeyRange, content, open_with, put, small, with_keys};
 
@@ -102,7 +103,7 @@ fn each_page_hides_its_own_rows_alone() {
     let (original, content) = original();
     let pages = original.content(FILE).unwrap().len() / PAGE_BYTES;
     let (mut missing, mut leaves) = (0, 0);
-    for page in 17..pages {
+    for page in fault_points(17..pages, 5) {
         let folder = damaged(&original, &[page]);
         // Pages with the list of tables cannot be missed.
         let Ok((_store, database)) = open(&folder) else {
@@ -148,7 +149,7 @@ fn each_page_hides_its_own_rows_alone() {
         let told = told.collect::<Vec<_>>();
         assert!(told.contains(&&Some(beside.clone())), "{verification:?}");
     }
-    assert!(leaves > 100, "{leaves} pages with rows");
+    assert!(leaves > effort(20, 100), "{leaves} pages with rows");
     // Once for each level.
     assert!(missing <= 3 * content.len(), "{missing} rows are missing");
 }
@@ -194,7 +195,7 @@ fn older_snapshots_know_their_own_pages_while_others_are_written() {
     let (original, content) = original();
     let pages = original.content(FILE).unwrap().len() / PAGE_BYTES;
     let mut checked = 0;
-    for page in (17..pages).step_by(19) {
+    for page in fault_points((17..pages).step_by(19), 3) {
         let folder = damaged(&original, &[page]);
         let options = with_keys(small(), true).memtable_bytes_max(2_000);
         let Ok((_store, database)) = open_with(&Arc::new(folder), options) else {
@@ -215,7 +216,7 @@ fn older_snapshots_know_their_own_pages_while_others_are_written() {
         assert_eq!(found.keys, found_now.keys);
         checked += usize::from(!found.gaps.is_empty());
     }
-    assert!(checked > 3, "{checked} pages were in use");
+    assert!(checked > effort(1, 3), "{checked} pages were in use");
 }
 
 /// What was written since the damage is in memory, and is read.

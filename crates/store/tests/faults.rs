@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use bonsaidb_store::{Error, Import, Read};
 use bonsaidb_testkit::disk::{Faults, FaultyFolder, Random};
+use bonsaidb_testkit::seeds::fault_points;
 
 use crate::support::{content, get, is_failed_commit, open_in, put, small, try_put, with_seeds};
 
@@ -84,7 +85,7 @@ fn every_single_call_may_fail() {
     let calls = folder.counts().calls;
     assert!(calls > 100, "only {calls} calls");
     let mut unreported = Vec::new();
-    for call in 1..=calls {
+    for call in fault_points(1..=calls, 3) {
         let folder = Arc::new(FaultyFolder::new(call));
         folder.set_faults(Faults {
             error_at_call: Some(call),

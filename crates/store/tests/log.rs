@@ -222,10 +222,9 @@ fn damage_in_the_log_is_an_error_or_harmless() {
         };
         *outcomes.entry(outcome).or_insert(0) += 1;
     });
-    assert!(
-        outcomes.len() == 1 || outcomes["an error"] > 300,
-        "{outcomes:?}"
-    );
+    let tries = outcomes.values().sum::<u32>();
+    let errors = outcomes.get("an error").copied().unwrap_or(0);
+    assert!(tries == 1 || errors > tries / 2, "{outcomes:?}");
 }
 
 /// What lies behind the end of the log looks like the log: it is of another file, or of this one.

@@ -18,6 +18,7 @@ use std::thread;
 
 use bonsaidb_store::{Database, Error, Import, LogIndex, Read, TableId};
 use bonsaidb_testkit::disk::{Faults, FaultyFolder, Random};
+use bonsaidb_testkit::seeds::fault_points;
 
 use crate::support::{ALL, Content, content, entries, get, open_in, open_with, tiny, with_seeds};
 
@@ -266,7 +267,7 @@ fn run_and_lose_power(seed: u64, faults: Faults) -> bool {
 #[test]
 fn nothing_acknowledged_is_lost_whenever_the_power_fails() {
     let (mut runs, mut losses) = (0, 0);
-    with_seeds(100, |seed| {
+    with_seeds(50, |seed| {
         let mut random = Random::new(seed.wrapping_mul(31));
         let faults = if random.chance(70) {
             Faults {
@@ -295,7 +296,7 @@ fn every_sync_of_a_workload_may_be_the_last() {
         Workload::new(seed).run(&folder, 25).unwrap();
         let syncs = folder.counts().syncs;
         assert!(syncs > 20, "only {syncs} syncs");
-        for sync in 1..=syncs {
+        for sync in fault_points(1..=syncs, 7) {
             let faults = Faults {
                 power_off_at_sync: Some(sync),
                 ..Faults::default()

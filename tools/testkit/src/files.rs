@@ -26,7 +26,7 @@ pub fn contents(folder: &dyn Folder) -> BTreeMap<String, Vec<u8>> {
 pub fn files_with(folder: &dyn Folder, marker: impl AsRef<[u8]>) -> Vec<String> {
     let marker = marker.as_ref();
     let mut files = contents(folder);
-    files.retain(|_, content| content.windows(marker.len()).any(|bytes| bytes == marker));
+    files.retain(|_, content| memchr::memmem::find(content, marker).is_some());
     files.into_keys().collect()
 }
 

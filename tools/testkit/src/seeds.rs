@@ -1,6 +1,7 @@
-//! The seeds of randomized tests.
+//! How much a test tries: little in `cargo test`, much in a campaign.
 //!
-//! `BONSAIDB_SEED` replays one. Otherwise a test takes its usual count, times `BONSAIDB_SEEDS`, from `BONSAIDB_FIRST_SEED` on.
+//! `BONSAIDB_SEED` replays one seed. Otherwise a test takes its usual count, times `BONSAIDB_SEEDS`, from `BONSAIDB_FIRST_SEED` on.
+//! With either of the first two set, a test also tries all its fault points, and its large data.
 
 use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
@@ -13,6 +14,21 @@ pub fn seeds(count: u64) -> Range<u64> {
     }
     let first = number("BONSAIDB_FIRST_SEED").unwrap_or(0);
     first..first + count * number("BONSAIDB_SEEDS").unwrap_or(1)
+}
+
+/// Returns `usual` in `cargo test`, and `campaign` in a campaign or its replay.
+pub fn effort<T>(usual: T, campaign: T) -> T {
+    let is_set = |name| std::env::var_os(name).is_some();
+    if is_set("BONSAIDB_SEEDS") || is_set("BONSAIDB_SEED") {
+        campaign
+    } else {
+        usual
+    }
+}
+
+/// Returns each `step`th of the points at which a test injects a fault, and all of them in a campaign.
+pub fn fault_points<I: IntoIterator>(points: I, step: usize) -> impl Iterator<Item = I::Item> {
+    points.into_iter().step_by(effort(step, 1))
 }
 
 /// Runs `test` with each of the [`seeds`], and names the one that fails.

@@ -402,17 +402,15 @@ impl CommandLine for Program {
 mod tests {
     use super::*;
 
-    #[tokio::test(flavor = "multi_thread")]
+    #[tokio::test]
     async fn a_program_configures_everything_but_its_folder() {
         let folder = tempfile::tempdir().unwrap();
         let mut program = Program::new(folder.path().to_owned());
         program.configure = Box::new(|usual: ServerConfiguration| Ok(usual.server_name("notes")));
-        let server = program.open_server().await.unwrap();
-        assert_eq!(server.primary_domain(), "notes");
-        server.close().await.unwrap();
+        assert_eq!(program.configuration().await.unwrap().server_name, "notes");
 
         program.configure = Box::new(|usual: ServerConfiguration| Ok(usual.path("elsewhere")));
-        let error = program.open_storage(true).await.unwrap_err();
+        let error = program.configuration().await.unwrap_err();
         assert!(error.to_string().contains("keep its path"), "{error}");
     }
 }

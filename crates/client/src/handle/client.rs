@@ -9,6 +9,7 @@ use bonsaidb_core::admin::{ADMIN_DATABASE_NAME, Admin};
 use bonsaidb_core::connection::{
     AsyncStorageConnection, Authentication, HasSession, IdentityReference, ReadLevel, Session,
 };
+use bonsaidb_core::opaque::Opaque;
 #[allow(clippy::wildcard_imports)] // the names in the tables' rows
 use bonsaidb_core::operations::*;
 use bonsaidb_core::permissions::Permissions;
@@ -48,7 +49,7 @@ static ANONYMOUS: LazyLock<Session> = LazyLock::new(Session::default);
 #[derive(Clone)]
 #[must_use]
 pub struct AsyncClient {
-    pub(crate) link: Arc<Link>,
+    pub(crate) link: Opaque<Arc<Link>>,
     pub(super) session: Option<Arc<RemoteSession>>,
     timeout: Duration,
     level: Option<ReadLevel>,
@@ -69,9 +70,9 @@ impl AsyncClient {
         Self::build(url).build()
     }
 
-    pub(crate) const fn over(link: Arc<Link>, timeout: Duration) -> Self {
+    pub(crate) fn over(link: Arc<Link>, timeout: Duration) -> Self {
         Self {
-            link,
+            link: Opaque::new(link),
             session: None,
             timeout,
             level: None,
@@ -153,7 +154,7 @@ impl AsyncClient {
     ) -> Result<Self, crate::Error> {
         let answer = self.ask_whole(None, operation).await?;
         let new = decode(&answer.last)?;
-        let session = RemoteSession::new(Arc::clone(&self.link), answer.connection, new);
+        let session = RemoteSession::new(self.link.clone(), answer.connection, new);
         Ok(Self {
             session: Some(Arc::new(session)),
             ..self.clone()

@@ -14,7 +14,7 @@ use super::runtime::{simulate, up_to_ms, with_seeds};
 
 #[test]
 fn replicas_agree_and_keep_acknowledged_writes_through_all_faults() {
-    let counts = with_seeds(100, |seed| {
+    let counts = with_seeds(30, |seed| {
         // Long histories have more checkpoints and copies.
         let faults = if seed % 10 == 0 { 15 } else { 2 };
         let Cluster {

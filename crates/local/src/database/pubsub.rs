@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use bonsaidb_core::circulate;
 use bonsaidb_core::connection::{HasSession, Session};
+use bonsaidb_core::opaque::Opaque;
 #[allow(clippy::wildcard_imports)] // the names in the tables' rows
 use bonsaidb_core::operations::*;
 use bonsaidb_core::pubsub::{self, PubSub, Receiver};
@@ -22,7 +23,7 @@ pub struct Subscriber {
     inner: circulate::Subscriber,
     receiver: Receiver,
     database: Arc<str>,
-    session: Option<Arc<Acting>>,
+    session: Option<Opaque<Arc<Acting>>>,
 }
 
 impl Subscriber {
@@ -33,7 +34,7 @@ impl Subscriber {
     }
 
     fn session(&self) -> Option<&Session> {
-        self.session.as_deref().map(Acting::session)
+        self.session.as_ref().map(|acting| acting.session())
     }
 }
 
@@ -106,7 +107,7 @@ macro_rules! publisher {
                     receiver: Receiver::of(&subscriber),
                     inner: subscriber,
                     database: self.data.name.as_str().into(),
-                    session,
+                    session: session.map(Opaque::new),
                 })
             }
 

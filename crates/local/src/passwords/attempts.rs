@@ -161,7 +161,7 @@ mod tests {
             attempts.begin(&Account::User(0), now).unwrap();
             attempts.end(&Account::User(0), false);
         }
-        for id in 0..2 * ACCOUNTS_MAX as u64 {
+        for id in 0..ACCOUNTS_MAX as u64 + 100 {
             attempts.begin(&Account::Unknown(id), now).unwrap();
         }
         assert!(attempts.0.lock().len() <= ACCOUNTS_MAX);

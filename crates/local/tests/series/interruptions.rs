@@ -12,6 +12,7 @@ use bonsaidb_core::schema::{SchemaName, SerializedCollection};
 use bonsaidb_local::config::{Builder, KeyValuePersistence};
 use bonsaidb_local::{BackupLocation, BackupSeries, Error, RestoreOptions, Storage};
 use bonsaidb_testkit::disk::copy_folder;
+use bonsaidb_testkit::seeds::effort;
 
 use super::contents::everything;
 use super::office::{Office, configuration, note, open, push_long};
@@ -231,7 +232,7 @@ fn whatever_call_fails_all_backups_that_are_listed_are_whole() {
             if calls_left.load(Ordering::Relaxed) <= failures {
                 break; // None has failed.
             }
-            failures += 1;
+            failures += effort(3, 1);
         }
         assert!(failures > 10, "{failures}");
         let number = whole.add().unwrap().number;

@@ -14,6 +14,7 @@ use bonsaidb_core::permissions::{Permissions, Statement};
 use bonsaidb_core::schema::{Collection, SerializedCollection, View};
 use bonsaidb_local::{Database, DatabaseNonBlocking};
 use bonsaidb_testkit::disk::Random;
+use bonsaidb_testkit::seeds::seeds;
 
 use super::items::{Item, Joined, Min, Sum, filled, in_memory, refused};
 
@@ -120,7 +121,7 @@ fn all_answers_are_those_of_a_database_without_shards() {
             .create_sharded_database::<Item>(name, shards, false)
             .unwrap()
     });
-    for seed in 0..24 {
+    for seed in seeds(6) {
         let [expected, found] = both.each_ref().map(|db| {
             let mut random = Random::new(seed);
             (0..seed).for_each(|_| write(db, &mut random));

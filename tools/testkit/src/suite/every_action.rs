@@ -324,6 +324,7 @@ mod behaviours_async {
         // One session for all of it.
         let session = User::assume_identity_async(ada, &storage).await.unwrap();
 
+        let mut on = prepare(&storage).await;
         for action in BonsaiAction::EVERY.iter().copied() {
             if matches!(action, BonsaiAction::Server(ServerAction::Connect)) {
                 continue; // A server asks for it when a client connects.
@@ -342,7 +343,6 @@ mod behaviours_async {
                 ("everything", "own", Permission::Any),
                 ("nothing any more", "own", Permission::None),
             ] {
-                let on = prepare(&storage).await;
                 let allow = |resource| Statement::for_resource(resource).allowing(&action);
                 let statement = match permission {
                     Permission::None => None,
@@ -359,6 +359,9 @@ mod behaviours_async {
                         assert_eq!(denied.action.to_string(), name);
                     }
                     tried => panic!("{name} by {means}: {tried:?}"),
+                }
+                if is_allowed && matches!(action, BonsaiAction::Server(_)) {
+                    on = prepare(&storage).await;
                 }
             }
         }

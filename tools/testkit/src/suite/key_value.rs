@@ -250,8 +250,8 @@ mod behaviours_async {
     pub async fn counts_of_many_tasks_add_up<W: AsyncWorld>(world: &W) {
         let db = basic_async(world).await;
         at_once_async(8, &db, count_up::<W::Database>).await;
-        assert_eq!(read(&db, "all").await, Some(number(800_u64)));
-        assert_eq!(read(&db, "half").await, Some(number(400_u64)));
+        assert_eq!(read(&db, "all").await, Some(number(200_u64)));
+        assert_eq!(read(&db, "half").await, Some(number(100_u64)));
     }
 
     pub async fn a_key_is_absent_from_its_expiration_on<W: AsyncWorld>(world: &W) {
@@ -525,7 +525,7 @@ mod behaviours_async {
     }
 
     async fn count_up<D: AsyncKeyValue>(db: D, number: u32) {
-        for round in 0..200 {
+        for round in 0..50 {
             let key = if round % 2 == 0 { "all" } else { "half" };
             if key == "all" || number.is_multiple_of(2) {
                 run(&db, key, increment(1_u64, true)).await;

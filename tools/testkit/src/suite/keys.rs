@@ -14,21 +14,67 @@ use bonsaidb_core::key::time::{Seconds, TimestampAsNanoseconds};
 use bonsaidb_core::schema::view::map::ViewMappings;
 use bonsaidb_macros::twin;
 
+use super::World;
 use super::schema::{ByKey, Color, Keyed, Place, SampleKey, Shape, Version};
 
 behaviours! { $ keys:
-    unsigned_integers,
-    signed_integers,
-    non_zero_integers,
-    integers_of_variable_length,
-    booleans_and_units,
-    texts_and_bytes,
-    options_and_results,
-    times,
+    integers,
+    the_empty_key,
     tuples,
-    derived_structs,
-    derived_enums,
     prefixes_of_bytes,
+}
+
+/// Checks each type of key. It is no part of the suite: keys are encoded before they reach a connection, so one kind is enough.
+pub fn every_type_is_sorted<W: World>(world: &W) {
+    let db = super::keys(world);
+    behaviours::is_sorted::<u8, _>(&db);
+    behaviours::is_sorted::<u16, _>(&db);
+    behaviours::is_sorted::<u32, _>(&db);
+    behaviours::is_sorted::<u64, _>(&db);
+    behaviours::is_sorted::<u128, _>(&db);
+    behaviours::is_sorted::<i8, _>(&db);
+    behaviours::is_sorted::<i16, _>(&db);
+    behaviours::is_sorted::<i32, _>(&db);
+    behaviours::is_sorted::<i64, _>(&db);
+    behaviours::is_sorted::<i128, _>(&db);
+    behaviours::is_sorted::<NonZeroU8, _>(&db);
+    behaviours::is_sorted::<NonZeroU16, _>(&db);
+    behaviours::is_sorted::<NonZeroU32, _>(&db);
+    behaviours::is_sorted::<NonZeroU64, _>(&db);
+    behaviours::is_sorted::<NonZeroU128, _>(&db);
+    behaviours::is_sorted::<NonZeroI8, _>(&db);
+    behaviours::is_sorted::<NonZeroI16, _>(&db);
+    behaviours::is_sorted::<NonZeroI32, _>(&db);
+    behaviours::is_sorted::<NonZeroI64, _>(&db);
+    behaviours::is_sorted::<NonZeroI128, _>(&db);
+    behaviours::is_sorted::<usize, _>(&db);
+    behaviours::is_sorted::<isize, _>(&db);
+    behaviours::is_sorted::<NonZeroUsize, _>(&db);
+    behaviours::is_sorted::<NonZeroIsize, _>(&db);
+    behaviours::is_sorted::<VarInt<u64>, _>(&db);
+    behaviours::is_sorted::<VarInt<i32>, _>(&db);
+    behaviours::is_sorted::<bool, _>(&db);
+    behaviours::is_sorted::<(), _>(&db);
+    behaviours::is_sorted::<String, _>(&db);
+    behaviours::is_sorted::<Bytes, _>(&db);
+    behaviours::is_sorted::<Vec<u8>, _>(&db);
+    behaviours::is_sorted::<[u8; 3], _>(&db);
+    behaviours::is_sorted::<DocumentId, _>(&db);
+    behaviours::is_sorted::<Option<i32>, _>(&db);
+    behaviours::is_sorted::<Option<String>, _>(&db);
+    behaviours::is_sorted::<Result<u8, u8>, _>(&db);
+    behaviours::is_sorted::<Duration, _>(&db);
+    behaviours::is_sorted::<SystemTime, _>(&db);
+    behaviours::is_sorted::<TimestampAsNanoseconds, _>(&db);
+    behaviours::is_sorted::<Seconds, _>(&db);
+    behaviours::is_sorted::<(String, i32), _>(&db);
+    behaviours::is_sorted::<(String, String), _>(&db);
+    behaviours::is_sorted::<(Option<u16>, Vec<u8>, bool), _>(&db);
+    behaviours::is_sorted::<((i8, String), Option<String>), _>(&db);
+    behaviours::is_sorted::<Place, _>(&db);
+    behaviours::is_sorted::<Version, _>(&db);
+    behaviours::is_sorted::<Color, _>(&db);
+    behaviours::is_sorted::<Shape, _>(&db);
 }
 
 fn ids<K: SampleKey>(documents: &[OwnedDocument]) -> Vec<K> {
@@ -146,102 +192,22 @@ mod behaviours_async {
         assert_eq!(view_keys(found), samples);
     }
 
-    async fn is_sorted<K: SampleKey, D: AsyncConnection>(db: &D) {
+    pub(super) async fn is_sorted<K: SampleKey, D: AsyncConnection>(db: &D) {
         store::<K, D>(db).await;
         primary_keys_are_sorted::<K, D>(db).await;
         view_keys_are_sorted::<K, D>(db).await;
     }
 
-    pub async fn unsigned_integers<W: AsyncWorld>(world: &W) {
-        let db = keys_async(world).await;
-        is_sorted::<u8, _>(&db).await;
-        is_sorted::<u16, _>(&db).await;
-        is_sorted::<u32, _>(&db).await;
-        is_sorted::<u64, _>(&db).await;
-        is_sorted::<u128, _>(&db).await;
+    pub async fn integers<W: AsyncWorld>(world: &W) {
+        is_sorted::<i32, _>(&keys_async(world).await).await;
     }
 
-    pub async fn signed_integers<W: AsyncWorld>(world: &W) {
-        let db = keys_async(world).await;
-        is_sorted::<i8, _>(&db).await;
-        is_sorted::<i16, _>(&db).await;
-        is_sorted::<i32, _>(&db).await;
-        is_sorted::<i64, _>(&db).await;
-        is_sorted::<i128, _>(&db).await;
-    }
-
-    pub async fn non_zero_integers<W: AsyncWorld>(world: &W) {
-        let db = keys_async(world).await;
-        is_sorted::<NonZeroU8, _>(&db).await;
-        is_sorted::<NonZeroU16, _>(&db).await;
-        is_sorted::<NonZeroU32, _>(&db).await;
-        is_sorted::<NonZeroU64, _>(&db).await;
-        is_sorted::<NonZeroU128, _>(&db).await;
-        is_sorted::<NonZeroI8, _>(&db).await;
-        is_sorted::<NonZeroI16, _>(&db).await;
-        is_sorted::<NonZeroI32, _>(&db).await;
-        is_sorted::<NonZeroI64, _>(&db).await;
-        is_sorted::<NonZeroI128, _>(&db).await;
-    }
-
-    pub async fn integers_of_variable_length<W: AsyncWorld>(world: &W) {
-        let db = keys_async(world).await;
-        is_sorted::<usize, _>(&db).await;
-        is_sorted::<isize, _>(&db).await;
-        is_sorted::<NonZeroUsize, _>(&db).await;
-        is_sorted::<NonZeroIsize, _>(&db).await;
-        is_sorted::<VarInt<u64>, _>(&db).await;
-        is_sorted::<VarInt<i32>, _>(&db).await;
-    }
-
-    pub async fn booleans_and_units<W: AsyncWorld>(world: &W) {
-        let db = keys_async(world).await;
-        is_sorted::<bool, _>(&db).await;
-        is_sorted::<(), _>(&db).await;
-    }
-
-    pub async fn texts_and_bytes<W: AsyncWorld>(world: &W) {
-        let db = keys_async(world).await;
-        is_sorted::<String, _>(&db).await;
-        is_sorted::<Bytes, _>(&db).await;
-        is_sorted::<Vec<u8>, _>(&db).await;
-        is_sorted::<[u8; 3], _>(&db).await;
-        is_sorted::<DocumentId, _>(&db).await;
-    }
-
-    pub async fn options_and_results<W: AsyncWorld>(world: &W) {
-        let db = keys_async(world).await;
-        is_sorted::<Option<i32>, _>(&db).await;
-        is_sorted::<Option<String>, _>(&db).await;
-        is_sorted::<Result<u8, u8>, _>(&db).await;
-    }
-
-    pub async fn times<W: AsyncWorld>(world: &W) {
-        let db = keys_async(world).await;
-        is_sorted::<Duration, _>(&db).await;
-        is_sorted::<SystemTime, _>(&db).await;
-        is_sorted::<TimestampAsNanoseconds, _>(&db).await;
-        is_sorted::<Seconds, _>(&db).await;
+    pub async fn the_empty_key<W: AsyncWorld>(world: &W) {
+        is_sorted::<(), _>(&keys_async(world).await).await;
     }
 
     pub async fn tuples<W: AsyncWorld>(world: &W) {
-        let db = keys_async(world).await;
-        is_sorted::<(String, i32), _>(&db).await;
-        is_sorted::<(String, String), _>(&db).await;
-        is_sorted::<(Option<u16>, Vec<u8>, bool), _>(&db).await;
-        is_sorted::<((i8, String), Option<String>), _>(&db).await;
-    }
-
-    pub async fn derived_structs<W: AsyncWorld>(world: &W) {
-        let db = keys_async(world).await;
-        is_sorted::<Place, _>(&db).await;
-        is_sorted::<Version, _>(&db).await;
-    }
-
-    pub async fn derived_enums<W: AsyncWorld>(world: &W) {
-        let db = keys_async(world).await;
-        is_sorted::<Color, _>(&db).await;
-        is_sorted::<Shape, _>(&db).await;
+        is_sorted::<(String, i32), _>(&keys_async(world).await).await;
     }
 
     pub async fn prefixes_of_bytes<W: AsyncWorld>(world: &W) {

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::ops::Bound;
 use std::sync::{Arc, LazyLock};
 
+use bonsaidb_testkit::seeds::effort;
 use proptest::prelude::*;
 use proptest::sample::Index;
 
@@ -20,8 +21,6 @@ const MARK: Mark<'_> = Mark {
     table: "marks",
     key: b"",
 };
-/// How many pages of each kind are damaged.
-const PAGES: usize = 12;
 
 /// The entries of all tables by their names.
 type Entries = BTreeMap<(String, Vec<u8>), Vec<u8>>;
@@ -139,7 +138,8 @@ fn places(bytes: &[u8]) -> Vec<PagePlace> {
         bytes,
     }));
     for pages in kinds.into_values() {
-        let step = pages.len().div_ceil(PAGES);
+        let per_kind = effort(2, 12);
+        let step = pages.len().div_ceil(per_kind);
         places.extend(pages.into_iter().step_by(step));
     }
     places
@@ -278,7 +278,7 @@ fn what_a_page_had_before_is_uncertain() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(64))]
+    #![proptest_config(ProptestConfig::with_cases(effort(16, 256)))]
 
     /// Whatever is in a file, nothing comes back that was never written, and what comes back is a database.
     #[test]
