@@ -1,6 +1,6 @@
 //! Error messages: this test generates `docs/reference/errors.md` from errors that it provokes.
 //!
-//! After a change: `WRITE_ERRORS=1 cargo test -p bonsaidb --all-features messages::`, then read the page as a reader would who
+//! After a change: `WRITE_ERRORS=1 cargo test -p bonsaidb messages::`, then read the page as a reader would who
 //! does not know this code.
 
 use std::collections::BTreeSet;

@@ -16,7 +16,8 @@ use bonsaidb_local::Database;
 use bonsaidb_local::config::{Builder, IndexingProgress, StorageConfiguration};
 use serde::{Deserialize, Serialize};
 
-const DOCUMENTS: u64 = 5_000;
+/// More than one batch.
+const DOCUMENTS: u64 = 9_000;
 
 /// A collection with a view of a version and policy, as successive releases of a program have it.
 #[derive(Debug, Serialize, Deserialize)]

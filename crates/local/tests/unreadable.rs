@@ -17,7 +17,7 @@ use bonsaidb_core::transaction::{Operation, Transaction};
 use bonsaidb_local::Database;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use bonsaidb_testkit::disk::{Faults, FaultyFolder, Random};
-use bonsaidb_testkit::seeds::seeds;
+use bonsaidb_testkit::seeds::fault_points;
 use serde::{Deserialize, Serialize};
 use tempfile::TempDir;
 
@@ -455,7 +455,7 @@ fn a_view_that_reads_documents_itself_leaves_out_those_that_cannot_be_read() {
 
 /// The power fails while a later program looks at what was left out.
 fn a_power_loss_while_a_later_program_looks<const POLICY: u8, const LATER: u8>() {
-    for seed in seeds(5) {
+    for seed in fault_points(0..20, 3) {
         let folder = tempfile::tempdir().unwrap();
         let disk = FaultyFolder::new(seed);
         let on = |disk: &FaultyFolder| {
@@ -495,7 +495,7 @@ fn after_a_power_loss_a_later_program_finds_what_it_can_read() {
 /// The views of a database whose power fails at any time.
 #[test]
 fn after_a_power_loss_the_same_documents_are_left_out_as_before() {
-    for seed in seeds(15) {
+    for seed in fault_points(0..60, 4) {
         let random = &mut Random::new(seed);
         let folder = tempfile::tempdir().unwrap();
         let disk = FaultyFolder::new(seed);

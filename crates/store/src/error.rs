@@ -78,7 +78,7 @@ pub enum Error {
     /// The structure of the file of a database is damaged.
     #[error(
         "{} is damaged: {detail}. Put it back from a backup, or have what can be read of it saved \
-         (`recover_database`)",
+         (`recover_database`, with the feature `recovery`)",
         path.display()
     )]
     Corrupted {
@@ -122,7 +122,7 @@ pub enum Error {
     /// A page of the file of a database is damaged, and none of its values can be read. Those behind it can.
     #[error(
         "a page of database `{database}` is damaged, with its values{keys} in table {table}. Put the file back from a backup, or have the others \
-         saved (`recover_database`)"
+         saved (`recover_database`, with the feature `recovery`)"
     )]
     DamagedPage {
         /// The database.

@@ -9,7 +9,7 @@ use bonsaidb_store::{
     Database, Direction, Error, Folder, LogIndex, MemoryFolder, Read, Store, TableId,
 };
 use bonsaidb_testkit::disk::{Faults, FaultyFolder, Random};
-use bonsaidb_testkit::seeds::seeds;
+use bonsaidb_testkit::seeds::fault_points;
 
 use crate::support::{ALL, content, entries, get, open, open_in, put, try_put};
 
@@ -107,7 +107,7 @@ fn reserved_and_unknown_tables_are_missing() {
 
 #[test]
 fn sweeping_is_resumed_after_a_crash_and_frees_the_space() {
-    for seed in seeds(8) {
+    for seed in fault_points(0..25, 3) {
         let folder = Arc::new(FaultyFolder::new(seed));
         let mut random = Random::new(seed);
         let kept = {

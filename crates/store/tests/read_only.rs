@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use bonsaidb_store::{DiskFolder, Error, Folder, Lock, Options, Store};
 use bonsaidb_testkit::disk::{Faults, FaultyFolder};
-use bonsaidb_testkit::seeds::seeds;
+use bonsaidb_testkit::seeds::fault_points;
 
 use crate::support::{content, get, open_in, put, small, try_put};
 
@@ -138,7 +138,7 @@ fn every_way_of_writing_is_refused() {
 
 #[test]
 fn what_a_crash_left_is_read_without_writing() {
-    for seed in seeds(15) {
+    for seed in fault_points(0..60, 4) {
         let folder = Arc::new(FaultyFolder::new(seed));
         let mut acknowledged = 0;
         {

@@ -26,7 +26,7 @@ pub fn effort<T>(usual: T, campaign: T) -> T {
     }
 }
 
-/// Returns each `step`th of the points at which a test injects a fault, and all of them in a campaign.
+/// Returns each `step`th of the points at which a test injects a fault, or of its fixed seeds, and all of them in a campaign.
 pub fn fault_points<I: IntoIterator>(points: I, step: usize) -> impl Iterator<Item = I::Item> {
     points.into_iter().step_by(effort(step, 1))
 }

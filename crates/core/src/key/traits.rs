@@ -99,7 +99,8 @@ pub trait KeyEncoding<K = Self>: Send + Sync {
     message = "`{Self}` cannot be a key",
     label = "not a key",
     note = "a type of your own derives it: `#[derive(Key, Clone, Debug)]`",
-    note = "numbers, text, bytes, times and tuples of keys are keys; floating-point numbers are not"
+    note = "numbers, text, bytes, times and tuples of keys are keys; floating-point numbers are not",
+    note = "`Uuid` is a key with the feature `uuid`"
 )]
 pub trait Key<'k>: KeyEncoding<Self> + Clone + Send + Sync {
     /// True if decoding from an owned `Vec<u8>` keeps it rather than copying from it.

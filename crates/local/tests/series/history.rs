@@ -9,7 +9,7 @@ use bonsaidb_core::transaction::{Operation, Transaction};
 use bonsaidb_local::config::{Builder, KeyValuePersistence};
 use bonsaidb_local::{BackupSeries, Database, Error, RestoreOptions, Storage};
 use bonsaidb_testkit::disk::Random;
-use bonsaidb_testkit::seeds::seeds;
+use bonsaidb_testkit::seeds::fault_points;
 
 use super::contents::contents;
 use super::office::{Note, Office, Tag, configuration, note};
@@ -59,7 +59,7 @@ fn change_once(db: &Database, random: &mut Random) {
 
 #[test]
 fn the_state_after_each_transaction_can_be_restored() {
-    for seed in seeds(1) {
+    for seed in fault_points(0..3, 3) {
         let random = &mut Random::new(seed);
         let folder = tempfile::tempdir().unwrap();
         let [path, backups] = ["one", "backups"].map(|name| folder.path().join(name));

@@ -14,7 +14,7 @@ use bonsaidb_core::permissions::{Permissions, Statement};
 use bonsaidb_core::schema::{Collection, SerializedCollection, View};
 use bonsaidb_local::{Database, DatabaseNonBlocking};
 use bonsaidb_testkit::disk::Random;
-use bonsaidb_testkit::seeds::seeds;
+use bonsaidb_testkit::seeds::fault_points;
 
 use super::items::{Item, Joined, Min, Sum, filled, in_memory, refused};
 
@@ -121,7 +121,7 @@ fn all_answers_are_those_of_a_database_without_shards() {
             .create_sharded_database::<Item>(name, shards, false)
             .unwrap()
     });
-    for seed in seeds(6) {
+    for seed in fault_points(0..24, 3) {
         let [expected, found] = both.each_ref().map(|db| {
             let mut random = Random::new(seed);
             (0..seed).for_each(|_| write(db, &mut random));

@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering;
 use bonsaidb_core::connection::{Bound, Range, SerializedQueryKey};
 use bonsaidb_store::{Direction, Plan, Read, TableId};
 use bonsaidb_testkit::disk::Random;
-use bonsaidb_testkit::seeds::{seeds, with_seeds};
+use bonsaidb_testkit::seeds::{fault_points, with_seeds};
 
 use super::functions::{Function, Reducing, concatenation, count, extremes, sum};
 use super::model::{Model, change, compare, memory, reducer, shape, some_key, tables};
@@ -296,7 +296,7 @@ fn keys_become_heavy_and_light_again() {
 /// meanwhile the key seems to be light, although it has many entries.
 #[test]
 fn a_heavy_key_changes_its_documents_in_two_parts() {
-    for seed in seeds(10) {
+    for seed in fault_points(0..40, 3) {
         on_a_plan(|plan, tables, other| {
             let mut random = Random::new(seed);
             let view = Reducing::new(sum);

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use bonsaidb_store::{Database, Direction, Options, Plan, Read, Store};
 use bonsaidb_testkit::disk::{Faults, FaultyFolder, Random};
-use bonsaidb_testkit::seeds::{seeds, with_seeds};
+use bonsaidb_testkit::seeds::{fault_points, with_seeds};
 
 use super::functions::{Reducing, concatenation, sum};
 use super::model::{Model, Rows, TRIALS, WARNED, change, compare, memory, tables};
@@ -126,7 +126,7 @@ fn rows(database: &Database, upkeep: &Upkeep<'_>) -> [usize; 2] {
 /// Writes, reduces, trims and failures of the function, in any order.
 #[test]
 fn a_summary_follows_its_entries() {
-    for seed in seeds(4) {
+    for seed in fault_points(0..16, 3) {
         let mut random = Random::new(seed);
         let database = memory();
         let view = Reducing::new(concatenation);
