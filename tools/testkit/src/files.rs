@@ -1,4 +1,4 @@
-//! What is in the files of a folder.
+//! Reading and searching the files of a folder.
 
 use std::collections::BTreeMap;
 use std::io;

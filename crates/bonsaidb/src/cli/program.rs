@@ -1,4 +1,4 @@
-//! Whole programs: one for a schema in one line, and the binary `bonsaidb`.
+//! The entry points of the command line: `main` for one schema, and the binary `bonsaidb`.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};

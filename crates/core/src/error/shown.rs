@@ -1,4 +1,4 @@
-//! How messages name things: as a person would, without what only computers need.
+//! Readable names of things in error messages, without internal detail.
 
 use std::fmt::{self, Display};
 

@@ -1,4 +1,4 @@
-//! Where history is kept, the state after any transaction can be restored.
+//! Point-in-time restore: with history, the state after any transaction can be restored.
 
 use std::collections::BTreeMap;
 
