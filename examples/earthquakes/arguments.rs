@@ -10,7 +10,7 @@ Imports earthquake reports into a database on disk and tells what is in it.
 usage: earthquakes [FILE] [--data DIR]
 
   FILE        a GeoJSON feed of the USGS (default: one week of February 2018)
-  --data DIR  where the database lives (default: in the system's temporary folder)";
+  --data DIR  where the database lives (default: earthquakes.bonsaidb)";
 
 const BUNDLED_FEED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/earthquakes/earthquakes.json");
 
@@ -46,7 +46,7 @@ impl Arguments {
         }
         Ok(Some(Self {
             file: file.unwrap_or_else(|| BUNDLED_FEED.into()),
-            data: data.unwrap_or_else(|| std::env::temp_dir().join("earthquakes.bonsaidb")),
+            data: data.unwrap_or_else(|| "earthquakes.bonsaidb".into()),
         }))
     }
 }

@@ -553,8 +553,11 @@ fn a_series_of_backups_brings_back_what_was_deleted() {
     assert_eq!(restored.trim_end(), WATER);
     let other = Folder::new();
     let place = folder.path().join("copies");
-    other.text(&["backups", "add", place.to_str().unwrap()]);
-    folder.fails(&["backups", "add", "copies"], 1, "another storage");
+    other.fails(
+        &["backups", "add", place.to_str().unwrap()],
+        1,
+        "another storage",
+    );
     folder.fails(&["backups", "list", "copy"], 1, "there is no folder copy");
     folder.fails(
         &["backup", "path", "notes.bonsaidb"],
@@ -584,7 +587,7 @@ fn a_database_is_deleted() {
     folder.text(&["add", "notes", WATER]);
     folder.text(&["delete-database", "notes"]);
     folder.fails(&["delete-database", "notes"], 3, "notes");
-    assert_eq!(folder.text(&["list", "notes"]), "");
+    folder.fails(&["list", "notes"], 3, "no database");
 }
 
 #[test]
@@ -623,4 +626,74 @@ fn usage_is_explained() {
     folder.fails(&["lst", "notes"], 2, "list");
     folder.fails(&["query", "by-color"], 2, "notes/by-color");
     assert!(!folder.path().join("notes.bonsaidb").exists());
+}
+
+#[test]
+fn an_import_reads_arrays_and_byte_order_marks_and_keeps_ids() {
+    let folder = Folder::new();
+    let array = "\u{feff}[\n  {\"id\": 3,\n   \"text\": \"a\"},\n  {\"id\": 7, \"text\": \"b\", \"colour\": \"red\"}\n]\n";
+    let said = String::from_utf8(folder.run(&["import", "notes"], array).stderr).unwrap();
+    assert!(
+        said.starts_with("2 documents are stored") && said.contains("colour"),
+        "{said}"
+    );
+    assert_eq!(folder.json(&["get", "notes", "7"])[0]["text"], "b");
+
+    let foreign = r#"{"_id": "a1", "text": "c"}"#;
+    assert!(
+        folder
+            .error(&["import", "notes"], foreign)
+            .1
+            .contains("--renumber")
+    );
+    folder.text_of(&["import", "notes", "--renumber"], foreign);
+    assert_eq!(folder.json(&["get", "notes", "8"])[0]["text"], "c");
+}
+
+#[test]
+fn commands_that_read_create_no_storage_and_no_database() {
+    let folder = Folder::new();
+    let reads: [&[&str]; 5] = [
+        &["list", "notes"],
+        &["query", "notes/by-color"],
+        &["schema"],
+        &["admin", "user", "list"],
+        &["backup", "path", "copy"],
+    ];
+    for read in reads {
+        folder.fails(read, 3, "there is no storage");
+    }
+    assert_eq!(folder.path().read_dir().unwrap().count(), 0);
+
+    folder.text(&["create-database", "other", "private.notes"]);
+    folder.text(&["add", "notes", r#"{"text": "a"}"#]);
+    for read in reads {
+        folder.text(read);
+    }
+    let names = folder
+        .json(&["info"])
+        .into_iter()
+        .map(|database| database["name"].clone());
+    assert_eq!(names.collect::<Vec<_>>(), ["other"]);
+}
+
+#[test]
+fn flags_that_would_be_ignored_are_refused() {
+    let folder = Folder::new();
+    folder.text(&["add", "notes", r#"{"text": "a"}"#]);
+    fs::write(folder.path().join("pinned.der"), "").unwrap();
+    folder.fails(&["-u", "ada", "-t", "1", "info"], 2, "cannot be used with");
+    folder.fails(&["-c", "pinned.der", "info"], 2, "--pinned-certificate");
+    folder.fails(
+        &["ws://localhost:1", "--url", "ws://localhost:2", "info"],
+        2,
+        "--url",
+    );
+    folder.fails(&["-u", "ada", "backups", "list", "series"], 2, "--username");
+    folder.fails(
+        &["delete-database", "notes", "-d", "other"],
+        2,
+        "--database",
+    );
+    assert_eq!(folder.json(&["list", "notes"]).len(), 1);
 }

@@ -13,7 +13,7 @@ use bonsaidb_core::schema::{Schema, Schematic};
 use bonsaidb_server::{Backend, CustomServer, NoBackend, ServerDatabase};
 
 /// A server, wherever it is. Every call goes to the one inside.
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 pub enum AnyServerConnection<B: Backend> {
     /// In this process.
     Local(CustomServer<B>),
@@ -22,12 +22,32 @@ pub enum AnyServerConnection<B: Backend> {
 }
 
 /// A database of a server, wherever that is. Every call goes to the one inside.
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 pub enum AnyDatabase<B: Backend = NoBackend> {
     /// In this process.
     Local(ServerDatabase<B>),
     /// At the other side of a network.
     Networked(AsyncRemoteDatabase),
+}
+
+// A derive would demand that the backend is `Clone`.
+impl<B: Backend> Clone for AnyServerConnection<B> {
+    fn clone(&self) -> Self {
+        match self {
+            Self::Local(inner) => Self::Local(inner.clone()),
+            Self::Networked(inner) => Self::Networked(inner.clone()),
+        }
+    }
+}
+
+// A derive would demand that the backend is `Clone`.
+impl<B: Backend> Clone for AnyDatabase<B> {
+    fn clone(&self) -> Self {
+        match self {
+            Self::Local(inner) => Self::Local(inner.clone()),
+            Self::Networked(inner) => Self::Networked(inner.clone()),
+        }
+    }
 }
 
 macro_rules! through_either {

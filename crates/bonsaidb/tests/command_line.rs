@@ -116,6 +116,7 @@ fn a_storage_of_another_program_is_backed_up() {
 fn schemas_are_listed() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
+    lines(folder, &["admin", "user", "create", "ada"], "");
     let schemas = lines(folder, &["schema"], "");
     assert!(
         schemas.is_sorted()

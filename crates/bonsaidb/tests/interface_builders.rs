@@ -209,31 +209,29 @@ fn view_builders_have_their_settings_in_the_open() {
 }
 
 #[test]
-fn reductions_do_not_care_for_order_or_limit() {
+fn reductions_and_deletions_obey_order_and_limit() {
     let folder = tempfile::tempdir().unwrap();
     let db = open(&folder);
     assert_eq!(
         db.view::<ByNumber>()
-            .limit(1)
+            .limit(2)
             .descending()
             .reduce()
             .unwrap(),
-        5
+        2
     );
     assert_eq!(db.view::<ByNumber>().with_key(&99).reduce().unwrap(), 0);
     let grouped = ByTag::entries(&db)
-        .limit(1)
+        .limit(2)
         .descending()
         .reduce_grouped()
         .unwrap();
-    let rust = |text: &str| Some(String::from(text));
+    let tag = |text: &str| Some(String::from(text));
     assert_eq!(
         grouped,
         [
-            MappedValue::new(None, 1),
-            MappedValue::new(rust(""), 1),
-            MappedValue::new(rust("rust"), 2),
-            MappedValue::new(rust("rusty"), 1),
+            MappedValue::new(tag("rusty"), 1),
+            MappedValue::new(tag("rust"), 2)
         ]
     );
     assert_eq!(
@@ -242,9 +240,9 @@ fn reductions_do_not_care_for_order_or_limit() {
             .limit(1)
             .delete_docs()
             .unwrap(),
-        3
+        1
     );
-    assert_eq!(Post::all(&db).count().unwrap(), 2);
+    assert_eq!(Post::all(&db).count().unwrap(), 4);
 }
 
 #[test]
@@ -261,7 +259,7 @@ fn lists_take_ranges_of_ids() {
     );
     assert_eq!(ids(Post::list(..3, &db).limit(1).query().unwrap()), "a");
     assert_eq!(ids(Post::list(..=&2, &db).query().unwrap()), "ab");
-    assert_eq!(Post::list(3.., &db).limit(1).count().unwrap(), 3);
+    assert_eq!(Post::list(3.., &db).limit(1).count().unwrap(), 1);
     assert_eq!(Post::list::<_, u64, _>(.., &db).headers().unwrap().len(), 5);
     assert_eq!(ids(Post::get_multiple(&[1, 5, 9], &db).unwrap()), "ae");
     assert_eq!(ids(Post::get_multiple([&2], &db).unwrap()), "b");

@@ -1,7 +1,10 @@
 //! The tests of this crate from outside, a module for each behaviour. They are one program, because that compiles much faster.
 
+mod after_shutdown;
 mod any_server;
 mod command_line;
+mod identity;
+mod index_correctness;
 mod indexes;
 mod interface_builders;
 mod interface_data_types;
@@ -15,7 +18,10 @@ mod interface_working_directory;
 mod local_async;
 mod local_blocking;
 mod messages;
+mod process_end;
 mod program_bank;
 mod program_blog;
 mod program_keys;
+mod published_server;
 mod several_servers;
+mod vault_rotation;

@@ -14,6 +14,7 @@ use bonsaidb::client::BlockingClient;
 use bonsaidb::client::url::Url;
 use bonsaidb::core::Error;
 use bonsaidb::core::connection::{Connection, StorageConnection};
+use bonsaidb::core::document::DocumentId;
 use bonsaidb::core::document::{CollectionDocument, Emit, KeyId};
 use bonsaidb::core::key::NextValueError;
 use bonsaidb::core::key::time::TimeError;
@@ -183,7 +184,7 @@ fn every_message_says_what_happened_and_what_to_do() {
     networks(&mut page);
     rare(&mut page);
     clusters(&mut page);
-    let all = (1..=28).collect::<BTreeSet<_>>();
+    let all = (1..=31).collect::<BTreeSet<_>>();
     assert_eq!(
         page.codes, all,
         "errors that are not on the page, or new ones"
@@ -607,6 +608,29 @@ fn rare(page: &mut Page) {
         (
             "A time does not fit into its type.",
             Error::Time(TimeError::DeltaNotRepresentable),
+        ),
+        (
+            "A view lacks documents that do not decode.",
+            Error::IncompleteView(Box::new(bonsaidb::core::IncompleteView {
+                view: ByHeight.view_name(),
+                count: 1,
+                documents: vec![(DocumentId::from_u64(7), "missing field `height`".to_owned())],
+            })),
+        ),
+        (
+            "An update changes a natural id.",
+            Error::NaturalIdMismatch {
+                collection: Plant::collection_name(),
+                id: Box::new(DocumentId::from_u64(7)),
+                natural_id: Box::new(DocumentId::from_u64(8)),
+            },
+        ),
+        (
+            "A client stores what does not decode.",
+            Error::InvalidDocument {
+                collection: Plant::collection_name(),
+                reason: "missing field `height`".to_owned(),
+            },
         ),
         ("The disk is full.", Error::DiskFull(full.to_owned())),
         ("Too many logins are tried.", Local::TooManyLogins.into()),

@@ -1,7 +1,7 @@
 //! Custom APIs: requests of a program's own, and what the server sends for them without having been asked.
 
 use std::collections::HashMap;
-use std::fmt::{self, Debug, Display};
+use std::fmt::{self, Debug};
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use crate::{AsyncClient, Error};
 
 /// Why a request of a custom API has failed.
 #[derive(Clone, Debug, thiserror::Error)]
-pub enum ApiError<T: Debug + Display> {
+pub enum ApiError<T> {
     /// The API answered with this error.
     #[error("{0}")]
     Api(T),

@@ -68,6 +68,8 @@ struct Asked {
     /// Why the server does not want this client.
     refused: Option<Error>,
     is_over: bool,
+    /// Whether the server has said that it shuts down.
+    has_shut_down: bool,
 }
 
 /// What is done with an answer.
@@ -125,6 +127,8 @@ impl Drop for Pending<'_> {
 /// How long the pages of an answer may be together.
 const ANSWER_BYTES: usize = Limits::new(Side::Client).body_bytes as usize;
 
+/// The code of the goodbye of a server that shuts down.
+const GOING_DOWN: u16 = 0;
 /// The code of a goodbye to a client that the server does not want.
 const NOT_WANTED: u16 = 1;
 
@@ -167,6 +171,11 @@ impl Connection {
     /// Whether no requests can be sent any more.
     pub fn is_over(&self) -> bool {
         self.lock().is_over
+    }
+
+    /// Whether the server has said that it shuts down.
+    pub fn has_shut_down(&self) -> bool {
+        self.lock().has_shut_down
     }
 
     /// Sends a request whose answer does not matter, without waiting.
@@ -260,6 +269,7 @@ impl Connection {
                 if code == NOT_WANTED {
                     asked.refused = Some(Error::transport("server", text));
                 }
+                asked.has_shut_down = code == GOING_DOWN;
                 // What is open will be answered; the next request goes over another connection.
                 asked.is_over = true;
             }

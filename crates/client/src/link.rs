@@ -25,6 +25,8 @@ use crate::writes::{Write, Writes};
 
 /// For how long a request is repeated whose connection was lost while the server does not come back.
 const REPEATED_FOR: Duration = Duration::from_secs(10);
+/// For how long a request waits for the only server to come back that has said that it shuts down.
+const AFTER_SHUTDOWN: Duration = Duration::from_secs(2);
 /// The longest time that a request may take. The clock cannot tell much longer ones.
 const FOR_EVER: Duration = Duration::from_secs(30 * 365 * 24 * 60 * 60);
 /// How often a request is repeated whose connection was lost.
@@ -157,6 +159,22 @@ impl Link {
         })
     }
 
+    /// Returns a connection, or gives up at `limit`: by QUIC, a server that is gone does not refuse.
+    async fn connection_by(self: &Arc<Self>, limit: Option<Instant>) -> Connected {
+        let Some(limit) = limit else {
+            return self.connection().await;
+        };
+        tokio::select! {
+        connected = self.connection() => connected,
+        () = pause(&self.runtime, limit.saturating_duration_since(Instant::now())) => Err(disconnected()),
+        }
+    }
+
+    /// Whether the server of the last connection has said that it shuts down.
+    fn has_shut_down(&self) -> bool {
+        matches!(&*self.lock(), Current::Connected(connection) if connection.has_shut_down())
+    }
+
     /// Connects to the first server that answers, and says which one it is.
     fn connect(&self) -> impl Future<Output = Result<(usize, InUse), Error>> + Send + use<> {
         let Options {
@@ -265,17 +283,34 @@ impl Link {
             Some(self.writes.begin().await)
         };
         let mut lost = None::<Lost>;
+        // Until when the only server may come back. It is well before the timeout, so that the error names the cause.
+        let mut back_by = None::<Instant>;
+        let patience = |time: Duration| {
+            let now = Instant::now();
+            now + time.min(deadline.saturating_duration_since(now) / 2)
+        };
         loop {
-            let connection = match self.connection().await {
+            if !self.has_others() && self.has_shut_down() {
+                back_by = Some(patience(AFTER_SHUTDOWN))
+                    .into_iter()
+                    .chain(back_by)
+                    .min();
+            }
+            let connection = match self.connection_by(back_by).await {
                 Ok(connection) => connection,
                 Err(error) => match &mut lost {
-                    Some(lost) if lost.may_wait() && !self.is_over() => {
+                    Some(lost)
+                        if lost.may_wait()
+                            && !self.is_over()
+                            && back_by.is_none_or(|by| Instant::now() + lost.pause < by) =>
+                    {
                         pause(&self.runtime, lost.next_pause()).await;
                         continue;
                     }
                     _ => return Err(error),
                 },
             };
+            back_by = None;
             let first_server = lost.as_ref().map(|lost| lost.server);
             let number = write.as_ref().map(Write::number);
             let failure = match self
@@ -290,7 +325,15 @@ impl Link {
             };
             let unavailable = match failure {
                 Failure::Unsent => continue,
-                Failure::Lost => None,
+                Failure::Lost => {
+                    let time = if connection.has_shut_down() {
+                        AFTER_SHUTDOWN
+                    } else {
+                        REPEATED_FOR
+                    };
+                    back_by = (!self.has_others()).then(|| patience(time));
+                    None
+                }
                 Failure::Final(Error::Core(error))
                     if error.is_unavailable() && self.has_others() =>
                 {

@@ -41,7 +41,10 @@ async fn changes_are_awaited_for_longer_than_an_answer() {
         Note { text }.push_into_async(&local).await.unwrap();
     };
     let (change, ()) = tokio::join!(changes.next_change(), write);
-    assert_eq!(change.unwrap().id, 1);
+    assert_eq!(
+        Some(change.unwrap().id),
+        notes.last_transaction_id().await.unwrap()
+    );
 
     // When the server has gone, there is something to be told.
     let stop = async {

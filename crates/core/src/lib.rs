@@ -27,6 +27,8 @@ pub mod document;
 mod error;
 #[doc(hidden)]
 pub mod hex;
+#[cfg(feature = "json")]
+pub mod json;
 pub mod key;
 pub mod keyvalue;
 pub mod limits;
@@ -45,7 +47,7 @@ pub mod transaction;
 pub use bonsaidb_macros::boxed;
 #[doc(hidden)]
 pub use error::shown;
-pub use error::{AnyError, Error};
+pub use error::{AnyError, Error, IncompleteView};
 
 /// True if this build can encrypt at rest: with the feature `encryption`.
 pub const ENCRYPTION_ENABLED: bool = cfg!(feature = "encryption");

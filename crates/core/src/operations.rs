@@ -6,6 +6,7 @@
 pub use crate::Error;
 pub use crate::connection::{
     self, AccessPolicy, Range, SensitiveString, SerializedQueryKey, Sort, TransactionsAfter,
+    ViewQuery,
 };
 pub use crate::document::{DocumentId, Header, OwnedDocument};
 pub use crate::keyvalue::{AppliedWithKeys, KeyOperation, KeyRange, KeyTransaction, Output};

@@ -172,7 +172,6 @@ async fn set_async() {
     assert!(matches!(set.check, Some(KeyCheck::OnlyIfPresent)));
     assert!(set.keep_existing_expiration && !set.return_previous_value);
 
-    let before = Timestamp::now();
     fake.set_numeric_key("c", -1_i64)
         .only_if_exists()
         .only_if_vacant()
@@ -181,12 +180,12 @@ async fn set_async() {
         .execute()
         .await
         .unwrap();
-    let set = set_command(fake.taken().2);
+    let Command::SetExpiringIn(set, duration) = fake.taken().2 else {
+        panic!("the storage measures the duration");
+    };
     assert_eq!(set.value, Value::Numeric(Numeric::Integer(-1)));
     assert!(matches!(set.check, Some(KeyCheck::OnlyIfVacant)));
-    let left = set.expiration.unwrap() - before;
-    let left = left.unwrap().as_secs();
-    assert!((60..70).contains(&left), "{left}");
+    assert_eq!((set.expiration, duration), (None, Duration::from_secs(60)));
 
     // A time before 1970 is in the past like any other.
     let long_ago = SystemTime::UNIX_EPOCH - Duration::from_secs(1);

@@ -15,6 +15,7 @@ use serde::de::DeserializeOwned;
 
 use crate::direct::{AsyncHandle, AsyncMode, File, FileBuilder, Handle, Mode};
 use crate::path::{FilePath, below, folder};
+use crate::schema::upgrade;
 use crate::schema::{Blocks, ByFile, ByPath, Entry};
 use crate::{Error, Statistics};
 
@@ -86,6 +87,7 @@ pub trait FileConfig: Sized + Send + Sync + Unpin + 'static {
     ///
     /// [`core::Error::CollectionAlreadyDefined`].
     fn register_collections(schema: &mut Schematic) -> Result<(), core::Error> {
+        schema.define_upgrade(upgrade::begin::<Self>);
         schema.define_collection::<Entry<Self>>()?;
         schema.define_collection::<Blocks<Self>>()
     }

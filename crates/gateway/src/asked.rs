@@ -1,7 +1,7 @@
 //! What the function of a route is given: the request, the names in its path, and the handle of who asks.
 
 use bonsaidb_core::Error;
-use bonsaidb_core::schema::json;
+use bonsaidb_core::json;
 use bonsaidb_local::{AsyncDatabase, AsyncStorage};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer};

@@ -10,12 +10,14 @@ use serde_json::{Value, json};
 use crate::asked::Asked;
 use crate::import;
 use crate::lookup::{Collection, is_revision};
-use crate::message::{LINES, Request, Response};
+use crate::message::{Request, Response};
 use crate::problem::Problem;
 use crate::query::Query;
 
 /// How often a change is tried again that other writers come before.
 const TRIES: usize = 64;
+/// How many ignored fields an answer names.
+pub const IGNORED_MAX: usize = 20;
 
 /// Gets a document.
 pub async fn get(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
@@ -34,12 +36,13 @@ pub async fn get(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
 pub async fn add(asked: Asked<'_>, query: &mut Query) -> Result<Response, Problem> {
     let database = asked.database().await?;
     let collection = Collection::find(&database, asked.name(1))?;
-    if asked.request.header("content-type") == Some(LINES) {
+    if asked.request.has_lines() {
         return import::add(&database, collection, asked.request, query).await;
     }
+    query.finish()?;
     let document = collection.read(&asked.request.body)?;
     let insert = Operation::insert(collection.name.clone(), document.id, document.contents);
-    changed(&database, &collection, insert, 201).await
+    changed(&database, &collection, insert, 201, &document.ignored).await
 }
 
 /// Stores a document: a new one (`If-None-Match: *`), one over a revision that is known (`If-Match`), or over any.
@@ -51,39 +54,36 @@ pub async fn put(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
         id,
     } = &found;
     let document = collection.read(&asked.request.body)?;
-    if document.id.as_ref().is_some_and(|natural| natural != id) {
-        let detail = "the document has another id in itself than it is to be stored under";
-        return Err(Problem::new(422, "other-id", detail));
-    }
+
     let (name, contents) = (collection.name.clone(), document.contents);
-    let has_to_be_there = asked.request.header("if-match").is_some();
-    let operation = if has_to_be_there {
-        let header = found.header(expected(asked.request)).await?;
-        Operation::update(name, header, contents)
-    } else if asked.request.header("if-none-match") == Some("*") {
-        Operation::insert(name, Some(id.clone()), contents)
-    } else {
-        Operation::overwrite(name, id.clone(), contents)
+    let conditions = ["if-match", "if-none-match"].map(|name| asked.request.header(name));
+    let operation = match conditions {
+        [Some(_), None] => {
+            Operation::update(name, found.header(expected(asked.request)).await?, contents)
+        }
+        [None, Some("*")] => Operation::insert(name, Some(id.clone()), contents),
+        [None, None] => Operation::overwrite(name, id.clone(), contents),
+        _ => {
+            return Err(Problem::invalid(
+                "a change has `If-Match` with a revision, or `If-None-Match: *`",
+            ));
+        }
     };
-    changed(database, collection, operation, 200).await
+    changed(database, collection, operation, 200, &document.ignored).await
 }
 
 /// Changes fields, as RFC 7396 has it: `null` removes one.
 pub async fn patch(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
     let found = Found::of(&asked).await?;
-    let patch = serde_json::from_slice::<Value>(&asked.request.body);
-    let patch = patch.map_err(|error| Error::other("json", error))?;
+
     let revision = expected(asked.request);
     found
         .change(revision, |document| {
-            let mut json = Vec::new();
-            found.collection.write(&document.contents, &mut json)?;
-            let value = serde_json::from_slice::<Value>(&json);
-            let mut value = value.map_err(|error| Error::other("json", error))?;
-            merge(&mut value, &patch);
-            let changed = found.collection.read(value.to_string().as_bytes())?;
+            let contents = found
+                .collection
+                .patch(&document.contents, &asked.request.body)?;
             let (name, header) = (found.collection.name.clone(), document.header);
-            Ok(Operation::update(name, header, changed.contents))
+            Ok(Operation::update(name, header, contents))
         })
         .await
 }
@@ -102,23 +102,6 @@ fn expected(request: &Request) -> Option<&str> {
     let revision = request.header("if-match")?;
     let revision = revision.strip_prefix("W/").unwrap_or(revision);
     Some(revision.trim_matches('"')).filter(|revision| *revision != "*")
-}
-
-fn merge(value: &mut Value, patch: &Value) {
-    let Value::Object(patch) = patch else {
-        value.clone_from(patch);
-        return;
-    };
-    if !value.is_object() {
-        *value = json!({});
-    }
-    for (name, change) in patch {
-        match (value.as_object_mut(), change) {
-            (Some(fields), Value::Null) => drop(fields.remove(name)),
-            (Some(fields), change) => merge(fields.entry(name).or_insert(Value::Null), change),
-            (None, _) => {}
-        }
-    }
 }
 
 /// A document that a path names. There may be none.
@@ -149,7 +132,7 @@ impl Found {
 
     async fn header(&self, revision: Option<&str>) -> Result<Header, Problem> {
         let header = self.stored().await?.header;
-        check(revision, &header)?;
+        self.check(revision, &header)?;
         Ok(header)
     }
 
@@ -163,9 +146,9 @@ impl Found {
         loop {
             tries += 1;
             let document = self.stored().await?;
-            check(revision, &document.header)?;
+            self.check(revision, &document.header)?;
             let operation = change(document)?;
-            let outcome = changed(&self.database, &self.collection, operation, 200).await;
+            let outcome = changed(&self.database, &self.collection, operation, 200, &[]).await;
             match outcome {
                 Err(problem) if problem.status == 409 && problem.revision.is_some() => {
                     if revision.is_some() || tries == TRIES {
@@ -176,21 +159,23 @@ impl Found {
             }
         }
     }
-}
 
-/// Fails if the document is not as it was expected.
-fn check(expected: Option<&str>, header: &Header) -> Result<(), Problem> {
-    match expected {
-        Some(expected) if !is_revision(header.revision, expected) => {
-            let revision = header.revision.to_string();
-            let detail =
-                format!("the document has changed: its revision is {revision}, and not {expected}");
-            Err(Problem {
-                revision: Some(revision),
-                ..Problem::new(412, "document-conflict", detail)
-            })
+    /// Fails if the document is not as it was expected.
+    fn check(&self, expected: Option<&str>, header: &Header) -> Result<(), Problem> {
+        match expected {
+            Some(expected) if !is_revision(header.revision, expected) => {
+                self.database.as_blocking().count_conflict();
+                let revision = header.revision.to_string();
+                let detail = format!(
+                    "the document has changed: its revision is {revision}, and not {expected}"
+                );
+                Err(Problem {
+                    revision: Some(revision),
+                    ..Problem::new(412, "document-conflict", detail)
+                })
+            }
+            _ => Ok(()),
         }
-        _ => Ok(()),
     }
 }
 
@@ -200,41 +185,22 @@ async fn changed(
     collection: &Collection,
     operation: Operation,
     status: u16,
+    ignored: &[String],
 ) -> Result<Response, Problem> {
     let results = database.apply_transaction(Transaction::from(operation));
     let Some(OperationResult::DocumentUpdated { header, .. }) = results.await?.pop() else {
         return Ok(Response::done());
     };
-    let response = Response::json(status, &written(collection, &header))?;
+    let response = Response::json(status, &written(collection, &header, ignored))?;
     Ok(response.with_header("etag", format!("\"{}\"", header.revision)))
 }
 
-/// What a client learns of a document that was written.
-pub fn written(collection: &Collection, header: &Header) -> Value {
-    json!({ "id": collection.id_json(&header.id), "rev": header.revision.to_string() })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn patches_are_those_of_the_standard() {
-        let merged = |mut value: Value, patch: Value| {
-            merge(&mut value, &patch);
-            value
-        };
-        assert_eq!(
-            merged(
-                json!({"a": "b", "c": {"d": "e", "f": "g"}}),
-                json!({"a": "z", "c": {"f": null}})
-            ),
-            json!({"a": "z", "c": {"d": "e"}})
-        );
-        assert_eq!(
-            merged(json!([1]), json!({"a": {"b": null, "c": 1}})),
-            json!({"a": {"c": 1}})
-        );
-        assert_eq!(merged(json!({"a": 1}), json!([2])), json!([2]));
+/// What a client learns of a document that was written. `ignored` are the fields that its type does not have.
+pub fn written(collection: &Collection, header: &Header, ignored: &[String]) -> Value {
+    let mut written =
+        json!({ "id": collection.id_json(&header.id), "rev": header.revision.to_string() });
+    if !ignored.is_empty() {
+        written["ignored"] = json!(ignored[..ignored.len().min(IGNORED_MAX)]);
     }
+    written
 }

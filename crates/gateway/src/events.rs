@@ -10,6 +10,7 @@ use async_trait::async_trait;
 use bonsaidb_core::Error;
 use bonsaidb_core::circulate::Message;
 use bonsaidb_core::connection::{AsyncConnection, TransactionsAfter};
+use bonsaidb_core::json::Json;
 use bonsaidb_core::pubsub::{AsyncPubSub, AsyncSubscriber};
 use bonsaidb_core::transaction::Executed;
 use bonsaidb_local::inspect::Contents;
@@ -29,8 +30,7 @@ pub const PATH: &str = "/db/{database}/events";
 
 /// Publishes the body to those who have subscribed to the topic of the path.
 pub async fn publish(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
-    let message = serde_json::from_slice::<Value>(&asked.request.body);
-    let message = message.map_err(|error| Error::other("json", error))?;
+    let message = Json::parse(&asked.request.body)?;
     let topic = asked.name(1).to_owned();
     asked.database().await?.publish(&topic, &message).await?;
     Ok(Response::done())
@@ -53,6 +53,11 @@ pub async fn follow(asked: Asked<'_>, query: &mut Query) -> Result<Response, Pro
         AsyncSubscriber::subscribe_to(&subscriber, topic).await?;
     }
     let after = query.take_number("after")?;
+    if after.is_some() && collections.is_empty() {
+        return Err(Problem::invalid(
+            "`after` is for `changes`: messages are not kept",
+        ));
+    }
     let after = last_seen(asked.request)?.or(after);
     let changes = Changes::begin(database, collections, after).await?;
     let has_events = asked.request.wants_events();
@@ -128,16 +133,11 @@ impl Changes {
 
     /// Fails if transactions are missing before these.
     fn check(&self, after: &TransactionsAfter) -> Result<(), Problem> {
-        let last = self.last;
-        let detail = if after.newest < last {
-            format!("there is no transaction {last} yet: the database was replaced by an older one")
-        } else if after.oldest_kept > last + 1 {
-            format!("the changes after transaction {last} are not all kept any more")
-        } else {
+        let Err(error) = after.check(self.last) else {
             return Ok(());
         };
         let detail =
-            format!("{detail}. Read the documents again, and follow what changes from now on");
+            format!("{error}. Read the documents again, and follow what changes from now on");
         Err(Problem::new(410, "changes-trimmed", detail))
     }
 

@@ -1,19 +1,18 @@
 //! Documents in lines: all of them are stored, or none. In a sharded database, that holds for those of each shard.
-//!
-//! A line is `{"id": 42, "doc": {...}}`, as lists have it, or a document alone.
 
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::{AsyncConnection, AsyncLowLevelConnection};
 use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::schema::json::FromJson;
 use bonsaidb_core::transaction::{Operation, Transaction};
 use bonsaidb_local::AsyncDatabase;
-use serde::Deserialize;
-use serde::de::IgnoredAny;
-use serde_json::json;
-use serde_json::value::RawValue;
 
+use serde_json::json;
+
+use crate::documents::IGNORED_MAX;
+use crate::import_line;
 use crate::lookup::Collection;
 use crate::message::{Request, Response};
 use crate::problem::Problem;
@@ -30,23 +29,12 @@ enum Existing {
     Replace,
 }
 
-/// A document as lists have it.
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct Listed<'a> {
-    #[serde(default)]
-    id: serde_json::Value,
-    #[serde(default, rename = "rev")]
-    _revision: Option<IgnoredAny>,
-    #[serde(borrow)]
-    doc: &'a RawValue,
-}
-
 struct Document {
     /// The number of its line.
     line: usize,
     id: Option<DocumentId>,
     contents: Vec<u8>,
+    ignored: Vec<String>,
 }
 
 /// Adds a document for each line.
@@ -65,10 +53,10 @@ pub async fn add(
             return Err(Problem::invalid(detail));
         }
     };
+    let renumber = query.take_flag("renumber")?;
     let (name, body) = (collection.name.clone(), request.body.clone());
-    let read = tokio::task::spawn_blocking(move || read(&collection, &body)).await;
-    let documents = read.map_err(|error| Error::other("json", error))??;
-    let mut documents = documents;
+    let read = tokio::task::spawn_blocking(move || read(&collection, &body, renumber)).await;
+    let mut documents = read.map_err(|error| Error::other("json", error))??;
     let count = documents.len();
     // New ids are given out last, so that none is one that another line has.
     documents.sort_by_key(|document| document.id.is_none());
@@ -106,49 +94,39 @@ pub async fn add(
                 }
             }
         }
-        let answer = json!({ "stored": stored, "skipped": count.saturating_sub(stored) });
+        let mut answer = json!({ "stored": stored, "skipped": count.saturating_sub(stored) });
+        let ignored = documents
+            .iter()
+            .flat_map(|document| &document.ignored)
+            .collect::<BTreeSet<_>>();
+        if !ignored.is_empty() {
+            answer["ignored"] = ignored.into_iter().take(IGNORED_MAX).cloned().collect();
+        }
         return Ok(Response::json(200, &answer)?);
     }
     let detail = "other writers keep storing documents with the same ids";
     Err(Problem::new(409, "document-conflict", detail))
 }
 
-fn read(collection: &Collection, body: &[u8]) -> Result<Vec<Document>, Problem> {
+fn read(collection: &Collection, body: &[u8], renumber: bool) -> Result<Vec<Document>, Problem> {
     let lines = body.split(|byte| *byte == b'\n').enumerate();
     let lines = lines.filter(|(_, line)| !line.trim_ascii().is_empty());
     let documents = lines.map(|(place, line)| {
         let line_number = place + 1;
-        let document = read_line(collection, line);
-        let (id, contents) = document.map_err(|problem| problem.in_line(line_number))?;
+        let document = import_line::read(collection, line, renumber);
+        let FromJson {
+            id,
+            contents,
+            ignored,
+        } = document.map_err(|problem| problem.in_line(line_number))?;
         Ok(Document {
             line: line_number,
             id,
             contents,
+            ignored,
         })
     });
     documents.collect()
-}
-
-fn read_line(
-    collection: &Collection,
-    line: &[u8],
-) -> Result<(Option<DocumentId>, Vec<u8>), Problem> {
-    let Ok(listed) = serde_json::from_slice::<Listed<'_>>(line) else {
-        let document = collection.read(line)?;
-        return Ok((document.id, document.contents));
-    };
-    let document = collection.read(listed.doc.get().as_bytes())?;
-    let id = match listed.id {
-        serde_json::Value::Null => None,
-        id => Some(collection.id_from_json(&id)?),
-    };
-    match (id, document.id) {
-        (Some(id), Some(natural)) if id != natural => {
-            let detail = "the document has another id in itself than beside it";
-            Err(Problem::new(422, "other-id", detail))
-        }
-        (id, natural) => Ok((id.or(natural), document.contents)),
-    }
 }
 
 async fn ids_there(

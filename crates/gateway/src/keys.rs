@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use bonsaidb_core::Error;
+use bonsaidb_core::json::{self, Json};
 use bonsaidb_core::keyvalue::{
     AsyncKeyValue, Command, KeyCheck, KeyOperation, KeyRange, KeyStatus, KeyValue, Numeric, Output,
     SetCommand, Timestamp, Value,
@@ -23,21 +24,30 @@ fn to_json(value: &Value) -> serde_json::Value {
         Value::Bytes(bytes) => Contents::read(bytes).json(),
         Value::Numeric(Numeric::Integer(number)) => json!(number),
         Value::Numeric(Numeric::UnsignedInteger(number)) => json!(number),
-        Value::Numeric(Numeric::Float(number)) => json!(number),
+        Value::Numeric(Numeric::Float(number)) if number.is_finite() => json!(number),
+        Value::Numeric(Numeric::Float(number)) => json!({ "$number": number.to_string() }),
     }
 }
 
 /// A number of JSON, as the store has it.
-fn number(value: &serde_json::Value) -> Option<Numeric> {
-    let signed = value.as_i64().map(Numeric::Integer);
-    let unsigned = || value.as_u64().map(Numeric::UnsignedInteger);
-    let float = || value.as_f64().map(Numeric::Float);
-    signed.or_else(unsigned).or_else(float)
+fn number(body: &[u8]) -> Option<Numeric> {
+    let signed = json::parse(body).map(Numeric::Integer);
+    let unsigned = |_| json::parse(body).map(Numeric::UnsignedInteger);
+    let float = |_| json::read(body).map(|read| Numeric::Float(read.value));
+    signed.or_else(unsigned).or_else(float).ok()
 }
 
-fn body(asked: &Asked<'_>) -> Result<serde_json::Value, Problem> {
-    let value = serde_json::from_slice(&asked.request.body);
-    Ok(value.map_err(|error| Error::other("json", error))?)
+/// The value that a body stands for. If that is the JSON of `stored`, it is that: JSON does not tell all types apart.
+fn from_json(body: &[u8], stored: Option<Value>) -> Result<Value, Problem> {
+    let (parsed, plain) = (Json::parse(body)?, serde_json::from_slice(body).ok());
+    if let Some(stored) = stored.filter(|stored| Some(to_json(stored)) == plain) {
+        return Ok(stored);
+    }
+    Ok(match (parsed.bytes(), number(body)) {
+        (Some(bytes), _) => Value::Bytes(bytes.into()),
+        (None, Some(number)) if !parsed.is_wide_integer() => Value::Numeric(number),
+        (None, _) => Value::serialized(&parsed)?,
+    })
 }
 
 /// Has the store do something with the key of the path.
@@ -137,11 +147,12 @@ pub async fn get(asked: Asked<'_>, query: &mut Query) -> Result<Response, Proble
 
 /// Sets the value of a key: always, or if it has none (`If-None-Match: *`). `ttl` is in seconds.
 pub async fn set(asked: Asked<'_>, query: &mut Query) -> Result<Response, Problem> {
-    let value = body(&asked)?;
-    let value = match number(&value) {
-        Some(number) => Value::Numeric(number),
-        None => Value::serialized(&value)?,
+    let namespace = query.take("ns");
+    let stored = match execute_in(&asked, namespace.clone(), Command::Get { delete: false }).await {
+        Ok(Output::Value(stored)) => stored,
+        _ => None, // The session may be allowed to set keys alone.
     };
+    let value = from_json(&asked.request.body, stored)?;
     let ttl = query.take_number::<u64>("ttl")?;
     let check = match asked.request.header("if-none-match") {
         None => None,
@@ -152,14 +163,15 @@ pub async fn set(asked: Asked<'_>, query: &mut Query) -> Result<Response, Proble
             ));
         }
     };
-    let command = Command::Set(SetCommand {
+    let set = SetCommand {
         value,
-        expiration: ttl.map(|seconds| Timestamp::now() + Duration::from_secs(seconds)),
+        expiration: None,
         keep_existing_expiration: false,
         check,
         return_previous_value: false,
-    });
-    match execute(&asked, query, command).await? {
+    };
+    let command = set.expiring_in(ttl.map(Duration::from_secs));
+    match execute_in(&asked, namespace, command).await? {
         Output::Status(KeyStatus::NotChanged) => {
             let detail = format!("there is a key `{}` already", asked.name(1));
             Err(Problem::new(412, "key-exists", detail))
@@ -170,7 +182,7 @@ pub async fn set(asked: Asked<'_>, query: &mut Query) -> Result<Response, Proble
 
 /// Adds the number of the body. What is stored keeps its type.
 pub async fn add(asked: Asked<'_>, query: &mut Query) -> Result<Response, Problem> {
-    let amount = number(&body(&asked)?);
+    let amount = number(&asked.request.body);
     let amount = amount.ok_or_else(|| Problem::invalid("the body is the number to be added"))?;
     let namespace = query.take("ns");
     let execute = |command| execute_in(&asked, namespace.clone(), command);

@@ -49,6 +49,7 @@ mod documents;
 mod events;
 mod groups;
 mod import;
+mod import_line;
 mod keys;
 mod lists;
 mod live;
@@ -192,6 +193,8 @@ async fn carry_out(
         names,
     };
     asked.check_database()?;
+    query.check(route.facts.query)?;
+    route.check_preconditions(request)?;
     if request.wants_events() && request.method == Method::Get && route.path != events::PATH {
         return live::listen(asked, route.path).await;
     }

@@ -1,5 +1,7 @@
 //! Lists: a page of JSON with a link to the next one, or everything in lines.
 
+use std::cmp::Ordering;
+
 use async_trait::async_trait;
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::{
@@ -7,6 +9,7 @@ use bonsaidb_core::connection::{
 };
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::key::KeyLayout;
+use bonsaidb_local::AsyncDatabase;
 use data_encoding::HEXLOWER;
 
 use crate::asked::Asked;
@@ -45,21 +48,21 @@ pub struct Part {
     pub order: Sort,
     /// The place behind which it begins.
     pub after: Option<Vec<u8>>,
+    /// The epoch of the database: that which `after` is from, and then that which is read.
+    epoch: Option<u64>,
     /// How many items there are in the answer; without it all.
     limit: Option<u32>,
 }
 
 impl Part {
     pub fn take(request: &Request, query: &mut Query) -> Result<Self, Problem> {
-        let order = if query.take_flag("desc")? {
-            Sort::Descending
-        } else {
-            Sort::Ascending
-        };
-        let after = query.take("after").map(|place| {
-            let decoded = HEXLOWER.decode(place.as_bytes());
-            decoded.map_err(|_| Problem::invalid("`after` is what `next` of the last page has"))
-        });
+        let order = take_order(query)?;
+        let (after, epoch) = query
+            .take("after")
+            .as_deref()
+            .map(token)
+            .transpose()?
+            .unzip();
         let limit = query.take_number("limit")?;
         let limit = match request.wants_lines() {
             true => limit,
@@ -71,7 +74,8 @@ impl Part {
         };
         Ok(Self {
             order,
-            after: after.transpose()?,
+            after,
+            epoch: epoch.flatten(),
             limit,
         })
     }
@@ -83,6 +87,26 @@ impl Part {
         } else {
             self.limit.map(|limit| limit + 1)
         }
+    }
+
+    /// Begins to read a selection. Fails if `after` is of another history of the database.
+    pub async fn read(
+        &mut self,
+        database: &AsyncDatabase,
+        selection: Selection,
+    ) -> Result<Pages, Problem> {
+        let mut rest = database.read_in_pages(selection).await?;
+        let first = rest.next_page().await?;
+        if let Some(Page { epoch, .. }) = first
+            && self
+                .epoch
+                .replace(epoch)
+                .is_some_and(|before| before != epoch)
+        {
+            let detail = "`after` is of another database, or of this one before it was restored or created again: begin with the first page";
+            return Err(Problem::new(410, "other-history", detail));
+        }
+        Ok(Pages { first, rest })
     }
 
     /// Answers a request with items.
@@ -118,7 +142,7 @@ impl Part {
         }
         body.push(b']');
         if let Some(place) = next {
-            let next = link(&request.target, place);
+            let next = link(&request.target, place, self.epoch.unwrap_or_default());
             body.extend_from_slice(format!(r#","next":"{next}""#).as_bytes());
         }
         body.push(b'}');
@@ -127,13 +151,40 @@ impl Part {
 }
 
 /// The query of the page behind `place`, whose path is the same. It has no characters that JSON escapes.
-fn link(target: &str, place: &[u8]) -> String {
+fn link(target: &str, place: &[u8], epoch: u64) -> String {
     let query = target.split_once('?').map_or("", |(_, query)| query);
     let others = query.split('&');
     let others = others.filter(|pair| !pair.is_empty() && !pair.starts_with("after="));
-    let after = format!("after={}", HEXLOWER.encode(place));
+    let after = format!("after={}.{epoch:x}", HEXLOWER.encode(place));
     let pairs = others.chain([&*after]).collect::<Vec<_>>();
     format!("?{}", pairs.join("&")).replace(['"', '\\'], "")
+}
+
+/// Parses `after`: the place and, after a dot, the epoch.
+fn token(text: &str) -> Result<(Vec<u8>, Option<u64>), Problem> {
+    let parse = || {
+        let (place, epoch) = match text.split_once('.') {
+            Some((place, epoch)) => (place, Some(u64::from_str_radix(epoch, 16).ok()?)),
+            None => (text, None),
+        };
+        Some((HEXLOWER.decode(place.as_bytes()).ok()?, epoch))
+    };
+    parse().ok_or_else(|| Problem::invalid("`after` is what `next` of the last page has"))
+}
+
+/// Pages, of which the first one has been read.
+pub struct Pages {
+    first: Option<Page>,
+    rest: Box<dyn AsyncPages>,
+}
+
+impl Pages {
+    pub async fn next_page(&mut self) -> Result<Option<Page>, Error> {
+        match self.first.take() {
+            Some(first) => Ok(Some(first)),
+            None => self.rest.next_page().await,
+        }
+    }
 }
 
 struct InLines<I>(I);
@@ -151,6 +202,14 @@ impl<I: Items> Parts for InLines<I> {
             lines
         }))
     }
+}
+
+pub fn take_order(query: &mut Query) -> Result<Sort, Problem> {
+    Ok(if query.take_flag("desc")? {
+        Sort::Descending
+    } else {
+        Sort::Ascending
+    })
 }
 
 /// The keys that a query is for: one, those with a beginning, or those between two. All without.
@@ -199,17 +258,23 @@ pub async fn list(asked: Asked<'_>, query: &mut Query) -> Result<Response, Probl
         end: id(range.end)?,
     };
     if query.take_flag("count")? {
+        query.finish()?;
         let count = database
             .count_from_collection(ids, &collection.name)
             .await?;
         return Ok(Response::new(200, count.to_string()));
     }
-    let part = Part::take(asked.request, query)?;
+    let mut part = Part::take(asked.request, query)?;
     if let Some(after) = &part.after {
-        let after = Bound::Excluded(document_id(after)?);
-        match part.order {
-            Sort::Ascending => ids.start = after,
-            Sort::Descending => ids.end = after,
+        let after = document_id(after)?;
+        let (bound, beyond) = match part.order {
+            Sort::Ascending => (&mut ids.start, Ordering::Greater),
+            Sort::Descending => (&mut ids.end, Ordering::Less),
+        };
+        // A place before the range does not widen it.
+        if !matches!(&*bound, Bound::Included(id) | Bound::Excluded(id) if id.cmp(&after) == beyond)
+        {
+            *bound = Bound::Excluded(after);
         }
     }
     let (expression, limit) = (Expression::take(query)?, part.read_limit(asked.request));
@@ -219,7 +284,7 @@ pub async fn list(asked: Asked<'_>, query: &mut Query) -> Result<Response, Probl
         order: part.order,
         limit: limit.filter(|_| expression.is_none()),
     };
-    let pages = database.read_in_pages(selection).await?;
+    let pages = part.read(&database, selection).await?;
     let documents = Documents { collection, pages };
     let Some(expression) = expression else {
         return part.respond(asked.request, documents).await;
@@ -235,7 +300,7 @@ fn document_id(bytes: &[u8]) -> Result<DocumentId, Error> {
 
 struct Documents {
     collection: Collection,
-    pages: Box<dyn AsyncPages>,
+    pages: Pages,
 }
 
 #[async_trait]

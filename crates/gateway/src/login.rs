@@ -84,7 +84,7 @@ fn logins<'a>(asked: &Asked<'a>) -> Result<&'a dyn Logins, Problem> {
 }
 
 fn read<T: DeserializeOwned>(asked: &Asked<'_>) -> Result<T, Problem> {
-    Ok(bonsaidb_core::schema::json::parse(&asked.request.body)?)
+    Ok(bonsaidb_core::json::parse(&asked.request.body)?)
 }
 
 fn identity(identity: Option<&Identity>) -> Value {

@@ -3,11 +3,13 @@
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::HasSchema;
 use bonsaidb_core::document::{DocumentId, Revision};
+use bonsaidb_core::json::Json;
 use bonsaidb_core::key::KeyLayout;
 use bonsaidb_core::schema::json::{FromJson, JsonDocuments};
+use bonsaidb_core::schema::reductions::Shape;
 use bonsaidb_core::schema::{CollectionName, Qualified, Schematic, ViewName, versions};
 use bonsaidb_local::AsyncDatabase;
-use bonsaidb_local::inspect::{Contents, key_json};
+use bonsaidb_local::inspect::{Contents, id_json};
 use serde_json::Value;
 
 use crate::at_work::at_work;
@@ -79,12 +81,14 @@ impl Collection {
     }
 
     /// The id that is `value` in JSON.
-    pub fn id_from_json(&self, value: &Value) -> Result<DocumentId, Problem> {
-        Ok(DocumentId::try_from(&*key_from_json(&self.layout, value)?)?)
+    pub fn id_from_json(&self, value: Json<'_>) -> Result<DocumentId, Problem> {
+        let value = pot::Value::from_serialize(value);
+        let value = value.map_err(|error| Error::other("key serialization", error))?;
+        Ok(DocumentId::try_from(&*self.layout.encode(&value)?)?)
     }
 
     pub fn id_json(&self, id: &DocumentId) -> Value {
-        key_json(Some(&self.layout), id)
+        id_json(Some(&self.layout), id)
     }
 
     /// Appends the JSON of a document: what its type makes of it, or what can be read without the type.
@@ -100,35 +104,30 @@ impl Collection {
     }
 
     pub fn read(&self, json: &[u8]) -> Result<FromJson, Problem> {
-        match self.json {
-            Some(by_type) => {
-                let document = at_work(json.len(), || by_type.read(json))?;
-                self.check_kind(json, &document.contents)?;
-                Ok(document)
-            }
-            None => Err(Problem::new(
-                405,
-                "type-unknown",
-                format!(
-                    "documents of `{}` are written by a program that has their type, with serde's traits",
-                    short(&self.name)
-                ),
-            )),
-        }
+        let by_type = self.by_type()?;
+        at_work(json.len(), || by_type.read(json)).map_err(|error| {
+    let mut problem = Problem::from(error);
+    if problem.detail.starts_with("invalid type: a list") {
+        problem.detail += "; several documents are sent in lines, with the content type `application/x-ndjson`";
+    }
+    problem
+})
     }
 
-    /// Fails if a list was taken for the fields of a document, as serde's types do.
-    fn check_kind(&self, json: &[u8], contents: &[u8]) -> Result<(), Problem> {
-        if json.trim_ascii_start().first() != Some(&b'[') {
-            return Ok(());
-        }
-        let mut written = Vec::new();
-        self.write(contents, &mut written)?;
-        if written.first() == Some(&b'[') {
-            return Ok(());
-        }
-        let detail = "this is a list, and a document has fields; several documents are sent in lines, with the content type `application/x-ndjson`";
-        Err(Error::other("json", detail).into())
+    /// Returns stored contents after a merge patch.
+    pub fn patch(&self, contents: &[u8], patch: &[u8]) -> Result<Vec<u8>, Problem> {
+        let by_type = self.by_type()?;
+        Ok(at_work(contents.len() + patch.len(), || {
+            by_type.patch(contents, patch)
+        })?)
+    }
+
+    fn by_type(&self) -> Result<JsonDocuments, Problem> {
+        self.json.ok_or_else(|| {
+let name = short(&self.name);
+let detail = format!("documents of `{name}` are written by a program that has their type, with serde's traits");
+Problem::new(405, "type-unknown", detail)
+})
     }
 
     /// Appends a document with its id and revision.
@@ -152,6 +151,7 @@ impl Collection {
 pub struct View {
     pub name: ViewName,
     pub layout: KeyLayout,
+    pub shape: Shape,
 }
 
 impl View {
@@ -169,15 +169,9 @@ impl View {
         Ok(Self {
             name: view.view_name(),
             layout: view.key_layout(),
+            shape: view.value_shape(),
         })
     }
-}
-
-/// The bytes of the key that is `value` in JSON.
-pub fn key_from_json(layout: &KeyLayout, value: &Value) -> Result<Vec<u8>, Error> {
-    let value = pot::Value::from_serialize(value);
-    let value = value.map_err(|error| Error::other("key serialization", error))?;
-    layout.encode(&value)
 }
 
 /// Whether people mean this revision by `text`: `3-9f0c…`, or what it begins with.

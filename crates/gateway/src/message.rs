@@ -92,6 +92,12 @@ impl Request {
         found.map(|(_, value)| &**value)
     }
 
+    /// Whether the body has a value in each line.
+    pub(crate) fn has_lines(&self) -> bool {
+        self.header("content-type")
+            .is_some_and(|kind| is_type(kind, LINES))
+    }
+
     /// Whether the client wants a value in each line, as many as there are.
     pub(crate) fn wants_lines(&self) -> bool {
         self.accepts(LINES)
@@ -104,8 +110,14 @@ impl Request {
 
     fn accepts(&self, wanted: &str) -> bool {
         let accepted = self.header("accept").unwrap_or_default();
-        accepted.split(',').any(|kind| kind.trim() == wanted)
+        accepted.split(',').any(|kind| is_type(kind, wanted))
     }
+}
+
+/// Whether a media type is `wanted`, whatever its parameters are, such as `charset`.
+fn is_type(kind: &str, wanted: &str) -> bool {
+    let name = kind.split(';').next().unwrap_or_default();
+    name.trim().eq_ignore_ascii_case(wanted)
 }
 
 /// A response.

@@ -77,15 +77,17 @@ impl From<Error> for Problem {
             Error::PermissionDenied(_) => 403,
             Error::DocumentConflict(..)
             | Error::UniqueKeyViolation { .. }
+            | Error::IncompleteView { .. }
             | Error::DatabaseNameAlreadyTaken(_)
             | Error::SchemaMismatch { .. } => 409,
+            Error::NaturalIdMismatch { .. } | Error::InvalidDocument { .. } => 422,
             Error::DiskFull(_) => 507,
             Error::Networking(_) => 504,
             error if error.is_unavailable() => 503,
             Error::Other { origin, .. } => match &**origin {
                 "json" => 422,
                 "login" => 429,
-                "key serialization" | "key-value" | "shards" => 400,
+                "key serialization" | "key-value" | "page token" | "shards" => 400,
                 _ => 500,
             },
             _ => 400,

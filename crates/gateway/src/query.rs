@@ -5,6 +5,7 @@ use std::str::FromStr;
 use percent_encoding::percent_decode_str;
 
 use crate::problem::Problem;
+use crate::route_docs::Parameter;
 
 /// The parameters of a request. Each is taken once.
 #[derive(Debug, Default)]
@@ -56,11 +57,35 @@ impl Query {
         std::iter::from_fn(|| self.take(name)).collect()
     }
 
+    /// Fails for a parameter that a route does not have, or has only once. It is checked before the route changes anything.
+    pub fn check(&self, known: &[&[Parameter]]) -> Result<(), Problem> {
+        let known = || known.iter().copied().flatten();
+        for (place, (name, _)) in self.0.iter().enumerate() {
+            let Some(parameter) = known().find(|parameter| parameter.name == name) else {
+                let names = known()
+                    .map(|parameter| format!("`{}`", parameter.name))
+                    .collect::<Vec<_>>();
+                let names = if names.is_empty() {
+                    "none".to_owned()
+                } else {
+                    names.join(", ")
+                };
+                return Err(Problem::invalid(format!(
+                    "`{name}` is no parameter of this request, which has {names}"
+                )));
+            };
+            if !parameter.is_list() && self.0[..place].iter().any(|(other, _)| other == name) {
+                return Err(Problem::invalid(format!("`{name}` is given twice")));
+            }
+        }
+        Ok(())
+    }
+
     /// Fails if there is something that was not taken.
-    pub fn finish(self) -> Result<(), Problem> {
+    pub fn finish(&self) -> Result<(), Problem> {
         match self.0.first() {
             Some((name, _)) => Err(Problem::invalid(format!(
-                "`{name}` is no parameter of this request, or is given twice"
+                "`{name}` does not go with the rest of this request"
             ))),
             None => Ok(()),
         }

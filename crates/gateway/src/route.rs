@@ -62,6 +62,22 @@ pub fn name_of(segment: &str) -> Option<&str> {
 }
 
 impl Route {
+    /// Fails if a request has a precondition that this route would not check.
+    pub(crate) fn check_preconditions(&self, request: &Request) -> Result<(), Problem> {
+        for name in [IF_MATCH.name, IF_NONE_MATCH.name] {
+            // Caches send it with any read, and a whole answer is always right.
+            let is_optional = name == IF_NONE_MATCH.name && self.method == Method::Get;
+            let is_checked = self.facts.headers.iter().any(|header| header.name == name);
+            if request.header(name).is_some() && !is_checked && !is_optional {
+                return Err(Problem::invalid(format!(
+                    "`{}` does not check `{name}`",
+                    self.operation
+                )));
+            }
+        }
+        Ok(())
+    }
+
     /// Returns a request as it may look.
     pub fn example(&self) -> Request {
         let names = self.path.split('/').skip(1).map(|segment| {
@@ -150,7 +166,7 @@ routes! {
         query: &[RANGE, PAGE, FILTER], answer: DOCUMENTS, gives_lines: true
     };
     Post "/db/{database}/docs/{collection}" "Add a document, or one for each line" => documents::add {
-        query: &[EXISTING], body: DOCUMENT, takes_lines: true, status: 201, answer: WRITTEN, gives_revision: true, fails: &[405, 409]
+        query: &[IMPORT], body: DOCUMENT, takes_lines: true, status: 201, answer: WRITTEN, gives_revision: true, fails: &[405, 409]
     };
     Get "/db/{database}/docs/{collection}/{id}" "Get a document" => documents::get {
         headers: &[IF_CHANGED], answer: DOCUMENT, gives_revision: true
@@ -168,7 +184,7 @@ routes! {
         query: &[RANGE, PAGE, OF_VIEW], answer: MAPPINGS, gives_lines: true
     };
     Post "/db/{database}/transaction" "Change documents: all, or none" => transactions::apply {
-        body: CHANGES, answer: r#"[{"|": [{"id": {"..": 42}, "rev": "0-9f0c"}, null]}]"#, fails: &[405, 409]
+        body: CHANGES, answer: r#"[{"|": [{"id": {"..": 42}, "rev": "0-9f0c", "ignored?": ["colour"]}, null]}]"#, fails: &[405, 409]
     };
     Get "/db/{database}/kv" "List keys" => keys::list {
         query: &[KEYS, NAMESPACE], answer: r#"{"items": [{"..": "greeting"}], "after": {"..": "greeting"}}"#

@@ -60,6 +60,11 @@ impl Parameter {
         shape::parse(self.value).map_or(Value::Null, |shape| shape::example(&shape))
     }
 
+    /// Whether it may be given several times.
+    pub fn is_list(&self) -> bool {
+        self.value.starts_with('[')
+    }
+
     const fn used(self, use_: Use) -> Self {
         Self { use_, ..self }
     }
@@ -124,13 +129,31 @@ pub const OF_VIEW: &[Parameter] = &[
     parameter("docs", "true", "With the documents"),
     parameter("reduce", "true", "Answer the value of all mappings"),
     parameter("group", "true", "Answer the value of each key"),
+    parameter(
+        "skip_unreadable",
+        "true",
+        "Answer although the view lacks documents that could not be read",
+    ),
+    parameter(
+        "stale",
+        "true",
+        "Answer from the view as it is, although it may lack the latest changes",
+    ),
 ];
 
-pub const EXISTING: &[Parameter] = &[parameter(
-    "existing",
-    r#"{"|": ["fail", "skip", "replace"]}"#,
-    "What happens to documents that are there already, if the body has lines",
-)];
+/// How a body with lines is imported.
+pub const IMPORT: &[Parameter] = &[
+    parameter(
+        "existing",
+        r#"{"|": ["fail", "skip", "replace"]}"#,
+        "What happens to documents that are there already, if the body has lines",
+    ),
+    parameter(
+        "renumber",
+        "true",
+        "Give the documents in the lines new ids, whatever their `id` or `_id` is",
+    ),
+];
 
 pub const NAMESPACE: &[Parameter] = &[parameter("ns", r#""names""#, "The namespace of the key")];
 
@@ -261,7 +284,7 @@ pub const MAPPINGS: &str = r#"{"|": [
 ]}"#;
 pub const DOCUMENT: &str = r#"{"..": {"text": "Water the tree", "color": "green"}}"#;
 /// What is answered when a document was written.
-pub const WRITTEN: &str = r#"{"id": {"..": 42}, "rev": "0-9f0c"}"#;
+pub const WRITTEN: &str = r#"{"id": {"..": 42}, "rev": "0-9f0c", "ignored?": ["colour"]}"#;
 
 macro_rules! task {
     () => {

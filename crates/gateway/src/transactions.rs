@@ -25,7 +25,8 @@ struct Step<'a> {
     overwrite: Option<String>,
     delete: Option<String>,
     check: Option<String>,
-    id: Option<Value>,
+    #[serde(borrow)]
+    id: Option<&'a RawValue>,
     rev: Option<String>,
     #[serde(borrow)]
     doc: Option<&'a RawValue>,
@@ -36,27 +37,35 @@ pub async fn apply(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem>
     let database = asked.database().await?;
     let steps = serde_json::from_slice::<Vec<Step<'_>>>(&asked.request.body);
     let steps = steps.map_err(|error| Error::other("json", error))?;
-    let mut transaction = Transaction::new();
+    let (mut transaction, mut ignored) = (Transaction::new(), vec![Vec::new(); steps.len()]);
     for (place, step) in steps.iter().enumerate() {
-        let operation = operation(&database, step).await;
+        let operation = operation(&database, step, &mut ignored[place]).await;
         transaction.push(operation.map_err(|problem| Problem {
             detail: format!("change {}: {}", place + 1, problem.detail),
             ..problem
         })?);
     }
     let results = database.apply_transaction(transaction).await?;
-    let results = results.iter().map(|result| match result {
-        OperationResult::DocumentUpdated { collection, header } => {
-            let collection = Collection::find(&database, &collection.to_string())?;
-            Ok(written(&collection, header))
-        }
-        _ => Ok(Value::Null),
-    });
+    let results = results
+        .iter()
+        .zip(&ignored)
+        .map(|(result, ignored)| match result {
+            OperationResult::DocumentUpdated { collection, header } => {
+                let collection = Collection::find(&database, &collection.to_string())?;
+                Ok(written(&collection, header, ignored))
+            }
+            _ => Ok(Value::Null),
+        });
     let results = results.collect::<Result<Vec<_>, Problem>>()?;
     Ok(Response::json(200, &results)?)
 }
 
-async fn operation(database: &AsyncDatabase, step: &Step<'_>) -> Result<Operation, Problem> {
+/// Returns the operation of a step, and notes the fields of its document that are `ignored`.
+async fn operation(
+    database: &AsyncDatabase,
+    step: &Step<'_>,
+    ignored: &mut Vec<String>,
+) -> Result<Operation, Problem> {
     let commands = [
         ("insert", &step.insert),
         ("update", &step.update),
@@ -72,14 +81,30 @@ async fn operation(database: &AsyncDatabase, step: &Step<'_>) -> Result<Operatio
             "a change is `insert`, `update`, `overwrite`, `delete` or `check`, with the name of a collection",
         ));
     };
+    match command {
+        "insert" | "overwrite" if step.rev.is_some() => {
+            return Err(Problem::invalid(format!(
+                "`{command}` does not check `rev`: `update` does"
+            )));
+        }
+        "delete" | "check" if step.doc.is_some() => {
+            return Err(Problem::invalid(format!("`{command}` takes no `doc`")));
+        }
+        _ => {}
+    }
     let collection = Collection::find(database, name)?;
-    let id = step.id.as_ref().map(|id| collection.id_from_json(id));
+    let id = step.id.map(|id| collection.id_from_json(id.into()));
     let id = id.transpose()?;
     let needed = |what: &str| Problem::invalid(format!("`{command}` needs `{what}`"));
     let document = match step.doc {
         Some(doc) => Some(collection.read(doc.get().as_bytes())?),
         None => None,
     };
+    ignored.extend(
+        document
+            .iter()
+            .flat_map(|document| document.ignored.clone()),
+    );
     let name = collection.name.clone();
     if command == "insert" {
         let document = document.ok_or_else(|| needed("doc"))?;
@@ -100,6 +125,7 @@ async fn operation(database: &AsyncDatabase, step: &Step<'_>) -> Result<Operatio
     if let Some(revision) = &step.rev
         && !is_revision(header.revision, revision)
     {
+        database.as_blocking().count_conflict();
         return Err(Error::DocumentConflict(name, Box::new(header)).into());
     }
     Ok(match command {

@@ -4,8 +4,8 @@ use async_trait::async_trait;
 use bonsaidb_core::Error;
 use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_core::connection::{
-    AccessPolicy, AsyncLowLevelConnection, AsyncPages, Bound, Page, Position, Range, Selection,
-    SerializedQueryKey,
+    AccessPolicy, AsyncLowLevelConnection, Bound, Page, Position, Range, Selection,
+    SerializedQueryKey, ViewQuery,
 };
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::schema::view::map::Serialized;
@@ -13,7 +13,7 @@ use bonsaidb_local::inspect::{Contents, key_json};
 use serde_json::{Value, json};
 
 use crate::asked::Asked;
-use crate::lists::{Item, Items, Part, take_range};
+use crate::lists::{Item, Items, Pages, Part, take_order, take_range};
 use crate::lookup::{Collection, View};
 use crate::message::Response;
 use crate::problem::Problem;
@@ -34,44 +34,49 @@ pub async fn query(asked: Asked<'_>, query: &mut Query) -> Result<Response, Prob
         start: bytes(start),
         end: bytes(end),
     }));
-    // Nothing can be indexed there.
-    let access_policy = if asked.storage.as_blocking().is_read_only() {
+    let access_policy = if query.take_flag("stale")? {
         AccessPolicy::NoUpdate
     } else {
         AccessPolicy::UpdateBefore
     };
-    if query.take_flag("reduce")? {
-        let value = database.reduce_by_name(&view.name, key, access_policy);
-        return Ok(Response::json(200, &Contents::read(&value.await?).json())?);
-    }
-    if query.take_flag("group")? {
-        let groups = database.reduce_grouped_by_name(&view.name, key, access_policy);
-        let mut groups = groups.await?;
-        if let Some(limit) = query.take_number("limit")? {
-            groups.truncate(limit);
+    let mut selected = ViewQuery::new(&view.name, key, access_policy);
+    selected.skip_unreadable = query.take_flag("skip_unreadable")?;
+    let is_grouped = query.take_flag("group")?;
+    if is_grouped || query.take_flag("reduce")? {
+        (selected.order, selected.limit) = (take_order(query)?, query.take_number("limit")?);
+        query.finish()?;
+        if !is_grouped {
+            let value = database.reduce_selected(selected).await?;
+            return Ok(Response::json(200, &view.value_json(&value))?);
         }
-        let groups = groups.iter().map(|group| {
-            let (key, value) = (view.key_json(&group.key), Contents::read(&group.value));
-            json!({ "key": key, "value": value.json() })
-        });
+        let groups = database.reduce_selected_grouped(selected).await?;
+        let groups = groups.iter().map(|group| json!({ "key": view.key_json(&group.key), "value": view.value_json(&group.value) }));
         return Ok(Response::json(200, &groups.collect::<Vec<_>>())?);
     }
     let with_documents = query.take_flag("docs")?;
-    let part = Part::take(asked.request, query)?;
-    let selection = Selection::Mappings {
-        view: view.name.clone(),
-        key,
-        after: part.after.as_deref().map(position).transpose()?,
+    let mut part = Part::take(asked.request, query)?;
+    let after = part.after.as_deref().map(position).transpose()?;
+    let query = ViewQuery {
+        after: after.clone(),
         order: part.order,
         limit: part.read_limit(asked.request),
-        access_policy,
-        with_documents,
+        ..selected
     };
+    let pages = part
+        .read(
+            &database,
+            Selection::Mappings {
+                query,
+                with_documents,
+            },
+        )
+        .await?;
     let mappings = Mappings {
-        pages: database.read_in_pages(selection).await?,
         collection,
         view,
+        pages,
         with_documents,
+        last: after,
     };
     part.respond(asked.request, mappings).await
 }
@@ -80,35 +85,43 @@ impl View {
     fn key_json(&self, key: &[u8]) -> Value {
         key_json(Some(&self.layout), key)
     }
+
+    fn value_json(&self, value: &[u8]) -> Value {
+        Contents::read(value).result_json(&self.shape)
+    }
 }
 
-/// The place of a mapping: the length of its key, the key, and the id of its document.
-fn place(mapping: &Serialized) -> Vec<u8> {
-    let length = u32::try_from(mapping.key.len()).unwrap_or(u32::MAX);
-    let mut place = length.to_le_bytes().to_vec();
-    place.extend_from_slice(&mapping.key);
-    place.extend_from_slice(&mapping.source.id);
-    place
+/// The place of a mapping: the length of its key, how many the document has emitted under it up to here, the key, and the id.
+fn place(Position { key, id, taken }: &Position) -> Vec<u8> {
+    let length = u32::try_from(key.len()).unwrap_or(u32::MAX);
+    [&length.to_le_bytes()[..], &taken.to_le_bytes(), key, id].concat()
 }
 
 fn position(place: &[u8]) -> Result<Position, Problem> {
     let parts = || {
         let (length, rest) = place.split_first_chunk()?;
-        rest.split_at_checked(u32::from_le_bytes(*length) as usize)
+        let (taken, rest) = rest.split_first_chunk()?;
+        Some((
+            *taken,
+            rest.split_at_checked(u32::from_le_bytes(*length) as usize)?,
+        ))
     };
     let invalid = || Problem::invalid("`after` is what `next` of the last page has");
-    let (key, id) = parts().ok_or_else(invalid)?;
+    let (taken, (key, id)) = parts().ok_or_else(invalid)?;
     Ok(Position {
         key: Bytes::from(key.to_vec()),
         id: DocumentId::try_from(id)?,
+        taken: u32::from_le_bytes(taken),
     })
 }
 
 struct Mappings {
     collection: Collection,
     view: View,
-    pages: Box<dyn AsyncPages>,
+    pages: Pages,
     with_documents: bool,
+    /// The position after the last item.
+    last: Option<Position>,
 }
 
 #[async_trait]
@@ -124,13 +137,13 @@ impl Items for Mappings {
 }
 
 impl Mappings {
-    fn item(&self, page: &Page, mapping: &Serialized) -> Result<Item, Error> {
+    fn item(&mut self, page: &Page, mapping: &Serialized) -> Result<Item, Error> {
         let source = &mapping.source;
         let (key, id) = (
             self.view.key_json(&mapping.key),
             self.collection.id_json(&source.id),
         );
-        let value = Contents::read(&mapping.value).json();
+        let value = self.view.value_json(&mapping.value);
         let mut json = format!(r#"{{"key":{key},"value":{value},"id":{id}"#).into_bytes();
         if self.with_documents {
             let documents = &page.documents;
@@ -147,7 +160,15 @@ impl Mappings {
             }
         }
         json.push(b'}');
-        let place = place(mapping);
+        let mut position = Position {
+            key: mapping.key.clone(),
+            id: source.id.clone(),
+            taken: 1,
+        };
+        if let Some(last) = &self.last {
+            position.count_after(last);
+        }
+        let place = place(self.last.insert(position));
         Ok(Item { json, place })
     }
 }

@@ -7,3 +7,4 @@ mod live;
 mod permissions;
 mod streams;
 mod tasks;
+mod values;

@@ -62,14 +62,7 @@ pub(crate) struct Changeset {
 impl Changeset {
     pub fn push(&mut self, key: &[u8], value: Option<&[u8]>) {
         let common = self.key.iter().zip(key).take_while(|(a, b)| a == b).count();
-        varint::push(common as u64, &mut self.bytes);
-        varint::push((key.len() - common) as u64, &mut self.bytes);
-        self.bytes.extend_from_slice(&key[common..]);
-        varint::push(
-            value.map_or(0, |value| value.len() as u64 + 1),
-            &mut self.bytes,
-        );
-        self.bytes.extend_from_slice(value.unwrap_or_default());
+        push(&mut self.bytes, common, &key[common..], value);
         self.key.truncate(common);
         self.key.extend_from_slice(&key[common..]);
     }
@@ -78,6 +71,19 @@ impl Changeset {
         self.bytes.clear();
         self.key.clear();
     }
+}
+
+/// Appends a change whose key shares nothing with the one before it.
+pub(crate) fn push_whole(bytes: &mut Vec<u8>, key: &[u8], value: Option<&[u8]>) {
+    push(bytes, 0, key, value);
+}
+
+fn push(bytes: &mut Vec<u8>, common: usize, rest: &[u8], value: Option<&[u8]>) {
+    varint::push(common as u64, bytes);
+    varint::push(rest.len() as u64, bytes);
+    bytes.extend_from_slice(rest);
+    varint::push(value.map_or(0, |value| value.len() as u64 + 1), bytes);
+    bytes.extend_from_slice(value.unwrap_or_default());
 }
 
 /// Takes a change off the front of a changeset, and returns its value. `key` is the one before it, and becomes that of the change.

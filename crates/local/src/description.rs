@@ -5,6 +5,7 @@
 
 use bonsaidb_core as core;
 use bonsaidb_core::key::KeyLayout;
+use bonsaidb_core::schema::reductions::Shape;
 use bonsaidb_core::schema::{CollectionName, Qualified, Schematic, view};
 use bonsaidb_store::{Plan, Read, Scope, Snapshot, TableId};
 use serde::{Deserialize, Serialize};
@@ -22,6 +23,9 @@ pub(crate) struct Description {
     /// The version of the documents, or of those that a view was made of, from the second on.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub documents: Option<u16>,
+    /// How the values of a view are shown, unless as they are.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub shape: Option<Shape>,
 }
 
 impl Description {
@@ -30,6 +34,7 @@ impl Description {
             key: view.key_layout(),
             format: view.value_format().map(str::to_owned),
             documents: changed_version(schematic, &view.collection()),
+            shape: Some(view.value_shape()).filter(|shape| *shape != Shape::Plain),
         }
     }
 
@@ -51,7 +56,8 @@ impl Description {
         Ok(stored.and_then(|json| serde_json::from_slice(&json).ok()))
     }
 
-    /// Whether the index that is described in `row` is what this describes.
+    /// Whether the index that is described in `row` is what this describes. Any change of the key type counts: even a new variant may
+    /// take over documents, by `#[serde(alias)]` or `#[serde(other)]`.
     pub fn reads_stored(
         &self,
         reader: &impl Read,
@@ -59,11 +65,8 @@ impl Description {
         row: &[u8],
     ) -> Result<bool, Error> {
         let stored = Self::read(reader, table, row)?;
-        Ok(stored.is_none_or(|stored| {
-            self.key.reads(&stored.key)
-                && self.format == stored.format
-                && self.documents == stored.documents
-        }))
+        let shape = self.shape.clone();
+        Ok(stored.is_none_or(|stored| *self == Self { shape, ..stored }))
     }
 
     /// Stores the description, unless it is there.
@@ -95,6 +98,7 @@ fn wanted(schematic: &Schematic) -> impl Iterator<Item = (&CollectionName, Descr
             key,
             format,
             documents,
+            shape: None,
         };
         Some((name, description))
     })

@@ -242,7 +242,7 @@ pub enum Error {
     /// from what is indexed.
     #[error(
         "view `{view}` is not up to date, and nothing can be indexed in a storage that is opened read-only: ask with \
-         `AccessPolicy::NoUpdate`, or open it for writing once"
+         `AccessPolicy::NoUpdate` (in commands and by HTTP: `stale`), or open it for writing once"
     )]
     OutdatedView {
         /// The view.

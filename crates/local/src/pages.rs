@@ -177,6 +177,12 @@ impl Room {
         }
         !self.is_full
     }
+
+    /// Takes the item that did not fit all the same. Returns true.
+    pub const fn take_anyway(&mut self) -> bool {
+        (self.bytes, self.is_full) = (0, false);
+        true
+    }
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@
 //! use stay closed, and of views it is counted up to a limit how far behind they are.
 
 use std::sync::Arc;
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -13,6 +14,7 @@ use bonsaidb_store::Snapshot;
 pub use bonsaidb_store::{Durations, Health, Histogram, Writing};
 
 use crate::database::Data;
+use crate::sync::lock;
 use crate::views::{ViewIndex, behind};
 use crate::{Error, Storage};
 
@@ -33,10 +35,24 @@ pub struct Statistics {
     pub log_bytes: u64,
     /// How many messages were dropped because subscribers did not take them in time.
     pub messages_lost: u64,
+    /// The logins with a password or a token.
+    pub logins: Logins,
     /// When the last backup was complete, since the storage was opened.
     pub last_backup: Option<SystemTime>,
     /// All databases, by name.
     pub databases: Vec<DatabaseStatistics>,
+}
+
+/// How many logins came to what.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Logins {
+    /// Those that began a session.
+    pub ok: u64,
+    /// Those with wrong credentials, without the permission, or after too many attempts.
+    pub refused: u64,
+    /// Those that the storage could not check.
+    pub failed: u64,
 }
 
 /// What was counted of one database, and what it takes.
@@ -47,7 +63,7 @@ pub struct DatabaseStatistics {
     pub name: String,
     /// How many transactions were committed.
     pub commits: u64,
-    /// How often a transaction was planned again because another one had changed what it rests on.
+    /// How often a transaction met the change of another one: it failed with `DocumentConflict`, or was planned again.
     pub conflicts: u64,
     /// How long its file is. What was written last may be in the log alone.
     pub file_bytes: u64,
@@ -91,6 +107,7 @@ impl ViewCounters {
 pub(crate) struct Counters {
     /// Those of all subscribers.
     pub messages_lost: Arc<AtomicU64>,
+    logins: Mutex<Logins>,
     /// In seconds since 1970; 0 if there was none.
     last_backup_s: AtomicU64,
 }
@@ -156,8 +173,51 @@ impl Storage {
             log_syncs: stored.log_syncs,
             log_bytes: stored.log_bytes,
             messages_lost: self.counters().messages_lost.load(Ordering::Relaxed),
+            logins: self.logins(),
             last_backup: self.counters().last_backup(),
         })
+    }
+
+    /// Returns how many logins came to what since the storage was opened.
+    #[must_use]
+    pub fn logins(&self) -> Logins {
+        *lock(&self.counters().logins)
+    }
+
+    /// Counts a token that a server has refused by itself.
+    #[doc(hidden)]
+    pub fn count_refused_login(&self) {
+        lock(&self.counters().logins).refused += 1;
+    }
+
+    /// Counts and logs what a step of a login has come to. A challenge is no result yet.
+    #[cfg(any(feature = "password-hashing", feature = "token-authentication"))]
+    pub(crate) fn count_login(
+        &self,
+        result: Result<Self, bonsaidb_core::Error>,
+    ) -> Result<Self, bonsaidb_core::Error> {
+        use bonsaidb_core::Error::{InvalidCredentials, Other, PermissionDenied, UserNotFound};
+        use bonsaidb_core::connection::{HasSession, Session};
+
+        let is_refusal = |error: &_| match error {
+            Other { origin, .. } => origin == "login",
+            error => matches!(
+                error,
+                InvalidCredentials | PermissionDenied(_) | UserNotFound
+            ),
+        };
+        let logins = || lock(&self.counters().logins);
+        match &result {
+            Ok(storage) => {
+                logins().ok += u64::from(storage.session().and_then(Session::identity).is_some());
+            }
+            Err(error) if is_refusal(error) => {
+                logins().refused += 1;
+                tracing::info!(%error, "authentication was refused");
+            }
+            Err(_) => logins().failed += 1,
+        }
+        result
     }
 
     /// Takes note that there is a complete backup, made at this time.
@@ -194,5 +254,13 @@ impl Data {
         state.map_or(Ok(0), |state| {
             behind(&view.name, &state, snapshot, BEHIND_MAX)
         })
+    }
+}
+
+impl crate::Database {
+    /// Counts a conflict that was found before a transaction, such as by a precondition of HTTP.
+    #[doc(hidden)]
+    pub fn count_conflict(&self) {
+        self.data.store.count_conflict();
     }
 }

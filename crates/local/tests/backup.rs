@@ -507,15 +507,13 @@ fn copying_and_restoring_need_permissions() {
 }
 
 #[test]
-fn a_backup_that_was_cut_short_is_not_restored() {
+fn a_backup_that_was_cut_short_leaves_a_whole_one_or_is_not_restored() {
     let folder = tempfile::tempdir().unwrap();
     let backup = folder.path().join("backup");
     let storage = open(&folder.path().join("one"));
     let db = storage.create_database::<Office>("work", false).unwrap();
     fill(&db);
     storage.backup(&backup).unwrap();
-    let first = folder.path().join("first");
-    copy_folder(&backup, &first).unwrap();
     // A folder in the place of a file fails as a full disk does.
     let blocked = backup.join("private.office/work/private.notes/7$9");
     std::fs::remove_file(&blocked).unwrap();
@@ -523,11 +521,24 @@ fn a_backup_that_was_cut_short_is_not_restored() {
     let error = storage.backup(&backup).unwrap_err();
     assert!(error.to_string().contains("7$9"), "{error}");
 
+    let second = open(&folder.path().join("second"));
+    second.restore(&backup).unwrap();
+    assert_eq!(texts(&second.database::<Office>("work").unwrap()).len(), 10);
+
+    // A first backup has none before it.
+    let first = Memory::default();
+    first.set_hook(|name| {
+        if name.contains("7$9") {
+            Err(std::io::ErrorKind::StorageFull.into())
+        } else {
+            Ok(())
+        }
+    });
+    storage.backup(&first).unwrap_err();
     let other = open(&folder.path().join("other"));
-    let error = other.restore(&backup).unwrap_err();
+    let error = other.restore(&first).unwrap_err();
     assert!(matches!(error, Error::UnfinishedBackup), "{error}");
     assert_eq!(other.list_databases().unwrap().len(), 1);
-    other.restore(&first).unwrap();
     // Made again, it is whole.
     std::fs::remove_dir(&blocked).unwrap();
     storage.backup(&backup).unwrap();
@@ -682,7 +693,7 @@ async fn async_programs_have_the_same() {
     assert_eq!(Note::all_async(&db).count().await.unwrap(), 1);
 }
 
-/// Views leave out what they cannot read, but refuse to have it written.
+/// A strict view refuses to have them written, but not restored.
 #[test]
 fn documents_that_a_strict_view_cannot_read_are_restored() {
     #[derive(Clone, Debug, Serialize, Deserialize, Collection)]
@@ -706,17 +717,14 @@ fn documents_that_a_strict_view_cannot_read_are_restored() {
     drop(db);
     storage.close().unwrap();
     let storage = open(&path);
-    let db = storage.database::<Office>("work").unwrap();
-    note("text").push_into(&db).unwrap();
-
     let backup = Memory::default();
     storage.backup(&backup).unwrap();
     let restored = open(&folder.path().join("other"));
     restored.restore(&backup).unwrap();
     let db = restored.database::<Office>("work").unwrap();
-    assert_eq!(Note::all(&db).count().unwrap(), 2);
-    let found = Note::by_text(&db).with_key("text").documents().unwrap();
-    assert_eq!(found.len(), 1);
+    assert_eq!(Note::all(&db).count().unwrap(), 1);
+    Note::by_text(&db).count().unwrap_err();
+    note("text").overwrite_into(&1, &db).unwrap();
     note("text").push_into(&db).unwrap_err(); // The view is unique, as it was.
 }
 

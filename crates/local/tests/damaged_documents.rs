@@ -206,7 +206,7 @@ fn a_view_over_damaged_documents<const VIEW: u8>() {
     let folder = damaged_notes::<NONE>(|_| ());
     let db = open::<VIEW>(&folder);
     let keys = || {
-        let mappings = db.view::<Ids<VIEW>>().query().unwrap();
+        let mappings = db.view::<Ids<VIEW>>().skip_unreadable().query().unwrap();
         mappings.iter().map(|one| one.key).collect::<Vec<_>>()
     };
     let left_out = || {
@@ -216,6 +216,7 @@ fn a_view_over_damaged_documents<const VIEW: u8>() {
     };
     assert_eq!(keys(), whole());
     assert_eq!(left_out(), DAMAGED);
+    assert!(db.view::<Ids<VIEW>>().query().is_err());
     // What was in a backup.
     for id in DAMAGED {
         note::<VIEW>(id).overwrite_into(&id, &db).unwrap();

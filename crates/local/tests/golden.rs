@@ -40,7 +40,7 @@ use serde::{Deserialize, Serialize};
 const VERSIONS: [&str; 7] = ["v1", "v2", "v3", "v4", "v5", "v6", "v7"];
 /// Those whose users are encrypted.
 const ENCRYPTED: &[&str] = if cfg!(feature = "encryption") {
-    &["v7-encrypted"]
+    &["v7-encrypted", "v8-encrypted"]
 } else {
     &[]
 };
@@ -412,7 +412,9 @@ fn what_this_build_writes_is_what_is_expected() {
         }
         let records = contents(copy.path()).into_iter();
         let logged = records.filter(|(name, content)| {
-            name.starts_with("_log/") && content[96..].iter().any(|byte| *byte != 0)
+            name.starts_with("_log/")
+                && !name.ends_with("journal")
+                && content[96..].iter().any(|byte| *byte != 0)
         });
         assert_eq!(logged.count() > 0, name == "crashed");
         check_and_use(copy.path(), VERSIONS.len());

@@ -11,6 +11,7 @@ use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_core::connection::{
     self, AccessPolicy, Connection, LowLevelConnection, Range, SerializedQueryKey, Sort,
 };
+use bonsaidb_core::connection::{Selection, ViewQuery};
 use bonsaidb_core::document::{
     BorrowedDocument, CollectionDocument, DocumentId, Emit, Header, OwnedDocument, Revision,
 };
@@ -238,6 +239,7 @@ impl Model {
         for operation in &transaction.operations {
             results.push(after.execute(operation, &mut changes)?);
         }
+        after.check_unique()?;
         if !transaction.operations.is_empty() {
             after.executed.push(changes);
         }
@@ -309,7 +311,7 @@ impl Model {
             Some(stored) => stored.next_revision(contents).unwrap_or(stored),
         };
         let header = Header { id, revision };
-        self.put(collection, &header, contents)?;
+        self.put(collection, &header, contents);
         changes.push((collection.clone(), header.id.clone(), false));
         Ok(OperationResult::DocumentUpdated {
             collection: collection.clone(),
@@ -338,27 +340,9 @@ impl Model {
         free.map(|id| id_of(collection, id)).ok_or(wraps)
     }
 
-    fn put(
-        &mut self,
-        collection: &CollectionName,
-        header: &Header,
-        contents: &Bytes,
-    ) -> Result<(), Error> {
+    fn put(&mut self, collection: &CollectionName, header: &Header, contents: &Bytes) {
         let documents = self.collections.get_mut(collection).unwrap();
-        if *collection == Holder::collection_name() {
-            let name = <Holder as SerializedCollection>::deserialize(contents)?.name;
-            for (id, other) in &documents.stored {
-                if *id != header.id
-                    && <Holder as SerializedCollection>::deserialize(&other.contents)?.name == name
-                {
-                    return Err(Error::UniqueKeyViolation {
-                        view: ByName.view_name(),
-                        conflicting_document: Box::new(header.clone()),
-                        existing_document: Box::new(documents.header(id).unwrap()),
-                    });
-                }
-            }
-        }
+
         let greatest = documents.greatest.take();
         if greatest.as_ref() < Some(&header.id) {
             let id = number(collection, &header.id);
@@ -375,13 +359,33 @@ impl Model {
             contents: contents.clone(),
         };
         documents.stored.insert(header.id.clone(), stored);
+    }
+
+    /// Fails if two holders have one name.
+    fn check_unique(&self) -> Result<(), Error> {
+        let (holders, mut names) = (
+            &self.collections[&Holder::collection_name()],
+            BTreeMap::new(),
+        );
+        for (id, stored) in &holders.stored {
+            let name = <Holder as SerializedCollection>::deserialize(&stored.contents)?.name;
+            if let Some(other) = names.insert(name, id) {
+                let [conflicting_document, existing_document] =
+                    [id, other].map(|id| Box::new(holders.header(id).unwrap()));
+                return Err(Error::UniqueKeyViolation {
+                    view: ByName.view_name(),
+                    conflicting_document,
+                    existing_document,
+                });
+            }
+        }
         Ok(())
     }
 
     /// What the view must hold, by key and then by id.
     fn mappings(&self, db: &Database, view: &ViewName) -> Vec<map::Serialized> {
         let serialized = db.schematic().view_by_name(view).unwrap();
-        let mut mappings = BTreeMap::new();
+        let mut mappings = Vec::new();
         let documents = &self.collections[&view.collection];
         for (id, stored) in &documents.stored {
             let mut document = BorrowedDocument::new(id.clone(), stored.contents.as_slice());
@@ -389,11 +393,21 @@ impl Model {
             if serialized.check_document(&document).is_err() {
                 continue;
             }
-            for mapping in serialized.map(&document).unwrap() {
-                mappings.insert((mapping.key.to_vec(), id.clone()), mapping);
-            }
+            mappings.extend(serialized.map(&document).unwrap());
         }
-        mappings.into_values().collect()
+        mappings.sort_by_key(|mapping| mapping.key.to_vec());
+        mappings
+    }
+
+    /// How many documents a view cannot index.
+    fn unreadable(&self, db: &Database, view: &ViewName) -> u64 {
+        let serialized = db.schematic().view_by_name(view).unwrap();
+        let documents = self.collections[&view.collection].stored.iter();
+        let documents = documents
+            .map(|(id, stored)| BorrowedDocument::new(id.clone(), stored.contents.as_slice()));
+        documents
+            .filter(|document| serialized.check_document(document).is_err())
+            .count() as u64
     }
 }
 
@@ -630,7 +644,11 @@ impl Run {
             self.model.apply(&transaction).unwrap();
         }
         let policy = AccessPolicy::UpdateBefore;
-        let deleted = self.db.delete_docs_by_name(&view, filter, policy).unwrap();
+        let query = ViewQuery {
+            skip_unreadable: true,
+            ..ViewQuery::new(&view, filter, policy)
+        };
+        let deleted = self.db.delete_selected(query).unwrap();
         assert_eq!(deleted, count);
     }
 
@@ -751,8 +769,32 @@ impl Run {
 
         let seen = self
             .db
-            .query_by_name(&view, filter.clone(), sort, limit, policy)
-            .unwrap();
+            .query_by_name(&view, filter.clone(), sort, limit, policy);
+        let unreadable = self.model.unreadable(&self.db, &view);
+        if unreadable > 0 {
+            assert!(
+                matches!(seen, Err(Error::IncompleteView(view)) if view.count == unreadable),
+                "{context}"
+            );
+            let query = ViewQuery {
+                order: sort,
+                limit,
+                skip_unreadable: true,
+                ..ViewQuery::new(&view, filter, policy)
+            };
+            let mut pages = self
+                .db
+                .read_in_pages(Selection::Mappings {
+                    query,
+                    with_documents: false,
+                })
+                .unwrap();
+            let seen =
+                std::iter::from_fn(|| pages.next_page().unwrap()).flat_map(|page| page.mappings);
+            same_mappings(&seen.collect::<Vec<_>>(), &expected, sort, limit, &context);
+            return self.compare_unreadable();
+        }
+        let seen = seen.unwrap();
         same_mappings(&seen, &expected, sort, limit, &context);
         let with_documents = self
             .db
@@ -887,10 +929,14 @@ fn outline(documents: &[OwnedDocument]) -> Vec<(&Header, &[u8])> {
 }
 
 fn same<T: Debug>(seen: &Result<T, Error>, expected: &Result<T, Error>, context: &str) {
-    assert_eq!(format!("{seen:?}"), format!("{expected:?}"), "{context}");
+    // Of several violations, any may be named.
+    let is_violation =
+        |result: &Result<T, Error>| matches!(result, Err(Error::UniqueKeyViolation { .. }));
+    if !(is_violation(seen) && is_violation(expected)) {
+        assert_eq!(format!("{seen:?}"), format!("{expected:?}"), "{context}");
+    }
 }
 
-/// Among equal keys the order is open, so a limit may cut any of them.
 fn same_mappings(
     seen: &[map::Serialized],
     expected: &[map::Serialized],
@@ -898,24 +944,19 @@ fn same_mappings(
     limit: Option<u32>,
     context: &str,
 ) {
-    let keys = expected
-        .iter()
-        .map(|mapping| mapping.key.as_slice())
-        .collect();
-    let seen_keys: Vec<_> = seen.iter().map(|mapping| mapping.key.as_slice()).collect();
-    assert_eq!(seen_keys, cut(keys, sort, limit), "{context}");
-    let mut used = BTreeSet::new();
-    for mapping in seen {
-        let found = expected
-            .iter()
-            .find(|expected| expected.key == mapping.key && expected.source == mapping.source);
-        let found = found.unwrap_or_else(|| panic!("{context}: {mapping:?}"));
-        assert_eq!(found.value, mapping.value, "{context}");
-        assert!(
-            used.insert((&mapping.key[..], &mapping.source.id)),
-            "{context}"
-        );
-    }
+    let parts = |mapping: &map::Serialized| {
+        (
+            mapping.key.to_vec(),
+            mapping.source.clone(),
+            mapping.value.to_vec(),
+        )
+    };
+    let expected = cut(expected.iter().map(parts).collect(), sort, limit);
+    assert_eq!(
+        seen.iter().map(parts).collect::<Vec<_>>(),
+        expected,
+        "{context}"
+    );
 }
 
 fn run(seed: u64, steps: usize, is_in_memory: bool) {

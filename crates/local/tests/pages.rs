@@ -2,6 +2,7 @@
 
 use std::fmt::Debug;
 
+use bonsaidb_core::connection::ViewQuery;
 use bonsaidb_core::connection::{
     AccessPolicy, Bound, Connection, HasSchema, HasSession, LowLevelConnection, Page as Selected,
     Position, Range, Selection, SerializedQueryKey, Session, Sort,
@@ -289,21 +290,32 @@ impl World {
             .db
             .query_by_name(&view, key.clone(), order, None, access_policy);
         let place = |mapping: &Serialized| (mapping.key.clone(), mapping.source.id.clone());
-        let before = all[..=begin].iter().map(place).collect::<Vec<_>>();
-        let mut expected = whole.unwrap();
-        expected.retain(|mapping| !before.contains(&place(mapping)));
-        expected.truncate(limit.map_or(usize::MAX, |limit| limit as usize));
         let (key_of_last, id) = place(&all[begin]);
+        let mut before = all[..=begin].iter().map(place).collect::<Vec<_>>();
+        let taken = before
+            .iter()
+            .filter(|other| **other == place(&all[begin]))
+            .count();
+        let mut expected = whole.unwrap();
+        expected.retain(|mapping| {
+            let found = before.iter().position(|other| *other == place(mapping));
+            found.map(|found| before.swap_remove(found)).is_none()
+        });
+        expected.truncate(limit.map_or(usize::MAX, |limit| limit as usize));
         let selection = Selection::Mappings {
-            view,
-            key,
-            after: Some(Position {
-                key: key_of_last,
-                id,
-            }),
-            order,
-            limit,
-            access_policy,
+            query: ViewQuery {
+                view,
+                key,
+                after: Some(Position {
+                    taken: u32::try_from(taken).unwrap(),
+                    key: key_of_last,
+                    id,
+                }),
+                order,
+                limit,
+                access_policy,
+                skip_unreadable: false,
+            },
             with_documents: self.random.chance(50),
         };
         let mut at_once = Wrapper(self.db.clone())
@@ -349,10 +361,11 @@ impl Page for Vec<bonsaidb_core::document::Header> {
 }
 
 impl Page for Vec<Serialized> {
+    /// Those of a key that one document has emitted several times stay together, and count as the first of them.
     fn lengths(&self) -> Vec<usize> {
-        let lengths = self.iter();
-        lengths
-            .map(|mapping| mapping.key.len() + mapping.value.len())
+        let entries = self.chunk_by(|one, next| one.key == next.key && one.source == next.source);
+        entries
+            .map(|entry| entry[0].key.len() + entry[0].value.len())
             .collect()
     }
 

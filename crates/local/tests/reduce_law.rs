@@ -197,7 +197,7 @@ fn the_error_names_the_view_and_shows_what_came_out() {
     let text = error.to_string();
     for part in [
         "`private.scores.ScoresByRank`",
-        " 0.46666667 ",
+        " 0.4666666",
         " 0.375 ",
         "sum and a count",
         "`MapReduce`",

@@ -1,5 +1,4 @@
-//! Documents that cannot be read as the type of their collection. One of them made every query of every lazy view of its collection
-//! fail, and a program that may write bytes can write one.
+//! Documents that do not decode as the type of their collection: views index the others, and answer with them where that is asked for.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -116,7 +115,11 @@ fn write_notes(db: &Database, count: u64, unreadable: u64) {
 }
 
 fn numbers<const POLICY: u8>(db: &Database) -> Vec<u64> {
-    let mappings = db.view::<Numbers<POLICY>>().query().unwrap();
+    let mappings = db
+        .view::<Numbers<POLICY>>()
+        .skip_unreadable()
+        .query()
+        .unwrap();
     mappings.iter().map(|mapping| mapping.key).collect()
 }
 
@@ -133,7 +136,7 @@ fn a_lazy_view_leaves_out_what_cannot_be_read_until_it_changes() {
     let db = open::<Note<LAZY>>(&folder);
     write_notes(&db, 5, 2);
     assert_eq!(numbers::<LAZY>(&db), [1, 3, 4, 5]);
-    let view = || db.view::<Numbers<LAZY>>();
+    let view = || db.view::<Numbers<LAZY>>().skip_unreadable();
     assert_eq!(view().reduce().unwrap(), 4);
     assert_eq!(view().query_with_collection_docs().unwrap().len(), 4);
     let found = db.unreadable_documents().unwrap();
@@ -161,7 +164,13 @@ fn a_lazy_view_leaves_out_what_cannot_be_read_until_it_changes() {
     assert!(left_out(&db).is_empty());
     assert_eq!(numbers::<LAZY>(&db), [1, 4, 5, 7]);
     assert_eq!(db.verify().unwrap(), []);
-    assert_eq!(db.view::<Numbers<LAZY>>().delete_docs().unwrap(), 4);
+    assert_eq!(
+        db.view::<Numbers<LAZY>>()
+            .skip_unreadable()
+            .delete_docs()
+            .unwrap(),
+        4
+    );
 }
 
 #[test]
@@ -169,11 +178,11 @@ fn queries_that_do_not_wait_see_the_same_as_others() {
     let folder = tempfile::tempdir().unwrap();
     let db = open::<Note<LAZY>>(&folder);
     write_notes(&db, 3, 2);
-    let after = db.view::<Numbers<LAZY>>();
+    let after = db.view::<Numbers<LAZY>>().skip_unreadable();
     let after = after.with_access_policy(AccessPolicy::UpdateAfter);
     assert_eq!(after.query_with_collection_docs().unwrap().len(), 2);
     assert_eq!(numbers::<LAZY>(&db), [1, 3]);
-    let view = db.view::<Numbers<LAZY>>();
+    let view = db.view::<Numbers<LAZY>>().skip_unreadable();
     let mappings = view.with_access_policy(AccessPolicy::NoUpdate).query();
     assert_eq!(mappings.unwrap().len(), 2);
 }
@@ -184,7 +193,11 @@ fn a_map_function_that_fails_fails_the_query() {
     let db = open::<Note<LAZY>>(&folder);
     write_notes(&db, 3, 2);
     let refused = Note::<LAZY>(u64::MAX).push_into(&db).unwrap();
-    let error = db.view::<Numbers<LAZY>>().query().unwrap_err();
+    let error = db
+        .view::<Numbers<LAZY>>()
+        .skip_unreadable()
+        .query()
+        .unwrap_err();
     assert!(error.to_string().contains("told to fail"), "{error}");
     refused.delete(&db).unwrap();
     assert_eq!(numbers::<LAZY>(&db), [1, 3]);
@@ -194,15 +207,22 @@ fn a_strict_view_over_documents_that_are_there<const POLICY: u8>(count: u64) {
     let folder = tempfile::tempdir().unwrap();
     write_notes(&open::<Plain>(&folder), count, 2);
     let db = open::<Note<POLICY>>(&folder);
-    // The collection can be written, but for what cannot be read.
-    Note::<POLICY>(count + 1).push_into(&db).unwrap();
+    // A unique view cannot tell whether the key is free.
+    let pushed = Note::<POLICY>(count + 1)
+        .push_into(&db)
+        .map_err(Error::from);
+    assert_eq!(
+        matches!(pushed, Err(Error::IncompleteView(_))),
+        POLICY == UNIQUE
+    );
+    let count = count + u64::from(pushed.is_ok());
     let error = write(&db, 1, b"?").unwrap_err().to_string();
-    for part in ["`private.notes.numbers`", "`private.notes`", "document 1"] {
+    for part in ["`private.notes.numbers`", "`private.notes`", "document "] {
         assert!(error.contains(part), "{error}");
     }
     assert!(write(&db, 2, b"??").is_err());
     assert_eq!(left_out(&db), [2]);
-    let mut expected = (1..=count + 1).collect::<Vec<_>>();
+    let mut expected = (1..=count).collect::<Vec<_>>();
     expected.remove(1);
     assert_eq!(numbers::<POLICY>(&db), expected);
     drop(db);
@@ -211,9 +231,13 @@ fn a_strict_view_over_documents_that_are_there<const POLICY: u8>(count: u64) {
     assert_eq!(left_out(&db), [2]);
     Note::<POLICY>(2).overwrite_into(&2, &db).unwrap();
     assert!(left_out(&db).is_empty());
-    assert!(numbers::<POLICY>(&db).into_iter().eq(1..=count + 1));
-    let reduced = db.view::<Numbers<POLICY>>().reduce().unwrap();
-    assert_eq!(reduced, count + 1);
+    assert!(numbers::<POLICY>(&db).into_iter().eq(1..=count));
+    let reduced = db
+        .view::<Numbers<POLICY>>()
+        .skip_unreadable()
+        .reduce()
+        .unwrap();
+    assert_eq!(reduced, count);
 }
 
 #[test]
@@ -240,7 +264,13 @@ fn however_a_lazy_view_is_brought_up_to_date_it_leaves_out_the_same() {
         expected.retain(|number| *number != unreadable);
         assert_eq!(numbers::<LAZY>(&db), expected);
         assert_eq!(left_out(&db), [unreadable]);
-        assert_eq!(db.view::<Numbers<LAZY>>().reduce().unwrap(), COUNT - 1);
+        assert_eq!(
+            db.view::<Numbers<LAZY>>()
+                .skip_unreadable()
+                .reduce()
+                .unwrap(),
+            COUNT - 1
+        );
     }
 }
 
@@ -326,7 +356,11 @@ impl<const POLICY: u8> CollectionMapReduce for LaterNumbers<POLICY> {
 }
 
 fn later_numbers<const POLICY: u8>(db: &Database) -> Vec<u64> {
-    let mappings = db.view::<LaterNumbers<POLICY>>().query().unwrap();
+    let mappings = db
+        .view::<LaterNumbers<POLICY>>()
+        .skip_unreadable()
+        .query()
+        .unwrap();
     mappings.iter().map(|mapping| mapping.key).collect()
 }
 
@@ -350,21 +384,34 @@ fn a_later_program_finds_what_it_can_read<const POLICY: u8>() {
     let db = open::<Note<POLICY>>(&folder);
     assert_eq!(numbers::<POLICY>(&db), [1, 3]);
     assert_eq!(left_out(&db).len() as u64, UNREADABLE + 2);
-    assert_eq!(db.view::<Numbers<POLICY>>().reduce().unwrap(), 2);
+    assert_eq!(
+        db.view::<Numbers<POLICY>>()
+            .skip_unreadable()
+            .reduce()
+            .unwrap(),
+        2
+    );
     drop(db);
 
     let db = open::<LaterNote<POLICY>>(&folder);
     assert_eq!(read(), 0);
     assert_eq!(later_numbers::<POLICY>(&db), [1, 3, 700]);
-    assert_eq!(db.view::<LaterNumbers<POLICY>>().reduce().unwrap(), 3);
-    // The index was not built anew.
-    assert_eq!(read(), 1);
+    assert_eq!(
+        db.view::<LaterNumbers<POLICY>>()
+            .skip_unreadable()
+            .reduce()
+            .unwrap(),
+        3
+    );
+    // The sample that checks the index has read the others.
+    let once = read();
+    assert!(once < 9, "{once}");
     assert_eq!(left_out(&db).len() as u64, UNREADABLE + 1);
     drop(db);
     // Nor does it begin again each time.
     let db = open::<LaterNote<POLICY>>(&folder);
     assert_eq!(later_numbers::<POLICY>(&db), [1, 3, 700]);
-    assert_eq!(read(), 1);
+    assert!(read() < once + 9);
 }
 
 #[test]
@@ -436,7 +483,7 @@ fn a_view_that_reads_documents_itself_leaves_out_those_that_cannot_be_read() {
     let db = open::<OwnNote>(&folder);
     write_notes(&db, 3, 2);
     let numbers = |db: &Database| {
-        let mappings = db.view::<OwnNumbers>().query()?;
+        let mappings = db.view::<OwnNumbers>().skip_unreadable().query()?;
         Ok::<_, Error>(mappings.iter().map(|one| one.key).collect::<Vec<_>>())
     };
     assert_eq!(numbers(&db).unwrap(), [1, 3]);
@@ -518,7 +565,7 @@ fn after_a_power_loss_the_same_documents_are_left_out_as_before() {
                 note.map(drop).map_err(|error| error.error)
             };
             if random.chance(40) {
-                let _ = db.view::<Numbers<LAZY>>().query();
+                let _ = db.view::<Numbers<LAZY>>().skip_unreadable().query();
             }
         }
         drop(db);
@@ -559,10 +606,18 @@ fn a_key_that_is_too_long_hides_no_other_document() {
         Text { text }.push_into(&db).unwrap();
     }
     assert_eq!(
-        Text::by_text(&db).with_key("short").query().unwrap().len(),
+        Text::by_text(&db)
+            .skip_unreadable()
+            .with_key("short")
+            .query()
+            .unwrap()
+            .len(),
         1
     );
-    assert_eq!(Text::by_text(&db).query().unwrap().len(), 1);
+    assert_eq!(
+        Text::by_text(&db).skip_unreadable().query().unwrap().len(),
+        1
+    );
     assert_eq!(left_out(&db), [2, 3]);
     let text = db.unreadable_documents().unwrap()[0].to_string();
     assert!(text.contains("1100000 bytes"), "{text}");

@@ -58,7 +58,7 @@ fn a_map_function_that_fails_is_named_with_the_document() {
 }
 
 #[test]
-fn values_of_a_former_type_are_errors_that_ask_for_a_version() {
+fn values_of_a_former_type_are_indexed_again() {
     let folder = tempfile::tempdir().unwrap();
     let configuration = || StorageConfiguration::new(folder.path());
     let db = Database::open::<Note>(configuration()).unwrap();
@@ -67,8 +67,8 @@ fn values_of_a_former_type_are_errors_that_ask_for_a_version() {
     db.storage().close().unwrap();
 
     let db = Database::open::<LaterNote>(configuration()).unwrap();
-    let error = db.view::<Words>().query().unwrap_err().to_string();
-    for part in ["document 1", "Words", "another `version`"] {
-        assert!(error.contains(part), "{error}");
-    }
+    assert_eq!(
+        db.view::<Words>().query().unwrap()[0].value,
+        ["some", "text"]
+    );
 }

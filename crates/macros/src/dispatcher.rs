@@ -79,7 +79,7 @@ fn implementation(
         <Self as #dispatcher>::dispatch_to_handlers
     };
     Ok(quote! {
-        #[#actionable::async_trait::async_trait]
+        #[#actionable::async_trait]
         impl #generics #actionable::Dispatcher<#request> for #ident #arguments #bounds {
             type Result = ::core::result::Result<
                 <Self as #dispatcher>::Output,
@@ -107,7 +107,7 @@ mod tests {
         expansion(
             expand,
             "#[dispatcher(input = a::B<C>, actionable = x)] struct D<T>(T) where T: E;",
-            "#[x::async_trait::async_trait]
+            "#[x::async_trait]
             impl<T> x::Dispatcher<a::B<C> > for D<T> where T: E {
                 type Result = ::core::result::Result<
                     <Self as a::BDispatcher<C> >::Output,

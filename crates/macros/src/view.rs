@@ -63,6 +63,10 @@ pub fn reduce_values(core: &Path) -> TokenStream {
         ) -> ::core::result::Result<Self::Value, #core::Error> {
             ::core::result::Result::Ok(#core::schema::reductions::Reduction::reduce(values))
         }
+
+        fn value_shape() -> #core::schema::reductions::Shape {
+            <Self::Value as #core::schema::reductions::Reduction>::shape()
+        }
     }
 }
 

@@ -94,20 +94,21 @@ pub(crate) enum Format {
 }
 
 impl Format {
-    fn read<T: DeserializeOwned>(self, bytes: &[u8]) -> Result<T, core::Error> {
+    fn read<T: Serialize + DeserializeOwned>(self, bytes: &[u8]) -> Result<T, core::Error> {
         match self {
             Self::Pot => api::deserialize(bytes).map_err(|error| Error::from(error).into()),
             #[cfg(feature = "gateway")]
-            Self::Json => core::schema::json::parse(bytes),
+            Self::Json => core::json::read(bytes).map(|read| read.value),
         }
     }
 
-    fn write<T: Serialize>(self, value: &T) -> Result<Bytes, core::Error> {
+    fn write<T: Serialize + DeserializeOwned>(self, value: &T) -> Result<Bytes, core::Error> {
         let bytes = match self {
             Self::Pot => api::serialize(value).map_err(|error| Error::from(error).into()),
             #[cfg(feature = "gateway")]
             Self::Json => {
-                serde_json::to_vec(value).map_err(|error| core::Error::other("json", error))
+                let mut json = Vec::new();
+                core::json::write(value, &mut json).map(|()| json)
             }
         };
         bytes.map(Bytes::from)

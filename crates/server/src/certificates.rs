@@ -7,7 +7,11 @@ use std::time::SystemTime;
 
 use bonsaidb_core::boxed;
 use bonsaidb_core::connection::AsyncConnection;
-use bonsaidb_core::schema::{Collection, Schema, SerializedCollection};
+use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::schema::upgrade::{Upgrade, Upgraded};
+use bonsaidb_core::schema::{
+    Collection, CollectionName, Qualified, Schema, SchemaName, Schematic, SerializedCollection,
+};
 use bonsaidb_local::{AsyncDatabase, AsyncStorage, StorageNonBlocking};
 use bonsaidb_wire::tls::{Certificate, CertificateChain, KeyPair, PrivateKey};
 #[cfg(feature = "pem")]
@@ -28,10 +32,23 @@ use crate::web_session::WebSession;
 pub const HOSTED: &str = "_hosted";
 
 /// What the server keeps for itself.
-#[derive(Debug, Schema)]
-#[cfg_attr(feature = "acme", schema(name = "hosted", authority = "bonsaidb", collections = [TlsCertificate, StoredSession, WebSession, AcmeAccount]))]
-#[cfg_attr(not(feature = "acme"), schema(name = "hosted", authority = "bonsaidb", collections = [TlsCertificate, StoredSession, WebSession]))]
+#[derive(Debug)]
 pub(crate) struct Hosted;
+
+impl Schema for Hosted {
+    fn schema_name() -> SchemaName {
+        SchemaName::new("bonsaidb", "hosted")
+    }
+
+    fn define_collections(schema: &mut Schematic) -> Result<(), bonsaidb_core::Error> {
+        schema.define_upgrade(|| Box::new(FormerCertificates));
+        schema.define_collection::<TlsCertificate>()?;
+        schema.define_collection::<StoredSession>()?;
+        #[cfg(feature = "acme")]
+        schema.define_collection::<AcmeAccount>()?;
+        schema.define_collection::<WebSession>()
+    }
+}
 
 /// The certificate of a host. It is not `Debug`, since it has a private key.
 #[derive(Serialize, Deserialize, Collection)]
@@ -47,6 +64,63 @@ pub(crate) struct TlsCertificate {
     /// See [`Certificates::secret`].
     #[serde(default)]
     secret: [u8; 32],
+    /// Whether `serve` has made it because there was none. It gives way to an ordered one.
+    #[serde(default)]
+    is_provisional: bool,
+}
+
+/// The certificates in a backup of a server of BonsaiDb 0.5.
+struct FormerCertificates;
+
+impl Upgrade for FormerCertificates {
+    fn sources(&self) -> Vec<CollectionName> {
+        vec![CollectionName::new("khonsulabs", "tls-certificates")]
+    }
+
+    fn document(
+        &mut self,
+        _: &CollectionName,
+        _: DocumentId,
+        contents: Vec<u8>,
+    ) -> Result<Vec<Upgraded>, bonsaidb_core::Error> {
+        #[derive(Deserialize)]
+        struct Former {
+            domains: Vec<String>,
+            private_key: Vec<u8>,
+            certificate_chain: CertificateChain,
+        }
+
+        let former = bonsaidb_core::api::deserialize::<Former>(&contents)?;
+        let of_host = |host: &String| {
+            let certificate = TlsCertificate {
+                host: host.clone(),
+                certificates: former.certificate_chain.clone(),
+                private_key: former.private_key.clone(),
+                authority: None,
+                secret: [0; 32],
+                is_provisional: false,
+            };
+            Ok((
+                TlsCertificate::collection_name(),
+                DocumentId::new::<String, _>(host)?,
+                <TlsCertificate as SerializedCollection>::serialize(&certificate)?,
+            ))
+        };
+        former.domains.iter().map(of_host).collect()
+    }
+}
+
+/// Where a certificate comes from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Origin<'a> {
+    /// The program or an administrator.
+    Installed,
+    /// `serve`, because there was none.
+    #[cfg_attr(not(feature = "cli"), allow(dead_code))]
+    Provisional,
+    /// The authority of this address.
+    #[cfg_attr(not(feature = "acme"), allow(dead_code))]
+    Ordered(&'a str),
 }
 
 /// The certificate of one host. Each TLS handshake uses the newest one.
@@ -60,6 +134,7 @@ pub(crate) struct Certificates {
     /// Where clients on this machine find a self-signed certificate.
     pinned: PathBuf,
     is_read_only: bool,
+    is_memory_only: bool,
     present: RwLock<Option<Arc<CertifiedKey>>>,
     /// Told when the program has installed or removed a certificate.
     pub installed: Notify,
@@ -78,6 +153,7 @@ impl Certificates {
             named_host: OnceLock::new(),
             pinned: storage.path().join("pinned-certificate.der"),
             is_read_only: storage.as_blocking().is_read_only(),
+            is_memory_only: storage.as_blocking().is_memory_only(),
             present: RwLock::default(),
             installed: Notify::new(),
         };
@@ -161,6 +237,9 @@ impl Certificates {
     #[boxed]
     pub async fn known(&self) -> Result<Option<Known>, Error> {
         let stored = self.stored().await?;
+        // No authority certifies a name that others cannot look up.
+        let can_order = self.named_host.get().is_some() || self.host().contains('.');
+        let stored = stored.filter(|stored| !(stored.is_provisional && can_order));
         Ok(stored.and_then(|stored| {
             let certificate = stored.certificates.end_entity_certificate();
             let validity = certificate.validity()?;
@@ -197,7 +276,7 @@ impl Certificates {
     /// Keeps and uses a certificate of the program.
     #[boxed]
     pub async fn install(&self, pair: KeyPair) -> Result<(), Error> {
-        self.replace(pair, None).await?;
+        self.replace(pair, Origin::Installed).await?;
         self.installed.notify_one();
         Ok(())
     }
@@ -216,21 +295,29 @@ impl Certificates {
     }
 
     async fn remove_pinned(&self) -> Result<(), Error> {
+        if self.is_memory_only {
+            return Ok(());
+        }
+
         match tokio::fs::remove_file(&self.pinned).await {
             Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(error.into()),
             _ => Ok(()),
         }
     }
 
-    /// Keeps and uses a certificate, which was ordered from `authority` or is the program's.
+    /// Keeps and uses a certificate.
     #[boxed]
-    pub async fn replace(&self, pair: KeyPair, authority: Option<&str>) -> Result<(), Error> {
+    pub async fn replace(&self, pair: KeyPair, origin: Origin<'_>) -> Result<(), Error> {
         pair.certified().map_err(|_| Error::TlsSigningError)?;
         let certificate = TlsCertificate {
             host: self.host().to_owned(),
             certificates: pair.certificate_chain().clone(),
             private_key: pair.private_key().secret_der().to_vec(),
-            authority: authority.map(str::to_owned),
+            authority: match origin {
+                Origin::Ordered(authority) => Some(authority.to_owned()),
+                _ => None,
+            },
+            is_provisional: origin == Origin::Provisional,
             secret: *self.secret().await?,
         };
         certificate
@@ -242,14 +329,19 @@ impl Certificates {
 
     /// Makes a self-signed certificate, and writes it to where clients on this machine find it.
     #[boxed]
-    pub async fn install_self_signed(&self, overwrite: bool) -> Result<(), Error> {
+    pub async fn install_self_signed(
+        &self,
+        overwrite: bool,
+        origin: Origin<'_>,
+    ) -> Result<(), Error> {
         if !overwrite && self.stored().await?.is_some() {
             let text = format!("there is a certificate for `{}` already", self.host());
             return Err(Error::configuration(text));
         }
         let pair = KeyPair::try_self_signed(self.host()).map_err(Error::configuration)?;
         let certificate: Certificate = pair.end_entity_certificate().clone();
-        self.install(pair).await?;
+        self.replace(pair, origin).await?;
+        self.installed.notify_one();
         self.pin(&certificate).await
     }
 
@@ -271,6 +363,9 @@ impl Certificates {
     }
 
     async fn pin(&self, certificate: &Certificate) -> Result<(), Error> {
+        if self.is_memory_only {
+            return Ok(());
+        }
         // A program may read it at any time.
         let new = self.pinned.with_extension("der.new");
         tokio::fs::write(&new, certificate).await?;

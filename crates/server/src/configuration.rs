@@ -49,6 +49,14 @@ pub struct ServerConfiguration<B: Backend = NoBackend> {
 }
 
 impl<B: Backend> ServerConfiguration<B> {
+    /// Returns the configuration of the storage, with the schema of the server's own database: for commands that need no server.
+    #[doc(hidden)]
+    pub fn into_storage(mut self) -> Result<StorageConfiguration, bonsaidb_local::Error> {
+        self.storage
+            .register_schema::<crate::certificates::Hosted>()?;
+        Ok(self.storage)
+    }
+
     /// Returns the defaults with this backend.
     pub fn default_for(backend: B) -> Self {
         Self {

@@ -98,6 +98,23 @@ fn a_domain_is_all_that_serving_takes() {
     use clap::Parser;
 
     with_pebble(90 * 24 * 3600, async |pebble, log| {
+        // A first start without HTTPS makes a certificate for the same name, which gives way.
+        let first = pebble.server().await;
+        let plain = cli::Command::<NoBackend>::parse_from([
+            "server",
+            "serve",
+            "--http",
+            "127.0.0.1:0",
+            "-l",
+            "127.0.0.1:0",
+        ]);
+        let stop = async {
+            certificate(&first).await;
+            first.shutdown(None).await.unwrap();
+        };
+        let _ = tokio::join!(plain.execute_on(first.clone()), stop); // It may be stopped before it listens.
+        first.close().await.unwrap();
+
         let server = pebble.server_called("another-name").await;
         server.install_self_signed_certificate(false).await.unwrap();
         let [https, http, quic] =
@@ -118,8 +135,7 @@ fn a_domain_is_all_that_serving_takes() {
             while certificate(&server)
                 .await
                 .end_entity_certificate()
-                .domains()
-                != ["localhost"]
+                .is_self_issued()
             {
                 sleep(Duration::from_millis(20)).await;
             }

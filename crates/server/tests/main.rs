@@ -4,4 +4,5 @@ mod acme;
 mod gateway;
 mod hostile;
 mod http;
+mod metrics;
 mod operations;

@@ -18,7 +18,7 @@ async fn open(folder: &TempDir, disk: &FaultyFolder, permissions: Permissions) -
 }
 
 /// Returns the whole response, beginning with `HTTP/1.1` and the status.
-async fn get(server: &Server, path: &str) -> String {
+pub async fn get(server: &Server, path: &str) -> String {
     let (mut ours, theirs) = tokio::io::duplex(1 << 20);
     let peer = Peer {
         address: "127.0.0.1:50000".parse().unwrap(),

@@ -13,6 +13,7 @@ use crate::maintenance::rekey;
 use crate::maintenance::suspend::OpenDatabases;
 use crate::maintenance::verify::{self, Verification};
 use crate::pipeline::{Kind, Pipeline, Stop};
+use crate::process::Process;
 use crate::reading::snapshot::Snapshot;
 use crate::replica::{Entries, Group};
 use crate::shared::Shared;
@@ -29,6 +30,7 @@ pub(crate) type Progress<'a> = &'a mut dyn FnMut(u64) -> ControlFlow<()>;
 /// What all handles of one database share.
 pub(crate) struct Inner {
     pub(crate) this: Weak<Self>,
+    pub(crate) process: Process,
     pub(crate) name: String,
     pub(crate) read_only: bool,
     pub(crate) manual_checkpoints: bool,
@@ -60,12 +62,31 @@ pub struct Database {
 }
 
 impl Database {
+    /// Counts a transaction that its plan has refused because of the change of another one.
+    pub fn count_conflict(&self) {
+        self.inner.counters.add_conflict();
+    }
+
     pub(crate) fn new(inner: Arc<Inner>, store: Arc<Shared>) -> Self {
         Self { inner, store }
     }
 
     pub(crate) fn inner(&self) -> Arc<Inner> {
         Arc::clone(&self.inner)
+    }
+
+    pub(crate) fn shared(&self) -> &Shared {
+        &self.store
+    }
+
+    /// Fails in a child of `fork`, as reads and writes do.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Forked`].
+    #[inline]
+    pub fn check_process(&self) -> Result<(), Error> {
+        self.inner.process.check()
     }
 
     /// The name of the database.

@@ -244,6 +244,11 @@ pub enum Error {
         /// The configured limit.
         limit: usize,
     },
+    /// The store is used in a child of `fork`.
+    #[error(
+        "the storage was opened before `fork`, and a child process cannot use it: open it after forking"
+    )]
+    Forked,
     /// A write was asked for from within a plan for the same database.
     #[error("a plan for database `{database}` asked for another write to it")]
     NestedWrite {

@@ -50,6 +50,7 @@ mod folder;
 mod histogram;
 mod ids;
 mod import;
+mod journal;
 mod load;
 mod lock;
 mod log;
@@ -57,6 +58,7 @@ mod maintenance;
 mod memtable;
 mod options;
 mod pipeline;
+mod process;
 mod reading;
 mod replica;
 mod shared;
@@ -75,6 +77,7 @@ pub use self::folder::{Backing, DiskFolder, Folder, MemoryFolder, OpenMode, writ
 pub use self::histogram::{Durations, Histogram};
 pub use self::ids::{LogIndex, Scope, Sequence, TableId};
 pub use self::import::{DuplicateKey, Import};
+pub use self::journal::Journal;
 pub use self::lock::Lock;
 #[cfg(feature = "salvage")]
 pub use self::maintenance::salvage::{Gap, IsNewer, Mark, Place, Salvaged, salvage};

@@ -7,6 +7,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use crate::error::Error;
+use crate::process::Process;
 
 /// How long to sleep between two attempts.
 const POLL: Duration = Duration::from_millis(10);
@@ -16,6 +17,7 @@ const POLL: Duration = Duration::from_millis(10);
 pub struct Lock {
     path: PathBuf,
     file: Option<File>,
+    process: Process,
 }
 
 impl Lock {
@@ -44,7 +46,11 @@ impl Lock {
         let file = match opened {
             Ok(file) => file,
             Err(error) if shared && error.kind() == io::ErrorKind::NotFound => {
-                return Ok(Self { path, file: None });
+                return Ok(Self {
+                    path,
+                    file: None,
+                    process: Process::current(),
+                });
             }
             Err(source) => {
                 return Err(Error::Io {
@@ -66,6 +72,7 @@ impl Lock {
                     return Ok(Self {
                         path,
                         file: Some(file),
+                        process: Process::current(),
                     });
                 }
                 Err(TryLockError::WouldBlock) => {
@@ -94,7 +101,10 @@ impl Lock {
 
 impl Drop for Lock {
     fn drop(&mut self) {
-        if let Some(file) = self.file.take() {
+        // A child of `fork` shares the lock with its parent, and must not release it.
+        if let Some(file) = self.file.take()
+            && !self.process.is_forked()
+        {
             // Closing the file releases the lock as well; a child process that inherited the
             // descriptor would otherwise keep it.
             let _ = file.unlock();

@@ -4,7 +4,7 @@
 //! 1. There is at most one open [`Inner`] for each name.
 //! 2. The lock is released after every file is closed.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, Weak};
@@ -15,12 +15,14 @@ use crate::error::Error;
 use crate::files::{DATA_FILE, Files, io_error};
 use crate::folder::Folder;
 use crate::histogram::Histogram;
+use crate::journal;
 use crate::load::{Opened, leave_log, load};
 use crate::lock::Lock;
 use crate::log::{Client, LOG_FOLDER, Log};
 use crate::maintenance::suspend::OpenDatabases;
 use crate::options::Options;
 use crate::pipeline::{Limits, Pipeline, Stop};
+use crate::process::Process;
 use crate::replica::{Entries, Group};
 use crate::statistics::Counters;
 use crate::sync::lock;
@@ -37,6 +39,9 @@ pub(crate) struct Shared {
     /// How long transactions took.
     pub(crate) commits: Arc<Histogram>,
     is_closed: AtomicBool,
+    pub(crate) process: Process,
+    /// The databases that have files of a [journal](crate::journal).
+    pub(crate) journaled: Mutex<BTreeSet<String>>,
     /// Locked while the store is closed.
     lock: Mutex<Option<Lock>>,
 }
@@ -73,6 +78,8 @@ impl Shared {
             options.cache_bytes,
         ));
         Ok(Self {
+            journaled: Mutex::new(journal::find(&*folder)?),
+            process: Process::current(),
             folder,
             options,
             log,
@@ -85,6 +92,7 @@ impl Shared {
     }
 
     pub(crate) fn check_open(&self) -> Result<(), Error> {
+        self.process.check()?;
         if self.is_closed.load(Ordering::Acquire) {
             Err(Error::Closed)
         } else {
@@ -194,6 +202,7 @@ impl Shared {
         });
         let inner = Arc::new_cyclic(|weak| Inner {
             this: Weak::clone(weak),
+            process: self.process.clone(),
             name: name.to_owned(),
             read_only: self.options.read_only,
             manual_checkpoints: self.options.manual_checkpoints,
@@ -251,6 +260,11 @@ impl Shared {
     }
 
     pub(crate) fn close(&self) -> Result<(), Error> {
+        if self.process.is_forked() {
+            // The child gives up its share of the lock, so that it can open the store itself when the parent has ended.
+            drop(self.lock.try_lock().map(|mut held| held.take()));
+            return Err(Error::Forked);
+        }
         self.is_closed.store(true, Ordering::Release);
         // Another thread that closes waits here, and finds nothing to do.
         let mut held = lock(&self.lock);
@@ -272,7 +286,10 @@ impl Shared {
 
 impl Drop for Shared {
     fn drop(&mut self) {
-        let _ = self.close();
+        if let (Err(Error::Forked), Ok(databases)) = (self.close(), self.databases.get_mut()) {
+            // Dropping them would write to the files of the parent.
+            std::mem::forget(std::mem::take(databases));
+        }
     }
 }
 

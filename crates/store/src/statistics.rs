@@ -63,7 +63,7 @@ pub struct DatabaseStatistics {
     pub name: String,
     /// How many transactions were committed.
     pub commits: u64,
-    /// How often a transaction was planned again because another one had changed what it rests on.
+    /// How often a transaction met the change of another one: it was planned again, or [refused](crate::Database::count_conflict).
     pub conflicts: u64,
     /// How long its file is.
     pub file_bytes: u64,

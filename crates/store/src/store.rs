@@ -132,6 +132,8 @@ impl Store {
         if let Some(log) = self.shared.log() {
             log.forget_found(|found| found == Some(name));
         }
+        // One that stays is not applied to the next database of the name, whose salt differs.
+        let _ = crate::journal::remove(&self.shared, name);
     }
 
     /// Opens the databases that are in the log. Returns the log if all are open and it still has records, which no file needs.
@@ -357,6 +359,21 @@ impl Store {
             self.recover()?;
         }
         Ok(())
+    }
+
+    /// Whether the caller is a child of `fork`, in which everything fails with [`Error::Forked`].
+    pub fn is_forked(&self) -> bool {
+        self.shared.process.is_forked()
+    }
+
+    /// Returns the names of the databases that have a [`Journal`](crate::Journal) on the disk.
+    pub fn journaled(&self) -> Vec<String> {
+        lock(&self.shared.journaled).iter().cloned().collect()
+    }
+
+    /// Returns the folder that the store is in.
+    pub fn folder(&self) -> &dyn Folder {
+        &*self.shared.folder
     }
 
     pub(crate) fn shared(&self) -> &Shared {

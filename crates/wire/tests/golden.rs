@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use bonsaidb_core::arc_bytes::serde::Bytes;
+use bonsaidb_core::connection::ViewQuery;
 use bonsaidb_core::connection::{
     AccessPolicy, Position, Range, Selection, SerializedQueryKey, Sort,
 };
@@ -75,22 +76,27 @@ fn a_selection_has_these_bytes() {
     let read = |selection| hex(&encode(&ReadInPages { selection }).unwrap());
     assert_eq!(read(documents), expected);
     let mappings = Selection::Mappings {
-        view: ViewName {
-            collection: CollectionName::private("notes"),
-            name: Name::new("by-tag"),
+        query: ViewQuery {
+            view: ViewName {
+                collection: CollectionName::private("notes"),
+                name: Name::new("by-tag"),
+            },
+            key: Some(SerializedQueryKey::Matches(Bytes::from(&b"a"[..]))),
+            after: Some(Position {
+                taken: 1,
+                key: Bytes::from(&b"a"[..]),
+                id: DocumentId::from_u32(258),
+            }),
+            order: Sort::Ascending,
+            limit: None,
+            access_policy: AccessPolicy::UpdateBefore,
+            skip_unreadable: false,
         },
-        key: Some(SerializedQueryKey::Matches(Bytes::from(&b"a"[..]))),
-        after: Some(Position {
-            key: Bytes::from(&b"a"[..]),
-            id: DocumentId::from_u32(258),
-        }),
-        order: Sort::Ascending,
-        limit: None,
-        access_policy: AccessPolicy::UpdateBefore,
         with_documents: true,
     };
-    let expected =
-        format!("01 {notes} 06 62 79 2d 74 61 67 01 00 01 61 01 01 61 04 00 00 01 02 00 00 00 01");
+    let expected = format!(
+        "01 {notes} 06 62 79 2d 74 61 67 01 00 01 61 01 01 61 04 00 00 01 02 01 00 00 00 00 01"
+    );
     assert_eq!(read(mappings), expected);
 }
 

@@ -53,6 +53,7 @@ fn main() -> Outcome {
     program.single_operations()?;
     program.durable_sets()?;
     program.redis()?;
+    program.default_sets()?;
     program.pubsub()?;
     program.pause()
 }
@@ -160,7 +161,7 @@ impl Program {
             return Ok(());
         }
         let folder = tempfile::tempdir()?;
-        let Some(redis) = &Redis::start(folder.path())? else {
+        let Some(redis) = &Redis::start(folder.path(), "always")? else {
             println!("redis-16: there is no redis-server");
             return Ok(());
         };
@@ -174,6 +175,30 @@ impl Program {
                     set(connection, name, "0123456789abcdef")
                 }
             })
+        })
+    }
+
+    /// One thread with the default persistence, and one client of Redis with `appendfsync everysec`. Both survive the end of the process.
+    fn default_sets(&self) -> Outcome {
+        let (folder, names) = (tempfile::tempdir()?, &names());
+        let db = &open(&folder.path().join("keys"), KeyValuePersistence::default())?;
+        self.report("set-default", |until| {
+            until.repeat(|number| {
+                Ok(_ = db
+                    .set_binary_key(&names[number % KEYS], b"0123456789abcdef")
+                    .execute()?)
+            })
+        })?;
+        if !self.wants("redis-1") {
+            return Ok(());
+        }
+        let Some(redis) = &Redis::start(folder.path(), "everysec")? else {
+            println!("redis-1: there is no redis-server");
+            return Ok(());
+        };
+        self.report("redis-1", |until| {
+            let mut connection = redis.connect()?;
+            until.repeat(|number| set(&mut connection, &names[number % KEYS], "0123456789abcdef"))
         })
     }
 
@@ -317,12 +342,19 @@ struct Redis {
 
 impl Redis {
     /// Starts Redis, if it is installed.
-    fn start(folder: &Path) -> Outcome<Option<Self>> {
+    fn start(folder: &Path, appendfsync: &str) -> Outcome<Option<Self>> {
         let port = TcpListener::bind("127.0.0.1:0")?.local_addr()?.port();
-        let settings = "--bind 127.0.0.1 --appendonly yes --appendfsync always --save";
+        let settings = "--bind 127.0.0.1 --appendonly yes --save";
         let started = Command::new("redis-server")
             .args(settings.split(' '))
-            .args(["", "--port", &port.to_string(), "--dir"])
+            .args([
+                "",
+                "--appendfsync",
+                appendfsync,
+                "--port",
+                &port.to_string(),
+                "--dir",
+            ])
             .arg(folder)
             .stdout(Stdio::null())
             .spawn();

@@ -11,11 +11,12 @@ use serde_json::Value;
 const JUDGED: [&str; 3] = ["crates", "tools", "examples"];
 
 /// Folders that are workspaces of their own, so that what they need is built on demand only.
-const APART: [&str; 5] = [
+const APART: [&str; 6] = [
     "tools/bench-peers",
     "tools/bindgen",
     "tools/chaos",
     "tools/fuzz",
+    "tools/published-backup",
     "tools/s3-tests",
 ];
 

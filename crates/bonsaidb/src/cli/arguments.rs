@@ -6,12 +6,12 @@ use std::path::{Path, PathBuf};
 use anyhow::Context;
 use bonsaidb_client::fabruic::Certificate;
 use bonsaidb_client::url::Url;
-use bonsaidb_local::cli::StorageCommand::{Backup, Restore};
+use bonsaidb_local::cli::StorageCommand;
 use bonsaidb_server::{Backend, cli};
 use clap::{ArgMatches, CommandFactory, Error, FromArgMatches, Parser, Subcommand};
 
 use super::documents::DocumentCommand;
-use super::failure::inner;
+use super::failure::{Failure, USAGE, inner};
 use super::output::Output;
 use super::target::{Login, Target, connect, naming};
 use super::{CommandLine, serving, shell};
@@ -43,7 +43,7 @@ pub struct Args<Cli: CommandLine> {
     #[arg(short, long = "token")]
     pub token_id: Option<u64>,
     /// Log in as this user. The password is asked for
-    #[arg(short, long)]
+    #[arg(short, long, conflicts_with = "token_id")]
     pub username: Option<String>,
     /// What to do
     #[command(subcommand)]
@@ -88,6 +88,9 @@ impl<Cli: CommandLine> Command<Cli> {
         token_id: Option<u64>,
         mut cli: Cli,
     ) -> anyhow::Result<()> {
+        if pinned_certificate.is_some() && server_url.is_none() {
+            return Err(no_certificate_needed().into());
+        }
         let login = Login {
             username,
             token_id,
@@ -121,7 +124,10 @@ impl<Cli: CommandLine> Command<Cli> {
                     .execute_on(target.log_in(login).await?, cli)
                     .await
             }
-            Self::Server(command) => match (server_url, command) {
+            Self::Server(command) if server_url.is_none() && login.is_given() && !takes_login(&command) => {
+Err(Failure::new(USAGE, "this command runs as the owner of the folder, and takes no `--username` or `--token`").into())
+}
+Self::Server(command) => match (server_url, command) {
                 (Some(url), command) => {
                     let target = Target::at(url, pinned_certificate)?.log_in(login).await?;
                     Self::Server(command).execute_on(target, cli).await
@@ -131,9 +137,9 @@ impl<Cli: CommandLine> Command<Cli> {
                     Ok(command.execute(cli.configuration().await?).await?)
                 }
                 (None, cli::Command::Serve(command)) => serving::serve(&command, cli).await,
-                (None, command) if is_copying(&command) => {
-                    let only_reads = !matches!(command, cli::Command::Storage(Restore(_)));
-                    let target = Target::open(cli.open_storage(only_reads).await)?;
+                (None, cli::Command::Storage(command)) if !matches!(command, StorageCommand::Backups(_)) => {
+let target = Target::open(cli.open_storage(command.only_reads()).await)?;
+let (target, command) = (target.log_in(login).await?, cli::Command::<Cli::Backend>::Storage(command));
                     let done = target.execute(command).await;
                     target.close().await?;
                     done
@@ -190,9 +196,16 @@ impl<Cli: CommandLine> Command<Cli> {
     }
 }
 
-/// Whether a command makes or restores a backup, which takes no server.
-const fn is_copying<B: Backend>(command: &cli::Command<B>) -> bool {
-    matches!(command, cli::Command::Storage(Backup(_) | Restore(_)))
+/// Whether a command on a folder does what a login allows.
+const fn takes_login<B: Backend>(command: &cli::Command<B>) -> bool {
+    matches!(command, cli::Command::Storage(command) if !matches!(command, StorageCommand::Backups(_)))
+}
+
+pub(super) fn no_certificate_needed() -> Failure {
+    Failure::new(
+        USAGE,
+        "`--pinned-certificate` is for a server that is named by its address",
+    )
 }
 
 /// Adds the commands of `ours` that the program does not have itself.

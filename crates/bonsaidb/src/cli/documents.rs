@@ -7,8 +7,9 @@ use bonsaidb_gateway::{LINES, Method, Request};
 use clap::{ArgMatches, Args, Error, FromArgMatches, Subcommand};
 
 use super::answers::{lines, show, unchanged};
-use super::failure::{Failure, NOT_FOUND, Refused};
-use super::import::{self, Import};
+use super::export::Export;
+use super::failure::{Failure, NOT_FOUND, Refused, USAGE};
+use super::import::Import;
 use super::input::{json_or_text, text};
 use super::keys::Keys;
 use super::logins;
@@ -91,6 +92,12 @@ enum Action {
         /// What the values of each key are reduced to
         #[arg(long, conflicts_with_all = ["docs", "reduce"])]
         group: bool,
+        /// Answer although the view lacks documents that could not be read
+        #[arg(long)]
+        skip_unreadable: bool,
+        /// Answer from the view as it is, although it may lack the latest changes
+        #[arg(long, conflicts_with = "watch")]
+        stale: bool,
         /// Print it again when it changes
         #[arg(long)]
         watch: bool,
@@ -144,10 +151,10 @@ enum Action {
         /// The request in JSON; without it, the input has it
         request: Option<String>,
     },
-    /// Add a document for each line of a file
+    /// Add the documents of a file: one in each line, or a JSON array
     Import(Import),
     /// Write collections to files, with a document in each line
-    Export(import::Export),
+    Export(Export),
     /// Read everything, and list what is damaged
     Verify,
     /// Give space back that is not used any more
@@ -169,13 +176,35 @@ enum Action {
     },
 }
 
+impl Action {
+    /// Whether `--database` has a meaning for it.
+    const fn takes_database(&self) -> bool {
+        !matches!(
+            self,
+            Self::CreateDatabase { .. }
+                | Self::DeleteDatabase { .. }
+                | Self::Ping { .. }
+                | Self::Call { .. }
+                | Self::Login(_)
+        )
+    }
+}
+
 impl DocumentCommand {
     pub(super) const fn is_shell(&self) -> bool {
         matches!(self.action, Action::Shell)
     }
 
-    pub(super) const fn deletes_database(&self) -> bool {
-        matches!(self.action, Action::DeleteDatabase { .. })
+    /// Whether it may write to the program's own database.
+    pub(super) const fn needs_database(&self) -> bool {
+        let is_chosen = self.settings.database.is_some();
+        self.is_shell()
+            || !(self.only_reads()
+                || is_chosen
+                || matches!(
+                    self.action,
+                    Action::CreateDatabase { .. } | Action::DeleteDatabase { .. } | Action::Compact
+                ))
     }
 
     /// Whether nothing is written, so that a storage can be read whose types the program does not have.
@@ -214,6 +243,9 @@ impl DocumentCommand {
     #[allow(clippy::too_many_lines)] // a few for each command
     async fn print(self, target: &Target, output: &Output) -> anyhow::Result<()> {
         let chosen = self.settings.database;
+        if chosen.is_some() && !self.action.takes_database() {
+            return Err(Failure::new(USAGE, "this command takes no `--database`").into());
+        }
         match self.action {
             Action::Info => return info(target, chosen, output).await,
             Action::CreateDatabase {
@@ -269,13 +301,21 @@ impl DocumentCommand {
                 docs,
                 reduce,
                 group,
+                skip_unreadable,
+                stale,
                 watch,
             } => {
                 let ViewPath { collection, view } = &view;
                 let mut request = get(["db", &database, "views", collection, view]);
-                for (name, _) in [("docs", docs), ("reduce", reduce), ("group", group)]
-                    .iter()
-                    .filter(|(_, is_set)| *is_set)
+                for (name, _) in [
+                    ("docs", docs),
+                    ("reduce", reduce),
+                    ("group", group),
+                    ("skip_unreadable", skip_unreadable),
+                    ("stale", stale),
+                ]
+                .iter()
+                .filter(|(_, is_set)| *is_set)
                 {
                     request = request.with_query(name, "true");
                 }

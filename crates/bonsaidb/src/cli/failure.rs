@@ -15,7 +15,7 @@ pub(super) struct Failure {
     pub text: String,
 }
 
-const WRONG_ARGUMENTS: u8 = 2;
+pub(super) const USAGE: u8 = 2;
 pub(super) const NOT_FOUND: u8 = 3;
 const CONFLICT: u8 = 4;
 pub(super) const NOT_ALLOWED: u8 = 5;
@@ -106,7 +106,7 @@ pub fn exit_code(error: &anyhow::Error) -> ExitCode {
         }
         if let Some(Refused(problem)) = cause.downcast_ref() {
             return Some(match problem.status {
-                400 => WRONG_ARGUMENTS,
+                400 => USAGE,
                 status => of_status(status),
             });
         }

@@ -1,24 +1,23 @@
-//! Documents from files and into files, one in each line.
+//! The command `import`: the documents of a file, in batches.
 
-use std::fs::{self, File};
-use std::io::{self, BufRead, BufReader, BufWriter, IsTerminal, Read, Write};
+use std::collections::BTreeSet;
+use std::fs::File;
+use std::io::{self, IsTerminal, Read};
 use std::path::PathBuf;
 use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
-use bonsaidb_gateway::{Body, LINES, Method, Request};
+use bonsaidb_gateway::{LINES, Method, Request};
 use clap::{Args, ValueEnum};
 use indicatif::{HumanCount, ProgressBar, ProgressStyle};
 use tokio::sync::mpsc;
 
-use super::failure::{DAMAGED, Failure, Refused};
-use super::target::{Target, get};
+use super::failure::Refused;
+use super::import_input::{self, Batch};
+use super::target::Target;
 
-/// How many lines are stored in one transaction, unless they are long.
-const LINES_AT_ONCE: usize = 1_000;
-const BYTES_AT_ONCE: usize = 4 << 20;
-/// How many such groups are read ahead.
+/// How many batches are read ahead.
 const AHEAD: usize = 2;
 /// How often progress is told where there is no terminal.
 const TOLD_EVERY: Duration = Duration::from_secs(10);
@@ -28,11 +27,15 @@ const TOLD_EVERY: Duration = Duration::from_secs(10);
 pub(super) struct Import {
     /// The collection
     collection: String,
-    /// The file; without it, the input has the lines. Each is {"id": 42, "doc": {...}}, as `list` and `export` print, or a document
+    /// The file; without it, the input has the lines. Each is {"id": 42, "doc": {...}}, as `list` and `export` print, or a document,
+    /// whose field "id" or "_id" becomes its id. A JSON array of documents is read as well
     file: Option<PathBuf>,
     /// What happens to documents that are there
     #[arg(long, value_enum, default_value_t)]
     existing: Existing,
+    /// Give the documents new ids, whatever they had. References to the old ones break
+    #[arg(long)]
+    renumber: bool,
     /// Begin with this line
     #[arg(long, default_value_t = 1, value_name = "LINE")]
     from_line: usize,
@@ -49,32 +52,12 @@ enum Existing {
     Replace,
 }
 
-/// Writes collections to files.
-#[derive(Args, Clone, Debug)]
-pub(super) struct Export {
-    /// The collections, all without. A single one is printed unless there is a folder
-    collections: Vec<String>,
-    /// The folder, in which each collection gets a file
-    #[arg(long, value_name = "FOLDER")]
-    to: Option<PathBuf>,
-}
-
-/// Lines that are stored together.
-struct Group {
-    /// The number of the first one.
-    first: usize,
-    lines: usize,
-    text: Vec<u8>,
-    /// How many bytes there are up to here.
-    end: u64,
-}
-
 impl Import {
     pub async fn execute(self, target: &Target, database: &str) -> anyhow::Result<()> {
         let (input, length) = self.open()?;
-        let (sender, mut groups) = mpsc::channel(AHEAD);
+        let (sender, mut batches) = mpsc::channel(AHEAD);
         let from_line = self.from_line.max(1);
-        let reading = thread::spawn(move || read_groups(input, from_line, &sender));
+        let reading = thread::spawn(move || import_input::read(input, from_line, sender));
         let existing = match self.existing {
             Existing::Fail => "fail",
             Existing::Skip => "skip",
@@ -82,16 +65,17 @@ impl Import {
         };
         let request = Request::new(Method::Post, ["db", database, "docs", &self.collection]);
         let request = request.with_query("existing", existing);
+        let request = request.with_query("renumber", &self.renumber.to_string());
         let request = request.with_header("content-type", LINES);
         let mut progress = Progress::new(&self.collection, length);
-        let (mut stored, mut skipped) = (0, 0);
-        while let Some(group) = groups.recv().await {
-            let Group {
+        let (mut stored, mut skipped, mut ignored) = (0, 0, BTreeSet::new());
+        while let Some(batch) = batches.recv().await {
+            let Batch {
                 first,
                 lines,
                 text,
                 end,
-            } = group;
+            } = batch;
             let answer = target.ask_json(request.clone().with_body(text)).await;
             let answer = answer.map_err(|error| {
                 progress.end();
@@ -99,6 +83,13 @@ impl Import {
             })?;
             stored += answer["stored"].as_u64().unwrap_or_default();
             skipped += answer["skipped"].as_u64().unwrap_or_default();
+            ignored.extend(
+                answer["ignored"]
+                    .as_array()
+                    .into_iter()
+                    .flatten()
+                    .map(ToString::to_string),
+            );
             progress.tell(stored + skipped, end, first + lines - 1);
         }
         progress.end();
@@ -113,6 +104,12 @@ impl Import {
                 "{stored} documents are stored, {} were there",
                 HumanCount(skipped)
             ),
+        }
+        if !ignored.is_empty() {
+            let names = Vec::from_iter(ignored).join(", ");
+            eprintln!(
+                "warning: these fields were left out, since the type of the collection does not have them: {names}"
+            );
         }
         Ok(())
     }
@@ -137,7 +134,8 @@ fn at_line(error: anyhow::Error, first: usize, lines: usize, stored: u64) -> any
                 Some(line) => format!("line {}", first + line - 1),
                 None => format!("from line {first} on"),
             };
-            problem.detail = format!("{place}: {}\n{next}", problem.detail);
+            let detail = problem.detail.replace("`renumber`", "`--renumber`");
+            problem.detail = format!("{place}: {detail}\n{next}");
             Refused(problem).into()
         }
         Err(error) => {
@@ -147,44 +145,6 @@ fn at_line(error: anyhow::Error, first: usize, lines: usize, stored: u64) -> any
                  --from-line {first} or {}",
                 last + 1
             ))
-        }
-    }
-}
-
-fn read_groups(input: impl Read, from_line: usize, groups: &mpsc::Sender<Group>) -> io::Result<()> {
-    let mut input = BufReader::with_capacity(1 << 20, input);
-    let (mut number, mut end) = (1, 0);
-    let mut skipped = Vec::new();
-    while number < from_line {
-        skipped.clear();
-        let length = input.read_until(b'\n', &mut skipped)?;
-        if length == 0 {
-            return Ok(());
-        }
-        end += length as u64;
-        number += 1;
-    }
-    loop {
-        let (mut text, mut lines) = (Vec::new(), 0);
-        while lines < LINES_AT_ONCE && text.len() < BYTES_AT_ONCE {
-            if input.read_until(b'\n', &mut text)? == 0 {
-                break;
-            }
-            lines += 1;
-        }
-        if lines == 0 {
-            return Ok(());
-        }
-        end += text.len() as u64;
-        let group = Group {
-            first: number,
-            lines,
-            text,
-            end,
-        };
-        number += lines;
-        if groups.blocking_send(group).is_err() {
-            return Ok(()); // It was refused.
         }
     }
 }
@@ -248,76 +208,4 @@ impl Progress {
             bar.finish_and_clear();
         }
     }
-}
-
-impl Export {
-    pub async fn execute(self, target: &Target, database: &str) -> anyhow::Result<()> {
-        let collections = match self.collections.as_slice() {
-            [] => {
-                let description = target.ask_json(get(["db", database])).await?;
-                let all = description["collections"].as_array().into_iter().flatten();
-                let names = all.filter_map(|one| one["name"].as_str().map(str::to_owned));
-                names.collect()
-            }
-            _ => self.collections,
-        };
-        let Some(folder) = &self.to else {
-            let [only] = collections.as_slice() else {
-                let text = "there are several collections: say where their files go by `--to`";
-                return Err(Failure::new(2, text).into());
-            };
-            write(target, database, only, &mut io::stdout()).await?;
-            return Ok(());
-        };
-        fs::create_dir_all(folder).with_context(|| format!("cannot make {}", folder.display()))?;
-        for collection in collections {
-            // It has its name when it is whole.
-            let path = folder.join(format!("{collection}.jsonl"));
-            let part = folder.join(format!("{collection}.jsonl.part"));
-            let file = File::create(&part);
-            let file = file.with_context(|| format!("cannot write {}", part.display()))?;
-            let mut file = BufWriter::new(file);
-            let documents = write(target, database, &collection, &mut file).await?;
-            file.into_inner()?.sync_all()?;
-            fs::rename(&part, &path)?;
-            eprintln!("{}  {} documents", path.display(), HumanCount(documents));
-        }
-        Ok(())
-    }
-}
-
-/// Writes the documents of a collection as they are at one moment. Returns how many there are.
-async fn write(
-    target: &Target,
-    database: &str,
-    collection: &str,
-    file: &mut (impl Write + Send),
-) -> anyhow::Result<u64> {
-    let request = get(["db", database, "docs", collection]).with_header("accept", LINES);
-    let Body::Parts(mut parts) = target.ask(request).await?.body else {
-        return Ok(0);
-    };
-    let (mut documents, mut unreadable) = (0, 0);
-    while let Some(part) = parts.next().await? {
-        for line in part.split(|byte| *byte == b'\n') {
-            documents += u64::from(!line.is_empty());
-            // Those that can be read have a revision. In texts, quotation marks are escaped.
-            let has_revision = str::from_utf8(line).is_ok_and(|line| line.contains(r#","rev":""#));
-            unreadable += u64::from(!line.is_empty() && !has_revision);
-        }
-        if let Err(error) = file.write_all(&part) {
-            match error.kind() {
-                io::ErrorKind::BrokenPipe => return Ok(documents),
-                _ => return Err(error.into()),
-            }
-        }
-    }
-    file.flush()?;
-    if unreadable > 0 {
-        let text = format!(
-            "{unreadable} documents of `{collection}` cannot be read, and have the reason in their place: docs/operations/damage.md says what to do"
-        );
-        return Err(Failure::new(DAMAGED, text).into());
-    }
-    Ok(documents)
 }

@@ -13,6 +13,7 @@ use bonsaidb_core::connection::{AsyncStorageConnection, HasSession, Identity, Id
 use clap::Args;
 use serde::{Deserialize, Serialize};
 
+use super::failure::USAGE;
 use super::failure::{Failure, NOT_ALLOWED, NOT_FOUND};
 use super::target::{TOKEN, Target, Token};
 
@@ -70,7 +71,7 @@ impl Keep {
         } = target
         else {
             let text = "a login is for a server elsewhere: say which one by `--url`, and who by `--username`";
-            return Err(Failure::new(2, text).into());
+            return Err(Failure::new(USAGE, text).into());
         };
         let token = match token {
             Some(token) => token.clone(),
@@ -99,7 +100,7 @@ async fn create_token(client: &AsyncClient) -> anyhow::Result<Token> {
         .session()
         .and_then(|session| session.identity().cloned());
     let Some(identity) = identity else {
-        return Err(Failure::new(2, "say who logs in by `--username`").into());
+        return Err(Failure::new(USAGE, "say who logs in by `--username`").into());
     };
     let (reference, create) = match &identity {
         Identity::User { id, username } => (IdentityReference::user(*id)?, username.clone()),

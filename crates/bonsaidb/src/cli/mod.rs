@@ -48,8 +48,10 @@
 mod answers;
 mod arguments;
 mod documents;
+mod export;
 mod failure;
 mod import;
+mod import_input;
 mod input;
 mod keys;
 mod logins;

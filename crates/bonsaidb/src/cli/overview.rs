@@ -32,7 +32,7 @@ pub(super) async fn database(target: &Target, chosen: Option<String>) -> anyhow:
     let names = names(&databases).collect::<Vec<_>>();
     match names.as_slice() {
         [only] => Ok((*only).to_owned()),
-        [] => anyhow::bail!("there is no database yet"),
+        [] => Err(Failure::new(NOT_FOUND, "there is no database yet").into()),
         names => anyhow::bail!(
             "there are several databases: choose one by `--database`: {}",
             names.join(", ")

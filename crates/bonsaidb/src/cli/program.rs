@@ -19,8 +19,8 @@ use bonsaidb_local::{AsyncStorage, Storage};
 use bonsaidb_server::{CustomServer, NoBackend, ServerConfiguration, cli};
 use clap::{CommandFactory, FromArgMatches};
 
-use super::arguments::Args;
-use super::failure::{Failure, NOT_FOUND, UNREACHABLE, exit_code, inner, told};
+use super::arguments::{Args, no_certificate_needed};
+use super::failure::{Failure, NOT_FOUND, UNREACHABLE, USAGE, exit_code, inner, told};
 use super::target::{BACKUPS_ADVICE, Login, Target};
 use super::{Command, CommandLine, NoSubcommand, logins};
 use crate::AnyServerConnection;
@@ -146,6 +146,13 @@ async fn execute(
         return on_folder(arguments, program).await;
     };
     let text = target.to_string_lossy();
+    if arguments.url.is_some() {
+        return Err(Failure::new(
+            USAGE,
+            format!("the command is for `{text}`, and takes no `--url` as well"),
+        )
+        .into());
+    }
     if text.contains("://") {
         let url = Url::parse(&text).with_context(|| format!("`{text}` is no address"))?;
         let url = Some(url);
@@ -158,6 +165,15 @@ async fn execute(
         return on_folder(arguments, program).await;
     }
     let kept = logins::expect(&text)?;
+    if arguments.username.is_some()
+        || arguments.token_id.is_some()
+        || arguments.pinned_certificate.is_some()
+    {
+        let text = format!(
+            "the login `{text}` has its own token and certificate: name the address instead"
+        );
+        return Err(Failure::new(USAGE, text).into());
+    }
     let certificate = kept.certificate.map(Certificate::from_der).transpose()?;
     let login = Login {
         username: None,
@@ -195,21 +211,23 @@ fn has_storage(folder: &Path) -> bool {
 
 /// Runs a command on the folder of the program: by the server that has it open, if there is one.
 async fn on_folder(arguments: Args<Program>, mut program: Program) -> anyhow::Result<()> {
-    program.creates_database = needs_database(&arguments.command);
+    program.creates_database = creates_database(&arguments.command);
     let running = match &arguments.url {
         Some(_) => return at_url(arguments, program).await,
+        None if arguments.pinned_certificate.is_some() => {
+            return Err(no_certificate_needed().into());
+        }
         None if is_about_cluster(&arguments.command) => None,
         None => Target::running_on(&program.folder),
     };
     let Some(running) = running else {
         let only_reads = match &arguments.command {
             Command::Documents(command) => command.only_reads() && !command.is_shell(),
+            Command::Server(cli::Command::Storage(command)) => command.only_reads(),
             _ => false,
         };
         let is_for_nodes = match &arguments.command {
-            Command::Server(
-                cli::Command::Serve(_) | cli::Command::Storage(StorageCommand::Backup(_)),
-            ) => true,
+            Command::Server(cli::Command::Serve(_)) => true,
             command => only_reads || is_about_cluster(command),
         };
         if !is_for_nodes && is_node(&program.folder) {
@@ -234,17 +252,25 @@ async fn on_folder(arguments: Args<Program>, mut program: Program) -> anyhow::Re
     arguments.command.execute_on(target, program).await
 }
 
-/// Whether the database of the program is created before a command.
-///
-/// A restore into an existing database is one transaction, which limits its size. So the commands that lead up to a restore create none.
-const fn needs_database(command: &Command<Program>) -> bool {
+/// When the database of the program is created before a command.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Creation {
+    Never,
+    /// Unless the storage has a database of its schema, under whatever name.
+    IfNoneFits,
+    IfMissing,
+}
+
+/// Commands that read create no database. Nor do those that lead up to a restore: into an existing database that is one transaction,
+/// which limits its size.
+const fn creates_database(command: &Command<Program>) -> Creation {
     match command {
-        Command::Server(cli::Command::Storage(StorageCommand::Restore(_))) => false,
-        Command::Server(cli::Command::Storage(StorageCommand::Backups(command))) => {
-            matches!(command, BackupsCommand::Add { .. })
-        }
-        Command::Documents(command) => !command.deletes_database(),
-        _ => true,
+        Command::Server(
+            cli::Command::Serve(_)
+            | cli::Command::Storage(StorageCommand::Backups(BackupsCommand::Add { .. })),
+        ) => Creation::IfMissing,
+        Command::Documents(command) if command.needs_database() => Creation::IfNoneFits,
+        _ => Creation::Never,
     }
 }
 
@@ -313,8 +339,7 @@ struct Program {
     folder: PathBuf,
     /// None for the binary, which knows no schema.
     database: Option<OwnDatabase>,
-    /// Whether opening the server creates that database.
-    creates_database: bool,
+    creates_database: Creation,
     configure: Box<Configure>,
 }
 
@@ -333,9 +358,34 @@ impl Program {
         Self {
             folder,
             database: None,
-            creates_database: true,
+            creates_database: Creation::IfMissing,
             configure: Box::new(anyhow::Ok::<ServerConfiguration>),
         }
+    }
+
+    async fn create_database(&self, storage: &AsyncStorage) -> anyhow::Result<()> {
+        let Some(OwnDatabase {
+            name, schema, open, ..
+        }) = &self.database
+        else {
+            return Ok(());
+        };
+        let is_needed = match self.creates_database {
+            Creation::Never => false,
+            Creation::IfNoneFits => !storage
+                .list_databases()
+                .await?
+                .iter()
+                .any(|database| database.schema == *schema),
+            Creation::IfMissing => true,
+        };
+        if is_needed {
+            storage
+                .create_database_with_schema(name, schema.clone(), true)
+                .await?;
+            open(storage.as_blocking(), name)?;
+        }
+        Ok(())
     }
 }
 
@@ -347,24 +397,26 @@ impl CommandLine for Program {
     async fn open_server(&mut self) -> anyhow::Result<CustomServer> {
         let configuration = self.configuration().await?;
         let server = CustomServer::open(configuration).await.map_err(inner)?;
-        if let Some(OwnDatabase {
-            name, schema, open, ..
-        }) = &self.database
-            && self.creates_database
-        {
-            server
-                .create_database_with_schema(name, schema.clone(), true)
-                .await?;
-            open(server.as_blocking(), name)?;
-        }
+        self.create_database(&server).await?;
         Ok(server)
     }
 
     async fn open_storage(&mut self, only_reads: bool) -> anyhow::Result<AsyncStorage> {
         let (folder, is_node) = (self.folder.clone(), is_node(&self.folder));
-        // With its schema, a read may update views. What a node of a cluster has is read as it is.
-        if !only_reads || (self.database.is_some() && !is_node) {
+        if !only_reads {
             return Ok((*self.open_server().await?).clone());
+        }
+        // With its schema, a read may update views. What a node of a cluster has is read as it is.
+        if self.database.is_some() && !is_node {
+            match AsyncStorage::open(self.configuration().await?.into_storage()?).await {
+                Ok(storage) => {
+                    self.create_database(&storage).await?;
+                    return Ok(storage);
+                }
+                Err(error) if error.folder_in_use().is_some() => return Err(error.into()),
+                // The disk may be full or read-only. Any other error comes again.
+                Err(_) => {}
+            }
         }
         anyhow::ensure!(folder.is_dir(), "there is no folder {}", folder.display());
         let configuration = self.configuration().await?.storage.read_only();

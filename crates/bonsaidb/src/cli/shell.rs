@@ -15,6 +15,7 @@ use rustyline::validate::Validator;
 use rustyline::{Context, Editor, Helper};
 
 use super::documents::{DocumentCommand, Settings};
+use super::failure::USAGE;
 use super::failure::{Failure, told};
 use super::overview::database;
 use super::target::{Target, get};
@@ -120,7 +121,7 @@ async fn execute(target: &Target, database: &str, words: Vec<String>) -> anyhow:
         Err(error) if error.use_stderr() => {
             let text = error.to_string();
             let text = text.trim_start_matches("error: ").trim_end();
-            return Err(Failure::new(2, text).into());
+            return Err(Failure::new(USAGE, text).into());
         }
         Err(error) => return Ok(error.print()?), // It was asked for help.
     };

@@ -52,9 +52,14 @@ pub(super) struct Login {
 }
 
 impl Login {
+    /// Whether it was said who the command is from.
+    pub const fn is_given(&self) -> bool {
+        self.username.is_some() || self.token_id.is_some()
+    }
+
     /// Takes the token of the environment, unless it was said who the command is from.
     pub fn or_from_environment(self) -> anyhow::Result<Self> {
-        if self.username.is_some() || self.token_id.is_some() {
+        if self.is_given() {
             return Ok(self);
         }
         let Ok(text) = std::env::var(TOKEN) else {

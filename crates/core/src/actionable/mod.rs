@@ -20,10 +20,8 @@ pub use bonsaidb_macros::Action;
 #[cfg(feature = "compat")]
 pub use bonsaidb_macros::{Actionable, Dispatcher};
 
-// The derives write it.
-#[doc(hidden)]
 #[cfg(feature = "compat")]
-pub use ::async_trait;
+pub use ::async_trait::async_trait;
 
 pub use self::action::{Action, ActionName, ActionNameList};
 pub use self::configuration::Configuration;

@@ -23,6 +23,34 @@ pub struct TransactionsAfter {
     pub oldest_kept: u64,
     /// The id of the newest transaction. There was nothing to be answered if it is the one that was given.
     pub newest: u64,
+    /// The time at which the database was created, by a restore or otherwise, in microseconds since 1970. Its transaction ids count
+    /// on from there, so no two histories share an id. It is 0 for a database of an earlier format.
+    pub epoch: u64,
+}
+
+impl TransactionsAfter {
+    /// Checks that these transactions continue from the id `after` without a gap. 0 stands for the beginning of the database.
+    ///
+    /// # Errors
+    ///
+    /// [`ChangesError::OtherHistory`], [`ChangesError::Ahead`], [`ChangesError::Trimmed`].
+    pub fn check(&self, after: u64) -> Result<(), ChangesError> {
+        let Self {
+            oldest_kept,
+            newest,
+            epoch,
+            ..
+        } = *self;
+        if (1..epoch).contains(&after) {
+            Err(ChangesError::OtherHistory { after })
+        } else if after > newest {
+            Err(ChangesError::Ahead { after, newest })
+        } else if after.max(epoch) + 1 < oldest_kept {
+            Err(ChangesError::Trimmed { after, oldest_kept })
+        } else {
+            Ok(())
+        }
+    }
 }
 
 /// Why changes cannot be followed.
@@ -46,6 +74,15 @@ pub enum ChangesError {
         after: u64,
         /// The newest one there is.
         newest: u64,
+    },
+    /// The id is of another database, or of this one before it was restored or created again. Read the documents anew, and follow
+    /// the changes from now on.
+    #[error(
+        "transaction {after} is of another database, or of this one before it was restored or created again"
+    )]
+    OtherHistory {
+        /// The last id that was seen.
+        after: u64,
     },
     /// The connection failed. Trying again goes on where it was.
     #[error(transparent)]
@@ -148,13 +185,7 @@ impl<'a, Cn: AsyncConnection> AsyncChanges<'a, Cn> {
                 .connection
                 .follow_transactions(after, self.collection.clone(), true)
                 .await?;
-            let (oldest_kept, newest) = (page.oldest_kept, page.newest);
-            if after > newest {
-                return Err(ChangesError::Ahead { after, newest });
-            }
-            if after + 1 < oldest_kept {
-                return Err(ChangesError::Trimmed { after, oldest_kept });
-            }
+            page.check(after)?;
             self.reached = page.last_id;
             self.ready = page.executed.into();
         }

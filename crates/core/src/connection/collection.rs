@@ -12,6 +12,7 @@ use crate::connection::{AsyncConnection, AsyncList};
 use crate::connection::{Connection, List, Range, RangeRef};
 use crate::document::{CollectionHeader, Document, DocumentId, HasHeader, OwnedDocument};
 use crate::key::{IntoPrefixRange, KeyEncoding};
+use crate::schema::contents::serialize_for;
 use crate::schema::{self, SerializedCollection};
 
 /// Operations on the documents of `Cl`, from [`AsyncConnection::collection`].
@@ -91,7 +92,9 @@ where
     where
         Cl: SerializedCollection,
     {
-        self.insert_bytes(id, Cl::serialize(item)?).await
+        let encoded = DocumentId::new::<Cl::PrimaryKey, PrimaryKey>(id)?;
+        self.insert_bytes(id, serialize_for::<Cl>(&encoded, item)?)
+            .await
     }
 
     /// Stores `contents` under `id`.

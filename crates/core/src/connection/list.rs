@@ -82,15 +82,18 @@ where
         self
     }
 
-    /// Returns the number of documents, whatever the limit and the beginning.
+    /// Returns the number of documents that [`query`](Self::query) would return.
     ///
     /// # Errors
     ///
     /// [`Error::Other`] of origin `key serialization`, [`Error::CollectionNotFound`].
-    pub async fn count(self) -> Result<u64, Error> {
-        self.connection
-            .count_from_collection(self.ids?, &Cl::collection_name())
-            .await
+    pub async fn count(mut self) -> Result<u64, Error> {
+        let ids = self.checked_ids().await?;
+        let count = self
+            .connection
+            .count_from_collection(ids, &Cl::collection_name())
+            .await?;
+        Ok(self.limit.map_or(count, |limit| count.min(limit.into())))
     }
 
     /// Returns the headers of the documents.
@@ -99,7 +102,7 @@ where
     ///
     /// [`Error::Other`] of origin `key serialization`, [`Error::CollectionNotFound`].
     pub async fn headers(mut self) -> Result<Vec<Header>, Error> {
-        let ids = self.ids_after()?;
+        let ids = self.checked_ids().await?;
         self.connection
             .list_headers_from_collection(ids, self.sort, self.limit, &Cl::collection_name())
             .await
@@ -112,7 +115,7 @@ where
     ///
     /// [`Error::Other`] of origin `key serialization`, [`Error::CollectionNotFound`].
     pub async fn query(mut self) -> Result<Vec<OwnedDocument>, Error> {
-        let ids = self.ids_after()?;
+        let ids = self.checked_ids().await?;
         self.connection
             .list_from_collection(ids, self.sort, self.limit, &Cl::collection_name())
             .await
@@ -125,6 +128,21 @@ where
     /// Those of [`query`](Self::query).
     pub async fn stream(self) -> Result<AsyncStream<OwnedDocument>, Error> {
         self.stream_of(stream::document).await
+    }
+
+    /// The ids behind the token, after checking that it is of this database.
+    async fn checked_ids(&mut self) -> Result<Range<DocumentId>, Error> {
+        let ids = self.ids_after()?;
+        if !self.after.is_empty() {
+            let first = Selection::Documents {
+                collection: Cl::collection_name(),
+                ids: ids.clone(),
+                order: self.sort,
+                limit: Some(1),
+            };
+            stream::first_page_async(self.connection, first, &self.after).await?;
+        }
+        Ok(ids)
     }
 
     /// The ids behind the token.

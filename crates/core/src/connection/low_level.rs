@@ -10,6 +10,7 @@ use bonsaidb_macros::{operations, twin};
 use crate::Error;
 #[cfg(feature = "async")]
 use crate::connection::AsyncPages;
+use crate::connection::ViewQuery;
 use crate::connection::{
     AccessPolicy, HasSchema, HasSession, Pages, QueryKey, Range, RangeRef, Selection,
     SerializedQueryKey, Sort, stream,
@@ -143,8 +144,8 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
     ///
     /// # Errors
     ///
-    /// [`Error::ViewNotFound`], [`Error::PermissionDenied`], and whatever the view's map function
-    /// answers with.
+    /// [`Error::ViewNotFound`], [`Error::IncompleteView`], [`Error::PermissionDenied`], and whatever the
+    /// view's map function answers with.
     #[needs(Needs::action(DatabaseAction::View(ViewAction::Query), Resource::View(view)))]
     async fn query_by_name(
         &self,
@@ -210,6 +211,50 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
         key: Option<SerializedQueryKey>,
         access_policy: AccessPolicy,
     ) -> Result<u64, Error>;
+
+    /// Returns the serialized reduced value of the mappings that `query` selects. With a limit or a position, that takes time for
+    /// each mapping, and the permission to query the view as well.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`reduce_by_name`](Self::reduce_by_name).
+    #[needs(Needs::action(DatabaseAction::View(ViewAction::Reduce), Resource::View(&query.view)))]
+    async fn reduce_selected(&self, query: ViewQuery) -> Result<Vec<u8>, Error> {
+        query.expect_keys_only()?;
+        self.reduce_by_name(&query.view, query.key, query.access_policy)
+            .await
+    }
+
+    /// Returns the serialized reduced value of each key that `query` selects, in its order. Its limit counts keys.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`reduce_by_name`](Self::reduce_by_name); [`Error::Other`] if the query has a position.
+    #[needs(Needs::action(DatabaseAction::View(ViewAction::Reduce), Resource::View(&query.view)))]
+    async fn reduce_selected_grouped(
+        &self,
+        query: ViewQuery,
+    ) -> Result<Vec<MappedSerializedValue>, Error> {
+        query.expect_keys_only()?;
+        let groups = self.reduce_grouped_by_name(&query.view, query.key, query.access_policy);
+        let mut groups = groups.await?;
+        if matches!(query.order, Sort::Descending) {
+            groups.reverse();
+        }
+        Ok(groups)
+    }
+
+    /// Deletes the documents of the mappings that `query` selects, in one transaction, and returns how many.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`delete_docs_by_name`](Self::delete_docs_by_name).
+    #[needs(Needs::action(DatabaseAction::View(ViewAction::DeleteDocs), Resource::View(&query.view)))]
+    async fn delete_selected(&self, query: ViewQuery) -> Result<u64, Error> {
+        query.expect_keys_only()?;
+        self.delete_docs_by_name(&query.view, query.key, query.access_policy)
+            .await
+    }
 
     /// Returns documents or mappings in pages, all from the state of one moment. Streams are made of them.
     ///

@@ -24,6 +24,7 @@ mod session;
 mod storage;
 mod stream;
 mod view;
+mod view_query;
 
 pub use access::{AccessPolicy, Sort};
 #[cfg(any(feature = "password-hashing", feature = "token-authentication"))]
@@ -65,6 +66,7 @@ pub use stream::{DamagedDocument, Filtered, Page, Pages, Position, Selection, St
 #[cfg(feature = "async")]
 pub use view::AsyncView;
 pub use view::View;
+pub use view_query::ViewQuery;
 
 #[cfg(feature = "async")]
 pub(crate) use awaitable::{Running, awaitable};

@@ -198,6 +198,7 @@ pub trait AsyncStorageConnection: HasSession + Sized + Send + Sync {
     ///
     /// Those of [`authenticate`](Self::authenticate).
     #[cfg(feature = "password-hashing")]
+    #[strip(Send)]
     async fn authenticate_with_password<'name, User: Nameable<'name, u64> + Send>(
         &self,
         user: User,

@@ -18,6 +18,7 @@ use crate::document::{CollectionDocument, OwnedDocument};
 use crate::key::{CompositeKey, IntoPrefixRange, KeyEncoding};
 use crate::schema::reductions::WithCount;
 use crate::schema::view::map::{MappedDocuments, ViewMappings};
+use crate::schema::view::map::{MappedSerializedValue, decoded_value};
 use crate::schema::{SerializedCollection, SerializedView};
 
 /// Queries of the view `V`, from
@@ -42,6 +43,8 @@ where
     pub limit: Option<u32>,
     /// The token of the mapping behind which the query begins, or nothing.
     after: String,
+    /// Whether documents that the view could not index are left out, instead of being an error.
+    skip_unreadable: bool,
 }
 
 #[twin(optional)]
@@ -58,6 +61,7 @@ where
             sort: Sort::Ascending,
             limit: None,
             after: String::new(),
+            skip_unreadable: false,
         }
     }
 }
@@ -82,6 +86,7 @@ where
             sort: self.sort,
             limit: self.limit,
             after: self.after,
+            skip_unreadable: self.skip_unreadable,
         }
     }
 
@@ -158,24 +163,36 @@ where
         self
     }
 
-    /// Answers at most `maximum_results` mappings. Only what returns mappings or documents heeds it:
-    /// [`count`](Self::count), reduces and [`delete_docs`](Self::delete_docs) are for all that match.
+    /// Takes the first `maximum_results` mappings in the order of the query, for whatever is done with them: returning,
+    /// counting, reducing or deleting. For [`reduce_grouped`](Self::reduce_grouped) it counts keys.
     pub const fn limit(mut self, maximum_results: u32) -> Self {
         self.limit = Some(maximum_results);
         self
+    }
+
+    /// Answers from the documents that the view could index. Without this, a view that could not read some documents
+    /// answers [`Error::IncompleteView`].
+    pub const fn skip_unreadable(mut self) -> Self {
+        self.skip_unreadable = true;
+        self
+    }
+
+    /// Whether the operations by name can express the query. They take less time than pages.
+    const fn is_plain(&self) -> bool {
+        self.after.is_empty() && !self.skip_unreadable
     }
 
     /// Returns the mappings.
     ///
     /// # Errors
     ///
-    /// [`Error::ViewNotFound`], and whatever the view's map function answers with.
+    /// [`Error::ViewNotFound`], [`Error::IncompleteView`], and whatever the view's map function answers with.
     pub async fn query(self) -> Result<ViewMappings<V>, Error>
     where
         Key: KeyEncoding<V::Key>,
     {
-        if !self.after.is_empty() {
-            return self.query_after().await;
+        if !self.is_plain() {
+            return self.query_in_pages().await;
         }
         self.connection
             .query::<V, Key>(self.key, self.sort, self.limit, self.access_policy)
@@ -195,8 +212,8 @@ where
     where
         Key: KeyEncoding<V::Key>,
     {
-        if !self.after.is_empty() {
-            return self.query_with_docs_after().await;
+        if !self.is_plain() {
+            return self.query_with_docs_in_pages().await;
         }
         self.connection
             .query_with_docs::<V, Key>(self.key, self.sort, self.limit, self.access_policy)
@@ -217,8 +234,8 @@ where
         V::Collection: SerializedCollection,
         <V::Collection as SerializedCollection>::Contents: std::fmt::Debug,
     {
-        if !self.after.is_empty() {
-            let found = self.query_with_docs_after().await?;
+        if !self.is_plain() {
+            let found = self.query_with_docs_in_pages().await?;
             return found.into_collection_documents();
         }
         self.connection
@@ -264,11 +281,12 @@ where
         Key: KeyEncoding<V::Key>,
         V::Collection: SerializedCollection,
     {
-        Ok(self.limit(1).documents().await?.pop())
+        let limit = self.limit.map_or(1, |limit| limit.min(1));
+        Ok(self.limit(limit).documents().await?.pop())
     }
 
     /// Returns the number of matching mappings, of a view that counts: an index does so unless it has other reductions, and
-    /// then if `count` is the first of them. Order, limit and beginning do not matter.
+    /// then if `count` is the first of them.  With a limit or a token, it counts what [`query`](Self::query) would return.
     ///
     /// # Errors
     ///
@@ -281,7 +299,8 @@ where
         Ok(self.reduce().await?.count())
     }
 
-    /// Returns the reduced value of all matching mappings. Order, limit and beginning do not matter.
+    /// Returns the reduced value of the mappings that [`query`](Self::query) would return, reduced in ascending order. That takes
+    /// O(log n); with a limit or a token, time for each mapping, and the permission to query.
     ///
     /// # Errors
     ///
@@ -290,44 +309,39 @@ where
     where
         Key: KeyEncoding<V::Key>,
     {
-        self.connection
-            .reduce::<V, Key>(self.key, self.access_policy)
-            .await
+        let query = self.checked_query().await?;
+        decoded_value::<V>(&self.connection.reduce_selected(query).await?)
     }
 
-    /// Returns the reduced value of each matching key, ascending. Order, limit and beginning do not matter.
+    /// Returns the reduced value of each matching key, in the order of the query. A [limit](Self::limit) counts keys.
     ///
     /// # Errors
     ///
-    /// Those of [`query`](Self::query), [`Error::ReduceUnimplemented`].
+    /// Those of [`query`](Self::query), [`Error::ReduceUnimplemented`]; [`Error::Other`] with [`after`](Self::after), whose token may
+    /// lie within a key.
     pub async fn reduce_grouped(self) -> Result<GroupedReductions<V>, Error>
     where
         Key: KeyEncoding<V::Key>,
     {
-        self.connection
-            .reduce_grouped::<V, Key>(self.key, self.access_policy)
-            .await
+        let query = self.checked_query().await?;
+        let groups = self.connection.reduce_selected_grouped(query).await?;
+        groups
+            .iter()
+            .map(MappedSerializedValue::deserialized::<V>)
+            .collect()
     }
 
-    /// Deletes the documents of all matching mappings in one transaction and returns how many.
-    /// Order and limit do not matter.
+    /// Deletes the documents of the mappings that [`query`](Self::query) would return, in one transaction, and returns how many.
+    /// So `ascending().limit(10).delete_docs()` deletes those of the first ten mappings.
     ///
     /// # Errors
     ///
-    /// Those of [`query`](Self::query), [`Error::Other`] if the query begins behind a token: the documents before it
-    /// would be deleted as well.
+    /// Those of [`query`](Self::query).
     pub async fn delete_docs(self) -> Result<u64, Error>
     where
         Key: KeyEncoding<V::Key>,
     {
-        if !self.after.is_empty() {
-            return Err(Error::other(
-                "page token",
-                "`delete_docs` deletes the documents of all keys that were asked for, and cannot begin with `after`",
-            ));
-        }
-        self.connection
-            .delete_docs::<V, Key>(self.key, self.access_policy)
-            .await
+        let query = self.checked_query().await?;
+        self.connection.delete_selected(query).await
     }
 }

@@ -12,6 +12,7 @@ use crate::document::{
     BorrowedDocument, CollectionHeader, DocumentId, HasHeader, Header, OwnedDocument,
 };
 use crate::schema::SerializedCollection;
+use crate::schema::contents::serialize_for;
 use crate::transaction::{Operation, Transaction};
 use crate::{Error, shown};
 
@@ -116,7 +117,9 @@ impl<C: SerializedCollection> CollectionDocument<C> {
         &mut self,
         connection: &Cn,
     ) -> Result<(), Error> {
-        let mut document = self.to_document()?;
+        let header = self.header()?;
+        let contents = serialize_for::<C>(&header.id, &self.contents)?.into();
+        let mut document = OwnedDocument { header, contents };
         connection.update::<C, _>(&mut document).await?;
         self.header = CollectionHeader::try_from(document.header)?;
         Ok(())

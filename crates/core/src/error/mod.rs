@@ -1,7 +1,10 @@
 //! The error every operation on a connection can answer with. `docs/reference/errors.md` has all messages, as programs get them.
 
+mod incomplete_view;
 #[doc(hidden)]
 pub mod shown;
+
+pub use self::incomplete_view::IncompleteView;
 
 use serde::{Deserialize, Serialize};
 
@@ -152,6 +155,32 @@ pub enum Error {
         /// What it said.
         error: String,
     },
+    /// A view could not index some documents, so its answer could be wrong. A unique view also refuses writes until they are
+    /// mended or deleted.
+    #[error(transparent)]
+    IncompleteView(Box<IncompleteView>),
+    /// The natural id in the contents of a document is not the id that it is stored under.
+    #[error(
+        "{} has the natural id {} in its contents: an id cannot change, so delete the document and insert another one",
+        shown::Document(collection, id),
+        shown::Id(natural_id)
+    )]
+    NaturalIdMismatch {
+        /// The collection of the document.
+        collection: CollectionName,
+        /// The id that it was to be stored under.
+        id: Box<DocumentId>,
+        /// The id in its contents.
+        natural_id: Box<DocumentId>,
+    },
+    /// A session wrote an id or contents that do not decode as the types of the collection.
+    #[error("the document is not one of `{collection}`, and was not stored: {reason}")]
+    InvalidDocument {
+        /// The collection that was written to.
+        collection: CollectionName,
+        /// What decoding it said.
+        reason: String,
+    },
 }
 
 /// The origin of errors that another node of a cluster, or a later attempt, may not have.
@@ -203,6 +232,9 @@ impl Error {
             Self::Time(..) => 26,
             Self::DiskFull(..) => 27,
             Self::Other { .. } => 28,
+            Self::IncompleteView(..) => 29,
+            Self::NaturalIdMismatch { .. } => 30,
+            Self::InvalidDocument { .. } => 31,
         }
     }
 

@@ -3,6 +3,7 @@
 use std::fmt::{self, Display};
 
 use crate::document::DocumentId;
+use crate::hex;
 use crate::schema::CollectionName;
 
 /// Which part has failed, unless that is a crate and says nothing.
@@ -17,11 +18,16 @@ impl Display for Origin<'_> {
     }
 }
 
-/// The id of a document: a number if it was assigned, text if it is text, else its bytes.
+/// The id of a document: a number if it was assigned, text if it is text, a UUID if it has 16 bytes, else its bytes.
 pub struct Id<'a>(pub &'a DocumentId);
 
 impl Display for Id<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let is_text = str::from_utf8(self.0).is_ok_and(|text| !text.contains(char::is_control));
+        if self.0.len() == 16 && !is_text {
+            let parts = [0..4, 4..6, 6..8, 8..10, 10..16].map(|part| hex::encode(&self.0[part]));
+            return write!(f, "`{}`", parts.join("-"));
+        }
         match <[u8; 8]>::try_from(&self.0[..]) {
             Ok(bytes @ [0, ..]) => Display::fmt(&u64::from_be_bytes(bytes), f),
             _ => write!(f, "`{}`", self.0),

@@ -1,5 +1,7 @@
 //! One operation on one key, as data: what builders make and backends execute.
 
+use std::time::Duration;
+
 use serde::{Deserialize, Serialize};
 
 use crate::Error;
@@ -42,6 +44,9 @@ pub enum Command {
     },
     /// It is deleted.
     Delete,
+    /// It gets a value that expires after this duration, by the clock of the database when it executes the command. That takes the place
+    /// of the `expiration` of the command.
+    SetExpiringIn(SetCommand, Duration),
 }
 
 /// The value a key gets, and under which conditions.
@@ -57,6 +62,17 @@ pub struct SetCommand {
     pub check: Option<KeyCheck>,
     /// Whether the answer is the value before, instead of a status.
     pub return_previous_value: bool,
+}
+
+impl SetCommand {
+    /// Returns the command, with a value that expires after `duration` if there is one.
+    #[must_use]
+    pub const fn expiring_in(self, duration: Option<Duration>) -> Command {
+        match duration {
+            Some(duration) => Command::SetExpiringIn(self, duration),
+            None => Command::Set(self),
+        }
+    }
 }
 
 /// A condition for setting a key.

@@ -14,9 +14,7 @@ use crate::connection::{Running, awaitable};
 #[cfg(feature = "async")]
 use crate::keyvalue::AsyncKeyValue;
 use crate::keyvalue::target::Target;
-use crate::keyvalue::{
-    Command, KeyCheck, KeyStatus, KeyValue, Output, SetCommand, Timestamp, Value,
-};
+use crate::keyvalue::{KeyCheck, KeyStatus, KeyValue, Output, SetCommand, Timestamp, Value};
 
 /// Sets a key, from [`AsyncKeyValue::set_key`], [`AsyncKeyValue::set_binary_key`] or
 /// [`AsyncKeyValue::set_numeric_key`].
@@ -30,6 +28,7 @@ pub struct AsyncBuilder<'a, K, V> {
     /// Serialized when the builder is made; a failure waits here for the execution.
     value: Result<Value, Error>,
     expiration: Option<Timestamp>,
+    expires_in: Option<Duration>,
     keep_existing_expiration: bool,
     check: Option<KeyCheck>,
     /// The value that the key must have.
@@ -46,6 +45,7 @@ impl<'a, K: AsyncKeyValue, V: Serialize + Send + Sync> AsyncBuilder<'a, K, V> {
             target,
             value,
             expiration: None,
+            expires_in: None,
             keep_existing_expiration: false,
             check: None,
             expected: None,
@@ -55,9 +55,10 @@ impl<'a, K: AsyncKeyValue, V: Serialize + Send + Sync> AsyncBuilder<'a, K, V> {
         }
     }
 
-    /// Has the key expire after `duration`, counted from now.
-    pub fn expire_in(self, duration: Duration) -> Self {
-        self.expiring(Timestamp::now() + duration)
+    /// Has the key expire `duration` after it is set, by the clock of the database.
+    pub const fn expire_in(mut self, duration: Duration) -> Self {
+        (self.expiration, self.expires_in) = (None, Some(duration));
+        self
     }
 
     /// Has the key expire at `time`. If that is past, the key is gone at once.
@@ -71,7 +72,7 @@ impl<'a, K: AsyncKeyValue, V: Serialize + Send + Sync> AsyncBuilder<'a, K, V> {
     }
 
     const fn expiring(mut self, at: Timestamp) -> Self {
-        self.expiration = Some(at);
+        (self.expiration, self.expires_in) = (Some(at), None);
         self
     }
 
@@ -153,13 +154,14 @@ impl<'a, K: AsyncKeyValue, V: Serialize + Send + Sync> AsyncBuilder<'a, K, V> {
     }
 
     async fn output_async(self, return_previous_value: bool) -> Result<Output, Error> {
-        let command = Command::Set(SetCommand {
+        let set = SetCommand {
             value: self.value?,
             expiration: self.expiration,
             keep_existing_expiration: self.keep_existing_expiration,
             check: self.check,
             return_previous_value,
-        });
+        };
+        let command = set.expiring_in(self.expires_in);
         let Some(expected) = self.expected else {
             return self.target.execute_async(command).await;
         };
@@ -176,6 +178,7 @@ impl<K, V> AsyncBuilder<'_, K, V> {
             target: self.target.take(),
             value: std::mem::replace(&mut self.value, nothing),
             expiration: self.expiration,
+            expires_in: self.expires_in,
             keep_existing_expiration: self.keep_existing_expiration,
             check: self.check,
             expected: self.expected.take(),

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::keyvalue::{Command, KeyCheck, KeyOperation, Numeric, SetCommand, Timestamp, Value};
+use crate::keyvalue::{Command, KeyCheck, KeyOperation, Numeric, SetCommand, Value};
 use crate::transaction::OperationResult;
 
 /// Operations on several keys that happen all or not at all, and what must hold for them to happen.
@@ -111,7 +111,7 @@ impl KeyTransaction {
         self.with(key, Command::Set(set))
     }
 
-    /// Sets `key` unless it has a value. It expires after `duration`, if there is one.
+    /// Sets `key` unless it has a value. It expires `duration` later by the clock of the database, if there is one.
     ///
     /// With [`increment`](Self::increment) it counts what happens in a span of time:
     ///
@@ -138,12 +138,12 @@ impl KeyTransaction {
     ) -> Self {
         let set = SetCommand {
             value: value.into(),
-            expiration: duration.map(|duration| Timestamp::now() + duration),
+            expiration: None,
             keep_existing_expiration: false,
             check: Some(KeyCheck::OnlyIfVacant),
             return_previous_value: false,
         };
-        self.with(key, Command::Set(set))
+        self.with(key, set.expiring_in(duration))
     }
 
     /// Reads `key`.

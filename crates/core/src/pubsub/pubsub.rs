@@ -51,6 +51,7 @@ pub trait AsyncPubSub: Send + Sync {
     /// # Errors
     ///
     /// [`Error::PermissionDenied`], and [`Error::Other`] if one of them cannot be serialized.
+    #[strip(Send, Sync)]
     async fn publish<Topic: Serialize + Send + Sync, Payload: Serialize + Send + Sync>(
         &self,
         topic: &Topic,
@@ -73,6 +74,7 @@ pub trait AsyncPubSub: Send + Sync {
     /// # Errors
     ///
     /// Those of [`publish`](Self::publish); then it is published to no topic.
+    #[strip(Send, Sync)]
     async fn publish_to_all<
         'topics,
         Topics: IntoIterator<Item = &'topics Topic> + Send + 'topics,
@@ -113,6 +115,7 @@ pub trait AsyncSubscriber: Send + Sync {
     /// # Errors
     ///
     /// [`Error::PermissionDenied`], and [`Error::Other`] if the topic cannot be serialized.
+    #[strip(Send, Sync)]
     async fn subscribe_to<Topic: Serialize + Send + Sync>(
         &self,
         topic: &Topic,
@@ -133,6 +136,7 @@ pub trait AsyncSubscriber: Send + Sync {
     /// # Errors
     ///
     /// [`Error::PermissionDenied`], and [`Error::Other`] if the topic cannot be serialized.
+    #[strip(Send, Sync)]
     async fn unsubscribe_from<Topic: Serialize + Send + Sync>(
         &self,
         topic: &Topic,

@@ -154,6 +154,18 @@ pub trait Collection: Send + Sync {
         None
     }
 
+    /// Returns the function that decodes contents. The derive supplies it for a [`SerializedCollection`](crate::schema::SerializedCollection).
+    #[doc(hidden)]
+    fn decoder() -> Option<super::contents::Decode> {
+        None
+    }
+
+    /// Returns whether the derive declares a natural id.
+    #[doc(hidden)]
+    fn has_natural_id() -> bool {
+        false
+    }
+
     /// Returns the version of the documents' type: 1, and 1 more for each
     /// [previous](crate::schema::versions) one. When it changes, the views are rebuilt.
     fn version() -> u16 {

@@ -1,4 +1,4 @@
-//! Documents as JSON, by the type of their collection: what `serde_json` makes of a value, and the value that it reads.
+//! Documents as JSON, by the type of their collection: lossless in both directions.
 //!
 //! Tools that do not know the type write and read documents like that. The derive of a collection finds the functions where its
 //! contents implement serde's traits, and a database that is asked for JSON has them in its
@@ -12,10 +12,10 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 #[cfg(feature = "json")]
-use crate::Error;
-#[cfg(feature = "json")]
 use crate::document::DocumentId;
 use crate::schema::SerializedCollection;
+#[cfg(feature = "json")]
+use crate::{Error, json};
 
 /// How the documents of a collection become JSON, and JSON becomes documents.
 #[derive(Clone, Copy)]
@@ -25,7 +25,12 @@ pub struct JsonDocuments {
     write: fn(&[u8], &mut Vec<u8>) -> Result<(), Error>,
     #[cfg(feature = "json")]
     read: fn(&[u8]) -> Result<FromJson, Error>,
+    #[cfg(feature = "json")]
+    patch: Patch,
 }
+
+#[cfg(feature = "json")]
+type Patch = fn(&[u8], &[u8]) -> Result<Vec<u8>, Error>;
 
 /// A document that was JSON.
 #[cfg(feature = "json")]
@@ -35,25 +40,24 @@ pub struct FromJson {
     pub contents: Vec<u8>,
     /// The natural id, if it has one.
     pub id: Option<DocumentId>,
+    /// The paths of the fields that the type does not have.
+    pub ignored: Vec<String>,
 }
 
 #[cfg(feature = "json")]
 impl JsonDocuments {
     fn of<C: SerializedCollection<Contents: Serialize + DeserializeOwned>>() -> Self {
         Self {
-            write: |contents, json| {
-                let contents = C::deserialize(contents)?;
-                serde_json::to_writer(json, &contents).map_err(|error| Error::other("json", error))
-            },
+            write: |contents, json| json::write(&C::deserialize(contents)?, json),
             read: |json| {
-                let contents = parse::<C::Contents>(json)?;
-                let id = C::natural_id(&contents);
-                let id = id.map(|id| DocumentId::new::<C::PrimaryKey, C::PrimaryKey>(&id));
+                let json::Read { value, ignored } = json::read::<C::Contents>(json)?;
                 Ok(FromJson {
-                    contents: C::serialize(&contents)?,
-                    id: id.transpose()?,
+                    contents: C::serialize(&value)?,
+                    id: super::contents::natural_id::<C>(&value)?,
+                    ignored,
                 })
             },
+            patch: |contents, patch| C::serialize(&json::patch(&C::deserialize(contents)?, patch)?),
         }
     }
 
@@ -61,8 +65,7 @@ impl JsonDocuments {
     ///
     /// # Errors
     ///
-    /// [`Error::Other`] of origin `serialization` if the contents are not of the collection's type, and of origin `json` if its type
-    /// has what JSON does not.
+    /// [`Error::Other`] of origin `serialization` if the contents are not of the collection's type.
     pub fn write(self, contents: &[u8], json: &mut Vec<u8>) -> Result<(), Error> {
         (self.write)(contents, json)
     }
@@ -75,30 +78,15 @@ impl JsonDocuments {
     pub fn read(self, json: &[u8]) -> Result<FromJson, Error> {
         (self.read)(json)
     }
-}
 
-/// Reads JSON. An error says where in the value it is, and not in which column.
-///
-/// # Errors
-///
-/// [`Error::Other`] of origin `json`.
-#[cfg(feature = "json")]
-pub fn parse<T: DeserializeOwned>(json: &[u8]) -> Result<T, Error> {
-    serde_json::from_slice(json).map_err(|_| {
-        // Following the path takes time, which only mistakes should.
-        let mut deserializer = serde_json::Deserializer::from_slice(json);
-        let (path, error) = match serde_path_to_error::deserialize::<_, T>(&mut deserializer) {
-            Ok(_) => return Error::other("json", "something follows the value"),
-            Err(error) => (error.path().to_string(), error.into_inner()),
-        };
-        let text = error.to_string();
-        let place = format!(" at line {} column {}", error.line(), error.column());
-        let text = text.strip_suffix(&place).unwrap_or(&text);
-        match &*path {
-            "." | "?" => Error::other("json", text),
-            path => Error::other("json", format_args!("{path}: {text}")),
-        }
-    })
+    /// Returns stored contents after a [merge patch](json::patch).
+    ///
+    /// # Errors
+    ///
+    /// Those of [`write`](Self::write) and [`read`](Self::read).
+    pub fn patch(self, contents: &[u8], patch: &[u8]) -> Result<Vec<u8>, Error> {
+        (self.patch)(contents, patch)
+    }
 }
 
 #[cfg(feature = "json")]

@@ -73,7 +73,7 @@ where
         self
     }
 
-    /// Returns the number of documents, whatever the limit and the beginning.
+    /// Returns the number of documents that [`query`](Self::query) would return.
     ///
     /// # Errors
     ///

@@ -1,6 +1,8 @@
 //! Schemas: which collections and views a database has.
 
 mod collection;
+#[doc(hidden)]
+pub mod contents;
 mod entry;
 mod insert_error;
 pub mod json;
@@ -16,6 +18,8 @@ mod schema;
 mod schematic;
 mod serialized;
 mod summary;
+#[doc(hidden)]
+pub mod upgrade;
 pub mod versions;
 pub mod view;
 

@@ -6,9 +6,12 @@ use std::collections::{BTreeMap, HashSet};
 use std::fmt::{self, Debug};
 
 use crate::Error;
+use crate::document::BorrowedDocument;
 use crate::document::{DocumentId, KeyId};
 use crate::key::{Key, KeyDescription, KeyEncoding, KeyLayout, NextValueError};
+use crate::schema::contents::Decode;
 use crate::schema::json::JsonDocuments;
+use crate::schema::upgrade::BeginUpgrade;
 use crate::schema::view::{Serialized, ViewDefinition};
 use crate::schema::{
     Collection, CollectionName, MapReduce, Schema, SchemaName, SerializedView, View, ViewName,
@@ -26,6 +29,7 @@ pub struct Schematic {
     /// In the order of their definition, also of collections that are not defined yet: a collection
     /// may define views of another.
     views_by_collection: BTreeMap<CollectionName, Vec<ViewName>>,
+    upgrades: Vec<BeginUpgrade>,
 }
 
 #[derive(Clone)]
@@ -37,6 +41,9 @@ struct CollectionDefinition {
     encryption_key: Option<KeyId>,
     next_id: NextId,
     json: Option<JsonDocuments>,
+    decode: Option<Decode>,
+    decode_id: fn(&DocumentId) -> Result<(), Error>,
+    has_natural_id: bool,
 }
 
 /// What a database says of one of its collections, for a program without its type.
@@ -67,6 +74,7 @@ impl Schematic {
             view_types: BTreeMap::new(),
             views: BTreeMap::new(),
             views_by_collection: BTreeMap::new(),
+            upgrades: Vec::new(),
         };
         S::define_collections(&mut schematic)?;
         Ok(schematic)
@@ -94,6 +102,9 @@ impl Schematic {
                     ))
                 },
                 json: None,
+                decode: None,
+                decode_id: |_| Ok(()),
+                has_natural_id: false,
             };
             (described.name, definition)
         });
@@ -104,6 +115,7 @@ impl Schematic {
             view_types: BTreeMap::new(),
             views: BTreeMap::new(),
             views_by_collection: BTreeMap::new(),
+            upgrades: Vec::new(),
         };
         for view in views {
             let name = view.view_name();
@@ -126,7 +138,20 @@ impl Schematic {
             view_types: BTreeMap::new(),
             views: BTreeMap::new(),
             views_by_collection: BTreeMap::new(),
+            upgrades: self.upgrades.clone(),
         }
+    }
+
+    /// Adds an upgrade for the backups of BonsaiDb 0.5.
+    #[doc(hidden)]
+    pub fn define_upgrade(&mut self, upgrade: BeginUpgrade) {
+        self.upgrades.push(upgrade);
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn upgrades(&self) -> &[BeginUpgrade] {
+        &self.upgrades
     }
 
     /// Adds the collection `C` and its views.
@@ -149,6 +174,9 @@ impl Schematic {
                 encryption_key: C::encryption_key(),
                 next_id: next_id::<C>,
                 json: C::json_documents(),
+                decode: C::decoder(),
+                decode_id: |id| id.deserialize::<C::PrimaryKey>().map(drop),
+                has_natural_id: C::has_natural_id(),
             },
         );
         self.collection_types.insert(TypeId::of::<C>());
@@ -222,6 +250,41 @@ impl Schematic {
     /// Returns how documents of a collection become JSON and back, if it is known.
     pub fn json_documents(&self, collection: &CollectionName) -> Option<JsonDocuments> {
         self.collections.get(collection)?.json
+    }
+
+    /// Returns the function that finds the natural id in contents, if the collection has one.
+    #[doc(hidden)]
+    pub fn natural_id_function(&self, collection: &CollectionName) -> Option<Decode> {
+        let definition = self.collections.get(collection)?;
+        definition.decode.filter(|_| definition.has_natural_id)
+    }
+
+    /// Fails if `id` or `contents` do not decode as the types of the collection, as far as these are known.
+    #[doc(hidden)]
+    pub fn check_document(
+        &self,
+        collection: &CollectionName,
+        id: Option<&DocumentId>,
+        contents: &[u8],
+    ) -> Result<(), Error> {
+        let Some(definition) = self.collections.get(collection) else {
+            return Ok(());
+        };
+        id.map_or(Ok(()), definition.decode_id)?;
+        if let Some(decode) = definition.decode {
+            return decode(contents).map(drop);
+        }
+        // A collection that is not derived shows its type only to its views.
+        let id = id.cloned().map_or_else(|| (definition.next_id)(None), Ok);
+        let Ok(id) = id else {
+            return Ok(());
+        };
+        let mut views = self.views_in_collection(collection).peekable();
+        if views.peek().is_none() {
+            return Ok(());
+        }
+        let document = BorrowedDocument::new(id, contents);
+        Ok(views.try_for_each(|view| view.check_document(&document))?)
     }
 
     /// Returns the id after `id`, or the first one.

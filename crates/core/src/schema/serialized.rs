@@ -16,9 +16,11 @@ use crate::connection::AsyncConnection;
 use crate::connection::{self, Connection, RangeRef};
 use crate::document::{CollectionDocument, CollectionHeader, Document, DocumentId, Header};
 use crate::key::{IntoPrefixRange, KeyEncoding};
+use crate::schema::contents::serialize_for;
 #[cfg(feature = "async")]
 use crate::schema::{AsyncList, AsyncMigration};
 use crate::schema::{Collection, DefaultSerialization, InsertError, List, Migration, versions};
+use crate::serialization::may_be_too_deep;
 use crate::serialization::{DefaultFormat, POT};
 use crate::transaction::{Operation, OperationResult, Transaction};
 
@@ -104,9 +106,14 @@ pub trait SerializedCollection: Collection {
     ///
     /// [`Error::Other`] of origin `serialization`.
     fn serialize(item: &Self::Contents) -> Result<Vec<u8>, Error> {
-        Self::format()
+        let bytes = Self::format()
             .serialize(item)
-            .map_err(|error| Error::other("serialization", error))
+            .map_err(|error| Error::other("serialization", error))?;
+        // What cannot be read is not stored.
+        if may_be_too_deep(versions::split(&bytes).1) {
+            Self::deserialize(&bytes)?;
+        }
+        Ok(bytes)
     }
 
     /// Deserializes the contents of a document.
@@ -397,7 +404,8 @@ pub trait SerializedCollection: Collection {
         Self: Sized + 'static,
         Self::Contents: 'async_trait,
     {
-        let header = match Self::serialize(&contents) {
+        let encoded = DocumentId::new::<Self::PrimaryKey, PrimaryKey>(id);
+        let header = match encoded.and_then(|id| serialize_for::<Self>(&id, &contents)) {
             Ok(bytes) => connection.overwrite::<Self, PrimaryKey>(id, bytes).await,
             Err(error) => Err(error),
         };

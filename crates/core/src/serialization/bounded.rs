@@ -18,23 +18,45 @@ const DEPTH_MAX: usize = 256;
 const TEXT_FACTOR: usize = 64;
 
 thread_local! {
-    /// The length of the input, on its way to [`Root`]. Pot takes no seed.
-    static INPUT_BYTES: Cell<usize> = const { Cell::new(0) };
+    /// The length of the input and the greatest depth, on their way to [`Root`]. Pot takes no seed.
+    static LIMITS: Cell<(usize, usize)> = const { Cell::new((0, 0)) };
 }
 
 /// Deserializes any bytes.
 pub(crate) fn deserialize<'de, T: Deserialize<'de>>(bytes: &'de [u8]) -> Result<T, pot::Error> {
-    INPUT_BYTES.set(bytes.len());
+    within(bytes, DEPTH_MAX)
+}
+
+fn within<'de, T: Deserialize<'de>>(bytes: &'de [u8], depth: usize) -> Result<T, pot::Error> {
+    LIMITS.set((bytes.len(), depth));
     pot::from_slice(bytes).map(|Root(value)| value)
+}
+
+/// Returns whether `bytes` may be Pot that is nested too deep to be read. It errs on the safe side.
+pub(crate) fn may_be_too_deep(bytes: &[u8]) -> bool {
+    const CONTAINERS: usize = DEPTH_MAX / 2;
+    // The first byte of a sequence or map begins with the bits 10, and that of a variant with fields is 4.
+    let containers = |chunk: &[u8]| {
+        chunk.iter().fold(0_u8, |count, byte| {
+            count + u8::from(byte >> 6 == 2 || *byte == 4)
+        })
+    };
+    bytes.starts_with(b"Pot")
+        && bytes
+            .chunks(128)
+            .map(|chunk| usize::from(containers(chunk)))
+            .sum::<usize>()
+            > CONTAINERS
+        && within::<serde::de::IgnoredAny>(bytes, CONTAINERS).is_err()
 }
 
 struct Root<T>(T);
 
 impl<'de, T: Deserialize<'de>> Deserialize<'de> for Root<T> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let bytes = INPUT_BYTES.get();
+        let (bytes, depth) = LIMITS.get();
         let budget = Budget {
-            depth: Cell::new(DEPTH_MAX),
+            depth: Cell::new(depth),
             values: Cell::new(bytes), // Each takes a byte or more.
             text_bytes: Cell::new((bytes + 1_024).saturating_mul(TEXT_FACTOR)),
         };

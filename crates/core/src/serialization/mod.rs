@@ -10,7 +10,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use transmog::{Format, OwnedDeserializer};
 
-pub(crate) use self::bounded::deserialize;
+pub(crate) use self::bounded::{deserialize, may_be_too_deep};
 
 /// Pot's default mode, [`Compatibility::Full`], writes an enum variant without fields like one with
 /// fields, so that a reader without the type takes what follows for the field. Both modes are read.

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use crate::Error;
 use crate::document::{CollectionHeader, DocumentId, HasHeader, Header, Revision};
 use crate::key::KeyEncoding;
+use crate::schema::contents::serialize_for;
 use crate::schema::{Collection, CollectionName, SerializedCollection};
 
 /// One operation on one document.
@@ -106,11 +107,11 @@ impl Operation {
         let id = id
             .map(DocumentId::new::<C::PrimaryKey, C::PrimaryKey>)
             .transpose()?;
-        Ok(Self::insert(
-            C::collection_name(),
-            id,
-            C::serialize(contents)?,
-        ))
+        let contents = match &id {
+            Some(id) => serialize_for::<C>(id, contents)?,
+            None => C::serialize(contents)?,
+        };
+        Ok(Self::insert(C::collection_name(), id, contents))
     }
 
     /// Inserts a document of `C` under its natural id, or the next free one.
@@ -142,11 +143,9 @@ impl Operation {
         header: CollectionHeader<C::PrimaryKey>,
         contents: &C::Contents,
     ) -> Result<Self, Error> {
-        Ok(Self::update(
-            C::collection_name(),
-            Header::try_from(header)?,
-            C::serialize(contents)?,
-        ))
+        let header = Header::try_from(header)?;
+        let contents = serialize_for::<C>(&header.id, contents)?;
+        Ok(Self::update(C::collection_name(), header, contents))
     }
 
     /// Stores `contents` under `id`, whatever was there.
@@ -176,11 +175,9 @@ impl Operation {
     where
         Key: KeyEncoding<C::PrimaryKey> + ?Sized,
     {
-        Ok(Self::overwrite(
-            C::collection_name(),
-            DocumentId::new::<C::PrimaryKey, Key>(id)?,
-            C::serialize(contents)?,
-        ))
+        let id = DocumentId::new::<C::PrimaryKey, Key>(id)?;
+        let contents = serialize_for::<C>(&id, contents)?;
+        Ok(Self::overwrite(C::collection_name(), id, contents))
     }
 
     /// Deletes the document of `header`, if it still has that revision.

@@ -2,6 +2,7 @@
 
 mod blocks;
 mod entry;
+pub(crate) mod upgrade;
 
 use std::fmt::{self, Debug};
 use std::marker::PhantomData;

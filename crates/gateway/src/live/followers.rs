@@ -88,7 +88,7 @@ impl Follower {
             }
         };
         Some(after.map(|after| {
-            let is_whole = after.newest >= last && after.oldest_kept <= last + 1;
+            let is_whole = after.check(last).is_ok();
             self.last = if is_whole {
                 after.last_id
             } else {

@@ -218,12 +218,15 @@ macro_rules! storage {
                     &self,
                     authentication: Authentication,
                 ) -> Result<Self::Authenticated, Error> {
-                    let storage = self.storage.clone();
-                    let login = cross(&self.runtime, move || storage.begin_login(authentication));
-                    let outcome = login.await?.wait_async().await?;
-                    let storage = self.storage.clone();
-                    let storage = cross(&self.runtime, move || storage.finish_login(outcome));
-                    Ok(storage.await?.into_async_with_runtime(self.runtime.clone()))
+                    let login = async {
+                        let storage = self.storage.clone();
+                        let login = cross(&self.runtime, move || storage.begin_login(authentication));
+                        let outcome = login.await?.wait_async().await?;
+                        let storage = self.storage.clone();
+                        Ok(cross(&self.runtime, move || storage.finish_login(outcome)).await?)
+                    };
+                    let storage = self.storage.count_login(login.await)?;
+                    Ok(storage.into_async_with_runtime(self.runtime.clone()))
                 }
 
                 async fn assume_identity(

@@ -70,7 +70,10 @@ impl AsyncDatabase {
         transaction: Transaction,
         token: Option<WriteToken>,
     ) -> impl Future<Output = Result<Vec<OperationResult>, Error>> {
-        let commit = self.dispatch_commit(database, transaction, token);
+        let commit = async move {
+            let committed = self.dispatch_commit(database, transaction, token).await;
+            committed.map_err(|error| self.database.redact(error))
+        };
         #[cfg(feature = "instrument")]
         let commit = {
             let span = crate::span::operation_span!(apply_transaction, self.database);

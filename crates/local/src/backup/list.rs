@@ -1,9 +1,11 @@
-//! The list of databases in a backup, which also says whether that is whole.
+//! The list of databases in a plain backup, which also says whether that is whole.
 //!
-//! 1. It is stored empty before anything else, and replaced when all else is durable: an interrupted backup has an empty one.
-//! 2. What a location has of other databases is of an earlier backup, and is not restored.
+//! 1. A first backup stores it empty before anything else, and replaces it when all else is durable.
+//! 2. A later backup leaves it alone until a whole copy is *staged* in containers of other names, and points it there. Then it
+//!    overwrites the usual containers, and points it back.
+//! 3. What a location has of other databases is of an earlier backup, and is not restored.
 //!
-//! The published BonsaiDb 0.5 has no such list: then everything counts that is there.
+//! Each line is `SCHEMA/DATABASE`, `epoch N` or `staged`. The published BonsaiDb 0.5 has no list: then everything counts that is there.
 
 use std::io;
 
@@ -20,6 +22,23 @@ const NAME: &str = "databases";
 
 /// A database of a backup.
 pub(super) type Listed = (SchemaName, String);
+
+/// What the list of a whole backup says.
+#[derive(Debug, Default)]
+pub(super) struct Contents {
+    pub databases: Vec<Listed>,
+    /// The [epoch](crate::Storage::epoch) of the storage, if it is known.
+    pub epoch: Option<u64>,
+    /// Whether the objects are in the staging containers.
+    pub is_staged: bool,
+    /// Whether there is no list, as in a backup of BonsaiDb 0.5.
+    pub is_published: bool,
+}
+
+/// Returns the name of a container, or of the one in which its objects are staged.
+pub(super) fn container_name(name: &str, is_staged: bool) -> String {
+    format!("{}{name}", if is_staged { "_next-" } else { "" })
+}
 
 /// The list, which is an object of the administration database.
 pub(super) struct List<'a> {
@@ -47,19 +66,26 @@ impl<'a> List<'a> {
     }
 
     /// Says that it is whole, and has these databases: one at least.
-    pub fn finish(&self, databases: &[Listed]) -> Result<(), Error> {
-        let lines = databases
+    pub fn finish(&self, contents: &Contents) -> Result<(), Error> {
+        let databases = contents
+            .databases
             .iter()
             .map(|(schema, name)| format!("{}/{name}\n", schema.encoded()));
-        let text = lines.collect::<String>();
+        let epoch = contents.epoch.map(|epoch| format!("epoch {epoch}\n"));
+        let staged = contents.is_staged.then(|| "staged\n".to_owned());
+        let text = databases.chain(epoch).chain(staged).collect::<String>();
         self.objects.store_durably(self.at(), NAME, text.as_bytes())
     }
 
     /// Returns the databases of a backup.
-    pub fn read(&self) -> Result<Vec<Listed>, Error> {
+    pub fn read(&self) -> Result<Contents, Error> {
         let is_there = self.objects.stored(self.at())?.iter().any(|it| it == NAME);
         if !is_there {
-            return self.find();
+            return Ok(Contents {
+                databases: self.find()?,
+                is_published: true,
+                ..Contents::default()
+            });
         }
         let object = self.objects.load(self.at(), NAME)?;
         if object.is_empty() {
@@ -69,6 +95,21 @@ impl<'a> List<'a> {
             let error = io::Error::new(io::ErrorKind::InvalidData, "this is no list of databases");
             self.at().error(NAME, error)
         })
+    }
+
+    /// Returns the whole backup that the location has, if it has one.
+    pub fn earlier(&self) -> Result<Option<Contents>, Error> {
+        // A location may be unable to list a folder that is not there yet.
+        match self.objects.stored(self.at()) {
+            Ok(names) if names.iter().any(|name| name == NAME) => {
+                let object = self.objects.load(self.at(), NAME)?;
+                Ok(parse(&object).filter(|contents| !contents.databases.is_empty()))
+            }
+            _ => Ok(self.find().ok().map(|databases| Contents {
+                databases,
+                ..Contents::default()
+            })),
+        }
     }
 
     /// All databases of which there is something.
@@ -89,11 +130,18 @@ impl<'a> List<'a> {
     }
 }
 
-fn parse(object: &[u8]) -> Option<Vec<Listed>> {
-    let lines = std::str::from_utf8(object).ok()?.lines();
-    let databases = lines.map(|line| {
-        let (schema, name) = line.split_once('/')?;
-        Some((schema.parse().ok()?, name.to_owned()))
-    });
-    databases.collect()
+fn parse(object: &[u8]) -> Option<Contents> {
+    let mut contents = Contents::default();
+    for line in std::str::from_utf8(object).ok()?.lines() {
+        if let Some((schema, name)) = line.split_once('/') {
+            contents
+                .databases
+                .push((schema.parse().ok()?, name.to_owned()));
+        } else if line == "staged" {
+            contents.is_staged = true;
+        } else {
+            contents.epoch = Some(line.strip_prefix("epoch ")?.parse().ok()?);
+        }
+    }
+    Some(contents)
 }

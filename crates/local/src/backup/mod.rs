@@ -5,16 +5,19 @@
 
 mod file_name;
 mod folder;
+mod lineage;
 mod list;
 mod loading;
 mod location;
 mod missing;
 mod published;
 mod restore;
+mod restore_plain;
 mod selection;
 #[cfg(feature = "backup-series")]
 mod series;
 mod source;
+mod state;
 mod turns;
 mod write;
 
@@ -40,12 +43,13 @@ impl Storage {
     /// writes go on. One that is deleted meanwhile is left out, and so are documents of collections that its schema does not have any more. There is an object for each document with its contents, which in a folder
     /// is a file. Ids that differ in upper and lower case alone need a file system that tells them apart.
     ///
-    /// A backup takes the place of an earlier one in the same folder, which cannot be restored from the first moment on. Use
-    /// another folder to keep it. A listener for [progress](crate::config::Builder::on_backup_progress) is told how far it is.
+    /// A backup takes the place of an earlier one in the same folder, if that is of this storage or was restored into it. One of the two can
+    /// be restored at every moment: the new one is first stored beside the old one, which takes twice the time and room. A listener for [progress](crate::config::Builder::on_backup_progress) is told how far it is.
     ///
     /// # Errors
     ///
-    /// [`Error::Backup`] if the location fails, a full disk included; what is there by then is [not restored](Error::UnfinishedBackup).
+    /// [`Error::Backup`] if the location fails, a full disk included; a first backup is [not restored](Error::UnfinishedBackup) then.
+    /// [`core::Error::Other`](bonsaidb_core::Error) if the location has a backup of another storage.
     /// [`Error::IncompleteBackup`] if documents, keys or whole databases are damaged: all others are stored, and what an earlier backup in this place
     /// has of these stays.
     /// [`core::Error::PermissionDenied`](bonsaidb_core::Error) unless the handle may list everything, and
@@ -63,7 +67,7 @@ impl Storage {
     ///
     /// Schemas must be registered. A database that is not there is created, and can be seen when it is whole. One that
     /// is there takes in everything in one transaction, or nothing if there is a document with the same id. Its keys get the values of the backup.
-    /// Ids of documents that were deleted before the backup may be assigned again. Several objects are loaded at once.
+    /// Documents keep their revisions, and the ids of deleted ones are not assigned again. Several objects are loaded at once.
     ///
     /// If it is interrupted, begin again in a new folder, or restore the databases alone that are [not there yet](RestoreOptions::only).
     ///
@@ -87,6 +91,6 @@ impl Storage {
         location: &L,
         options: &RestoreOptions,
     ) -> Result<(), Error> {
-        restore::restore(self, &*location.erased(), options)
+        restore_plain::restore(self, &*location.erased(), options)
     }
 }

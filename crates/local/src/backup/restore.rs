@@ -1,4 +1,4 @@
-//! Restoring backups: those that have an object for each document and key, and what is the same for all.
+//! Restoring, as far as it is the same for all kinds of backups.
 //!
 //! 1. A database that is not there is made with all that is restored, or not at all.
 //! 2. One that is there takes in everything in one transaction, or nothing. If it is sharded, that takes many, and a failure leaves some.
@@ -10,15 +10,12 @@ use std::sync::Arc;
 use bonsaidb_core::admin::{self, ADMIN_DATABASE_NAME};
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::keyvalue::{Command, KeyOperation, KeyTransaction, SetCommand, Timestamp};
-use bonsaidb_core::schema::{Collection, CollectionName, Qualified, SchemaName, Schematic};
+use bonsaidb_core::schema::{Collection, CollectionName, SchemaName, Schematic};
 use bonsaidb_core::transaction::{Operation, Transaction};
 
-use super::list::List;
-use super::loading::load_all;
-use super::location::{Container, Objects};
-use super::published::{self, KEYS};
 use super::selection::{Selected, select};
 use crate::config::{BackupProgress, ProgressReporter};
+use crate::documents::{IdCounters, Restored};
 use crate::keyvalue::{Entry, split_row_key};
 use crate::replication::REPLICATION;
 use crate::shards::{self, Part};
@@ -84,29 +81,6 @@ impl RestoreOptions {
     }
 }
 
-/// Restores what is in a location.
-pub(super) fn restore(
-    storage: &Storage,
-    objects: &dyn Objects,
-    options: &RestoreOptions,
-) -> Result<(), Error> {
-    let databases = List::of(objects).read()?.into_iter();
-    let databases = databases.map(|(schema, name)| Stored {
-        contents: name.clone(),
-        schema,
-        name,
-    });
-    restore_all(storage, databases.collect(), options, |name, filling| {
-        let schematic = filling.schematic();
-        let stored = Objectwise {
-            objects,
-            schematic: &schematic,
-            name,
-        };
-        stored.give_to(filling)
-    })
-}
-
 /// A database of a backup.
 pub(super) struct Stored<T> {
     pub schema: SchemaName,
@@ -140,6 +114,7 @@ pub(super) fn restore_all<T>(
                 is_new,
                 documents: Transaction::new(),
                 keys: KeyTransaction::new(),
+                restored: Restored::default(),
                 bytes: 0,
                 copied,
             };
@@ -175,6 +150,7 @@ pub(super) struct Filling<'a> {
     /// What is to be inserted together.
     documents: Transaction,
     keys: KeyTransaction,
+    restored: Restored,
     bytes: usize,
     copied: u64,
 }
@@ -184,10 +160,23 @@ impl Filling<'_> {
         Arc::clone(&self.database.data.schematic)
     }
 
+    /// Adds the id counters of collections. They come before the documents.
+    pub fn add_counters(&mut self, counters: &[IdCounters]) {
+        let schematic = &self.database.data.schematic;
+        self.restored.counters.extend(
+            counters
+                .iter()
+                .filter(|counters| counters.fits(schematic))
+                .cloned(),
+        );
+    }
+
+    /// Adds a document with its revision number.
     pub fn add(
         &mut self,
         collection: &CollectionName,
         id: DocumentId,
+        revision: u32,
         contents: Vec<u8>,
     ) -> Result<(), Error> {
         if *collection == admin::Database::collection_name() {
@@ -196,6 +185,7 @@ impl Filling<'_> {
         let bytes = id.len() + contents.len();
         let insertion = Operation::insert(collection.clone(), Some(id), contents);
         self.documents.push(insertion);
+        self.restored.revisions.push(revision);
         self.added(bytes)
     }
 
@@ -239,18 +229,22 @@ impl Filling<'_> {
         let (mut documents, keys) = (take(&mut self.documents), take(&mut self.keys));
         self.bytes = 0;
         let count = documents.operations.len() + keys.operations.len();
-        if self.database.sharded().is_some() {
-            for part in take(&mut documents).split_by_shard(self.database.shards()) {
-                self.database.apply(part, None)?;
-            }
+        let mut restored = take(&mut self.restored);
+        if let Some(sharded) = self.database.sharded() {
+            sharded.restore(take(&mut documents), take(&mut restored))?;
+        }
+        if self.is_new {
+            documents::apply_with_keys(
+                &self.database.data,
+                &documents,
+                &keys,
+                None,
+                Some(&restored),
+            )?;
+        } else {
+            self.database.apply_restored(documents, keys, restored)?;
         }
         if count > 0 {
-            match self.database.routed().filter(|_| !self.is_new) {
-                Some(routed) if REPLICATION => {
-                    routed.apply_transaction_with_keys(documents, keys)?
-                }
-                _ => documents::apply_with_keys(&self.database.data, &documents, &keys, None)?,
-            };
             self.copied += count as u64;
             tell(
                 self.reporter,
@@ -259,6 +253,28 @@ impl Filling<'_> {
                 false,
             );
         }
+        Ok(())
+    }
+}
+
+impl Database {
+    /// Applies a transaction of a restore to a database that is in use.
+    pub(crate) fn apply_restored(
+        &self,
+        documents: Transaction,
+        keys: KeyTransaction,
+        restored: Restored,
+    ) -> Result<(), Error> {
+        if documents.operations.is_empty()
+            && keys.operations.is_empty()
+            && restored.counters.is_empty()
+        {
+            return Ok(());
+        }
+        match self.routed() {
+            Some(routed) if REPLICATION => routed.write(documents, Some(keys), Some(restored))?,
+            _ => documents::apply_with_keys(&self.data, &documents, &keys, None, Some(&restored))?,
+        };
         Ok(())
     }
 }
@@ -274,70 +290,4 @@ fn tell(
         copied,
         is_complete,
     });
-}
-
-/// A database with an object for each document and key.
-struct Objectwise<'a> {
-    objects: &'a dyn Objects,
-    schematic: &'a Schematic,
-    name: &'a str,
-}
-
-impl Objectwise<'_> {
-    fn give_to(&self, filling: &mut Filling<'_>) -> Result<(), Error> {
-        for collection in self.schematic.collections() {
-            let container = collection.encoded();
-            let documents = self.documents(collection, &container)?;
-            let at = self.container(&container);
-            let names = documents.iter().map(|(_, name)| name.as_str());
-            load_all(
-                self.objects,
-                at,
-                &names.collect::<Vec<_>>(),
-                &mut |index, contents| {
-                    filling.add(collection, documents[index].0.clone(), contents)
-                },
-            )?;
-        }
-        let at = self.container(KEYS);
-        let keys = self.objects.stored(at)?.into_iter();
-        let keys = keys.filter_map(|name| Some((published::row_key(&name)?, name)));
-        let keys = keys.collect::<Vec<_>>();
-        let names = keys.iter().map(|(_, name)| name.as_str());
-        load_all(
-            self.objects,
-            at,
-            &names.collect::<Vec<_>>(),
-            &mut |index, object| {
-                let (row, name) = &keys[index];
-                let entry = published::decode(&object).map_err(|error| at.error(name, error))?;
-                filling.add_key(row, entry)
-            },
-        )
-    }
-
-    fn container<'a>(&'a self, name: &'a str) -> Container<'a> {
-        Container {
-            schema: &self.schematic.name,
-            database: self.name,
-            name,
-        }
-    }
-
-    /// Returns the documents of a collection, in the order of their ids, and the names of their objects.
-    fn documents(
-        &self,
-        collection: &CollectionName,
-        container: &str,
-    ) -> Result<Vec<(DocumentId, String)>, Error> {
-        let Some(layout) = self.schematic.collection_key_layout(collection) else {
-            return Ok(Vec::new());
-        };
-        let names = self.objects.stored(self.container(container))?.into_iter();
-        let documents =
-            names.filter_map(|name| Some((published::document_id(layout, &name)?, name)));
-        let mut documents = documents.collect::<Vec<_>>();
-        documents.sort_unstable();
-        Ok(documents)
-    }
 }

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use bonsaidb_core as core;
 use bonsaidb_core::connection::{self, HasSession, Page, Range, Sort};
 use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::document::OwnedDocument;
 use bonsaidb_core::key::KeyLayout;
 use bonsaidb_core::keyvalue::Timestamp;
 use bonsaidb_core::operations::{DatabaseAction, DocumentAction, KeyValueAction, Needs, Resource};
@@ -15,6 +16,7 @@ use bonsaidb_store::{self as store, Read, Snapshot};
 
 use super::location::Container;
 use crate::database::Data;
+use crate::documents::IdCounters;
 use crate::documents::{Documents, List, collection_of, has_rows};
 use crate::keyvalue::{Entry, Moment};
 use crate::replication::REPLICATION;
@@ -201,8 +203,13 @@ impl Source {
         }))
     }
 
-    /// Returns the contents of a document, given the encoded name of its collection.
-    pub fn contents(&self, collection: &str, id: &[u8]) -> Result<Option<Vec<u8>>, Error> {
+    /// Returns the id counters of the collections.
+    pub fn counters(&self) -> Vec<IdCounters> {
+        IdCounters::read_all(self.data(), self.snapshot())
+    }
+
+    /// Returns a document, given the encoded name of its collection.
+    pub fn document(&self, collection: &str, id: &[u8]) -> Result<Option<OwnedDocument>, Error> {
         let Ok(collection) = collection.parse() else {
             return Ok(None);
         };
@@ -211,8 +218,7 @@ impl Source {
             collection => collection?,
         };
         let reader = &self.moment.snapshot;
-        let document = Documents { reader, collection }.get(&DocumentId::try_from(id)?)?;
-        Ok(document.map(|document| document.contents.into_vec()))
+        Documents { reader, collection }.get(&DocumentId::try_from(id)?)
     }
 
     /// Whether a document was there, damaged or not.

@@ -1,5 +1,6 @@
 //! Writing a backup with an object for each document and key, as the [published](super::published) database does.
 
+use bonsaidb_core::connection;
 use bonsaidb_core::schema::{CollectionName, Qualified};
 
 use super::list::{List, Listed};
@@ -7,27 +8,61 @@ use super::location::Objects;
 use super::missing::Missing;
 use super::published::{self, KEYS};
 use super::source::{PAGE_BYTES, Source};
+use crate::backup::lineage::{Lineage, foreign_backup};
+use crate::backup::list::{Contents, container_name};
+use crate::backup::location::Container;
+use crate::backup::state;
+use crate::changeset::{Changeset, key_of};
 use crate::config::{BackupProgress, ProgressReporter};
+use crate::shards;
 use crate::{Error, Storage};
 
 struct Writer<'a> {
     objects: &'a dyn Objects,
     reporter: ProgressReporter<BackupProgress>,
     missing: Missing,
+    /// Whether objects go to the [staging](super::list) containers.
+    is_staged: bool,
 }
 
 /// Copies all databases of a storage to a location.
 pub(super) fn write(storage: &Storage, objects: &dyn Objects) -> Result<(), Error> {
     let (databases, _) = Source::list(storage)?;
     let list = List::of(objects);
-    list.begin()?;
+    let Some(earlier) = list.earlier()? else {
+        list.begin()?;
+        return write_all(storage, objects, &databases, false)?.check();
+    };
+    if let Some(epoch) = earlier.epoch
+        && epoch != storage.epoch()
+        && !Lineage::read(storage)?.ancestors.contains(&epoch)
+    {
+        return Err(foreign_backup());
+    }
+    if !earlier.is_staged {
+        write_all(storage, objects, &databases, true)?;
+    }
+    let staged = list.read()?.databases;
+    let missing = write_all(storage, objects, &databases, false)?;
+    remove_staged(storage, objects, &staged)?;
+    missing.check()
+}
+
+/// Copies the databases, and then has the list name the copy. Returns what is damaged.
+fn write_all(
+    storage: &Storage,
+    objects: &dyn Objects,
+    databases: &[connection::Database],
+    is_staged: bool,
+) -> Result<Missing, Error> {
     let mut writer = Writer {
         objects,
         reporter: storage.backup_reporter(),
         missing: Missing::default(),
+        is_staged,
     };
     let mut copied = Vec::<Listed>::new();
-    Source::visit_all(storage, &databases, |database, source| {
+    Source::visit_all(storage, databases, |database, source| {
         match source.and_then(|source| writer.copy(&source)) {
             // An earlier backup may have it.
             Err(error) if error.is_damage() => writer.missing.add(&error),
@@ -37,18 +72,57 @@ pub(super) fn write(storage: &Storage, objects: &dyn Objects) -> Result<(), Erro
         Ok(())
     })?;
     copied.sort_unstable();
-    list.finish(&copied)?;
-    writer.missing.check()
+    List::of(objects).finish(&Contents {
+        is_published: false,
+        databases: copied,
+        epoch: Some(storage.epoch()),
+        is_staged,
+    })?;
+    Ok(writer.missing)
+}
+
+/// Removes the staged objects of databases, where the location can.
+fn remove_staged(
+    storage: &Storage,
+    objects: &dyn Objects,
+    databases: &[Listed],
+) -> Result<(), Error> {
+    for (schema, database) in databases {
+        let Ok(schematic) = storage.schematic_of(shards::name::on_list(database), schema) else {
+            continue;
+        };
+        let collections = schematic.collections().map(Qualified::encoded);
+        for name in collections.chain([KEYS, state::CONTAINER].map(str::to_owned)) {
+            let name = &container_name(&name, true);
+            objects.retain(
+                Container {
+                    schema,
+                    database,
+                    name,
+                },
+                &|_| false,
+            )?;
+        }
+    }
+    Ok(())
 }
 
 impl Writer<'_> {
     fn copy(&mut self, source: &Source) -> Result<(), Error> {
         self.reporter.check()?;
         let mut copied = 0;
+        let mut revisions = Changeset::default();
         for collection in source.collections() {
-            self.copy_documents(source, &collection, &mut copied)?;
+            self.copy_documents(source, &collection, &mut copied, &mut revisions)?;
         }
-        let keys = source.container(KEYS);
+        let [keys, state] =
+            [KEYS, state::CONTAINER].map(|name| container_name(name, self.is_staged));
+        self.objects.store(
+            source.container(&state),
+            state::NAME,
+            &state::encode(&source.counters(), &revisions)?,
+        )?;
+        let keys = source.container(&keys);
         source.visit_keys(|row, entry| {
             let entry = match entry {
                 Err(error) if error.is_damaged_value() || error.is_damaged_page() => {
@@ -80,8 +154,10 @@ impl Writer<'_> {
         source: &Source,
         collection: &CollectionName,
         copied: &mut u64,
+        revisions: &mut Changeset,
     ) -> Result<(), Error> {
-        let name = collection.encoded();
+        let encoded = collection.encoded();
+        let name = container_name(&encoded, self.is_staged);
         let container = source.container(&name);
         let layout = source.key_layout(collection)?;
         let mut pages = source.documents(collection)?;
@@ -89,7 +165,16 @@ impl Writer<'_> {
             let page = pages.take_next(PAGE_BYTES)?;
             for document in page.documents {
                 match published::document_name(layout, &document.header.id) {
-                    Ok(name) => self.objects.store(container, &name, &document.contents)?,
+                    Ok(name) => {
+                        self.objects.store(container, &name, &document.contents)?;
+                        if let number @ 1.. = document.header.revision.id {
+                            state::push_revision(
+                                revisions,
+                                &key_of(&encoded, name.as_bytes()),
+                                number,
+                            );
+                        }
+                    }
                     Err(error) => {
                         self.missing.add(&error);
                         continue;
@@ -113,6 +198,9 @@ impl Writer<'_> {
     }
 
     fn tell(&mut self, source: &Source, copied: u64, is_complete: bool) {
+        if self.is_staged {
+            return;
+        }
         self.reporter.tell(BackupProgress {
             database: source.name().to_owned(),
             copied,

@@ -61,6 +61,16 @@ pub enum StorageCommand {
 }
 
 impl StorageCommand {
+    /// Returns whether the command leaves the storage as it is.
+    #[must_use]
+    pub const fn only_reads(&self) -> bool {
+        match self {
+            Self::Backup(_) | Self::Schema(_) => true,
+            Self::Restore(_) | Self::Backups(_) => false,
+            Self::Admin(command) => command.only_reads(),
+        }
+    }
+
     /// Opens the storage, runs the command and closes it again.
     ///
     /// # Errors

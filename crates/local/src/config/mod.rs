@@ -73,8 +73,8 @@ pub struct StorageConfiguration {
     /// The folder of the storage, created if needed. `db.bonsaidb` in the working directory
     /// without.
     pub path: Option<PathBuf>,
-    /// Keeps all data in memory, gone with the last handle. The folder and its id are still made
-    /// on disk. Off unless set.
+    /// Keeps all data in memory, gone with the last handle. No file is touched, so any number
+    /// of such storages may have the same path. Off unless set.
     pub memory_only: bool,
     /// Opens without writing a byte, and refuses all writes. Off unless set.
     pub read_only: bool,

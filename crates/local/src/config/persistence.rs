@@ -4,8 +4,9 @@ use std::time::Duration;
 
 /// When changes of the key-value store are written to the disk.
 ///
-/// They are visible at once, and no operation waits for the disk. What is not written yet is lost in a crash.
-/// Closing the storage writes everything.
+/// They are visible at once, and no operation waits for the disk. By default, each change is in a journal before it
+/// is acknowledged, so only a loss of power can cost the last ones. [Lazy](Self::lazy) persistence has no journal, and is several times
+/// faster: what is not written yet is lost unless the storage is closed or dropped.
 ///
 /// ```
 /// use std::time::Duration;
@@ -37,7 +38,7 @@ pub struct PersistenceThreshold {
 }
 
 impl KeyValuePersistence {
-    /// Writes begin as soon as something has changed.
+    /// Changes survive the end of the process, and writes to the disk begin as soon as something has changed.
     pub const fn immediate() -> Self {
         Self(None)
     }
@@ -58,6 +59,10 @@ impl KeyValuePersistence {
     ) -> bool {
         let wait = self.wait_after(number_of_changes);
         wait.is_some_and(|wait| wait <= elapsed_since_last_commit)
+    }
+
+    pub(crate) const fn is_immediate(&self) -> bool {
+        self.0.is_none()
     }
 
     /// How long after the last write so many changes are to be written, if ever.

@@ -2,10 +2,11 @@
 //! passed; what an operation needs beyond it, for each document it meets, is checked here.
 
 use std::collections::BTreeSet;
-use std::ops::ControlFlow;
+
 use std::sync::Arc;
 
 use bonsaidb_core as core;
+use bonsaidb_core::connection::ViewQuery;
 use bonsaidb_core::connection::{
     AccessPolicy, Page, Range, SerializedQueryKey, Session, Sort, TransactionsAfter,
 };
@@ -74,7 +75,7 @@ impl Access<'_> {
         transaction: Transaction,
         keys: KeyTransaction,
     ) -> Result<Option<AppliedWithKeys>, Error> {
-        documents::apply_with_keys(self.data, &transaction, &keys, None)
+        documents::apply_with_keys(self.data, &transaction, &keys, None, None)
     }
 
     pub fn apply_transaction_with_keys_once(
@@ -83,7 +84,7 @@ impl Access<'_> {
         transaction: &Transaction,
         keys: &KeyTransaction,
     ) -> Result<Option<AppliedWithKeys>, Error> {
-        documents::apply_with_keys(self.data, transaction, keys, Some(token))
+        documents::apply_with_keys(self.data, transaction, keys, Some(token), None)
     }
 
     pub fn list_keys_in(&self, range: KeyRange) -> Result<Vec<String>, Error> {
@@ -155,12 +156,17 @@ impl Access<'_> {
         access_policy: AccessPolicy,
     ) -> Result<Vec<Serialized>, Error> {
         let view = self.data.view(view)?;
-        view.with_snapshot(self.data, access_policy, Reads::Mappings, |snapshot| {
-            let mut query = view.select(&snapshot.index, key.as_ref(), order, limit)?;
-            view.mappings(&snapshot.index, &mut query, &mut Room::endless(), |_| {
-                Ok(Some(0))
-            })
-        })
+        view.with_snapshot(
+            self.data,
+            access_policy.into(),
+            Reads::Mappings,
+            |snapshot| {
+                let mut query = view.select(&snapshot.index, key.as_ref(), order, limit)?;
+                view.mappings(&snapshot.index, &mut query, &mut Room::endless(), |_| {
+                    Ok(Some(0))
+                })
+            },
+        )
     }
 
     pub fn query_by_name_with_docs(
@@ -172,12 +178,17 @@ impl Access<'_> {
         access_policy: AccessPolicy,
     ) -> Result<MappedSerializedDocuments, Error> {
         let view = self.data.view(view)?;
-        view.with_snapshot(self.data, access_policy, Reads::Documents, |snapshot| {
-            let mut query = view.select(&snapshot.index, key.as_ref(), order, limit)?;
-            let page =
-                self.mappings_with_documents(view, snapshot, &mut query, &mut Room::endless())?;
-            Ok(page.try_into()?)
-        })
+        view.with_snapshot(
+            self.data,
+            access_policy.into(),
+            Reads::Documents,
+            |snapshot| {
+                let mut query = view.select(&snapshot.index, key.as_ref(), order, limit)?;
+                let page =
+                    self.mappings_with_documents(view, snapshot, &mut query, &mut Room::endless())?;
+                Ok(page.try_into()?)
+            },
+        )
     }
 
     /// Returns the next mappings of a query, and their documents, as many as there is room for, also those that are damaged.
@@ -223,36 +234,24 @@ impl Access<'_> {
         })
     }
 
-    pub fn reduce_by_name(
-        &self,
-        view: &ViewName,
-        key: Option<SerializedQueryKey>,
-        access_policy: AccessPolicy,
-    ) -> Result<Vec<u8>, Error> {
-        let view = self.data.view(view)?;
-        view.reduce(self.data, access_policy, key.as_ref())
+    pub fn reduce_selected(&self, query: ViewQuery) -> Result<Vec<u8>, Error> {
+        self.data.view(&query.view)?.reduce(self.data, &query)
     }
 
-    pub fn reduce_grouped_by_name(
+    pub fn reduce_selected_grouped(
         &self,
-        view: &ViewName,
-        key: Option<SerializedQueryKey>,
-        access_policy: AccessPolicy,
+        query: ViewQuery,
     ) -> Result<Vec<MappedSerializedValue>, Error> {
-        let view = self.data.view(view)?;
-        view.reduce_grouped(self.data, access_policy, key.as_ref())
+        self.data
+            .view(&query.view)?
+            .reduce_grouped(self.data, &query)
     }
 
-    pub fn delete_docs_by_name(
-        &self,
-        view: &ViewName,
-        key: Option<SerializedQueryKey>,
-        access_policy: AccessPolicy,
-    ) -> Result<u64, Error> {
-        let collection = &view.collection;
+    pub fn delete_selected(&self, query: ViewQuery) -> Result<u64, Error> {
+        let collection = &query.view.collection;
         let mut attempts = 0;
         loop {
-            let (ids, snapshot) = self.to_delete(view, key.as_ref(), access_policy)?;
+            let (ids, snapshot) = self.to_delete(&query)?;
             attempts += 1;
             match documents::delete_all(self.data, collection, &ids, &snapshot) {
                 // One of them was changed since: what matches now?
@@ -265,13 +264,9 @@ impl Access<'_> {
     }
 
     /// The same as a transaction that another node can apply.
-    pub fn deletions(
-        &self,
-        view: &ViewName,
-        key: Option<&SerializedQueryKey>,
-        policy: AccessPolicy,
-    ) -> Result<Transaction, Error> {
-        let (ids, snapshot) = self.to_delete(view, key, policy)?;
+    pub fn deletions(&self, query: &ViewQuery) -> Result<Transaction, Error> {
+        let view = &query.view;
+        let (ids, snapshot) = self.to_delete(query)?;
         let documents = self.documents(&snapshot, &view.collection)?;
         let mut transaction = Transaction::new();
         for id in ids {
@@ -282,23 +277,12 @@ impl Access<'_> {
         Ok(transaction)
     }
 
-    /// The documents that a view has under a key, if the session may delete them, and the snapshot that has them.
-    fn to_delete(
-        &self,
-        view: &ViewName,
-        key: Option<&SerializedQueryKey>,
-        policy: AccessPolicy,
-    ) -> Result<(Vec<DocumentId>, Snapshot), Error> {
-        let view = self.data.view(view)?;
-        view.with_snapshot(self.data, policy, Reads::Mappings, |snapshot| {
-            let mut ids = Vec::new();
-            let index = &snapshot.index;
-            let mut query = view.select(index, key, Sort::Ascending, None)?;
-            view.visit(index, &mut query, |mapping| {
-                ids.push(mapping.source.id);
-                Ok(ControlFlow::Continue(()))
-            })?;
-            let ids = distinct(ids);
+    /// The documents of a query's mappings, if the session may delete them, and the snapshot that has them.
+    fn to_delete(&self, query: &ViewQuery) -> Result<(Vec<DocumentId>, Snapshot), Error> {
+        let view = self.data.view(&query.view)?;
+        view.with_snapshot(self.data, query.into(), Reads::Mappings, |snapshot| {
+            let selected = view.select_query(&snapshot.index, query)?;
+            let ids = distinct(view.sources(&snapshot.index, selected)?);
             Needs::Documents(DocumentAction::Delete, &view.name.collection, &ids)
                 .check(self.session, &self.data.name)?;
             Ok((ids, snapshot.documents.clone()))
@@ -326,8 +310,7 @@ impl Access<'_> {
     ) -> Result<TransactionsAfter, Error> {
         let next = wait.then(|| self.data.commits.next());
         let snapshot = self.data.store.snapshot()?;
-        let table = self.data.transactions;
-        let page = transactions::follow::after(&snapshot, table, id, collection.as_ref())?;
+        let page = transactions::follow::after(&snapshot, self.data, id, collection.as_ref())?;
         drop(snapshot);
         if let Some(next) = next.filter(|_| page.newest == id) {
             // Then the caller asks again, and has to be allowed to do so still.
@@ -338,7 +321,7 @@ impl Access<'_> {
 
     pub fn last_transaction_id(&self) -> Result<Option<u64>, Error> {
         let last = self.data.store.snapshot()?.sequence().as_u64();
-        Ok((last > 0).then_some(last))
+        Ok((last > self.data.epoch).then_some(last))
     }
 
     pub fn compact(&self) -> Result<(), Error> {

@@ -1,10 +1,12 @@
 //! The connection traits of a database, behind the guard.
 
 use bonsaidb_core::connection::{Connection, HasSession, LowLevelConnection, Pages, Selection};
+use bonsaidb_core::document::BorrowedDocument;
 use bonsaidb_core::keyvalue::KeyValue;
 #[allow(clippy::wildcard_imports)] // the names in the tables' rows
 use bonsaidb_core::operations::*;
 use bonsaidb_core::transaction::WriteToken;
+use bonsaidb_core::transaction::{Command, Operation};
 
 #[cfg(feature = "async")]
 use bonsaidb_store::Pending;
@@ -15,6 +17,7 @@ use crate::replication::{REPLICATION, Read, Routed, encode};
 use crate::shards::SHARDING;
 use crate::span::enter_operation;
 use crate::{Database, Storage};
+use crate::{user_code, views};
 
 impl Database {
     pub(crate) fn access(&self) -> Access<'_> {
@@ -22,6 +25,87 @@ impl Database {
             data: &self.data,
             session: self.session(),
         }
+    }
+
+    /// Fails unless the session may do an operation, and the documents that it writes decode.
+    pub(crate) fn guard(&self, needs: Needs<'_>) -> Result<(), Error> {
+        let Some(session) = self.session() else {
+            return Ok(());
+        };
+        let written = match needs {
+            Needs::Transaction(transaction) | Needs::TransactionWithKeys(transaction, _) => {
+                &transaction.operations[..]
+            }
+            _ => &[],
+        };
+        needs.check(Some(session), &self.data.name)?;
+        written
+            .iter()
+            .try_for_each(|operation| self.expect_decodable(operation))
+    }
+
+    /// One undecodable document would make the lists and views of its collection fail for everyone.
+    fn expect_decodable(
+        &self,
+        Operation {
+            collection,
+            command,
+        }: &Operation,
+    ) -> Result<(), Error> {
+        let (id, contents) = match command {
+            Command::Insert { id, contents } => (id.as_ref(), contents),
+            Command::Update { header, contents } => (Some(&header.id), contents),
+            Command::Overwrite { id, contents } => (Some(id), contents),
+            Command::Delete { .. } | Command::Check { .. } => return Ok(()),
+        };
+        let checked = user_code::call("deserialization", || {
+            self.data.schematic.check_document(collection, id, contents)
+        });
+        let checked = checked
+            .map_err(|error| error.to_string())
+            .and_then(|()| self.expect_indexable(collection, id, contents));
+        checked.map_err(|reason| Error::InvalidDocument {
+            collection: collection.clone(),
+            reason,
+        })
+    }
+
+    /// Maps a long document at once: a key that is too long would make a lazy view incomplete.
+    fn expect_indexable(
+        &self,
+        collection: &CollectionName,
+        id: Option<&DocumentId>,
+        contents: &[u8],
+    ) -> Result<(), String> {
+        const LONG_BYTES: usize = 64 << 10;
+        if contents.len() < LONG_BYTES {
+            return Ok(());
+        }
+        let id = id.cloned().map_or_else(
+            || self.data.schematic.next_id_for_collection(collection, None),
+            Ok,
+        );
+        let document = BorrowedDocument::new(id.map_err(|error| error.to_string())?, contents);
+        let mut views = self
+            .data
+            .views()
+            .filter(|view| view.name.collection == *collection && !view.policy.is_eager());
+        views.try_for_each(|view| {
+            view.emissions(&self.data, &document)
+                .map(drop)
+                .map_err(|error| error.to_string())
+        })
+    }
+
+    /// Removes from an error what the session may not see.
+    pub(crate) fn redact(&self, error: Error) -> Error {
+        views::redact(error, self.session(), &self.data.name)
+    }
+
+    /// Reduces the mappings of a query that has a limit or a position.
+    fn reduce_partial(&self, query: ViewQuery) -> Result<Vec<u8>, Error> {
+        let (view, order) = (self.data.schematic.view_by_name(&query.view)?, query.order);
+        Ok(views::fold(view, self.mappings_in_pages(query)?, order)?)
     }
 }
 
@@ -47,6 +131,7 @@ impl Database {
     ) -> Result<Vec<OperationResult>, Error> {
         enter_operation!(apply_transaction, self);
         self.apply(transaction, Some(&token))
+            .map_err(|error| self.redact(error))
     }
 
     /// Applies changes of documents and of keys, both or neither, as
@@ -69,14 +154,17 @@ impl Database {
         }
         let routed = self.routed();
         routed.iter().try_for_each(Routed::await_lease)?;
-        Needs::TransactionWithKeys(&transaction, &keys).check(self.session(), &self.data.name)?;
-        if REPLICATION && let Some(routed) = routed {
-            return routed
+        self.guard(Needs::TransactionWithKeys(&transaction, &keys))?;
+        let applied = match routed {
+            Some(routed) if REPLICATION => routed
                 .with_token(Some(&token))
-                .apply_transaction_with_keys(transaction, keys);
-        }
-        let access = self.access();
-        Ok(access.apply_transaction_with_keys_once(&token, &transaction, &keys)?)
+                .apply_transaction_with_keys(transaction, keys),
+            _ => self
+                .access()
+                .apply_transaction_with_keys_once(&token, &transaction, &keys)
+                .map_err(Error::from),
+        };
+        applied.map_err(|error| self.redact(error))
     }
 
     /// Applies a transaction: with a token once, however often it comes.
@@ -91,7 +179,7 @@ impl Database {
         if REPLICATION && let Some(routed) = self.routed() {
             return self.apply_routed(&routed.with_token(token), transaction);
         }
-        Needs::Transaction(&transaction).check(self.session(), &self.data.name)?;
+        self.guard(Needs::Transaction(&transaction))?;
         match self.access().apply(&transaction, token) {
             // The storage has become a cluster meanwhile.
             Err(error) if error.is_displaced() && self.routed().is_some() => {
@@ -107,7 +195,7 @@ impl Database {
         transaction: Transaction,
     ) -> Result<Vec<OperationResult>, Error> {
         routed.await_lease()?;
-        Needs::Transaction(&transaction).check(self.session(), &self.data.name)?;
+        self.guard(Needs::Transaction(&transaction))?;
         routed.apply_transaction(transaction)
     }
 }
@@ -120,7 +208,7 @@ impl Database {
         transaction: &Transaction,
         token: Option<&WriteToken>,
     ) -> Result<Pending<Vec<OperationResult>, crate::Error>, crate::Error> {
-        Needs::Transaction(transaction).check(self.session(), &self.data.name)?;
+        self.guard(Needs::Transaction(transaction))?;
         self.access().submit(transaction, token)
     }
 }
@@ -145,7 +233,7 @@ macro_rules! route {
     };
     (apply_transaction_with_keys, $($rest:tt)*) => { route!(@write $($rest)*) };
     (execute_key_transaction, $($rest:tt)*) => { route!(@write $($rest)*) };
-    (delete_docs_by_name, $($rest:tt)*) => { route!(@write $($rest)*) };
+    (delete_selected, $($rest:tt)*) => { route!(@write $($rest)*) };
     (execute_key_operation, $($rest:tt)*) => { route!(@key $($rest)*) };
     (list_keys_in, $($rest:tt)*) => { route!(@key $($rest)*) };
     // Reads, and compaction, which each node does for itself.
@@ -177,6 +265,27 @@ macro_rules! route {
 /// Sends an operation to the shards, if there are any and it is about documents. Otherwise it is routed.
 macro_rules! shard {
     (count_shards, $name:ident, $this:ident, $check:expr,) => { $check.map(|()| $this.shards()) };
+    // The operations by name are those of a query without options.
+    (reduce_by_name, $($rest:tt)*) => { shard!(@by_name reduce_selected, $($rest)*) };
+    (reduce_grouped_by_name, $($rest:tt)*) => { shard!(@by_name reduce_selected_grouped, $($rest)*) };
+    (delete_docs_by_name, $($rest:tt)*) => { shard!(@by_name delete_selected, $($rest)*) };
+    (@by_name $selected:ident, $name:ident, $this:ident, $check:expr, $a:ident $view:ident $b:ident $key:ident $c:ident $policy:ident) => {
+        $this.$selected(ViewQuery::new($view, $key, $policy))
+    };
+    (reduce_selected, $name:ident, $this:ident, $check:expr, $pass:ident $query:ident) => {{
+        if $query.is_partial() {
+            let reduced = $this.reduce_partial($query.clone())?;
+            // After the read, which has waited for the permissions of now.
+            return $check.map(|()| reduced);
+        }
+        shard!(any, $name, $this, $check, $pass $query)
+    }};
+    (reduce_selected_grouped, $name:ident, $this:ident, $check:expr, $pass:ident $query:ident) => {{
+        if $query.after.is_some() {
+            return Err(Error::other("page token", "`reduce_grouped` cannot begin with `after`: ask for a range of keys instead"));
+        }
+        shard!(any, $name, $this, $check, $pass $query)
+    }};
     // `apply` finds the shard.
     (apply_transaction, $($rest:tt)*) => { route!(apply_transaction, $($rest)*) };
     (execute_key_operation, $($rest:tt)*) => { route!(execute_key_operation, $($rest)*) };
@@ -208,11 +317,11 @@ macro_rules! routed {
     })*) => {
         $($(#[$cfg])* fn $name(&self, $($argument: $param),*) -> Result<$output, Error> {
             enter_operation!($name, self);
-            shard!($name, $name, self, {
-                $(#[allow(unused_variables)] let $argument: $seen = seen!($pass $argument);)*
-                let needs: Needs<'_> = $($needs)*;
-                needs.check(self.session(), &self.data.name)
-            }, $($pass $argument)*)
+            let run = || shard!($name, $name, self, {
+                    $(#[allow(unused_variables)] let $argument: $seen = seen!($pass $argument);)*
+                    self.guard($($needs)*)
+                }, $($pass $argument)*);
+                run().map_err(|error| self.redact(error))
         })*
     };
 }

@@ -27,6 +27,7 @@ use crate::jobs::Jobs;
 use crate::keyvalue::{EXPIRATIONS_TABLE, KEYS_TABLE, KeyValueStore};
 use crate::protection;
 use crate::shards::{self, Layout};
+use crate::transactions::epoch;
 use crate::transactions::follow::Commits;
 use crate::transactions::kept::Kept;
 use crate::transactions::{TRANSACTIONS_TABLE, history};
@@ -47,6 +48,8 @@ pub(crate) struct Data {
     pub jobs: Arc<Jobs>,
     /// One-row records: the greatest ids.
     pub meta: TableId,
+    /// The [epoch](crate::transactions::epoch).
+    pub epoch: u64,
     /// Sequence -> record of an executed transaction.
     pub transactions: TableId,
     /// What was there before each transaction, if that is kept.
@@ -173,6 +176,7 @@ impl Data {
             shards: options.shards,
             jobs: options.jobs,
             meta,
+            epoch: epoch::read(&snapshot, meta)?,
             transactions,
             history: history::find(&snapshot),
             history_told_bytes: AtomicU64::new(0),
@@ -315,7 +319,11 @@ pub(super) fn update_replicated_tables(
 ) -> Result<(), Error> {
     let wanted = views::Wanted::all(schematic);
     store.transact(|plan| {
+        let is_new = plan.find_table(META_TABLE, Scope::Replicated).is_none();
         let meta = plan.table(META_TABLE, Scope::Replicated)?;
+        if is_new {
+            epoch::begin(plan, meta);
+        }
         schema::store(plan, meta, &schematic.name)?;
         for name in [
             TRANSACTIONS_TABLE,

@@ -3,6 +3,7 @@
 use bonsaidb_core as core;
 use bonsaidb_core::document::BorrowedDocument;
 use bonsaidb_core::key::{KeyDescription, KeyLayout};
+use bonsaidb_core::schema::reductions::Shape;
 use bonsaidb_core::schema::view::{self, ViewUpdatePolicy, map};
 use bonsaidb_core::schema::{CollectionName, DescribedCollection, SchemaName, Schematic, ViewName};
 use bonsaidb_store::Snapshot;
@@ -35,6 +36,9 @@ pub(crate) fn schematic(name: SchemaName, snapshot: &Snapshot) -> Result<Schemat
         Box::new(View {
             layout: layout(description, &stored.name),
             format: format(description),
+            shape: description
+                .and_then(|of| of.shape.clone())
+                .unwrap_or_default(),
             version: stored.state.version,
             policy: stored.state.policy,
             name: stored.name,
@@ -58,6 +62,7 @@ struct View {
     name: ViewName,
     layout: KeyLayout,
     format: Option<&'static str>,
+    shape: Shape,
     version: u64,
     policy: ViewUpdatePolicy,
 }
@@ -87,6 +92,10 @@ impl view::Serialized for View {
 
     fn value_format(&self) -> Option<&'static str> {
         self.format
+    }
+
+    fn value_shape(&self) -> Shape {
+        self.shape.clone()
     }
 
     fn update_policy(&self) -> ViewUpdatePolicy {

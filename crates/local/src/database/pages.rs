@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bonsaidb_core as core;
 use bonsaidb_core::connection::{
-    AccessPolicy, HasSession, Page, Position, Range, Selection, SerializedQueryKey, Sort,
+    AccessPolicy, HasSession, Page, Range, Selection, SerializedQueryKey, Sort, ViewQuery,
 };
 use bonsaidb_core::document::{DocumentId, Header, OwnedDocument};
 use bonsaidb_core::operations::{DatabaseAction, DocumentAction, Needs, Resource, ViewAction};
@@ -90,13 +90,19 @@ impl Database {
         limit: Option<u32>,
         access_policy: AccessPolicy,
     ) -> Result<Pages<Vec<Serialized>>, core::Error> {
-        let pages = self.select_in_pages(Selection::Mappings {
-            view: view.clone(),
-            key,
-            after: None,
+        self.mappings_in_pages(ViewQuery {
             order,
             limit,
-            access_policy,
+            ..ViewQuery::new(view, key, access_policy)
+        })
+    }
+
+    pub(crate) fn mappings_in_pages(
+        &self,
+        query: ViewQuery,
+    ) -> Result<Pages<Vec<Serialized>>, core::Error> {
+        let pages = self.select_in_pages(Selection::Mappings {
+            query,
             with_documents: false,
         })?;
         Ok(pages.and_then(|page| Ok(page.mappings)))
@@ -117,12 +123,11 @@ impl Database {
         access_policy: AccessPolicy,
     ) -> Result<Pages<MappedSerializedDocuments>, core::Error> {
         let pages = self.select_in_pages(Selection::Mappings {
-            view: view.clone(),
-            key,
-            after: None,
-            order,
-            limit,
-            access_policy,
+            query: ViewQuery {
+                order,
+                limit,
+                ..ViewQuery::new(view, key, access_policy)
+            },
             with_documents: true,
         })?;
         Ok(pages.and_then(MappedSerializedDocuments::try_from))
@@ -135,6 +140,10 @@ impl Database {
     /// Those of [`list_in_pages`](Self::list_in_pages) and [`query_in_pages`](Self::query_in_pages).
     pub fn select_in_pages(&self, selection: Selection) -> Result<Pages<Page>, core::Error> {
         enter_operation!(read_in_pages, self);
+        self.select(selection).map_err(|error| self.redact(error))
+    }
+
+    fn select(&self, selection: Selection) -> Result<Pages<Page>, core::Error> {
         if SHARDING && let Some(sharded) = self.sharded() {
             return sharded.select_in_pages(&selection);
         }
@@ -144,6 +153,7 @@ impl Database {
                 || Read::Pages(selection.clone()),
             );
         }
+        let epoch = self.data.epoch;
         match selection {
             Selection::Documents {
                 collection,
@@ -156,16 +166,14 @@ impl Database {
                 Ok(Pages::new(self.clone(), move |database, room| {
                     let access = database.access();
                     let documents = access.documents(&snapshot, &collection)?;
-                    documents.list(&mut list, room)
+                    Ok(Page {
+                        epoch,
+                        ..documents.list(&mut list, room)?
+                    })
                 }))
             }
             Selection::Mappings {
-                view,
-                key,
-                after,
-                order,
-                limit,
-                access_policy,
+                query,
                 with_documents,
             } => {
                 let reads = if with_documents {
@@ -173,20 +181,20 @@ impl Database {
                 } else {
                     Reads::Mappings
                 };
-                let (view, snapshot) = self.begin_query(&view, access_policy, reads)?;
-                let mut query = view.select(&snapshot.index, key.as_ref(), order, limit)?;
-                if let Some(Position { key, id }) = after {
-                    query.begin_after(view.layout.entry_key(&key, &id));
-                }
+                let (view, snapshot) = self.begin_query(&query, reads)?;
+                let mut query = view.select_query(&snapshot.index, &query)?;
                 Ok(Pages::new(self.clone(), move |database, room| {
                     if with_documents {
                         let access = database.access();
-                        return access.mappings_with_documents(&view, &snapshot, &mut query, room);
+                        let page =
+                            access.mappings_with_documents(&view, &snapshot, &mut query, room)?;
+                        return Ok(Page { epoch, ..page });
                     }
                     let mappings =
                         view.mappings(&snapshot.index, &mut query, room, |_| Ok(Some(0)))?;
                     Ok(Page {
                         mappings,
+                        epoch,
                         ..Page::default()
                     })
                 }))
@@ -208,14 +216,15 @@ impl Database {
 
     fn begin_query(
         &self,
-        view: &ViewName,
-        policy: AccessPolicy,
+        query: &ViewQuery,
         reads: Reads<'_>,
     ) -> Result<(Arc<ViewIndex>, ViewSnapshot), core::Error> {
+        let view = &query.view;
         let action = DatabaseAction::View(ViewAction::Query);
         Needs::action(action, Resource::View(view)).check(self.session(), &self.data.name)?;
         let view = Arc::clone(self.data.view(view)?);
-        let snapshot = view.with_snapshot(&self.data, policy, reads, |now| Ok(now.clone()))?;
+        let snapshot =
+            view.with_snapshot(&self.data, query.into(), reads, |now| Ok(now.clone()))?;
         Ok((view, snapshot))
     }
 }

@@ -56,6 +56,11 @@ fn add_keys(hasher: &mut Hasher, keys: &KeyTransaction) {
     for one in &keys.operations {
         let (kind, setting, value) = match &one.command {
             keyvalue::Command::Set(set) => (6, settings(set), encode_set(set)),
+            keyvalue::Command::SetExpiringIn(set, duration) => (
+                11,
+                settings(set),
+                [&encode_set(set)[..], &duration.as_nanos().to_le_bytes()].concat(),
+            ),
             keyvalue::Command::Get { delete } => (7, u8::from(*delete), Vec::new()),
             keyvalue::Command::Increment { amount, saturating } => {
                 (8, u8::from(*saturating), encode(&amount.clone().into()))

@@ -10,6 +10,7 @@ pub(crate) mod packed;
 mod packing;
 mod plan;
 mod read;
+mod restored;
 mod tables;
 mod writes;
 
@@ -17,6 +18,9 @@ pub(crate) use packed::{push_revision, split_revision};
 pub(crate) use packing::Packing;
 pub(crate) use plan::{apply_replicated, apply_with_keys, delete_all, refuse, submit};
 pub(crate) use read::{Documents, List, direction, lost};
+#[cfg(feature = "backup")]
+pub(crate) use restored::IdCounters;
+pub(crate) use restored::Restored;
 pub(crate) use tables::{
     ABSENT, Collection, META_TABLE, changes_name, collection_of, contents_name, greatest_id_key,
     has_rows, id_keys, table_name, update,

@@ -13,6 +13,7 @@ use bonsaidb_store::{Pending, Plan, Snapshot};
 
 use crate::Error;
 use crate::database::Data;
+use crate::documents::Restored;
 use crate::documents::once::Once;
 use crate::documents::writes::CollectionWrites;
 use crate::replication::Write;
@@ -26,6 +27,8 @@ struct Writes<'a> {
     record: Record,
     /// How many documents change.
     changed: u64,
+    /// Set if the transaction is part of a restore.
+    restored: Option<&'a Restored>,
 }
 
 /// Plans the operations of a transaction and admits them, without waiting for the disk. With a token, that is
@@ -67,7 +70,7 @@ fn submit_operations(
     operations: &[Operation],
     mut once: Option<&mut Once<'_>>,
 ) -> Result<Pending<Vec<OperationResult>, Error>, Error> {
-    let mut writes = Writes::new(data);
+    let mut writes = Writes::new(data, None);
     let steps = writes.prepare(operations)?;
     writes.submit(mends(operations), |writes, plan| {
         if let Some(once) = &mut once
@@ -76,7 +79,7 @@ fn submit_operations(
             return Ok(applied.documents);
         }
         let results = writes.plan(plan, &steps, operations)?;
-        writes.finish(plan);
+        writes.finish(plan)?;
         if let Some(once) = &once {
             once.keep(plan, &results, &[])?;
         }
@@ -91,16 +94,17 @@ pub(crate) fn apply_with_keys(
     transaction: &Transaction,
     keys: &KeyTransaction,
     token: Option<&WriteToken>,
+    restored: Option<&Restored>,
 ) -> Result<Option<AppliedWithKeys>, Error> {
     let operations = &transaction.operations;
     if data.store.is_replicated() {
-        return apply_with_planned_keys(data, operations, keys, token);
+        return apply_with_planned_keys(data, operations, keys, token, restored);
     }
     let Some(token) = token else {
-        return apply_operations_with_keys(data, operations, keys, None);
+        return apply_operations_with_keys(data, operations, keys, None, restored);
     };
     let mut once = Once::new(data.outcomes, token, operations, Some(keys));
-    apply_operations_with_keys(data, operations, keys, Some(&mut once))
+    apply_operations_with_keys(data, operations, keys, Some(&mut once), restored)
         .or_else(|error| find_applied(data, &mut once, error)?.wait().map(Some))
 }
 
@@ -110,7 +114,13 @@ pub(crate) fn apply_replicated(
     write: &Write,
 ) -> Result<Option<AppliedWithKeys>, Error> {
     if let Some(keys) = &write.keys {
-        return apply_with_keys(data, &write.documents, keys, Some(&write.token));
+        return apply_with_keys(
+            data,
+            &write.documents,
+            keys,
+            Some(&write.token),
+            write.restored.as_ref(),
+        );
     }
     let documents = submit(data, &write.documents, Some(&write.token))?.wait()?;
     Ok(Some(AppliedWithKeys {
@@ -160,9 +170,10 @@ fn apply_with_planned_keys(
     operations: &[Operation],
     keys: &KeyTransaction,
     token: Option<&WriteToken>,
+    restored: Option<&Restored>,
 ) -> Result<Option<AppliedWithKeys>, Error> {
     let mut once = token.map(|token| Once::new(data.outcomes, token, operations, Some(keys)));
-    let mut writes = Writes::new(data);
+    let mut writes = Writes::new(data, restored);
     let steps = writes.prepare(operations)?;
     let pending = writes.submit(mends(operations), |writes, plan| {
         if let Some(Some(applied)) = once.as_mut().map(|once| once.find(plan)).transpose()? {
@@ -170,7 +181,7 @@ fn apply_with_planned_keys(
         }
         let documents = writes.plan(plan, &steps, operations)?;
         if !operations.is_empty() {
-            writes.finish(plan);
+            writes.finish(plan)?;
         }
         let keys = data.key_value.plan(plan, data, keys)?.ok_or_else(unmet)?;
         writes.changed += keys.len() as u64;
@@ -187,8 +198,9 @@ fn apply_operations_with_keys(
     operations: &[Operation],
     keys: &KeyTransaction,
     mut once: Option<&mut Once<'_>>,
+    restored: Option<&Restored>,
 ) -> Result<Option<AppliedWithKeys>, Error> {
-    let mut writes = Writes::new(data);
+    let mut writes = Writes::new(data, restored);
     let steps = writes.prepare(operations)?;
     let mut holds = true;
     let mut outcome = None;
@@ -200,7 +212,7 @@ fn apply_operations_with_keys(
         }
         let documents = writes.plan(plan, &steps, operations)?;
         if !operations.is_empty() {
-            writes.finish(plan);
+            writes.finish(plan)?;
         }
         // Last, since no code of users may run while others wait for the keys.
         let claims = data.key_value.claim(data, keys)?;
@@ -254,7 +266,7 @@ pub(crate) fn delete_all(
     if ids.is_empty() {
         return Ok(0);
     }
-    let mut writes = Writes::new(data);
+    let mut writes = Writes::new(data, None);
     let place = writes.place(collection)?;
     let pending = writes.submit(Some(&[]), |writes, plan| {
         for id in ids {
@@ -262,7 +274,7 @@ pub(crate) fn delete_all(
                 writes.note(place, id, true);
             }
         }
-        writes.finish(plan);
+        writes.finish(plan)?;
         Ok(writes.changed)
     })?;
     pending.wait()
@@ -273,20 +285,23 @@ struct Step {
     collection: u32,
     /// The first revision of the contents, if the command has any.
     revision: Option<Revision>,
+    /// The natural id in the contents, if they have one.
+    natural_id: Option<Box<DocumentId>>,
 }
 
 impl<'a> Writes<'a> {
-    fn new(data: &'a Arc<Data>) -> Self {
+    fn new(data: &'a Arc<Data>, restored: Option<&'a Restored>) -> Self {
         Self {
             data,
             // Few transactions have more than one.
             collections: Vec::with_capacity(1),
             record: Record::default(),
             changed: 0,
+            restored,
         }
     }
 
-    /// Finds the collections of all operations.
+    /// Finds the collections of all operations, and hashes their contents.
     fn prepare(&mut self, operations: &[Operation]) -> Result<Vec<Step>, Error> {
         let mut steps = Vec::with_capacity(operations.len());
         for Operation {
@@ -295,19 +310,28 @@ impl<'a> Writes<'a> {
         } in operations
         {
             let place = self.place(collection)?;
-            let revision = match command {
+            let writes = &mut self.collections[place as usize];
+            let contents = match command {
                 Command::Insert { contents, id } => {
-                    self.collections[place as usize].ids.pushes += usize::from(id.is_none());
-                    Some(Revision::new(contents))
+                    writes.ids.pushes += usize::from(id.is_none());
+                    Some(contents)
                 }
                 Command::Update { contents, .. } | Command::Overwrite { contents, .. } => {
-                    Some(Revision::new(contents))
+                    Some(contents)
                 }
                 Command::Delete { .. } | Command::Check { .. } => None,
             };
+            let number = self
+                .restored
+                .and_then(|restored| restored.revisions.get(steps.len()));
             steps.push(Step {
                 collection: place,
-                revision,
+                revision: contents
+                    .map(|contents| Revision::with_id(number.copied().unwrap_or(0), contents)),
+                // A restore brings back what was there, also from before this was checked.
+                natural_id: contents
+                    .filter(|_| self.restored.is_none())
+                    .and_then(|contents| writes.collection.natural_id(contents)),
             });
         }
         Ok(steps)
@@ -352,6 +376,16 @@ impl<'a> Writes<'a> {
             match &result {
                 OperationResult::Success => {}
                 OperationResult::DocumentUpdated { header, .. } => {
+                    if let Some(natural_id) =
+                        step.natural_id.as_ref().filter(|id| ***id != header.id)
+                    {
+                        return Err(core::Error::NaturalIdMismatch {
+                            collection: operation.collection.clone(),
+                            id: Box::new(header.id.clone()),
+                            natural_id: natural_id.clone(),
+                        }
+                        .into());
+                    }
                     self.note(step.collection, &header.id, false);
                 }
                 OperationResult::DocumentDeleted { id, .. } => {
@@ -373,6 +407,9 @@ impl<'a> Writes<'a> {
         let _paused = self.build_strict_views(mends)?;
         let pending = self.data.store.submit(|plan| {
             self.begin();
+            for counters in self.restored.iter().flat_map(|restored| &restored.counters) {
+                counters.plan(plan, self.data)?;
+            }
             plan_all(&mut self, plan)
         })?;
         Ok(pending.map(|planned| match planned {
@@ -439,9 +476,9 @@ impl<'a> Writes<'a> {
     }
 
     /// Plans what comes of all operations together, the record of the transaction among it.
-    fn finish(&mut self, plan: &mut Plan<'_>) {
+    fn finish(&mut self, plan: &mut Plan<'_>) -> Result<(), Error> {
         for one in &mut self.collections {
-            one.finish(plan, self.data);
+            one.finish(plan, self.data)?;
         }
         let record = std::mem::take(&mut self.record);
         record.append_to(plan, self.data.transactions);
@@ -449,5 +486,6 @@ impl<'a> Writes<'a> {
             let former = self.collections.iter().map(CollectionWrites::former);
             history::append(plan, history, &former.collect::<Vec<_>>().concat());
         }
+        Ok(())
     }
 }

@@ -3,7 +3,9 @@
 use std::ops::{Bound, ControlFlow};
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::document::KeyId;
+use bonsaidb_core::schema::contents::Decode;
 use bonsaidb_core::schema::{CollectionName, Qualified, Schematic};
 use bonsaidb_store::{Direction, LogIndex, Plan, Read, Scope, Snapshot, TableId};
 
@@ -13,6 +15,7 @@ use crate::documents::Packing;
 use crate::documents::changes::{self, ChangePosition};
 use crate::ids::IdAllocator;
 use crate::shards::Part;
+use crate::user_code;
 
 /// Id high-water marks of collections, and whatever else is one row.
 pub(crate) const META_TABLE: &str = "meta";
@@ -120,6 +123,8 @@ pub(crate) struct Collection {
     /// The key that the documents are to be encrypted with.
     pub encryption_key: KeyId,
     pub ids: IdAllocator,
+    /// Finds the natural id in contents, if the collection has one.
+    natural_id: Option<Decode>,
 }
 
 impl Collection {
@@ -153,7 +158,16 @@ impl Collection {
             gap_key,
             place_key,
             ids: IdAllocator::new(schematic.next_id_function(name)?).of_shard(shard),
+            natural_id: schematic.natural_id_function(name),
         })
+    }
+
+    /// Returns the natural id in `contents`. Bytes that do not decode have none.
+    pub fn natural_id(&self, contents: &[u8]) -> Option<Box<DocumentId>> {
+        let decode = self.natural_id?;
+        user_code::call("deserialization", || decode(contents))
+            .ok()?
+            .map(Box::new)
     }
 
     /// Takes note of a committed transaction.

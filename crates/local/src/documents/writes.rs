@@ -9,6 +9,7 @@ use bonsaidb_core as core;
 use bonsaidb_core::arc_bytes;
 use bonsaidb_core::document::{BorrowedDocument, DocumentId, Header, Revision};
 use bonsaidb_core::schema::Qualified;
+use bonsaidb_core::schema::view::ViewUpdatePolicy;
 use bonsaidb_core::shown;
 use bonsaidb_core::transaction::{Command, OperationResult};
 use bonsaidb_store::{LogIndex, Plan, Read, Snapshot, Value};
@@ -20,26 +21,31 @@ use crate::documents::changes::ChangeList;
 use crate::documents::ids::Ids;
 use crate::documents::{Collection, contents, packed};
 use crate::transactions::history;
-use crate::views::ViewIndex;
+use crate::views::{Emissions, ViewIndex};
 
 /// The part of a transaction that is on one collection.
 pub(super) struct CollectionWrites<'a> {
+    data: &'a Data,
     pub collection: &'a Collection,
     pub strict: &'a [Arc<ViewIndex>],
     pub ids: Ids,
     changes: ChangeList,
     /// What was there before, if that is kept.
     former: Option<Changeset>,
+    /// For each strict view that is unique, what the written documents emit. Keys are checked on the end state.
+    unique: Vec<Vec<(DocumentId, Emissions)>>,
 }
 
 impl<'a> CollectionWrites<'a> {
     pub fn new(data: &'a Data, collection: &'a Collection) -> Self {
         Self {
+            data,
             collection,
             strict: data.strict_views(&collection.name),
             ids: Ids::default(),
             changes: ChangeList::default(),
             former: data.history.map(|_| Changeset::default()),
+            unique: Vec::new(),
         }
     }
 
@@ -47,6 +53,7 @@ impl<'a> CollectionWrites<'a> {
     pub fn begin(&mut self) {
         self.ids.rewind();
         self.changes.clear();
+        self.unique.clear();
         if let Some(former) = &mut self.former {
             former.clear();
         }
@@ -58,9 +65,15 @@ impl<'a> CollectionWrites<'a> {
     }
 
     /// Plans what comes of all documents together.
-    pub fn finish(&mut self, plan: &mut Plan<'_>, data: &Data) {
+    pub fn finish(&mut self, plan: &mut Plan<'_>, data: &Data) -> Result<(), Error> {
+        for (view, mapped) in self.strict.iter().zip(self.unique.drain(..)) {
+            if !mapped.is_empty() {
+                view.plan_end_state(plan, mapped)?;
+            }
+        }
         self.ids.finish(plan, data, self.collection);
         self.changes.append_to(plan, self.collection.changes);
+        Ok(())
     }
 
     /// Takes note that the transaction is committed.
@@ -158,8 +171,24 @@ impl<'a> CollectionWrites<'a> {
         let before = packed::length_apart(stored, id)?;
         contents::replace(plan, self.collection.packing.apart, id, before, Vec::new());
         self.note_change(id);
-        for view in self.strict {
-            view.plan_removal(plan, id)?;
+        self.index(plan, id, |_| Ok(Emissions::default()))
+    }
+
+    /// Plans what a document emits in the eager views, and collects it for the unique ones.
+    fn index(
+        &mut self,
+        plan: &mut Plan<'_>,
+        id: &DocumentId,
+        emit: impl Fn(&ViewIndex) -> Result<Emissions, Error>,
+    ) -> Result<(), Error> {
+        for (place, view) in self.strict.iter().enumerate() {
+            let emissions = emit(view)?;
+            if view.policy == ViewUpdatePolicy::Unique {
+                self.unique.resize_with(self.strict.len(), Vec::new);
+                self.unique[place].push((id.clone(), emissions));
+            } else {
+                view.plan_update(plan, id, &emissions)?;
+            }
         }
         Ok(())
     }
@@ -190,6 +219,7 @@ impl<'a> CollectionWrites<'a> {
     }
 
     fn conflict(&self, id: DocumentId, stored: &Value) -> Result<Error, Error> {
+        self.data.store.count_conflict();
         let header = packed::header(stored, id)?;
         let collection = self.collection.name.clone();
         Ok(core::Error::DocumentConflict(collection, Box::new(header)).into())
@@ -268,9 +298,7 @@ impl<'a> CollectionWrites<'a> {
                 header: header.clone(),
                 contents: CowBytes::from(contents),
             };
-            for view in self.strict {
-                view.plan_update(plan, data, &document)?;
-            }
+            self.index(plan, &header.id, |view| view.emissions(data, &document))?;
         }
         Ok(self.updated(header))
     }

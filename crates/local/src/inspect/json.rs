@@ -7,6 +7,7 @@ use std::collections::HashSet;
 use std::fmt::{self, Display};
 
 use bonsaidb_core as core;
+use bonsaidb_core::schema::reductions::Shape;
 use pot::de::SymbolMap;
 use serde::Deserialize;
 use serde::de::{DeserializeSeed, Deserializer, Error, MapAccess, SeqAccess, Visitor};
@@ -16,6 +17,9 @@ use crate::user_code;
 
 /// How deep values may be nested: deeper ones could take more stack than a thread has.
 const DEPTH_MAX: usize = 100;
+
+/// The names of the fields that stand for other values.
+const FORMS: [&str; 4] = ["$bytes", "$map", "$number", "$some"];
 
 /// What Pot begins with: `Pot`, and the version of its format.
 const POT: [&[u8]; 2] = [b"Pot\0", b"Pot\x01"];
@@ -58,6 +62,47 @@ pub(super) fn bytes(bytes: &[u8]) -> Value {
     json!({ "$bytes": core::hex::encode(bytes) })
 }
 
+/// The JSON of the result of a reduction, from that of its state. A state of another shape stays as it is.
+pub(super) fn result(shape: &Shape, state: Value) -> Value {
+    let found = match (shape, state.as_array().map(Vec::as_slice)) {
+        (Shape::FloatSum, Some([value, _])) | (Shape::Choice, Some([value])) => Some(value.clone()),
+        (Shape::Average, Some([sum, count])) => match (sum[0].as_f64(), count.as_f64()) {
+            (Some(sum), Some(count)) => Some(json!(sum / count)), // `null` without values
+            _ => sum.get(0).cloned(),
+        },
+        (Shape::Tuple(shapes), Some(states)) if shapes.len() == states.len() => {
+            let results = shapes.iter().zip(states);
+            Some(
+                results
+                    .map(|(shape, state)| result(shape, state.clone()))
+                    .collect(),
+            )
+        }
+        _ => None,
+    };
+    found.unwrap_or(state)
+}
+
+/// Turns the integers of an id that JavaScript would round into strings.
+pub(super) fn quote_large_integers(id: &mut Value) {
+    const EXACT_MAX: u128 = 1 << 53;
+    match id {
+        Value::Number(number)
+            if number
+                .as_i128()
+                .is_some_and(|n| n.unsigned_abs() > EXACT_MAX) =>
+        {
+            *id = Value::String(number.to_string());
+        }
+        Value::Array(parts) => parts.iter_mut().for_each(quote_large_integers),
+        Value::Object(fields) => match fields.remove("$number") {
+            Some(digits) => *id = digits,
+            None => fields.values_mut().for_each(quote_large_integers),
+        },
+        _ => {}
+    }
+}
+
 fn long_number(number: impl Display) -> Value {
     json!({ "$number": number.to_string() })
 }
@@ -66,7 +111,7 @@ fn long_number(number: impl Display) -> Value {
 fn map(entries: Vec<(Value, Value)>) -> Value {
     let names = entries.iter().filter_map(|(key, _)| key.as_str());
     let names = names.collect::<HashSet<_>>();
-    let is_form = names.len() == 1 && names.iter().all(|name| name.starts_with('$'));
+    let is_form = names.len() == 1 && names.iter().all(|name| FORMS.contains(name));
     if names.len() < entries.len() || is_form {
         return json!({ "$map": entries });
     }
@@ -158,9 +203,8 @@ impl<'de> Visitor<'de> for AnyValue<'_> {
     }
 
     fn visit_f32<E: Error>(self, value: f32) -> Result<Value, E> {
-        // By its text: 0.1 is to stay 0.1, and not become the double next to it.
-        let same_text = value.to_string().parse();
-        self.visit_f64(same_text.unwrap_or_else(|_| f64::from(value)))
+        // Pot stores an `f64` as an `f32` where that is exact, and the shortest text of the `f32` is another `f64`.
+        self.visit_f64(value.into())
     }
 
     fn visit_f64<E: Error>(self, value: f64) -> Result<Value, E> {
@@ -222,7 +266,8 @@ mod tests {
     fn values_have_the_json_of_the_table() {
         reads("a", &json!("a"));
         reads((1, -1, true, ()), &json!([1, -1, true, null]));
-        reads((0.1_f32, 0.1_f64, u64::MAX), &json!([0.1, 0.1, u64::MAX]));
+        let numbers = (1_234_567.25, 0.1, u64::MAX);
+        reads(numbers, &json!(numbers));
         let large = i128::MIN;
         reads(large, &json!({ "$number": large.to_string() }));
         reads(f64::NAN, &json!({ "$number": "NaN" }));
@@ -246,6 +291,7 @@ mod tests {
             &json!({"a": 1, "$b": 2}),
         );
         reads(BTreeMap::from([(1, "a")]), &json!({"$map": [[1, "a"]]}));
+        reads(json!({"$ref": "x"}), &json!({"$ref": "x"}));
         let taken_for_bytes = BTreeMap::from([("$bytes", "00")]);
         reads(taken_for_bytes, &json!({"$map": [["$bytes", "00"]]}));
     }

@@ -52,6 +52,7 @@ use bonsaidb_core::operations::{Needs, Resource};
 use bonsaidb_core::permissions::bonsai::{
     DatabaseAction, DocumentAction, ServerAction, ViewAction,
 };
+use bonsaidb_core::schema::reductions::Shape;
 use bonsaidb_core::schema::view::ViewUpdatePolicy;
 use bonsaidb_core::schema::{CollectionName, SchemaName, ViewName, versions};
 use bonsaidb_store::{Direction, Read, Scope, Snapshot};
@@ -150,6 +151,11 @@ impl Contents {
             Self::Pot(value) => value.clone(),
             Self::Other(bytes) => json::bytes(bytes),
         }
+    }
+
+    /// Returns the value of a view as JSON: for a reduction its result, such as the mean of an average.
+    pub fn result_json(&self, shape: &Shape) -> Value {
+        json::result(shape, self.json())
     }
 }
 
@@ -314,7 +320,7 @@ impl Inspection {
                     packed::into_document(&self.snapshot, &packing, value.into_vec(), id)?;
                 let (version, contents) = versions::split(&document.contents);
                 Ok(Document {
-                    id: key_json(key.as_ref(), &document.header.id),
+                    id: id_json(key.as_ref(), &document.header.id),
                     version,
                     contents: Contents::read(contents),
                     header: document.header,
@@ -400,4 +406,12 @@ pub fn key_json(layout: Option<&KeyLayout>, bytes: &[u8]) -> Value {
     value
         .and_then(|value| json::from_key(&value))
         .unwrap_or_else(|| json::bytes(bytes))
+}
+
+/// Returns the JSON of an encoded id: that of a [key](key_json), with integers beyond 2^53 as strings.
+#[must_use]
+pub fn id_json(layout: Option<&KeyLayout>, bytes: &[u8]) -> Value {
+    let mut id = key_json(layout, bytes);
+    json::quote_large_integers(&mut id);
+    id
 }

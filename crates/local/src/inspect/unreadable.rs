@@ -8,7 +8,7 @@ use bonsaidb_core::permissions::bonsai::{DatabaseAction, DocumentAction};
 use bonsaidb_core::schema::ViewName;
 use serde_json::Value;
 
-use super::{Inspection, key_json, parts};
+use super::{Inspection, id_json, parts};
 use crate::description::Description;
 use crate::views::stored_views;
 use crate::{Database, DatabaseNonBlocking, Error};
@@ -63,7 +63,7 @@ impl Inspection {
             let left_out = left_out.into_iter();
             documents.extend(left_out.map(|(header, reason)| UnreadableDocument {
                 view: view.name.clone(),
-                id: key_json(key.as_ref(), &header.id),
+                id: id_json(key.as_ref(), &header.id),
                 header,
                 reason,
             }));

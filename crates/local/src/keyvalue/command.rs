@@ -16,11 +16,21 @@ pub(super) enum Change {
     Put(Entry),
 }
 
+impl Change {
+    /// The entry that the key has afterwards.
+    pub fn into_entry(self) -> Option<Entry> {
+        match self {
+            Self::Put(entry) => Some(entry),
+            Self::None | Self::Remove => None,
+        }
+    }
+}
+
 /// Whether a command does the same whatever the key has, so that it can be damaged.
 pub(super) const fn is_unconditional(command: &Command) -> bool {
     match command {
         Command::Delete => true,
-        Command::Set(set) => {
+        Command::Set(set) | Command::SetExpiringIn(set, _) => {
             set.check.is_none() && !set.return_previous_value && !set.keep_existing_expiration
         }
         _ => false,
@@ -28,9 +38,20 @@ pub(super) const fn is_unconditional(command: &Command) -> bool {
 }
 
 /// Executes a command on what the key has now. When it fails, nothing changes.
-pub(super) fn execute(before: Option<&Entry>, command: Command) -> Result<(Output, Change), Error> {
+pub(super) fn execute(
+    before: Option<&Entry>,
+    command: Command,
+    now: impl FnOnce() -> Timestamp,
+) -> Result<(Output, Change), Error> {
     Ok(match command {
         Command::Set(set) => execute_set(before, set)?,
+        Command::SetExpiringIn(set, duration) => execute_set(
+            before,
+            SetCommand {
+                expiration: Some(now() + duration),
+                ..set
+            },
+        )?,
         Command::Get { delete } => {
             let value = before.map(|entry| entry.value.clone());
             let change = match before {

@@ -11,6 +11,8 @@
 //! 6. Only an entry that is `Clean` or `Loading` loses its slot.
 //! 7. No batch is taken while an earlier one was refused and is not put back: it may rest on entries of that one.
 
+use crate::keyvalue::journal::Journal;
+
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::sync::Arc;
 use std::time::Instant;
@@ -65,6 +67,8 @@ pub(super) struct Memory {
     /// Whether nothing can be changed any more.
     pub is_closed: bool,
     batches: u64,
+    /// Set when the store is opened. It is here so that changes reach it in the order in which they are made.
+    pub journal: Option<Journal>,
 }
 
 impl Default for Memory {
@@ -87,6 +91,7 @@ impl Default for Memory {
             is_failing: false,
             is_closed: false,
             batches: 0,
+            journal: None,
         }
     }
 }
@@ -135,6 +140,8 @@ pub(super) struct Batch {
     /// How many changes had made them so.
     changes: usize,
     pub entries: Vec<BatchEntry>,
+    /// The last record of the journal that is in it, unless that was committed before.
+    pub journaled: Option<u64>,
 }
 
 /// An entry to be written.
@@ -235,11 +242,33 @@ impl Memory {
         }
     }
 
+    /// Forgets an entry unless it has changed, so that it is read again.
+    pub fn forget_stored(&mut self, slot: Slot) {
+        if let Some(cached) = self
+            .cached(slot)
+            .filter(|cached| cached.status == Status::Clean)
+        {
+            self.clean_bytes -= cached.bytes();
+            self.clean.retain(|queued| *queued != slot);
+            self.forget(slot);
+        }
+    }
+
     /// An entry, which is used.
     pub fn get(&mut self, slot: Slot) -> Option<&Entry> {
         let cached = self.cached_mut(slot)?;
         cached.was_used = true;
         cached.entry.as_ref()
+    }
+
+    /// Appends changes to the journal. They may be made when this succeeds.
+    pub fn journal<'a>(
+        &mut self,
+        changes: impl IntoIterator<Item = (&'a [u8], Option<&'a Entry>)>,
+    ) -> Result<(), crate::Error> {
+        self.journal
+            .as_mut()
+            .map_or(Ok(()), |journal| journal.append(changes))
     }
 
     /// Replaces the entry of a key that is in memory.
@@ -359,6 +388,7 @@ impl Memory {
             changed: from_memory,
             changes: self.changes,
             entries,
+            journaled: self.journal.as_ref().and_then(Journal::uncommitted),
         }
     }
 
@@ -393,7 +423,10 @@ impl Memory {
     }
 
     /// Takes note that a batch is durable, and with it `changes` of claimed keys.
-    pub fn applied(&mut self, changes: Changes) {
+    pub fn applied(&mut self, batch: &Batch, changes: Changes) {
+        if let Some((journal, number)) = self.journal.as_mut().zip(batch.journaled) {
+            journal.note_committed(number);
+        }
         self.in_flight = self.in_flight.saturating_sub(1);
         self.is_failing = false;
         for (key, entry) in changes {
@@ -570,7 +603,7 @@ mod tests {
                 .eq([1, 3, 4].map(|value| Some(entry(value, None))))
         );
         memory.submitted(&mut batch);
-        memory.applied(Changes::new());
+        memory.applied(&batch, Changes::new());
         assert!(memory.is_stored() && memory.changes() == 0);
     }
 
@@ -602,7 +635,7 @@ mod tests {
         memory.change(slot, Some(entry(2, None)));
         let mut written = take(&mut memory);
         memory.submitted(&mut written);
-        memory.applied(Changes::new());
+        memory.applied(&written, Changes::new());
         memory.written(written.number, &written.entries);
         memory.make_room(0);
         assert_eq!(memory.presence(b"before"), Presence::Missing);

@@ -1,11 +1,13 @@
 //! The key-value store of a database: entries in memory over rows of the database.
 //!
-//! Operations are executed in memory, one after the other, or several [`together`]. A thread of the storage
+//! Operations are executed in memory, one after the other, or several [`together`]. A [`journal`] has each change before it is
+//! acknowledged. A thread of the storage
 //! [writes](write) what has changed, when the configuration says so, and removes what has expired.
 
 mod command;
 mod entry;
 mod expiring;
+mod journal;
 mod memory;
 mod replicated;
 mod store;

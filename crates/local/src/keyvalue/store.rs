@@ -72,8 +72,9 @@ impl KeyValueStore {
         }
     }
 
-    /// Has what has expired removed, if anything expires.
+    /// Replays the journal, and has what has expired removed, if anything expires.
     pub fn begin(&self, data: &Arc<Data>) -> Result<(), Error> {
+        self.recover(data)?;
         if self.expirations == ABSENT || data.is_read_only {
             return Ok(());
         }
@@ -108,19 +109,22 @@ impl KeyValueStore {
         // Most do not expire, and need no clock.
         let before = stored.filter(|one| one.expiration.is_none() || !one.has_expired(now()));
         let has_expired = stored.is_some() && before.is_none();
-        let (output, change) = command::execute(before, operation.command)?;
-        let after = match change {
-            Change::Put(entry) => Some(entry),
-            // What has expired must not come back when the clock is set back.
-            Change::None if !has_expired => return Ok(output),
-            Change::None | Change::Remove => None,
-        };
+        let (output, change) = command::execute(before, operation.command, now)?;
+        // What has expired must not come back when the clock is set back.
+        let only_expires = matches!(change, Change::None);
+        if only_expires && !has_expired {
+            return Ok(output);
+        }
+        let after = change.into_entry();
         if !self.is_writable(data) {
             // A read-only storage has no need to forget what has expired.
             return match (has_expired, after) {
                 (true, None) => Ok(output),
                 _ => Err(store::Error::ReadOnly.into()),
             };
+        }
+        if !only_expires {
+            memory.journal([(key, after.as_ref())])?;
         }
         memory.change(slot, after);
         self.changed(data, memory);
@@ -129,16 +133,16 @@ impl KeyValueStore {
 
     /// Executes an unconditional command on a key whose entry is damaged.
     fn replace(&self, data: &Arc<Data>, key: &[u8], command: Command) -> Result<Output, Error> {
-        let (output, change) = command::execute(Some(&DAMAGED), command)?;
+        let (output, change) = command::execute(Some(&DAMAGED), command, now)?;
         if !self.is_writable(data) {
             return Err(store::Error::ReadOnly.into());
         }
-        // Nothing can fail from here on, so what is not true is never seen.
         let (mut memory, slot) = self.with_entry_read(data, key, |_| Ok(None))?;
-        let after = match change {
-            Change::Put(entry) => Some(entry),
-            Change::None | Change::Remove => None,
-        };
+        let after = change.into_entry();
+        if let Err(error) = memory.journal([(key, after.as_ref())]) {
+            memory.forget_stored(slot); // It must not pass for absent.
+            return Err(error);
+        }
         memory.change(slot, after);
         self.changed(data, memory);
         Ok(output)
@@ -151,6 +155,7 @@ impl KeyValueStore {
     /// Writes what has changed if that takes too much memory, or if the last write has failed. When it fails, nothing
     /// more can be changed: what is answered should not be lost for a reason that is known.
     pub(super) fn make_way(&self, data: &Arc<Data>) -> Result<(), Error> {
+        data.store.check_process()?;
         if data.store.is_replicated() && !data.is_read_only {
             // Its node does not run. A change in memory would never be written.
             let database = data.name.clone();
@@ -230,12 +235,13 @@ impl KeyValueStore {
     }
 
     /// Does what [`with_entry`](Self::with_entry) does, and has `read` find an entry that is not in memory.
-    fn with_entry_read(
+    pub(super) fn with_entry_read(
         &self,
         data: &Data,
         key: &[u8],
         read: impl FnOnce(&[u8]) -> Result<Option<Entry>, Error>,
     ) -> Result<(LatchGuard<'_, Memory>, Slot), Error> {
+        data.store.check_process()?;
         let mut memory = self.memory.lock();
         loop {
             if memory.is_closed {
@@ -360,9 +366,12 @@ impl KeyValueStore {
         self.moment(data, |_| true, |entry| Some(entry.clone()))
     }
 
-    /// Forgets entries that are only kept in case that they are of use.
+    /// Forgets entries that are only kept in case that they are of use, and closes the journal.
     pub fn release(&self) {
         self.make_room(0);
+        if let Err(error) = self.remove_journal() {
+            tracing::warn!(%error, "the journal of keys stays");
+        }
     }
 
     /// Forgets entries that are stored, and lets others go in between.

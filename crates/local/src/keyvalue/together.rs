@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use bonsaidb_core::keyvalue::Command;
 use bonsaidb_core::keyvalue::{KeyTransaction, Output, Timestamp, Value};
 use bonsaidb_store as store;
 
@@ -48,6 +49,13 @@ impl KeyValueStore {
         if memory.is_closed {
             drop(memory); // The claims need it.
             return Err(store::Error::Closed.into());
+        }
+        if !changes.is_empty()
+            && let Err(error) =
+                memory.journal(changes.iter().map(|(key, entry)| (&**key, entry.as_ref())))
+        {
+            drop(memory);
+            return Err(error);
         }
         for (key, entry) in changes {
             memory.change_key(&key, entry);
@@ -125,8 +133,13 @@ pub(super) fn evaluate(
     let mut outputs = Vec::with_capacity(transaction.operations.len());
     for operation in &transaction.operations {
         let key = row_key(operation)?;
-        let before = current(&changes, &key);
-        let (output, change) = command::execute(before.as_ref(), operation.command.clone())?;
+        let before = match (&operation.command, changes.get(&*key)) {
+            // A counter keeps the expiration that this transaction gave it, also one that is past.
+            (Command::Increment { .. } | Command::Decrement { .. }, Some(entry)) => entry.clone(),
+            _ => current(&changes, &key),
+        };
+        let (output, change) =
+            command::execute(before.as_ref(), operation.command.clone(), || now)?;
         outputs.push(output);
         match change {
             Change::None => {}

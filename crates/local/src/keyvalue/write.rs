@@ -13,6 +13,7 @@ use super::store::{KeyValueStore, damaged, now};
 use crate::Error;
 use crate::changeset::{Changeset, KEYS, key_of};
 use crate::database::Data;
+use crate::keyvalue::journal::COMMITTED_KEY;
 use crate::sync::lock;
 use crate::transactions::{KeyRecord, history};
 
@@ -68,6 +69,7 @@ impl Drop for PlannedBatch<'_> {
 impl KeyValueStore {
     /// Writes all that has changed until now, and waits until it is durable.
     pub fn write_all(&self, data: &Arc<Data>) -> Result<(), Error> {
+        data.store.check_process()?;
         let _writing = lock(&self.writing);
         // One batch has all of it. What comes meanwhile is not waited for: there may be no end of it.
         if self.memory.lock().is_stored() {
@@ -79,7 +81,11 @@ impl KeyValueStore {
     /// Refuses changes from now on, and writes those that there were.
     pub fn close(&self, data: &Arc<Data>) -> Result<(), Error> {
         self.end();
-        self.write_all(data)
+        if data.is_read_only {
+            return Ok(()); // What was replayed stays in the journal.
+        }
+        self.write_all(data)?;
+        self.remove_journal()
     }
 
     /// Refuses changes from now on: the database is deleted.
@@ -131,6 +137,13 @@ impl KeyValueStore {
                 stored_expiration: one.stored_expiration,
             });
             self.plan_entries(plan, data, rows)?;
+            if let Some(number) = taken.batch.journaled {
+                plan.put(
+                    data.meta,
+                    COMMITTED_KEY.to_vec(),
+                    number.to_le_bytes().to_vec(),
+                );
+            }
         }
         Ok(planned)
     }
@@ -212,7 +225,7 @@ impl KeyValueStore {
         }
         let entries = batch.entries.iter().filter_map(|one| one.entry.as_ref());
         let expiration = entries.filter_map(|entry| entry.expiration).min();
-        self.memory.lock().applied(changes);
+        self.memory.lock().applied(&batch, changes);
         for entries in batch.entries.chunks(STEP) {
             self.memory.lock().written(batch.number, entries);
         }

@@ -54,9 +54,7 @@ impl Storage {
                     )?));
                 }
                 Read::Operation(name, arguments) => low_level(here, name, arguments),
-                Read::Deletions(view, key, policy) => {
-                    encode(&here.access().deletions(view, key.as_ref(), *policy)?)
-                }
+                Read::Deletions(query) => encode(&here.access().deletions(query)?),
                 Read::Nothing => encode(&()),
                 Read::Entry(operation) => encode(&keys.committed(data, operation)?),
                 Read::Keys(range) => encode(&keys.list_at(data, range, routed.cluster.now())?),

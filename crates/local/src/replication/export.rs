@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use crate::description::Description;
 use crate::documents::{Packing, packed, table_name};
-use crate::inspect::{Contents, key_json};
+use crate::inspect::{Contents, id_json};
 use crate::keyvalue::{Entry, KEYS_TABLE, row_key_of};
 use crate::transactions::{self, TRANSACTIONS_TABLE};
 use crate::{Error, Storage};
@@ -32,7 +32,7 @@ impl Storage {
     ) -> Result<u64, Error> {
         let store = self.store().database(database)?;
         let snapshot = store.snapshot()?;
-        let count = snapshot.sequence().as_u64().saturating_sub(id);
+        let mut count = 0;
         let Some(table) = snapshot.find_table(TRANSACTIONS_TABLE, Scope::Replicated) else {
             return Ok(0);
         };
@@ -44,7 +44,7 @@ impl Storage {
                         "{}",
                         json!({ "database": database, "after": id, "error": error.to_string() })
                     )?;
-                    Vec::new()
+                    return Ok(count + snapshot.sequence().as_u64().saturating_sub(id));
                 }
                 page => page?,
             };
@@ -53,6 +53,7 @@ impl Storage {
             }
             for executed in page {
                 id = executed.id;
+                count += 1;
                 let mut write = |line: Result<Value, Error>| {
                     // What is damaged hides nothing else.
                     let mut line =
@@ -95,7 +96,7 @@ fn document(
 ) -> Result<Value, Error> {
     let layout = Description::of_stored(snapshot, collection)?.map(|described| described.key);
     let mut line =
-        json!({ "collection": collection.to_string(), "id": key_json(layout.as_ref(), id) });
+        json!({ "collection": collection.to_string(), "id": id_json(layout.as_ref(), id) });
     if let Some(stored) = row(snapshot, &table_name(collection), id)? {
         let packing = Packing::to_read(snapshot, collection);
         let document = packed::into_document(snapshot, &packing, stored, id.clone())?;

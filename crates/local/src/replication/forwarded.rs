@@ -39,7 +39,7 @@ pub(crate) enum Read {
     Pages(Selection),
     HeaderPages(Range<DocumentId>, Sort, Option<u32>, CollectionName),
     /// What deleting through a view deletes.
-    Deletions(ViewName, Option<SerializedQueryKey>, AccessPolicy),
+    Deletions(ViewQuery),
     /// The guards of these two are passed where they are asked.
     Entry(KeyOperation),
     Keys(KeyRange),

@@ -20,6 +20,8 @@ mod listing;
 mod routed;
 mod tokens;
 
+use crate::documents::Restored;
+
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -131,6 +133,8 @@ pub struct Write {
     pub(crate) is_repeated: bool,
     pub(crate) documents: Transaction,
     pub(crate) keys: Option<KeyTransaction>,
+    /// Set if the write is part of a restore.
+    pub(crate) restored: Option<Restored>,
 }
 
 /// What became of a request: `None` if a condition of its keys does not hold, or if it was no write.

@@ -17,6 +17,7 @@ use super::{Call, Cluster, Read, Request, Response, Routing, Write, deadline, en
 use crate::Database;
 use crate::database::DELETE_ATTEMPTS_MAX;
 use crate::documents::ABSENT;
+use crate::documents::Restored;
 use crate::keyvalue::Entry;
 
 /// One operation on a database of a cluster.
@@ -248,7 +249,12 @@ impl Routed<'_> {
         }
     }
 
-    fn write(&self, documents: Transaction, keys: Option<KeyTransaction>) -> Response {
+    pub fn write(
+        &self,
+        documents: Transaction,
+        keys: Option<KeyTransaction>,
+        restored: Option<Restored>,
+    ) -> Response {
         if self.name() == ADMIN_DATABASE_NAME && !matches!(self.database.routing, Routing::Here) {
             // Nodes make and remove files by the list.
             let list = admin::Database::collection_name();
@@ -269,6 +275,7 @@ impl Routed<'_> {
             is_repeated: self.call.is_repeated,
             documents,
             keys,
+            restored,
         }))
     }
 
@@ -279,7 +286,7 @@ impl Routed<'_> {
         if transaction.operations.is_empty() {
             return Ok(Vec::new());
         }
-        let applied = self.write(transaction, None)?;
+        let applied = self.write(transaction, None, None)?;
         Ok(applied
             .ok_or(crate::Error::InternalCommunication)?
             .documents)
@@ -290,14 +297,14 @@ impl Routed<'_> {
         transaction: Transaction,
         keys: KeyTransaction,
     ) -> Response {
-        self.write(transaction, Some(keys))
+        self.write(transaction, Some(keys), None)
     }
 
     pub fn execute_key_transaction(
         &self,
         keys: KeyTransaction,
     ) -> Result<Option<Vec<Output>>, Error> {
-        let applied = self.write(Transaction::new(), Some(keys))?;
+        let applied = self.write(Transaction::new(), Some(keys), None)?;
         Ok(applied.map(|applied| applied.keys))
     }
 
@@ -358,19 +365,14 @@ impl Routed<'_> {
 
     /// Finds the documents here, and has the leader delete them unless one has changed since.
     #[allow(clippy::needless_pass_by_value)] // as the table of operations says
-    pub fn delete_docs_by_name(
-        mut self,
-        view: &ViewName,
-        key: Option<SerializedQueryKey>,
-        policy: AccessPolicy,
-    ) -> Result<u64, Error> {
+    pub fn delete_selected(mut self, query: ViewQuery) -> Result<u64, Error> {
         self.call = Call::current();
         let mut attempts = 0;
         loop {
             attempts += 1;
             let deletions = self.read(
-                |here| Ok(here.access().deletions(view, key.as_ref(), policy)?),
-                || Ok(Read::Deletions(view.clone(), key.clone(), policy)),
+                |here| Ok(here.access().deletions(&query)?),
+                || Ok(Read::Deletions(query.clone())),
             )?;
             match self.apply_transaction(deletions) {
                 Err(Error::DocumentConflict(..) | Error::DocumentNotFound(..))

@@ -9,6 +9,8 @@ use bonsaidb_core::operations::*;
 use bonsaidb_core::transaction::{Operation, WriteToken};
 
 use super::{Sharded, refusals};
+#[cfg(feature = "backup")]
+use crate::documents::{IdCounters, Restored};
 
 /// The length of a page that takes everything.
 const ALL: usize = usize::MAX;
@@ -35,6 +37,37 @@ impl Sharded<'_> {
             return Err(refusals::several_shards(self.name(), number, other));
         }
         self.shard(number)?.apply(transaction, token)
+    }
+
+    /// Inserts restored documents into their shards, one transaction for each.
+    #[cfg(feature = "backup")]
+    pub fn restore(&self, documents: Transaction, restored: Restored) -> Result<(), Error> {
+        let counters = restored
+            .counters
+            .into_iter()
+            .map(IdCounters::without_gaps)
+            .collect();
+        let empty = (
+            Transaction::new(),
+            Restored {
+                counters,
+                ..Restored::default()
+            },
+        );
+        let mut parts = vec![empty; self.layout.count.into()];
+        for (operation, revision) in documents.operations.into_iter().zip(restored.revisions) {
+            let number = operation
+                .document_id()
+                .map_or(1, |id| id.shard(self.layout.count));
+            let (documents, restored) = &mut parts[usize::from(number) - 1];
+            documents.push(operation);
+            restored.revisions.push(revision);
+        }
+        for (number, (documents, restored)) in (1..).zip(parts) {
+            self.shard(number)?
+                .apply_restored(documents, KeyTransaction::new(), restored)?;
+        }
+        Ok(())
     }
 
     /// Only one shard remembers a token, so every node has to pick the same one for it.
@@ -156,12 +189,7 @@ impl Sharded<'_> {
         keys.compact_key_value_store()
     }
 
-    pub fn delete_docs_by_name(
-        &self,
-        _: &ViewName,
-        _: Option<SerializedQueryKey>,
-        _: AccessPolicy,
-    ) -> Result<u64, Error> {
+    pub fn delete_selected(&self, _: ViewQuery) -> Result<u64, Error> {
         Err(refusals::deleting_by_view(self.name()))
     }
 

@@ -1,7 +1,7 @@
 //! Lists and queries of a sharded database: the pages of its shards are taken apart, [merged](super::merge), and made pages again.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use bonsaidb_core::connection::{DamagedDocument, HasSession, Page, Selection};
 #[allow(clippy::wildcard_imports)] // the names in the tables' rows
@@ -11,6 +11,9 @@ use super::Sharded;
 use super::merge::{Item, merge};
 use crate::Pages;
 use crate::documents::packed::REVISION_BYTES;
+
+/// The pages of each shard.
+type ShardPages<T> = Vec<Pages<Vec<T>>>;
 
 impl Sharded<'_> {
     pub fn list_headers_in_pages(
@@ -39,16 +42,19 @@ impl Sharded<'_> {
             } => {
                 let action = DatabaseAction::Document(DocumentAction::List);
                 self.check(Needs::action(action, Resource::Collection(collection)))?;
-                let shards = self.select(selection, documents_of)?;
+                let (shards, epoch) = self.select(selection, documents_of)?;
                 let merged = merge(self.database, shards, *order, *limit);
-                Ok(merged.and_then(|documents| Ok(page_of(Vec::new(), documents))))
+                Ok(merged.and_then(move |documents| Ok(page_of(Vec::new(), documents, &epoch))))
             }
             Selection::Mappings {
-                view, order, limit, ..
+                query: ViewQuery {
+                    view, order, limit, ..
+                },
+                ..
             } => {
                 let action = DatabaseAction::View(ViewAction::Query);
                 self.check(Needs::action(action, Resource::View(view)))?;
-                let shards = self.select(selection, mappings_of)?;
+                let (shards, epoch) = self.select(selection, mappings_of)?;
                 let merged = merge(self.database, shards, *order, *limit);
                 let (database, collection) = (self.database.clone(), view.collection.clone());
                 Ok(merged.and_then(move |items| {
@@ -66,24 +72,33 @@ impl Sharded<'_> {
                     Ok(page_of(
                         mappings,
                         documents.into_values().map(Arc::unwrap_or_clone),
+                        &epoch,
                     ))
                 }))
             }
         }
     }
 
+    /// Returns the pages of each shard, and what gets the epoch of the first one. That stands for the database.
     fn select<T: Item>(
         &self,
         selection: &Selection,
         items: fn(Page) -> Vec<T>,
-    ) -> Result<Vec<Pages<Vec<T>>>, Error> {
-        self.each(|shard| {
-            Ok(shard
-                .select_in_pages(selection.clone())?
-                .and_then(move |page| Ok(items(page))))
-        })
+    ) -> Result<(ShardPages<T>, Epoch), Error> {
+        let epoch = Epoch::default();
+        let shards = self.each(|shard| {
+            let epoch = Arc::clone(&epoch);
+            let pages = shard.select_in_pages(selection.clone())?;
+            Ok::<_, Error>(pages.and_then(move |page| {
+                epoch.get_or_init(|| page.epoch);
+                Ok(items(page))
+            }))
+        })?;
+        Ok((shards, epoch))
     }
 }
+
+type Epoch = Arc<OnceLock<u64>>;
 
 type Found = Result<OwnedDocument, DamagedDocument>;
 
@@ -123,9 +138,14 @@ fn mappings_of(mut page: Page) -> Vec<Mapped> {
     mappings.collect()
 }
 
-fn page_of(mappings: Vec<Serialized>, documents: impl IntoIterator<Item = Found>) -> Page {
+fn page_of(
+    mappings: Vec<Serialized>,
+    documents: impl IntoIterator<Item = Found>,
+    epoch: &Epoch,
+) -> Page {
     let mut page = Page {
         mappings,
+        epoch: epoch.get().copied().unwrap_or_default(),
         ..Page::default()
     };
     for found in documents {

@@ -17,24 +17,29 @@ use super::Sharded;
 use super::merge::merge;
 use crate::inspect::Contents;
 use crate::pages::PAGE_BYTES;
+use crate::pages::Pages;
 use crate::user_code;
+use crate::views::fold;
 
 /// A partial result, and the first key that it covers.
 type Partial = MappedSerializedValue;
 
 #[allow(clippy::needless_pass_by_value)] // the table of operations says how arguments are passed
 impl Sharded<'_> {
-    pub fn reduce_by_name(
-        &self,
-        view: &ViewName,
-        key: Option<SerializedQueryKey>,
-        policy: AccessPolicy,
-    ) -> Result<Vec<u8>, Error> {
-        let reducer = self.reducer(view)?;
+    pub fn reduce_selected(&self, query: ViewQuery) -> Result<Vec<u8>, Error> {
+        let query = ViewQuery {
+            order: Sort::Ascending,
+            ..query
+        };
+        let reducer = self.reducer(&query.view)?;
         let mut partials = Vec::new();
         self.each(|shard| {
-            for first in shard.query_by_name(view, key.clone(), Sort::Ascending, Some(1), policy)? {
-                let value = shard.reduce_by_name(view, key.clone(), policy)?.into();
+            let first = ViewQuery {
+                limit: Some(1),
+                ..query.clone()
+            };
+            for first in shard.mappings_in_pages(first)?.next(PAGE_BYTES)? {
+                let value = shard.reduce_selected(query.clone())?.into();
                 partials.push(Partial {
                     key: first.key,
                     value,
@@ -45,36 +50,28 @@ impl Sharded<'_> {
         if let Some(total) = reducer.total(partials)? {
             return Ok(total.into_vec());
         }
-        let mut total = Vec::new();
-        self.scan(&reducer, key.as_ref(), policy, |groups| {
-            total.extend(groups);
-            let value = reducer.again(&total)?;
-            total.truncate(1);
-            if let Some(first) = total.first_mut() {
-                first.value = value;
-            }
-            Ok(())
-        })?;
-        Ok(reducer.again(&total)?.into_vec())
+        Ok(fold(reducer.view, self.merged(&query)?, Sort::Ascending)?)
     }
 
-    pub fn reduce_grouped_by_name(
-        &self,
-        view: &ViewName,
-        key: Option<SerializedQueryKey>,
-        policy: AccessPolicy,
-    ) -> Result<Vec<Partial>, Error> {
-        let reducer = self.reducer(view)?;
+    pub fn reduce_selected_grouped(&self, query: ViewQuery) -> Result<Vec<Partial>, Error> {
+        let mut groups = self.groups(&query)?;
+        if matches!(query.order, Sort::Descending) {
+            groups.reverse();
+        }
+        groups.truncate(query.limit.map_or(usize::MAX, |limit| limit as usize));
+        Ok(groups)
+    }
+
+    /// Returns groups in ascending order, the first ones of the query among them: each of those is among the first ones of its shards.
+    fn groups(&self, query: &ViewQuery) -> Result<Vec<Partial>, Error> {
+        let reducer = self.reducer(&query.view)?;
         let mut totals = BTreeMap::new();
         for number in 1..=self.layout.count {
-            for mut group in
-                self.shard(number)?
-                    .reduce_grouped_by_name(view, key.clone(), policy)?
-            {
+            for mut group in self.shard(number)?.reduce_selected_grouped(query.clone())? {
                 if let Some(total) = totals.get(&group.key[..]) {
                     match reducer.in_any_order(total, &group) {
                         Some(value) => group.value = value,
-                        None => return self.scan_grouped(&reducer, key.as_ref(), policy),
+                        None => return self.scan_grouped(&reducer, query),
                     }
                 }
                 totals.insert(group.key.to_vec(), group);
@@ -83,15 +80,24 @@ impl Sharded<'_> {
         Ok(totals.into_values().collect())
     }
 
+    /// Reduces the merged mappings of each key.
     fn scan_grouped(
         &self,
         reducer: &Reducer<'_>,
-        key: Option<&SerializedQueryKey>,
-        policy: AccessPolicy,
+        query: &ViewQuery,
     ) -> Result<Vec<Partial>, Error> {
         let mut totals = Vec::<Partial>::new();
-        self.scan(reducer, key, policy, |groups| {
-            for group in groups {
+        let mut pages = self.merged(query)?;
+        while !pages.has_ended() {
+            for group in pages
+                .next(PAGE_BYTES)?
+                .chunk_by(|one, next| one.key == next.key)
+            {
+                let mappings = group.iter().map(|one| (&one.key[..], &one.value[..]));
+                let group = Partial {
+                    key: group[0].key.clone(),
+                    value: reducer.call(&mappings.collect::<Vec<_>>(), false)?,
+                };
                 match totals.last_mut() {
                     Some(last) if last.key == group.key => {
                         last.value = reducer.again([&*last, &group])?;
@@ -99,36 +105,19 @@ impl Sharded<'_> {
                     _ => totals.push(group),
                 }
             }
-            Ok(())
-        })?;
+        }
         Ok(totals)
     }
 
-    /// Reads all mappings in order, and calls `take` with the result for each key of each page.
-    fn scan(
-        &self,
-        reducer: &Reducer<'_>,
-        key: Option<&SerializedQueryKey>,
-        policy: AccessPolicy,
-        mut take: impl FnMut(Vec<Partial>) -> Result<(), Error>,
-    ) -> Result<(), Error> {
-        let shards = self.each(|shard| {
-            shard.query_in_pages(reducer.name, key.cloned(), Sort::Ascending, None, policy)
-        })?;
-        let mut pages = merge(self.database, shards, Sort::Ascending, None);
-        while !pages.has_ended() {
-            let page = pages.next(PAGE_BYTES)?;
-            let groups = page.chunk_by(|one, next| one.key == next.key).map(|group| {
-                let mappings = group.iter().map(|one| (&one.key[..], &one.value[..]));
-                let value = reducer.call(&mappings.collect::<Vec<_>>(), false)?;
-                Ok(Partial {
-                    key: group[0].key.clone(),
-                    value,
-                })
-            });
-            take(groups.collect::<Result<_, Error>>()?)?;
-        }
-        Ok(())
+    /// Returns the mappings of all shards that match the keys of `query`, ascending.
+    fn merged(&self, query: &ViewQuery) -> Result<Pages<Vec<Serialized>>, Error> {
+        let all = ViewQuery {
+            order: Sort::Ascending,
+            limit: None,
+            ..query.clone()
+        };
+        let shards = self.each(|shard| shard.mappings_in_pages(all.clone()))?;
+        Ok(merge(self.database, shards, Sort::Ascending, None))
     }
 
     fn reducer<'a>(&'a self, name: &'a ViewName) -> Result<Reducer<'a>, Error> {

@@ -1,7 +1,7 @@
 //! From a handle on a sharded database to handles on its shards.
 
 use bonsaidb_core::Error;
-use bonsaidb_core::connection::{Bookmark, HasSession, ReadLevel};
+use bonsaidb_core::connection::{Bookmark, ReadLevel};
 use bonsaidb_core::operations::Needs;
 
 use super::Layout;
@@ -71,7 +71,7 @@ impl Sharded<'_> {
     }
 
     pub(super) fn check(&self, needs: Needs<'_>) -> Result<(), Error> {
-        needs.check(self.database.session(), self.name())
+        self.database.guard(needs)
     }
 
     pub(super) fn shard(&self, number: u16) -> Result<Database, Error> {

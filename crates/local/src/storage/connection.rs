@@ -40,8 +40,8 @@ macro_rules! storage {
                 &self,
                 authentication: Authentication,
             ) -> Result<Self::Authenticated, Error> {
-                let step = self.begin_login(authentication)?;
-                Ok(self.finish_login(step.wait()?)?)
+                let login = || Ok(self.finish_login(self.begin_login(authentication)?.wait()?)?);
+                self.count_login(login())
             }
 
             guarded! { |this, needs| this.await_lease_for(&needs).and_then(|()| this.check_needs(needs)), Access { storage: this }; $($rows)* }

@@ -24,6 +24,11 @@ impl StorageId {
         self.0
     }
 
+    /// Returns a new id. Ids need not be secret; the standard library's hasher is seeded by the system.
+    pub(super) fn random() -> Self {
+        Self(RandomState::new().hash_one(std::process::id()))
+    }
+
     /// The file of the storage in `folder`: `storage-id`, or `server-id` of former versions.
     pub(super) fn file(folder: &Path) -> PathBuf {
         let former = folder.join("server-id");
@@ -48,7 +53,7 @@ impl StorageId {
             Err(error) => return Err(at(error)),
         };
         if text.is_empty() {
-            let id = given.unwrap_or_else(random);
+            let id = given.unwrap_or_else(|| Self::random().0);
             if !read_only {
                 write(file, id).map_err(at)?;
             }
@@ -74,11 +79,6 @@ fn invalid(file: &Path) -> Error {
     Error::InvalidStorageId {
         path: file.to_owned(),
     }
-}
-
-/// Ids need not be secret; the standard library's hasher is seeded by the system.
-fn random() -> u64 {
-    RandomState::new().hash_one(std::process::id())
 }
 
 impl Display for StorageId {

@@ -1,5 +1,6 @@
 //! Changing the keys that a storage is encrypted with.
 
+use bonsaidb_core as core;
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_core::connection::{HasSession, StorageConnection};
 use bonsaidb_core::document::KeyId;
@@ -12,14 +13,14 @@ impl Storage {
     /// Makes another vault key, puts it into its [storage](vault::VaultKeyStorage), and has it open the vault in the place of
     /// the former one. Takes no longer than writing a small file twice.
     ///
-    /// **Earlier backups of a [series](crate::BackupSeries), and earlier copies of the folder, need the old vault key**, which this
-    /// overwrites. Copy it first, and make a new backup afterwards. If it got into wrong hands, change the master key as well;
+    /// The former key stays in the key storage under another id, since earlier backups of a [series](crate::BackupSeries) and earlier copies of
+    /// the folder need it. If it got into wrong hands, change the master key as well;
     /// in a cluster, remove the node and join with a new folder.
     ///
     /// # Errors
     ///
     /// [`core::Error::PermissionDenied`](bonsaidb_core::Error) unless the handle may encrypt and decrypt with the master key;
-    /// [`Error::Vault`]. The former key or the new one opens the vault then, whichever is in the storage for keys.
+    /// [`Error::Vault`]. The storage and its backups still open then, even if the failed write has emptied the slot of the key.
     pub fn change_vault_key(&self) -> Result<(), Error> {
         Ok(self.vault()?.change_vault_key()?)
     }
@@ -34,7 +35,21 @@ impl Storage {
     ///
     /// Those of [`change_vault_key`](Self::change_vault_key), and [`Error::Store`]. What was done stays so: call it again to finish.
     pub fn change_master_key(&self) -> Result<(), Error> {
-        self.vault()?.change_master_key(&self.shared.store)
+        self.vault()?
+            .change_master_key(&self.shared.store, || self.commit_journals())
+    }
+
+    /// Commits the keys of all journals, whose records may need a former master key.
+    fn commit_journals(&self) -> Result<(), Error> {
+        for name in self.shared.store.journaled() {
+            let data = match self.unrestricted().named(&name) {
+                Err(Error::Core(core::Error::DatabaseNotFound(_))) => continue,
+                database => database?.data,
+            };
+            data.key_value.write_all(&data)?;
+            data.key_value.remove_journal()?;
+        }
+        Ok(())
     }
 
     /// Whether a database is encrypted as soon as it is opened, if it is not yet.

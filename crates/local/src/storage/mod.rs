@@ -40,7 +40,7 @@ pub use references::delete_with_references;
 pub use references::delete_with_references_async;
 
 #[cfg(feature = "backup")]
-use crate::backup::{Turn, resolved};
+use crate::backup::{Turn, Turns, resolved};
 use crate::config::{BackupProgress, ProgressReporter, StorageConfiguration};
 use crate::database::{Data, Relays};
 #[cfg(feature = "async")]
@@ -156,6 +156,10 @@ impl Storage {
                     "the file of a database is missing: the log keeps its last writes, and grows until the file is put back or the database is deleted"
                 );
             }
+            for name in store.journaled() {
+                // Opening a database commits its journal. What goes wrong is reported when it is asked for.
+                let _ = storage.named(&name);
+            }
         }
         Ok(storage)
     }
@@ -181,6 +185,12 @@ impl Storage {
     /// Returns whether the storage was opened read-only.
     pub fn is_read_only(&self) -> bool {
         self.shared.read_only
+    }
+
+    /// Returns whether the storage is in memory, and touches no file.
+    #[must_use]
+    pub fn is_memory_only(&self) -> bool {
+        self.shared.memory_only
     }
 
     /// Registers the schema `DB`.
@@ -255,6 +265,11 @@ impl Storage {
             return Err(core::Error::other("backup", text).into());
         }
         Ok(self.shared.backup_turns.take(place))
+    }
+
+    #[cfg(feature = "backup")]
+    pub(crate) fn backup_turns(&self) -> &Turns {
+        &self.shared.backup_turns
     }
 
     /// Tells programs how far a backup is.

@@ -1,7 +1,7 @@
 //! The first steps of opening a storage: its folder, its lock, its id and its keys. No database is looked at.
 
 use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 #[cfg(feature = "encryption")]
@@ -30,7 +30,7 @@ pub(crate) struct Opening {
 }
 
 impl Opening {
-    /// Locks the folder, which is created if need be.
+    /// Locks the folder, which is created if need be. A storage in memory touches no file.
     pub fn new(configuration: &mut StorageConfiguration) -> Result<Self, Error> {
         let protection = protection(configuration)?;
         let path = match configuration.path.take() {
@@ -46,19 +46,18 @@ impl Opening {
             None => Arc::new(DiskFolder::new(&path)),
         };
         found::refuse_published(&*folder)?;
-        if !read_only {
-            let created = DiskFolder::new(&path).create_folder("");
-            created.map_err(|error| Error::io_at(&path, &error))?;
-        }
-        let id_file = StorageId::file(&path);
+        let (lock, id) = if configuration.memory_only {
+            (
+                None,
+                configuration
+                    .unique_id
+                    .map_or_else(StorageId::random, StorageId::from),
+            )
+        } else {
+            let (lock, id) = lock_folder(&path, configuration)?;
+            (Some(lock), id)
+        };
         let is_only_read = read_only && !configuration.memory_only;
-        if is_only_read && let Err(error) = fs::metadata(&id_file) {
-            return Err(Error::io_at(&id_file, &error));
-        }
-        #[cfg(feature = "async")]
-        closing::wait_until_closed(&path);
-        let lock = Lock::acquire(&id_file, configuration.lock_wait, read_only)?;
-        let id = StorageId::read_or_create(&id_file, configuration.unique_id, read_only)?;
         #[cfg(feature = "encryption")]
         let vault = Vault::open(
             &path,
@@ -74,8 +73,11 @@ impl Opening {
             .memtable_bytes_max(configuration.memtable_bytes)
             .log_segment_bytes(configuration.log_segment_bytes)
             .accept_missing_log(configuration.accept_missing_log)
-            .has_list(true)
-            .lock(lock);
+            .has_list(true);
+        let options = match lock {
+            Some(lock) => options.lock(lock),
+            None => options,
+        };
         #[cfg(feature = "encryption")]
         let options = match &vault {
             Some(vault) => options.master_keys(vault.keys(), protection == Protection::Everywhere),
@@ -91,6 +93,28 @@ impl Opening {
             vault,
         })
     }
+}
+
+/// Creates the folder unless it is only read, locks it, and returns the id of its storage.
+fn lock_folder(
+    path: &Path,
+    configuration: &StorageConfiguration,
+) -> Result<(Lock, StorageId), Error> {
+    let (id_file, read_only) = (StorageId::file(path), configuration.read_only);
+    if read_only {
+        fs::metadata(&id_file).map_err(|error| Error::io_at(&id_file, &error))?;
+    } else {
+        DiskFolder::new(path)
+            .create_folder("")
+            .map_err(|error| Error::io_at(path, &error))?;
+    }
+    #[cfg(feature = "async")]
+    closing::wait_until_closed(path);
+    let lock = Lock::acquire(&id_file, configuration.lock_wait, read_only)?;
+    Ok((
+        lock,
+        StorageId::read_or_create(&id_file, configuration.unique_id, read_only)?,
+    ))
 }
 
 /// Which databases are to be encrypted.

@@ -8,10 +8,11 @@ use bonsaidb_core::connection::TransactionsAfter;
 use bonsaidb_core::limits::LIST_TRANSACTIONS_MAX_RESULTS;
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::transaction::{Changes, Executed};
-use bonsaidb_store::{Snapshot, TableId};
+use bonsaidb_store::Snapshot;
 
 use super::list;
 use crate::Error;
+use crate::database::Data;
 use crate::sync::lock;
 
 /// Wakes those who wait for the next commit.
@@ -51,27 +52,29 @@ impl Commits {
     }
 }
 
-/// Lists the transactions after `id`.
+/// Lists the transactions after `id`, or from the beginning of the database if it is 0.
 pub(crate) fn after(
     snapshot: &Snapshot,
-    transactions: TableId,
+    data: &Data,
     id: u64,
     collection: Option<&CollectionName>,
 ) -> Result<TransactionsAfter, Error> {
-    let newest = snapshot.sequence().as_u64();
+    let (newest, epoch) = (snapshot.sequence().as_u64(), data.epoch);
+    let id = if id == 0 { epoch } else { id };
     let mut page = TransactionsAfter {
         executed: Vec::new(),
         last_id: id,
         oldest_kept: 0,
         newest,
+        epoch,
     };
-    if id > newest {
+    if !(epoch..=newest).contains(&id) {
         return Ok(page);
     }
     while page.last_id < newest && page.executed.is_empty() {
         let next = page.last_id + 1;
         let limit = Some(LIST_TRANSACTIONS_MAX_RESULTS);
-        let mut executed = list(snapshot, transactions, Some(next), limit)?;
+        let mut executed = list(snapshot, data.transactions, Some(next), limit)?;
         let first = executed.first().map_or(newest + 1, |first| first.id);
         page.oldest_kept = page.oldest_kept.max(first);
         if first != next {

@@ -11,6 +11,7 @@
 //! memory several times whenever something beside it is written. The key of the first piece is the
 //! sequence, 8 bytes big-endian; the others have their number after it, 4 bytes big-endian.
 
+pub(crate) mod epoch;
 pub(crate) mod follow;
 pub(crate) mod history;
 pub(crate) mod kept;

@@ -11,6 +11,8 @@ use crate::StorageId;
 /// What these keys are bound to.
 const PURPOSE: &[u8] = b"BonsaiDb backup keys";
 
+type Plaintext = Zeroizing<Vec<u8>>;
+
 impl Vault {
     pub fn id(&self) -> StorageId {
         self.id
@@ -27,17 +29,26 @@ impl Vault {
         if !self.is_key_apart {
             return Err(Error::VaultKeyBeside);
         }
-        let pair = self.storage.vault_key_for(self.id)?;
-        PublicKey::from(&pair.ok_or(Error::VaultKeyNotFound)?).encrypt(PURPOSE, key)
+        // After a rotation that failed, there may be only a former one.
+        let public = self
+            .storage
+            .find(self.id, |pair| Some(PublicKey::from(pair)))?;
+        public
+            .ok_or(Error::VaultKeyNotFound)?
+            .value
+            .encrypt(PURPOSE, key)
     }
 
-    /// Decrypts a key of a backup of some storage, unless its vault key is not there, or is another one now.
+    /// Decrypts a key of a backup of some storage, unless no vault key of that fits. Returns whether the current one of this storage
+    /// did, too.
     pub fn decrypt_backup_key(
         &self,
         id: StorageId,
         encrypted: &[u8],
-    ) -> Result<Option<Zeroizing<Vec<u8>>>, Error> {
-        let pair = self.storage.vault_key_for(id)?;
-        Ok(pair.and_then(|pair: KeyPair| pair.decrypt(PURPOSE, encrypted)))
+    ) -> Result<Option<(Plaintext, bool)>, Error> {
+        let opened = self
+            .storage
+            .find(id, |pair: &KeyPair| pair.decrypt(PURPOSE, encrypted))?;
+        Ok(opened.map(|opened| (opened.value, opened.is_current && id == self.id)))
     }
 }

@@ -8,13 +8,12 @@ use std::fmt::{self, Debug};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use bonsaidb_store::{Folder, MasterKeys, OpenMode};
+use bonsaidb_store::{Folder, MasterKeys};
 use zeroize::Zeroizing;
 
 use super::{Error, KeyPair, PublicKey};
 
 pub(super) const NAME: &str = "master-keys";
-const NEW_NAME: &str = "master-keys.new";
 const MAGIC: &[u8; 8] = b"BonsaiMK";
 const FORMAT: u32 = 1;
 /// What the encrypted keys are bound to.
@@ -22,7 +21,6 @@ const PURPOSE: &[u8] = b"BonsaiDb master keys";
 const KEY_BYTES: usize = 32;
 /// The number of the key that encrypts the private key of a cluster node. It is no master key, and stays when those change.
 const NODE: u32 = 0;
-const FILE_BYTES_MAX: u64 = 1 << 20;
 
 /// The master keys of a storage, by numbers. The last one is used for what is new.
 #[derive(Clone)]
@@ -37,20 +35,14 @@ pub(super) struct Encrypted {
 /// Reads the file, if there is one.
 pub(super) fn read(folder: &dyn Folder) -> Result<Option<Encrypted>, Error> {
     let path = folder.locate(NAME);
-    let bytes = match read_bytes(folder) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-        read => read.map_err(|error| failed(&path, &error))?,
+    let Some(bytes) = folder
+        .read_file(NAME)
+        .map_err(|error| failed(&path, &error))?
+    else {
+        return Ok(None);
     };
     let copies = split(&bytes).ok_or_else(|| damaged(&path))?;
     Ok(Some(Encrypted { path, copies }))
-}
-
-fn read_bytes(folder: &dyn Folder) -> io::Result<Vec<u8>> {
-    let file = folder.open(NAME, OpenMode::Read)?;
-    let length = file.length()?.min(FILE_BYTES_MAX);
-    let mut bytes = vec![0; usize::try_from(length).unwrap_or(0)];
-    file.read(0, &mut bytes)?;
-    Ok(bytes)
 }
 
 fn split(bytes: &[u8]) -> Option<Vec<Vec<u8>>> {
@@ -174,12 +166,7 @@ impl Keyring {
             bytes.extend_from_slice(&(encrypted.len() as u64).to_le_bytes()[..4]);
             bytes.extend_from_slice(&encrypted);
         }
-        let written = folder.open(NEW_NAME, OpenMode::Create).and_then(|file| {
-            file.write(0, &bytes)?;
-            file.sync()?;
-            folder.rename(NEW_NAME, NAME)?;
-            folder.sync("")
-        });
+        let written = folder.replace_file(NAME, &bytes);
         written.map_err(|error| failed(&folder.locate(NAME), &error))
     }
 }

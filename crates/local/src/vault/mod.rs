@@ -32,6 +32,7 @@ mod key_pair;
 mod key_storage;
 mod local;
 mod master_keys;
+mod vault_keys;
 
 use std::path::Path;
 use std::sync::{Arc, Mutex};
@@ -42,6 +43,7 @@ pub use self::key_pair::{KeyPair, P256PrivateKey, P256PublicKey, PublicKey};
 pub use self::key_storage::{AnyVaultKeyStorage, VaultKeyStorage};
 pub use self::local::{LocalVaultKeyStorage, LocalVaultKeyStorageError};
 use self::master_keys::Keyring;
+use self::vault_keys::VaultKeys;
 use crate::StorageId;
 use crate::sync::lock;
 
@@ -90,7 +92,7 @@ pub(crate) struct Vault {
     /// Where the file with the master keys is.
     files: Arc<dyn Folder>,
     id: StorageId,
-    storage: Arc<dyn AnyVaultKeyStorage>,
+    storage: VaultKeys,
     /// Whether that is elsewhere, as far as the configuration says.
     is_key_apart: bool,
     /// What is in the file, and the vault keys that open it. Held while keys are changed.
@@ -119,10 +121,20 @@ impl Vault {
                     .map_err(|error| Error::VaultKeyStorage(error.to_string()))?,
             ),
         };
-        let files = Arc::clone(data);
+        let (files, storage) = (Arc::clone(data), VaultKeys(storage));
         let ring = if let Some(encrypted) = master_keys::read(&*files)? {
-            let pair = storage.vault_key_for(id)?.ok_or(Error::VaultKeyNotFound)?;
-            (encrypted.decrypt(&pair)?, vec![PublicKey::from(&pair)])
+            // Without a key that fits, the error of the first one says why.
+            let mut failure = None;
+            let opened = storage.find(id, |pair| {
+                let ring = encrypted
+                    .decrypt(pair)
+                    .map_err(|error| _ = failure.get_or_insert(error))
+                    .ok()?;
+                Some((ring, vec![PublicKey::from(pair)]))
+            })?;
+            opened
+                .ok_or(failure.unwrap_or(Error::VaultKeyNotFound))?
+                .value
         } else {
             // Other keys would be of no use for what is there.
             if let Some(file) = find_encrypted(&**data, |_| true)? {
@@ -132,9 +144,9 @@ impl Vault {
                 return Ok(None);
             }
             // One that is there is of a creation that was cut short.
-            let pair = match storage.vault_key_for(id)? {
+            let pair = match storage.0.vault_key_for(id)? {
                 Some(pair) => pair,
-                None => store(id, KeyPair::generate(), &*storage)?,
+                None => storage.store(id, KeyPair::generate())?,
             };
             let ring = Keyring::new()?;
             let readers = vec![PublicKey::from(&pair)];
@@ -179,14 +191,18 @@ impl Vault {
         // Whichever of them is in the storage opens the file: also after a crash, and when that failed and happens later.
         readers.push(new.clone());
         ring.write(&*self.files, readers)?;
-        store(self.id, pair, &*self.storage)?;
+        self.storage.rotate(self.id, pair)?;
         ring.write(&*self.files, std::slice::from_ref(&new))?;
         *readers = vec![new];
         Ok(())
     }
 
     /// Makes a master key and has everything encrypted need it alone; the former ones are forgotten.
-    pub fn change_master_key(&self, store: &Store) -> Result<(), crate::Error> {
+    pub fn change_master_key(
+        &self,
+        store: &Store,
+        commit_journals: impl FnOnce() -> Result<(), crate::Error>,
+    ) -> Result<(), crate::Error> {
         let mut held = lock(&self.ring);
         let (ring, readers) = &mut *held;
         let mut longer = ring.clone();
@@ -194,6 +210,7 @@ impl Vault {
         longer.write(&*self.files, readers)?;
         *ring = longer;
         ring.give_to(&self.keys);
+        commit_journals()?;
         store.renew_keys()?;
         let former = ring.former().collect::<Vec<_>>();
         let mut shorter = ring.clone();
@@ -204,20 +221,5 @@ impl Vault {
             self.keys.remove(number);
         }
         Ok(())
-    }
-}
-
-/// Puts a vault key into its storage, and makes sure that it is there.
-fn store(id: StorageId, pair: KeyPair, storage: &dyn AnyVaultKeyStorage) -> Result<KeyPair, Error> {
-    let public = PublicKey::from(&pair);
-    storage.set_vault_key_for(id, pair)?;
-    match storage.vault_key_for(id)? {
-        Some(found) if PublicKey::from(&found) == public => Ok(found),
-        Some(_) => Err(Error::VaultKeyStorage(
-            "another key was there after it was stored".to_owned(),
-        )),
-        None => Err(Error::VaultKeyStorage(
-            "no key was there after it was stored".to_owned(),
-        )),
     }
 }

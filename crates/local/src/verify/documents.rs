@@ -2,6 +2,7 @@
 
 use std::ops::{Bound, ControlFlow};
 
+use bonsaidb_core::document::OwnedDocument;
 use bonsaidb_core::document::{DocumentId, Revision};
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_store::{self as store, Direction, Read, Scope, Snapshot, TableId, Value};
@@ -12,6 +13,7 @@ use crate::description::Description;
 use crate::documents::{
     META_TABLE, Packing, contents, contents_name, greatest_id_key, packed, table_name,
 };
+use crate::user_code;
 
 /// Among how many of the last documents one with a key of the collection's type is looked for.
 const LAST_MAX: usize = 1_000;
@@ -29,6 +31,7 @@ impl Check<'_> {
         let packing = Packing::to_read(snapshot, name);
         let all = (Bound::Unbounded, Bound::Unbounded);
         let mut rows = snapshot.range_past_damage(documents, all, Direction::Ascending)?;
+        let mut undecodable = None;
         rows.visit_all(|id, value| {
             self.read(1)?;
             let Ok(value) = value else {
@@ -39,6 +42,9 @@ impl Check<'_> {
                 Ok(document) => {
                     let revision = document.header.revision;
                     if Revision::with_id(revision.id, &document.contents) == revision {
+                        if let Err(error) = self.decode(name, &document) {
+                            undecodable.get_or_insert((0, id.to_vec(), error)).0 += 1;
+                        }
                         return Ok(ControlFlow::Continue(()));
                     }
                     "has other contents than its revision says"
@@ -53,8 +59,26 @@ impl Check<'_> {
             self.add(Some(name), None, format!("document {id} {detail}"));
             Ok::<_, Error>(ControlFlow::Continue(()))
         })?;
+        if let Some((count, first, error)) = undecodable {
+            let id = self.shown_ids(name, &first, count);
+            self.add(
+                Some(name),
+                None,
+                format!("document {id} does not hold what the program expects: {error}"),
+            );
+        }
         self.pieces(name, documents)?;
         self.greatest_id(name, documents)
+    }
+
+    /// Decodes a document as the type of its collection, if the program has that.
+    fn decode(&self, name: &CollectionName, document: &OwnedDocument) -> Result<(), Error> {
+        let Some(schematic) = self.schematic else {
+            return Ok(());
+        };
+        user_code::call("deserialization", || {
+            schematic.check_document(name, None, &document.contents)
+        })
     }
 
     /// Looks for pieces of long contents that belong to no document.

@@ -280,11 +280,7 @@ impl Check<'_> {
         self.reporter.check()?;
         let collection = &view.name.collection;
         for (difference, (count, first)) in found.documents {
-            let id = self.shown_id(collection, &first);
-            let id = match count {
-                1 => id,
-                count => format!("{id} (and {} others)", count - 1),
-            };
+            let id = self.shown_ids(collection, &first, count);
             let what = match difference {
                 Difference::Unreadable => format!("what document {id} emitted cannot be read"),
                 Difference::Unlisted => format!("document {id} is left out, and not listed"),
@@ -313,6 +309,15 @@ impl Check<'_> {
             self.add(Some(collection), Some(&view.name), detail);
         }
         Ok(())
+    }
+
+    /// The first of `count` ids for people, and how many others there are.
+    fn shown_ids(&self, collection: &CollectionName, first: &[u8], count: u64) -> String {
+        let id = self.shown_id(collection, first);
+        match count {
+            1 => id,
+            count => format!("{id} (and {} others)", count - 1),
+        }
     }
 
     /// The id of a document for people, also where the description of its collection is damaged.

@@ -64,6 +64,7 @@ impl Indexer<'_> {
         self.write_state(&batch.next, |plan| {
             let mut changes = index.changes(plan)?;
             if is_left_over {
+                changes.stale_from = batch.next.scan_from.as_deref();
                 changes.replace_all(plan, &mapped)
             } else {
                 changes.add_all(plan, &mapped)
@@ -196,11 +197,11 @@ fn put_rows(
     id: &DocumentId,
     emissions: &Emissions,
 ) {
-    for mapping in emissions.iter() {
+    for mappings in emissions.entries() {
         rows.put(
             tables.entries,
-            |bytes| index.layout.push_key(&mapping.key, id, bytes),
-            |bytes| index.layout.push_value(mapping, index.compression, bytes),
+            |bytes| index.layout.push_key(&mappings[0].key, id, bytes),
+            |bytes| index.layout.push_value(mappings, index.compression, bytes),
         );
     }
     if emissions.has_row() {

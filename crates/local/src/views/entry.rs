@@ -4,25 +4,30 @@
 //! of a unique view without the id. Value: the source's revision (36 bytes), of a unique view
 //! followed by the length of its document id (varint) and the id, then the serialized value. If that is compressed,
 //! `ff ff ff ff` stands before all of it, and the length of the value (varint) before the [block](crate::compression).
+//! A document that emits a key several times has one entry, marked likewise with the length 0: then each value follows with its
+//! length (varint), in the order of emission.
 //!
 //! Since `00` ends a view key and sorts before all that escaping leaves, entries sort by view key,
 //! then by document. `key 00` is less than all entries of `key`, `key 01` greater.
 
-use std::borrow::Cow;
-use std::ops::Bound;
+use std::ops::{Bound, ControlFlow};
 
 use bonsaidb_core::arc_bytes::serde::Bytes;
-use bonsaidb_core::connection::{self, SerializedQueryKey};
+use bonsaidb_core::connection::{self, SerializedQueryKey, Sort};
 use bonsaidb_core::document::{DocumentId, Header, Revision};
 use bonsaidb_core::schema::ViewName;
 use bonsaidb_core::schema::view::map::Serialized;
 
 use crate::config::Compression;
 use crate::documents::{push_revision, split_revision};
+use crate::views::entry_values::EntryValues;
 use crate::{Error, compression, varint};
 
 /// Stands where the counter of a revision would, of which no document has so many.
 const COMPRESSED: [u8; 4] = [0xff; 4];
+
+/// Stands for the length of a compressed value where several values follow. No empty value is compressed.
+const LIST: usize = 0;
 
 const END: u8 = 0;
 const ESCAPE: u8 = 1;
@@ -59,25 +64,29 @@ impl Layout {
         }
     }
 
-    /// The stored form of a mapping.
-    pub fn encode(self, mapping: &Serialized, compression: Option<Compression>) -> StoredEntry {
+    /// The stored form of the mappings that one document emits under one key: at least one.
+    pub fn encode(self, mappings: &[Serialized], compression: Option<Compression>) -> StoredEntry {
+        let mapping = &mappings[0];
         let mut value = Vec::with_capacity(64 + mapping.value.len());
-        self.push_value(mapping, compression, &mut value);
+        self.push_value(mappings, compression, &mut value);
         StoredEntry {
             key: self.entry_key(&mapping.key, &mapping.source.id),
             value,
         }
     }
 
-    /// Appends the stored value of a mapping.
+    /// Appends the stored value of the mappings that one document emits under one key: at least one.
     pub fn push_value(
         self,
-        mapping: &Serialized,
+        mappings: &[Serialized],
         compression: Option<Compression>,
         bytes: &mut Vec<u8>,
     ) {
-        let block = compression.and_then(|how| how.compress(&mapping.value));
-        if block.is_some() {
+        let (mapping, is_list) = (&mappings[0], mappings.len() > 1);
+        let block = compression
+            .filter(|_| !is_list)
+            .and_then(|how| how.compress(&mapping.value));
+        if is_list || block.is_some() {
             bytes.extend_from_slice(&COMPRESSED);
         }
         let source = &mapping.source;
@@ -86,7 +95,13 @@ impl Layout {
             varint::push(source.id.len() as u64, bytes);
             bytes.extend_from_slice(&source.id);
         }
-        if let Some(block) = block {
+        if is_list {
+            varint::push(LIST as u64, bytes);
+            for mapping in mappings {
+                varint::push(mapping.value.len() as u64, bytes);
+                bytes.extend_from_slice(&mapping.value);
+            }
+        } else if let Some(block) = block {
             varint::push(mapping.value.len() as u64, bytes);
             bytes.extend_from_slice(&block);
         } else {
@@ -116,17 +131,10 @@ impl Layout {
         })
     }
 
-    /// The serialized value of a stored entry.
-    pub fn value(self, stored: &[u8]) -> Result<Cow<'_, [u8]>, Error> {
+    /// The serialized values of a stored entry.
+    pub fn values(self, stored: &[u8]) -> Result<EntryValues<'_>, Error> {
         let parts = self.split(stored).ok_or_else(|| Error::damaged(AN_ENTRY))?;
-        match parts.length {
-            None => Ok(Cow::Borrowed(parts.value)),
-            Some(length) => {
-                let mut value = Vec::new();
-                compression::decompress(parts.value, length, &mut value, || AN_ENTRY.to_owned())?;
-                Ok(Cow::Owned(value))
-            }
-        }
+        parts.values(|| AN_ENTRY.to_owned())
     }
 
     /// The document that a stored entry is of, or `None` if the entry is damaged.
@@ -134,34 +142,37 @@ impl Layout {
         self.split(stored)?.source(key, key_part(key)?.len())
     }
 
-    /// The mapping of a stored entry of a view. Its bytes are used again.
+    /// Calls `each` with the mappings of a stored entry in `order`, until it breaks.
     pub fn decode(
         self,
         view: &ViewName,
-        mut key: Vec<u8>,
-        mut stored: Vec<u8>,
-    ) -> Result<Serialized, Error> {
+        (key, stored): (&[u8], &[u8]),
+        order: Sort,
+        mut each: impl FnMut(Serialized) -> Result<ControlFlow<()>, Error>,
+    ) -> Result<ControlFlow<()>, Error> {
         let name = || format!("an entry of view `{view}`");
         let damaged = || Error::damaged(name());
-        let parts = self.split(&stored).ok_or_else(damaged)?;
-        let part_bytes = key_part(&key).ok_or_else(damaged)?.len();
-        let source = parts.source(&key, part_bytes).ok_or_else(damaged)?;
-        let value = if let Some(length) = parts.length {
-            let mut value = Vec::new();
-            compression::decompress(parts.value, length, &mut value, name)?;
-            value
-        } else {
-            let start = stored.len() - parts.value.len();
-            stored.drain(..start);
-            stored
-        };
-        key.truncate(part_bytes);
+        let parts = self.split(stored).ok_or_else(damaged)?;
+        let part = key_part(key).ok_or_else(damaged)?;
+        let source = parts.source(key, part.len()).ok_or_else(damaged)?;
+        let mut key = part.to_vec();
         unescape(&mut key, 0).ok_or_else(damaged)?;
-        Ok(Serialized {
-            source,
-            key: Bytes::from(key),
-            value: Bytes::from(value),
-        })
+        let (key, values) = (Bytes::from(key), parts.values(name)?);
+        if !values.is_list {
+            let value = Bytes::from(values.bytes.into_owned());
+            return each(Serialized { source, key, value });
+        }
+        let mut values = values.iter().collect::<Vec<_>>();
+        if matches!(order, Sort::Descending) {
+            values.reverse();
+        }
+        for value in values {
+            let (source, key, value) = (source.clone(), key.clone(), value.into());
+            if each(Serialized { source, key, value })?.is_break() {
+                return Ok(ControlFlow::Break(()));
+            }
+        }
+        Ok(ControlFlow::Continue(()))
     }
 }
 
@@ -173,12 +184,28 @@ struct Parts<'b> {
     revision: Revision,
     /// That of the document, in a unique view.
     id: Option<&'b [u8]>,
-    /// How long the value is, if it is compressed.
+    /// How long the value is, if it is compressed; or [`LIST`].
     length: Option<usize>,
     value: &'b [u8],
 }
 
-impl Parts<'_> {
+impl<'b> Parts<'b> {
+    /// The values of the entry. `name` says what errors call it.
+    fn values(&self, name: impl Fn() -> String) -> Result<EntryValues<'b>, Error> {
+        match self.length {
+            None => Ok(self.value.into()),
+            Some(LIST) => EntryValues::list(self.value).ok_or_else(|| Error::damaged(name())),
+            Some(length) => {
+                let mut value = Vec::new();
+                compression::decompress(self.value, length, &mut value, name)?;
+                Ok(EntryValues {
+                    bytes: value.into(),
+                    is_list: false,
+                })
+            }
+        }
+    }
+
     /// The document of the entry. `part_bytes` is the length of the view key in that of the entry.
     fn source(&self, key: &[u8], part_bytes: usize) -> Option<Header> {
         let id = self.id.unwrap_or(&key[part_bytes..]);
@@ -211,6 +238,11 @@ fn push_escaped(key: &[u8], end: u8, bytes: &mut Vec<u8>) {
 pub(crate) fn key_part(entry: &[u8]) -> Option<&[u8]> {
     let end = entry.iter().position(|byte| *byte == END)?;
     entry.get(..=end)
+}
+
+/// The position after all entries of a key, which is given with its terminator.
+pub(crate) fn after(part: &[u8]) -> Vec<u8> {
+    [part.strip_suffix(&[END]).unwrap_or(part), &[ESCAPE]].concat()
 }
 
 /// Appends the view key of an escaped one with its terminator.
@@ -375,12 +407,13 @@ mod tests {
     ) -> Vec<u8> {
         let mut mapping = mapping(key, id);
         mapping.value = vec![7; length].into();
-        let entry = layout.encode(&mapping, compression);
-        assert_eq!(*layout.value(&entry.value).unwrap(), *mapping.value);
+        let entry = layout.encode(std::slice::from_ref(&mapping), compression);
+        assert_eq!(*layout.values(&entry.value).unwrap().bytes, *mapping.value);
         let source = layout.source(&entry.key, &entry.value).unwrap();
         assert_eq!(source, mapping.source);
-        let read = layout.decode(&view(), entry.key, entry.value.clone());
-        let read = read.unwrap();
+        let read = decoded(layout, &entry.key, &entry.value, Sort::Ascending)
+            .unwrap()
+            .remove(0);
         assert_eq!(read.source, mapping.source);
         assert_eq!((&*read.key, &*read.value), (&*mapping.key, &*mapping.value));
         entry.value
@@ -440,11 +473,11 @@ mod tests {
     #[test]
     fn damaged_entries_are_errors_that_name_the_view() {
         let decode = |layout: Layout, key: &[u8], value: &[u8]| {
-            let error = layout.decode(&view(), key.to_vec(), value.to_vec());
+            let error = decoded(layout, key, value, Sort::Ascending);
             let error = error.unwrap_err().to_string();
             assert!(error.contains("private.notes.by-text"), "{error}");
         };
-        let entry = Layout::Unique.encode(&mapping(b"k\0", b"id"), None);
+        let entry = Layout::Unique.encode(&[mapping(b"k\0", b"id")], None);
         for length in 0..entry.key.len() - 1 {
             decode(Layout::Unique, &entry.key[..length], &entry.value);
         }
@@ -454,5 +487,49 @@ mod tests {
         decode(Layout::Shared, b"a\x01\x03\0", &entry.value);
         let compressed = [&COMPRESSED, &entry.value[..39], &[5, 1, 2]].concat();
         decode(Layout::Unique, &entry.key, &compressed);
+    }
+
+    fn decoded(
+        layout: Layout,
+        key: &[u8],
+        value: &[u8],
+        order: Sort,
+    ) -> Result<Vec<Serialized>, Error> {
+        let mut mappings = Vec::new();
+        let _ = layout.decode(&view(), (key, value), order, |mapping| {
+            mappings.push(mapping);
+            Ok(ControlFlow::Continue(()))
+        })?;
+        Ok(mappings)
+    }
+
+    #[test]
+    fn several_values_of_one_key_read_back_in_both_orders() {
+        let values = [&b"one"[..], b"", b"one"]
+            .into_iter()
+            .chain([&[7; 500][..]]);
+        let mappings = values
+            .map(|value| Serialized {
+                value: value.into(),
+                ..mapping(b"k", b"id")
+            })
+            .collect::<Vec<_>>();
+        let values = |mappings: &[Serialized]| {
+            mappings
+                .iter()
+                .map(|one| one.value.to_vec())
+                .collect::<Vec<_>>()
+        };
+        for layout in [Layout::Shared, Layout::Unique] {
+            let StoredEntry { key, value } = layout.encode(&mappings, Some(Compression::Lz4));
+            assert_eq!(
+                values(&decoded(layout, &key, &value, Sort::Ascending).unwrap()),
+                values(&mappings)
+            );
+            let mut descending = decoded(layout, &key, &value, Sort::Descending).unwrap();
+            descending.reverse();
+            assert_eq!(values(&descending), values(&mappings));
+            assert!(decoded(layout, &key, &value[..value.len() - 1], Sort::Ascending).is_err());
+        }
     }
 }

@@ -12,11 +12,13 @@ use bonsaidb_store::{self as store, Plan, Read, Snapshot, TableId};
 use crate::Error;
 use crate::config::Compression;
 use crate::description::{Description, view_row};
+use crate::documents::has_rows;
 use crate::documents::{ABSENT, Collection};
 use crate::statistics::ViewCounters;
 use crate::sync::Latch;
 use crate::views::State;
 use crate::views::entry::Layout;
+use crate::views::incomplete::Completeness;
 use crate::views::layout::Kind;
 use crate::views::runs::Runs;
 use crate::views::snapshot::Last;
@@ -56,6 +58,11 @@ pub(crate) struct ViewIndex {
     pub(super) warned_of_long_results: AtomicBool,
     /// Documents that cannot be read.
     pub(super) reported: Reported,
+    pub(super) completeness: Completeness,
+    /// Set once the entries are known to come from the map function of this program.
+    pub(super) is_map_checked: AtomicBool,
+    /// The same for the summary and the reduce function.
+    pub(super) is_reduce_checked: AtomicBool,
     /// Set once the documents were mapped again that were left out when the database was opened.
     pub(super) tried_again: AtomicBool,
     /// When the reduce function was tried.
@@ -117,7 +124,13 @@ impl Tables {
 }
 
 impl ViewIndex {
-    fn new(view: &dyn view::Serialized, collection: &Collection, tables: Option<Tables>) -> Self {
+    /// `is_new` says that this process makes all entries.
+    fn new(
+        view: &dyn view::Serialized,
+        collection: &Collection,
+        tables: Option<Tables>,
+        is_new: bool,
+    ) -> Self {
         let policy = view.update_policy();
         let name = view.view_name();
         Self {
@@ -140,6 +153,9 @@ impl ViewIndex {
             complete: AtomicBool::new(false),
             warned_of_long_results: AtomicBool::new(false),
             reported: Reported::default(),
+            completeness: Completeness::default(),
+            is_map_checked: AtomicBool::new(is_new),
+            is_reduce_checked: AtomicBool::new(is_new),
             tried_again: AtomicBool::new(false),
             trials: Trials::default(),
             count_changes_at: AtomicU64::new(0),
@@ -234,7 +250,13 @@ pub(crate) fn open_all(
         };
         let policy = view.update_policy();
         let (states, key) = (states.of(policy), State::key(&name));
-        let tables = match State::read(snapshot, states, &key)? {
+        let state = State::read(snapshot, states, &key)?;
+        let is_new = state.as_ref().is_some_and(|state| {
+            !state.is_deduplicated
+                && (state.scan_from.as_ref().is_some_and(Vec::is_empty)
+                    || has_rows(snapshot, collection.documents).is_ok_and(|any| !any))
+        });
+        let tables = match state {
             Some(state)
                 if state.version == view.version()
                     && state.policy == policy
@@ -248,7 +270,7 @@ pub(crate) fn open_all(
             }
             _ => None,
         };
-        let index = ViewIndex::new(view, collection, tables);
+        let index = ViewIndex::new(view, collection, tables, is_new);
         views.insert(name, Arc::new(index));
     }
     Ok(views)

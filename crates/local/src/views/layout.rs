@@ -132,6 +132,7 @@ impl Wanted {
             generation,
             scan_from: has_documents.then(Vec::new),
             next_change: ChangePosition::after(plan.index()),
+            is_deduplicated: false,
         })
     }
 }

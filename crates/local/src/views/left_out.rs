@@ -5,7 +5,8 @@
 use std::ops::{Bound, ControlFlow};
 
 use bonsaidb_core::document::{DocumentId, Header, Revision};
-use bonsaidb_store::{Direction, Read, Scope, Snapshot};
+use bonsaidb_core::schema::ViewName;
+use bonsaidb_store::{Direction, Read, Scope, Snapshot, TableId};
 
 use crate::Error;
 use crate::documents::{packed, push_revision, split_revision, table_name};
@@ -18,10 +19,26 @@ pub(super) fn push((revision, reason): (Revision, &str), bytes: &mut Vec<u8>) {
     bytes.extend_from_slice(reason.as_bytes());
 }
 
-/// The revision and the reason in a row, or `None` if it is damaged.
-fn decode(row: &[u8]) -> Option<(Revision, String)> {
-    let (revision, reason) = split_revision(row)?;
-    Some((revision, String::from_utf8_lossy(reason).into_owned()))
+/// The revision and the reason in a row.
+pub(super) fn decode(view: &ViewName, row: &[u8]) -> Result<(Revision, String), Error> {
+    let (revision, reason) = split_revision(row)
+        .ok_or_else(|| Error::damaged(format!("what view `{view}` leaves out")))?;
+    Ok((revision, String::from_utf8_lossy(reason).into_owned()))
+}
+
+/// Whether a document that was left out still has that revision, or is still damaged.
+pub(super) fn is_unchanged(
+    snapshot: &Snapshot,
+    documents: TableId,
+    Header { id, revision }: &Header,
+) -> bool {
+    match snapshot.get(documents, id) {
+        Ok(Some(document)) => {
+            packed::revision(&document, id).is_ok_and(|stored| stored == *revision)
+        }
+        Ok(None) => false,
+        Err(error) => Error::from(error).is_damaged_value(),
+    }
 }
 
 impl StoredView {
@@ -38,18 +55,13 @@ impl StoredView {
         let all = (Bound::Unbounded, Bound::Unbounded);
         let mut rows = snapshot.range(left_out, all, Direction::Ascending)?;
         rows.visit(|id, row| {
-            let damaged = || Error::damaged(format!("what view `{}` leaves out", self.name));
-            let (revision, reason) = decode(row).ok_or_else(damaged)?;
-            let is_as_it_was = match snapshot.get(documents, id) {
-                Ok(Some(document)) => {
-                    packed::revision(&document, id).is_ok_and(|stored| stored == revision)
-                }
-                Ok(None) => false,
-                Err(error) => Error::from(error).is_damaged_value(),
+            let (revision, reason) = decode(&self.name, row)?;
+            let header = Header {
+                id: DocumentId::try_from(id)?,
+                revision,
             };
-            if is_as_it_was {
-                let id = DocumentId::try_from(id)?;
-                found.push((Header { id, revision }, reason));
+            if is_unchanged(snapshot, documents, &header) {
+                found.push((header, reason));
             }
             Ok::<_, Error>(ControlFlow::Continue(()))
         })?;
@@ -66,7 +78,11 @@ mod tests {
         let revision = Revision::new(b"?");
         let mut row = Vec::new();
         push((revision, "a reason"), &mut row);
-        assert_eq!(decode(&row), Some((revision, "a reason".to_owned())));
-        assert_eq!(decode(&row[..20]), None);
+        let view = "private.notes.by-text".parse().unwrap();
+        assert_eq!(
+            decode(&view, &row).unwrap(),
+            (revision, "a reason".to_owned())
+        );
+        assert!(decode(&view, &row[..20]).is_err());
     }
 }

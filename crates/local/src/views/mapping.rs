@@ -1,4 +1,4 @@
-//! Mapping documents: what each emits, encoded, each key once.
+//! Mapping documents: what each emits, encoded and sorted by key.
 
 use std::thread;
 
@@ -19,7 +19,7 @@ const LONG_KEY_BYTES: usize = KEY_BYTES_MAX / 4;
 /// Below this many documents per thread, another thread does not pay.
 const DOCUMENTS_PER_THREAD_MIN: usize = 32;
 
-/// What a document emits: encoded keys and values, ascending, each key once.
+/// What a document emits: encoded keys and values, ascending. Values of one key are in the order of emission.
 #[derive(Debug, Default)]
 pub(crate) struct Emissions {
     mappings: Vec<map::Serialized>,
@@ -68,8 +68,15 @@ impl Emissions {
         self.mappings.iter()
     }
 
-    pub fn keys(&self) -> impl ExactSizeIterator<Item = &[u8]> {
-        self.mappings.iter().map(|mapping| mapping.key.as_slice())
+    /// The mappings of each key: what one entry holds.
+    pub fn entries(&self) -> impl Iterator<Item = &[map::Serialized]> {
+        self.mappings
+            .chunk_by(|one, next| one.key[..] == next.key[..])
+    }
+
+    /// Each key once.
+    pub fn keys(&self) -> impl Iterator<Item = &[u8]> {
+        self.entries().map(|mappings| mappings[0].key.as_slice())
     }
 
     pub fn contains(&self, key: &[u8]) -> bool {
@@ -80,7 +87,7 @@ impl Emissions {
     }
 }
 
-/// Maps one document. Of several mappings with the same key the last one counts.
+/// Maps one document.
 pub(crate) fn map(
     view: &dyn view::Serialized,
     name: &ViewName,
@@ -95,13 +102,6 @@ pub(crate) fn map(
     }
     if mappings.len() > 1 {
         mappings.sort_by(|one, other| one.key.as_slice().cmp(&other.key));
-        mappings.dedup_by(|later, kept| {
-            let is_same = *later.key == *kept.key;
-            if is_same {
-                std::mem::swap(later, kept);
-            }
-            is_same
-        });
     }
     Ok(Emissions::new(mappings))
 }

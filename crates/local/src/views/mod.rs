@@ -5,7 +5,8 @@
 //! are written by the transaction that changes a document; lazy ones follow the change index of
 //! their collection when they are queried ([`update`]).
 //!
-//! Documents that cannot be read are left out ([`unreadable`]), and listed ([`left_out`]).
+//! Documents that cannot be read are left out ([`unreadable`]) and listed ([`left_out`]), and make queries fail ([`incomplete`]).
+//! A [`sample`] of the documents shows whether the map function has changed.
 //!
 //! A view that is reduced has a *summary* of its entries besides ([`summary`]), and a table of the
 //! entries *touched* since the summary took them in.
@@ -14,6 +15,9 @@ mod batch;
 mod build;
 mod emitted;
 mod entry;
+mod entry_values;
+mod fold;
+mod incomplete;
 mod index;
 mod layout;
 mod left_out;
@@ -25,6 +29,7 @@ mod reduce;
 mod renew;
 mod rescan;
 mod runs;
+mod sample;
 mod snapshot;
 mod state;
 mod stored;
@@ -38,8 +43,13 @@ pub(crate) use index::{ViewIndex, ViewTables, open_all};
 pub(crate) use layout::{Wanted, touched_name, update};
 pub(crate) use query::Query;
 pub(crate) use runs::Run;
-pub(crate) use snapshot::{CHANGES_MAX, Reads, ViewSnapshot};
+pub(crate) use snapshot::{CHANGES_MAX, ReadOptions, Reads, ViewSnapshot};
 pub(crate) use state::{LAZY_VIEWS_TABLE, STRICT_VIEWS_TABLE, State};
 pub(crate) use stored::{StoredView, behind, stored_views};
 pub(crate) use summary::MARK as SUMMARY_MARK;
 pub(crate) use verify::Difference;
+
+pub(crate) use incomplete::redact;
+pub(crate) use mapping::Emissions;
+
+pub(crate) use fold::fold;

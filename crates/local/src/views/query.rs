@@ -4,7 +4,9 @@ use std::collections::VecDeque;
 use std::mem;
 use std::ops::ControlFlow;
 
+use bonsaidb_core::connection::{Position, ViewQuery};
 use bonsaidb_core::connection::{SerializedQueryKey, Sort};
+use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::schema::view::map::Serialized;
 use bonsaidb_store::{Read, Snapshot, TableId};
 
@@ -25,30 +27,33 @@ pub(crate) struct Query {
     limit: usize,
     /// Whether each range begins with its one entry, if that is there.
     is_of_single_entries: bool,
+    /// The key of an entry that the query begins with, and how many of its mappings are passed.
+    passed: Option<(Vec<u8>, u32)>,
 }
 
 impl Query {
-    /// Leaves out the entries up to one with this key, in the order in which they are read.
-    pub fn begin_after(&mut self, mut entry: Vec<u8>) {
+    /// Leaves out the entries before one with this key, in the order in which they are read, and its first `taken` mappings.
+    fn begin_after(&mut self, entry: Vec<u8>, taken: u32) {
         match self.order {
-            Sort::Ascending => {
-                entry.push(0); // The first key behind it.
+            Sort::Ascending => self.ranges.retain_mut(|range| {
+                if range.start >= entry {
+                    return true;
+                }
+                range.start.clone_from(&entry);
+                let has_more = range.end.as_ref().is_none_or(|end| *end > entry);
+                has_more && !self.is_of_single_entries
+            }),
+            Sort::Descending => {
+                let end = [&entry[..], &[0]].concat(); // The first key behind it.
                 self.ranges.retain_mut(|range| {
-                    if range.start >= entry {
-                        return true;
+                    if range.end.as_ref().is_none_or(|other| *other > end) {
+                        range.end = Some(end.clone());
                     }
-                    range.start.clone_from(&entry);
-                    let has_more = range.end.as_ref().is_none_or(|end| *end > entry);
-                    has_more && !self.is_of_single_entries
+                    range.start < end
                 });
             }
-            Sort::Descending => self.ranges.retain_mut(|range| {
-                if range.end.as_ref().is_none_or(|end| *end > entry) {
-                    range.end = Some(entry.clone());
-                }
-                range.start < entry
-            }),
         }
+        self.passed = Some((entry, taken));
     }
 
     /// Takes out the first `count` mappings; `next` is the key of the entry that follows them, in the first range.
@@ -90,7 +95,17 @@ impl ViewIndex {
             order,
             limit: limit.map_or(usize::MAX, |limit| limit as usize),
             is_of_single_entries: is_of_keys && self.layout == Layout::Unique,
+            passed: None,
         })
+    }
+
+    /// Selects the entries of a query with all its options.
+    pub fn select_query(&self, index: &Snapshot, query: &ViewQuery) -> Result<Query, Error> {
+        let mut selected = self.select(index, query.key.as_ref(), query.order, query.limit)?;
+        if let Some(Position { key, id, taken }) = &query.after {
+            selected.begin_after(self.layout.entry_key(key, id), *taken);
+        }
+        Ok(selected)
     }
 
     /// Returns the next mappings of a query, as many as there is room for. `measure` returns how much room one
@@ -110,7 +125,15 @@ impl ViewIndex {
         let mut next = None;
         self.visit(index, query, |mapping| {
             if let Some(besides) = measure(&mapping)? {
-                if !room.take(length(&mapping) + besides) {
+                // A page ends between entries, never within one.
+                let is_repeated = || {
+                    found.last().is_some_and(|last: &Serialized| {
+                        last.source.id == mapping.source.id && last.key == mapping.key
+                    })
+                };
+                let bytes = length(&mapping) + besides;
+                let fits = room.take(bytes) || (is_repeated() && room.take_anyway());
+                if !fits {
                     next = Some(self.layout.entry_key(&mapping.key, &mapping.source.id));
                     return Ok(ControlFlow::Break(()));
                 }
@@ -128,26 +151,52 @@ impl ViewIndex {
         Ok(found)
     }
 
+    /// Returns the ids of the documents of a query's mappings, in the order of these.
+    pub fn sources(&self, index: &Snapshot, mut query: Query) -> Result<Vec<DocumentId>, Error> {
+        let (mut ids, limit) = (Vec::new(), query.limit);
+        self.visit(index, &mut query, |mapping| {
+            if ids.len() == limit {
+                return Ok(ControlFlow::Break(()));
+            }
+            ids.push(mapping.source.id);
+            Ok(ControlFlow::Continue(()))
+        })?;
+        Ok(ids)
+    }
+
     /// Calls `each` with the mappings of a query, until it breaks: then the range that it is in is the first one left.
-    pub fn visit(
+    fn visit(
         &self,
         index: &Snapshot,
         query: &mut Query,
         mut each: impl FnMut(Serialized) -> Result<ControlFlow<()>, Error>,
     ) -> Result<(), Error> {
-        let mut each = |key, value| each(self.layout.decode(&self.name, key, value)?);
+        let (order, passed) = (query.order, query.passed.as_ref());
+        let mut each = |key: &[u8], value: &[u8]| {
+            let mut skipped = passed
+                .filter(|(entry, _)| entry == key)
+                .map_or(0, |(_, taken)| *taken);
+            self.layout
+                .decode(&self.name, (key, value), order, |mapping| {
+                    if skipped == 0 {
+                        return each(mapping);
+                    }
+                    skipped -= 1;
+                    Ok(ControlFlow::Continue(()))
+                })
+        };
         let direction = direction(query.order);
         while let Some(range) = query.ranges.front_mut() {
             let mut flow = ControlFlow::Continue(());
             if query.is_of_single_entries {
                 let key = mem::take(&mut range.start);
                 if let Some(value) = index.get(query.entries, &key)? {
-                    flow = each(key, value.into_vec())?;
+                    flow = each(&key, &value)?;
                 }
             } else {
                 let mut entries = index.range(query.entries, range.bounds(), direction)?;
                 entries.visit(|key, value| {
-                    flow = each(key.to_vec(), value.to_vec())?;
+                    flow = each(key, value)?;
                     Ok::<_, Error>(flow)
                 })?;
             }

@@ -5,14 +5,16 @@
 //! there, nothing comes in between.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
-use bonsaidb_core::connection::{AccessPolicy, SerializedQueryKey};
+use bonsaidb_core::connection::{AccessPolicy, ViewQuery};
 use bonsaidb_core::schema::view::map::MappedSerializedValue;
 use bonsaidb_store as store;
 
 use crate::Error;
 use crate::database::Data;
 use crate::user_code;
+use crate::views::ReadOptions;
 use crate::views::summary::{Reader, Touched, Upkeep};
 use crate::views::{Reads, ViewIndex};
 
@@ -36,34 +38,62 @@ type Answer<'a, T> = dyn Fn(&Reader<'_>) -> Result<T, Error> + 'a;
 impl ViewIndex {
     /// Returns the reduced value of all mappings that match. O(log n) in the number of mappings, after
     /// what changed since was taken in.
-    pub fn reduce(
-        self: &Arc<Self>,
-        data: &Arc<Data>,
-        policy: AccessPolicy,
-        key: Option<&SerializedQueryKey>,
-    ) -> Result<Vec<u8>, Error> {
-        self.answer(data, policy, &|reader| reader.reduce(key))
+    pub fn reduce(self: &Arc<Self>, data: &Arc<Data>, query: &ViewQuery) -> Result<Vec<u8>, Error> {
+        self.answer(data, query.into(), &|reader| {
+            reader.reduce(query.key.as_ref())
+        })
     }
 
-    /// Returns the reduced value of each key that matches, ascending. Reads what it returns, and
+    /// Returns the reduced value of each key that matches, in the order of the query. Reads what it returns, and
     /// the mappings of keys that have few.
     pub fn reduce_grouped(
         self: &Arc<Self>,
         data: &Arc<Data>,
-        policy: AccessPolicy,
-        key: Option<&SerializedQueryKey>,
+        query: &ViewQuery,
     ) -> Result<Vec<MappedSerializedValue>, Error> {
-        self.answer(data, policy, &|reader| reader.reduce_grouped(key))
+        self.answer(data, query.into(), &|reader| {
+            reader.reduce_grouped(query.key.as_ref(), query.order, query.limit)
+        })
     }
 
+    /// Answers from the summary. At its first use after opening, a summary that another reduce function has made is discarded.
     fn answer<T>(
         self: &Arc<Self>,
         data: &Arc<Data>,
-        policy: AccessPolicy,
+        options: ReadOptions,
         answer: &Answer<'_, T>,
     ) -> Result<T, Error> {
-        let upkeep = self.upkeep(data)?;
-        self.with_snapshot(data, policy, Reads::Summary(&upkeep), |snapshot| {
+        let checked = |reader: &Reader<'_>| {
+            if reader.has_summary() && !self.is_reduce_checked.load(Ordering::Acquire) {
+                if !reader.matches_function()? {
+                    return Ok(None);
+                }
+                self.is_reduce_checked.store(true, Ordering::Release);
+            }
+            answer(reader).map(Some)
+        };
+        loop {
+            if let Some(answered) = self.answer_from_summary(data, options, &checked)? {
+                return Ok(answered);
+            }
+            tracing::info!(view = %self.name, "the reduce function answers something else than is stored: all is reduced again");
+            user_code::may_wait_for(&self.name)?;
+            let _run = self.runs.begin();
+            self.upkeep(data)?
+                .discard(&data.store)
+                .map_err(|error| self.explain(error))?;
+            self.is_reduce_checked.store(true, Ordering::Release);
+        }
+    }
+
+    fn answer_from_summary<T>(
+        self: &Arc<Self>,
+        data: &Arc<Data>,
+        options: ReadOptions,
+        answer: &Answer<'_, T>,
+    ) -> Result<T, Error> {
+        let (upkeep, policy) = (self.upkeep(data)?, options.policy);
+        self.with_snapshot(data, options, Reads::Summary(&upkeep), |snapshot| {
             let then = upkeep.of(self.tables_at(&snapshot.index)?);
             if self.trials.is_due() {
                 then.check_law(&snapshot.index)?;

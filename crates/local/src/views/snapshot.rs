@@ -12,7 +12,7 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use bonsaidb_core::connection::AccessPolicy;
+use bonsaidb_core::connection::{AccessPolicy, ViewQuery};
 use bonsaidb_store::Snapshot;
 
 use crate::Error;
@@ -32,6 +32,31 @@ pub(crate) struct ViewSnapshot {
     pub index: Snapshot,
     /// The index holds exactly what the documents emit.
     pub is_consistent: bool,
+}
+
+/// Which state of an index a query accepts.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ReadOptions {
+    pub policy: AccessPolicy,
+    pub skip_unreadable: bool,
+}
+
+impl From<AccessPolicy> for ReadOptions {
+    fn from(policy: AccessPolicy) -> Self {
+        Self {
+            policy,
+            skip_unreadable: false,
+        }
+    }
+}
+
+impl From<&ViewQuery> for ReadOptions {
+    fn from(query: &ViewQuery) -> Self {
+        Self {
+            policy: query.access_policy,
+            skip_unreadable: query.skip_unreadable,
+        }
+    }
 }
 
 /// What a query reads.
@@ -98,15 +123,26 @@ impl Last {
 }
 
 impl ViewIndex {
-    /// Answers a query from a snapshot as `policy` wants it: the one way to the index of a view.
+    /// Answers a query from a snapshot as `options` want it: the one way to the index of a view.
     pub fn with_snapshot<T>(
         self: &Arc<Self>,
         data: &Arc<Data>,
-        policy: AccessPolicy,
+        options: ReadOptions,
         reads: Reads<'_>,
         answer: impl FnOnce(&ViewSnapshot) -> Result<T, Error>,
     ) -> Result<T, Error> {
-        let answered = answer(&self.snapshot(data, policy, reads)?);
+        let ReadOptions {
+            policy,
+            skip_unreadable,
+        } = options;
+        let snapshot = self.snapshot(data, policy, reads)?;
+        let checked = if skip_unreadable {
+            Ok(())
+        } else {
+            self.expect_complete_at(data, &snapshot)
+        };
+        let answered = checked.and_then(|()| answer(&snapshot));
+        drop(snapshot);
         if matches!(policy, AccessPolicy::UpdateAfter) && !self.policy.is_eager() {
             self.refresh_later(data);
         }

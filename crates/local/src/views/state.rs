@@ -1,10 +1,10 @@
 //! How far a view's index is: one row per view.
 //!
-//! `03` ‖ version, 8 ‖ policy, 1 ‖ generation, 4 ‖ length of the scan position + 1 or 0 when there is
+//! `05` ‖ version, 8 ‖ policy, 1 ‖ generation, 4 ‖ length of the scan position + 1 or 0 when there is
 //! none, varint ‖ scan position ‖ next change, 16. Numbers are little-endian. After `01`, the numbers of
 //! four tables, 4 bytes each, stand behind the generation. After `01` and `02`, the next change is one of
 //! an index that is not there any more: a lazy view looks at all documents again. So does any view after `04`, which is as `03`:
-//! what it had left out was not listed.
+//! what it had left out was not listed. Before `05`, a key that one document emitted several times kept only its last value.
 
 use bonsaidb_core::schema::ViewName;
 use bonsaidb_core::schema::view::ViewUpdatePolicy;
@@ -20,7 +20,9 @@ pub(crate) const LAZY_VIEWS_TABLE: &str = "views/lazy";
 /// The states of strict views: written by transactions.
 pub(crate) const STRICT_VIEWS_TABLE: &str = "views/strict";
 
-const FORMAT: u8 = 3;
+const FORMAT: u8 = 5;
+/// With one value for each key of a document.
+const DEDUPLICATED: u8 = 3;
 /// With documents left out that are not listed.
 const UNLISTED: u8 = 4;
 /// With the place in another index of changes.
@@ -43,6 +45,8 @@ pub(crate) struct State {
     pub scan_from: Option<Vec<u8>>,
     /// The first change that was not looked at.
     pub next_change: ChangePosition,
+    /// Whether entries may lack values of repeated keys, since an earlier format wrote them.
+    pub is_deduplicated: bool,
 }
 
 impl State {
@@ -64,7 +68,11 @@ impl State {
     }
 
     pub fn encode(&self) -> Vec<u8> {
-        let mut bytes = vec![FORMAT];
+        let mut bytes = vec![if self.is_deduplicated {
+            DEDUPLICATED
+        } else {
+            FORMAT
+        }];
         bytes.extend_from_slice(&self.version.to_le_bytes());
         bytes.push(match self.policy {
             ViewUpdatePolicy::Lazy => 0,
@@ -89,7 +97,7 @@ impl State {
         let (policy, rest) = rest.split_first()?;
         let (generation, rest) = rest.split_first_chunk()?;
         let mut rest = match *format {
-            FORMAT | UNLISTED | FORMER => rest,
+            FORMAT | DEDUPLICATED | UNLISTED | FORMER => rest,
             FIRST => rest.get(16..)?,
             _ => return None,
         };
@@ -107,7 +115,7 @@ impl State {
             2 => ViewUpdatePolicy::Unique,
             _ => return None,
         };
-        let next_change = if matches!(*format, FORMAT | UNLISTED) {
+        let next_change = if matches!(*format, FORMAT | DEDUPLICATED | UNLISTED) {
             if *format == UNLISTED {
                 scan_from = Some(Vec::new());
             }
@@ -124,6 +132,7 @@ impl State {
             generation: u32::from_le_bytes(*generation),
             scan_from,
             next_change,
+            is_deduplicated: *format != FORMAT,
         })
     }
 }
@@ -146,9 +155,15 @@ mod tests {
                 generation: 3,
                 scan_from,
                 next_change: ChangePosition::of(9),
+                is_deduplicated: true,
             };
             let bytes = state.encode();
             assert_eq!(State::decode(&bytes).unwrap(), state);
+            let current = State {
+                is_deduplicated: false,
+                ..state.clone()
+            };
+            assert_eq!(State::decode(&current.encode()).unwrap(), current);
             assert!(State::decode(&bytes[..14]).is_none());
             assert!(State::decode(&[&[9], &bytes[1..]].concat()).is_none());
             let unlisted = State {
@@ -172,6 +187,7 @@ mod tests {
             generation: 0,
             scan_from: None,
             next_change: ChangePosition::of(9),
+            is_deduplicated: true,
         };
         let bytes = state.encode();
         let former = [&[FORMER], &bytes[1..bytes.len() - 8], b"id"].concat();

@@ -2,6 +2,7 @@
 
 use std::ops::{Bound, ControlFlow};
 
+use bonsaidb_core::connection::Sort;
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::schema::ViewName;
 use bonsaidb_core::schema::view::ViewUpdatePolicy;
@@ -101,7 +102,7 @@ impl StoredView {
         }
     }
 
-    /// At most `limit` mappings in the order of their keys, from a key and a document on.
+    /// The mappings of at most `limit` entries in the order of their keys, from a key and a document on.
     pub fn mappings(
         &self,
         snapshot: &Snapshot,
@@ -115,13 +116,17 @@ impl StoredView {
         };
         let from = from.map(|(key, document)| layout.entry_key(key, document));
         let range = (from.as_ref().map(Vec::as_slice), Bound::Unbounded);
-        snapshot
+        let mut mappings = Vec::new();
+        for row in snapshot
             .range(entries, range, Direction::Ascending)?
             .take(limit)
-            .map(|row| {
-                let (key, value) = row?;
-                layout.decode(&self.name, key, value.into_vec())
-            })
-            .collect()
+        {
+            let (key, value) = row?;
+            let _ = layout.decode(&self.name, (&key, &value), Sort::Ascending, |mapping| {
+                mappings.push(mapping);
+                Ok(ControlFlow::Continue(()))
+            })?;
+        }
+        Ok(mappings)
     }
 }

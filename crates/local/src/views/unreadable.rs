@@ -1,4 +1,4 @@
-//! Documents that cannot be read: an index leaves them out, and says so, rather than fail for their sake.
+//! Documents that cannot be read: an index leaves them out and lists them, so that the others stay indexed.
 //!
 //! They were written by a program with other types, or as raw bytes, or are damaged. What is [left out](super::left_out) is forgotten when the
 //! document changes. The first run of a view after its database was opened maps these documents again: this program
@@ -78,6 +78,7 @@ impl ViewIndex {
                 tracing::warn!(view = %self.name, "further documents that are left out are not reported");
             }
         }
+        self.completeness.note_left_out();
         Emissions::of_unreadable(header.revision, reason)
     }
 

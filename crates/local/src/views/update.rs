@@ -69,10 +69,12 @@ impl<'a> Indexer<'a> {
         self.try_again()?;
         loop {
             let (snapshot, state) = self.next()?;
-            if state.scan_from.is_none() {
+            if state.scan_from.is_some() {
+                self.build_step(&snapshot, state)?;
+            } else if !self.rescan_if_stale()? {
+                self.index.note_built(&snapshot)?;
                 break;
             }
-            self.build_step(&snapshot, state)?;
         }
         if self.documents > 0 {
             self.report(true);
@@ -81,11 +83,29 @@ impl<'a> Indexer<'a> {
         Ok(())
     }
 
+    /// Returns a consistent snapshot of a lazy view whose entries come from the map function of this program. `now` is a consistent one, if
+    /// the index has nothing to catch up.
+    fn refresh(
+        mut self,
+        now: Option<ViewSnapshot>,
+        upkeep: Option<&Upkeep<'_>>,
+    ) -> Result<ViewSnapshot, Error> {
+        let snapshot = match now {
+            Some(now) => now,
+            None => self.catch_up(upkeep)?,
+        };
+        if !self.rescan_if_stale()? {
+            return Ok(snapshot);
+        }
+        drop(snapshot);
+        self.catch_up(upkeep)
+    }
+
     /// Indexes all that a lazy view has not indexed yet, in batches so that writers get through.
     ///
     /// With `upkeep`, the last batch takes with it what it changes in the summary; whether that
     /// succeeds does not matter here.
-    fn catch_up(mut self, upkeep: Option<&Upkeep<'_>>) -> Result<ViewSnapshot, Error> {
+    fn catch_up(&mut self, upkeep: Option<&Upkeep<'_>>) -> Result<ViewSnapshot, Error> {
         self.try_again()?;
         let mut is_first = true;
         loop {
@@ -215,7 +235,7 @@ impl ViewIndex {
             None => Ok(true),
         };
         let now = self.now(data)?;
-        if now.is_consistent && has_summary(&now)? {
+        if now.is_consistent && self.is_map_checked.load(Ordering::Acquire) && has_summary(&now)? {
             return Ok(now);
         }
         let (needed, was_consistent) = (now.documents.index(), now.is_consistent);
@@ -228,12 +248,11 @@ impl ViewIndex {
             |other| other.documents.index() >= needed && has_summary(other).unwrap_or(false),
             || {
                 let now = was_consistent.then(|| self.now(data)).transpose()?;
-                let mut snapshot = match now.filter(|now| now.is_consistent) {
-                    Some(now) => now,
-                    None => Indexer::new(self, data, &mut reporter)
-                        .and_then(|indexer| indexer.catch_up(upkeep))
-                        .map_err(|error| self.explain(error))?,
-                };
+                let mut snapshot = Indexer::new(self, data, &mut reporter)
+                    .and_then(|indexer| {
+                        indexer.refresh(now.filter(|now| now.is_consistent), upkeep)
+                    })
+                    .map_err(|error| self.explain(error))?;
                 if let Some(upkeep) = upkeep
                     && !has_summary(&snapshot)?
                 {
@@ -309,7 +328,7 @@ impl ViewIndex {
     }
 
     /// Says what is wrong where a query fails because nothing can be written.
-    fn explain(&self, error: Error) -> Error {
+    pub(super) fn explain(&self, error: Error) -> Error {
         match error {
             Error::Store(store::Error::ReadOnly) => Error::OutdatedView {
                 view: self.name.clone(),
@@ -388,7 +407,8 @@ mod tests {
 
         let found = open().view::<Slow>().query().unwrap();
         assert_eq!(found.len() as u64, DOCUMENTS);
-        // What was done when the storage was closed is not done again.
-        assert_eq!(MAPPED.load(Ordering::Relaxed), DOCUMENTS);
+        // What was done when the storage was closed is not done again, but for the sample that checks it.
+        let sampled = MAPPED.load(Ordering::Relaxed) - DOCUMENTS;
+        assert!(sampled <= 200, "{sampled}");
     }
 }

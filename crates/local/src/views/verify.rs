@@ -8,7 +8,7 @@
 //!
 //! A view that is being built, or built anew, is compared up to where that is.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Bound, ControlFlow};
 use std::sync::atomic::AtomicBool;
 
@@ -84,23 +84,7 @@ impl StoredView {
         schematic: Option<&Schematic>,
         read: &mut dyn FnMut(u64),
     ) -> Result<Differences, Error> {
-        let documents = table_name(&self.name.collection);
-        let documents = snapshot.find_table(&documents, Scope::Replicated);
-        let (Some(documents), Some(tables)) = (documents, self.tables(snapshot)) else {
-            return Err(Error::damaged(format!(
-                "the tables of view `{}`",
-                self.name
-            )));
-        };
-        let mut compared = Compared {
-            view: self,
-            snapshot,
-            layout: self.layout(),
-            tables,
-            documents,
-            is_current: self.is_current(snapshot)?,
-            found: Differences::default(),
-        };
+        let mut compared = self.compared(snapshot)?;
         compared.emitted(read)?;
         let view = schematic.and_then(|schematic| schematic.view_by_name(&self.name).ok());
         let view = view.filter(|view| {
@@ -111,6 +95,49 @@ impl StoredView {
             compared.summary(view)?;
         }
         Ok(compared.found)
+    }
+
+    /// Whether the map function emits something else than the index has for one of these documents.
+    pub(super) fn maps_otherwise(
+        &self,
+        snapshot: &Snapshot,
+        view: &dyn view::Serialized,
+        ids: &BTreeSet<Vec<u8>>,
+    ) -> Result<bool, Error> {
+        let mut compared = self.compared(snapshot)?;
+        let packing = Packing::to_read(snapshot, &self.name.collection);
+        let mut bytes = 0;
+        for id in ids {
+            if bytes < BYTES_MAX
+                && compared.is_done(id)
+                && let Some(value) = snapshot.get(compared.documents, id)?
+            {
+                let document =
+                    packed::document(snapshot, &packing, &value, DocumentId::try_from(&id[..])?)?;
+                bytes += document.contents.len();
+                compared.map(view, document)?;
+            }
+        }
+        Ok(!compared.found.documents.is_empty())
+    }
+
+    fn compared<'a>(&'a self, snapshot: &'a Snapshot) -> Result<Compared<'a>, Error> {
+        let documents = snapshot.find_table(&table_name(&self.name.collection), Scope::Replicated);
+        let (Some(documents), Some(tables)) = (documents, self.tables(snapshot)) else {
+            return Err(Error::damaged(format!(
+                "the tables of view `{}`",
+                self.name
+            )));
+        };
+        Ok(Compared {
+            view: self,
+            snapshot,
+            layout: self.layout(),
+            tables,
+            documents,
+            is_current: self.is_current(snapshot)?,
+            found: Differences::default(),
+        })
     }
 
     /// Calls `look` with the ids of the documents that the index knows. There are none if it is behind, as it may know some that were
@@ -341,11 +368,11 @@ impl Compared<'_> {
             return Ok(());
         };
         let mut is_same = emissions.keys().eq(keys.iter().copied());
-        for mapping in emissions.iter() {
+        for mappings in emissions.entries() {
             if !is_same {
                 break;
             }
-            let entry = self.layout.entry_key(&mapping.key, id);
+            let entry = self.layout.entry_key(&mappings[0].key, id);
             let Ok(Some(stored)) = self.snapshot.get(self.tables.entries, &entry) else {
                 return Ok(()); // It is known what is wrong.
             };
@@ -353,8 +380,12 @@ impl Compared<'_> {
             if source.is_none_or(|source| source != document.header) {
                 return Ok(()); // It has changed since, or that is known as well.
             }
-            let value = self.layout.value(&stored)?;
-            is_same = are_alike(&value, &mapping.value, &[], &[]);
+            let values = self.layout.values(&stored)?;
+            is_same = values.iter().count() == mappings.len()
+                && values
+                    .iter()
+                    .zip(mappings)
+                    .all(|(value, mapping)| are_alike(value, &mapping.value, &[], &[]));
         }
         if !is_same && (self.is_current || self.is_of(&document, &keys)) {
             self.found.add(Difference::Mapped, id)?;

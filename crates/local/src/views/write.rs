@@ -1,5 +1,6 @@
 //! Replacing what a document emitted by what it emits now.
 
+use std::collections::HashSet;
 use std::sync::atomic::Ordering;
 
 use bonsaidb_core::document::{BorrowedDocument, DocumentId};
@@ -15,13 +16,12 @@ use crate::views::summary::{Noting, Touched};
 use crate::views::{ViewIndex, emitted, left_out, multi_get};
 
 impl ViewIndex {
-    /// Plans what the new state of a document changes in this strict view.
-    pub fn plan_update(
+    /// Returns what the new state of a document emits in this view, or why it cannot be indexed.
+    pub fn emissions(
         &self,
-        plan: &mut Plan<'_>,
         data: &Data,
         document: &BorrowedDocument<'_>,
-    ) -> Result<(), Error> {
+    ) -> Result<Emissions, Error> {
         let view = data.schematic.view_by_name(&self.name)?;
         let mapped = map(view, &self.name, document);
         let emissions = mapped.inspect_err(|_| self.counters.add_error())?;
@@ -29,13 +29,46 @@ impl ViewIndex {
             let reason = format!("view `{}`: {reason}", self.name);
             return Err(bonsaidb_core::Error::other("views", reason).into());
         }
-        self.changes(plan)?
-            .replace(plan, &document.header.id, &emissions)
+        Ok(emissions)
     }
 
-    /// Plans what the end of a document changes in this strict view.
-    pub fn plan_removal(&self, plan: &mut Plan<'_>, id: &DocumentId) -> Result<(), Error> {
-        self.changes(plan)?.replace(plan, id, &Emissions::default())
+    /// Plans the new emissions of one document in this eager view.
+    pub fn plan_update(
+        &self,
+        plan: &mut Plan<'_>,
+        id: &DocumentId,
+        emissions: &Emissions,
+    ) -> Result<(), Error> {
+        self.changes(plan)?.replace(plan, id, emissions)
+    }
+
+    /// Plans the end state of a transaction in this unique view. `mapped` has each write, in order.
+    pub fn plan_end_state(
+        &self,
+        plan: &mut Plan<'_>,
+        mut mapped: Vec<(DocumentId, Emissions)>,
+    ) -> Result<(), Error> {
+        if !mapped.is_sorted_by(|(one, _), (next, _)| one < next) {
+            // Of several writes of one document, the last one counts.
+            let mut seen = HashSet::new();
+            mapped.reverse();
+            mapped.retain(|(id, _)| seen.insert(id.clone()));
+            mapped.reverse();
+        }
+        let mut changes = self.changes(plan)?;
+        let mut only_mends = true;
+        for (id, emissions) in &mapped {
+            let before = plan.get(changes.tables.emitted, id)?;
+            only_mends &= before.as_deref().is_some_and(emitted::is_unreadable);
+            changes.replace_keys(plan, id, before.as_deref(), emissions)?;
+        }
+        if !only_mends {
+            // An unreadable document may have any of the keys.
+            self.expect_complete(plan, changes.tables, |_| true)?;
+        }
+        mapped
+            .iter()
+            .try_for_each(|(id, emissions)| changes.put_entries(plan, id, emissions))
     }
 
     /// Begins to plan changes of this view's entries.
@@ -47,6 +80,7 @@ impl ViewIndex {
             touched,
             noting: touched.noting(plan)?,
             noted: 0,
+            stale_from: None,
         })
     }
 
@@ -63,6 +97,8 @@ pub(super) struct Changes<'a> {
     noting: Noting,
     /// How many touched entries were noted.
     noted: u64,
+    /// While a unique index is rebuilt in place: the first document whose entries may be of the former index.
+    pub stale_from: Option<&'a [u8]>,
 }
 
 impl Changes<'_> {
@@ -77,7 +113,8 @@ impl Changes<'_> {
         emissions: &Emissions,
     ) -> Result<(), Error> {
         let before = plan.get(self.tables.emitted, id)?;
-        self.replace_keys(plan, id, before.as_deref(), emissions)
+        self.replace_keys(plan, id, before.as_deref(), emissions)?;
+        self.put_entries(plan, id, emissions)
     }
 
     /// Replaces all that documents, in the order of their ids, emitted before.
@@ -91,7 +128,10 @@ impl Changes<'_> {
         for ((id, emissions), before) in mapped.iter().zip(before) {
             self.replace_keys(plan, id, before.as_deref(), emissions)?;
         }
-        Ok(())
+        // After all removals, so that a unique key can move between these documents.
+        mapped
+            .iter()
+            .try_for_each(|(id, emissions)| self.put_entries(plan, id, emissions))
     }
 
     /// Adds what documents emit that have emitted nothing so far.
@@ -102,10 +142,12 @@ impl Changes<'_> {
     ) -> Result<(), Error> {
         for (id, emissions) in mapped {
             self.replace_keys(plan, id, None, emissions)?;
+            self.put_entries(plan, id, emissions)?;
         }
         Ok(())
     }
 
+    /// Records which keys a document emits, and removes the entries of those that it no longer does.
     fn replace_keys(
         &mut self,
         plan: &mut Plan<'_>,
@@ -124,7 +166,6 @@ impl Changes<'_> {
                 plan.delete(self.tables.entries, entry);
             }
         }
-        self.put_entries(plan, id, emissions)?;
         match emitted::row(emissions) {
             row if row.as_deref() == before => {}
             Some(row) => plan.put(self.tables.emitted, id.to_vec(), row),
@@ -147,22 +188,29 @@ impl Changes<'_> {
         emissions: &Emissions,
     ) -> Result<(), Error> {
         let layout = self.view.layout;
-        for mapping in emissions.iter() {
-            let entry = layout.encode(mapping, self.view.compression);
+        for mappings in emissions.entries() {
+            let entry = layout.encode(mappings, self.view.compression);
             if layout == Layout::Unique
                 && let Some(holder) = plan.get_guarded(self.tables.entries, &entry.key)?
             {
                 let holder = layout.source(&entry.key, &holder);
                 let holder = holder.ok_or_else(|| self.view.damaged_entry())?;
-                if holder.id != *id {
-                    return Err(self.view.taken(&mapping.source, &holder));
+                if self.stale_from.is_some_and(|first| *first <= holder.id[..]) {
+                    // The scan maps it again later.
+                    self.replace(plan, &holder.id, &Emissions::default())?;
+                } else if holder.id != *id {
+                    return Err(self.view.taken(&mappings[0].source, &holder));
                 }
             }
             if self.noting != Noting::Nothing {
                 // A new revision with the same value changes no reduction.
                 let stored = plan.get(self.tables.entries, &entry.key)?;
-                let value = stored.as_ref().map(|stored| layout.value(stored));
-                if !value.is_some_and(|value| value.is_ok_and(|value| *value == *mapping.value)) {
+                let values = stored
+                    .as_ref()
+                    .and_then(|stored| layout.values(stored).ok());
+                if !values.is_some_and(|values| {
+                    values.iter().eq(mappings.iter().map(|one| &one.value[..]))
+                }) {
                     self.note(plan, &entry.key);
                 }
             }

@@ -24,7 +24,7 @@ fn damage_is_found_without_restoring_and_mended_by_the_next_backup() {
     series.add().unwrap();
     let whole = backups.objects.lock().unwrap().clone();
     let mut damaged = BTreeSet::new();
-    for (path, object) in &whole {
+    for (path, object) in whole.iter().filter(|(path, _)| path.1[1] != "claims") {
         let mut changed = object.clone();
         changed[object.len() / 2] ^= 1;
         backups
@@ -117,7 +117,7 @@ fn backups_are_not_damaged_because_their_place_fails_for_a_moment() {
     let unreadable = series.verify().unwrap();
     assert!(!unreadable[0].is_damaged, "{}", unreadable[0]);
     assert_eq!(series.list().unwrap(), [Err(unreadable[0].clone())]);
-    assert_eq!(series.keep_last(1).unwrap(), unreadable);
+    series.keep_last(1).unwrap_err();
     backups.forget_hook();
     assert_eq!(series.verify().unwrap(), []);
     let is_object = |path: &(SchemaName, [String; 3])| path.1[1] == "objects";

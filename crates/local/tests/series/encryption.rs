@@ -62,12 +62,11 @@ fn backups_of_encrypted_storages_are_encrypted_unless_they_are_to_be_plain() {
         .unwrap_err();
     assert!(error.to_string().contains("vault key"), "{error}");
 
-    // What another key is for does not stay in use.
-    storage.change_vault_key().unwrap();
-    let last = series.add().unwrap();
-    let damaged = series.verify().unwrap();
-    assert!(damaged.iter().any(|backup| backup.number == first.number));
-    assert!(damaged.iter().all(|backup| backup.number < last.number));
+    // Earlier backups stay readable with another key.
+    restored.change_vault_key().unwrap();
+    let series = BackupSeries::new(&restored, backups.clone());
+    assert!(series.add().unwrap().number > first.number);
+    assert_eq!(series.verify().unwrap(), []);
     assert!(!is_readable(&backups));
 
     let plain = Memory::default();

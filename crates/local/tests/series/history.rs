@@ -166,9 +166,10 @@ fn the_state_of_a_deleted_database_is_not_that_of_a_new_one() {
     };
     let last = fill(20);
     storage.delete_database("work").unwrap();
-    assert!(fill(5) < last);
-    let error = series.restore_until("work", last, "before").unwrap_err();
-    assert!(matches!(error, Error::StateNotInBackups { .. }), "{error}");
+    fill(5);
+    series.restore_until("work", last, "before").unwrap();
+    let before = storage.database::<Office>("before").unwrap();
+    assert_eq!(Note::all(&before).count().unwrap(), 20);
 }
 
 #[test]

@@ -58,7 +58,7 @@ fn only_what_has_changed_is_stored() {
 
 /// The folder is replaced by a copy, and other transactions get the ids that the last backup knows of.
 #[test]
-fn an_older_copy_that_goes_on_is_not_taken_for_the_same_database() {
+fn an_older_copy_does_not_continue_the_series() {
     let folder = tempfile::tempdir().unwrap();
     let [path, copy, backups] = ["one", "copy", "backups"].map(|name| folder.path().join(name));
     let storage = open(&path);
@@ -75,11 +75,16 @@ fn an_older_copy_that_goes_on_is_not_taken_for_the_same_database() {
         for text in texts {
             note(text).push_into(&db).unwrap();
         }
-        BackupSeries::new(&storage, backups.clone()).add().unwrap();
-        everything(&storage)
+        BackupSeries::new(&storage, backups.clone())
+            .add()
+            .map(|_| everything(&storage))
     };
-    write(&path, ["second", "third"]);
-    let expected = write(&copy, ["other", "and another"]);
+    let expected = write(&path, ["second", "third"]).unwrap();
+    let error = write(&copy, ["other", "and another"]).unwrap_err();
+    assert!(
+        error.to_string().contains("a later state of this one"),
+        "{error}"
+    );
     let restored = open(&folder.path().join("restored"));
     BackupSeries::new(&restored, backups).restore().unwrap();
     assert_eq!(everything(&restored), expected);

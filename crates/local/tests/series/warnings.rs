@@ -105,12 +105,15 @@ fn restoring_one_shard_is_warned_of() {
 fn a_later_transaction_in_an_older_backup_is_warned_of() {
     let folder = tempfile::tempdir().unwrap();
     let restored = open(&folder.path().join("restored"));
-    let [ahead, behind] = [("ahead", 2), ("behind", 1)].map(|(name, notes)| {
+    // Ids grow with the time at which a database is created.
+    let [behind, ahead] = ["behind", "ahead"].map(|name| {
         let storage = open(&folder.path().join(name));
-        let db = storage.create_database::<Office>("work", false).unwrap();
-        for _ in 0..notes {
-            note("text").push_into(&db).unwrap();
-        }
+        note("text")
+            .push_into(&storage.create_database::<Office>("work", false).unwrap())
+            .unwrap();
+        (name, storage)
+    });
+    let [ahead, behind] = [ahead, behind].map(|(name, storage)| {
         let backups = folder.path().join(format!("{name}-backups"));
         BackupSeries::new(&storage, backups.clone()).add().unwrap();
         BackupSeries::new(&restored, backups)

@@ -2,6 +2,7 @@
 
 use std::ops::Bound;
 
+use bonsaidb_core::connection::ViewQuery;
 use bonsaidb_core::connection::{
     AccessPolicy, Connection, LowLevelConnection, Position, Range, Selection, SerializedQueryKey,
     Sort, StorageConnection,
@@ -90,16 +91,20 @@ fn answers(db: &Database, random: &mut Random) -> Vec<(&'static str, Vec<u8>)> {
     }
 
     let after = Some(Position {
+        taken: 1,
         key: keys[0].clone().into(),
         id: some[0].clone(),
     });
     let selection = Selection::Mappings {
-        view,
-        key,
-        after,
-        order,
-        limit,
-        access_policy: NOW,
+        query: ViewQuery {
+            view,
+            key,
+            after,
+            order,
+            limit,
+            access_policy: NOW,
+            skip_unreadable: false,
+        },
         with_documents: true,
     };
     let mut pages = db.select_in_pages(selection).unwrap();

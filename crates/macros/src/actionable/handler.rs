@@ -103,7 +103,7 @@ impl<'a> Handler<'a> {
         quote! {
             #[doc = #doc]
             #[allow(clippy::ptr_arg, clippy::too_many_arguments)] // the fields are as they are
-            #[#actionable::async_trait::async_trait]
+            #[#actionable::async_trait]
             #visibility trait #name #generics: #dispatcher #arguments #bounds {
                 #inner
                 #methods

@@ -83,7 +83,7 @@ impl Requests<'_> {
         let doc = format!("Answers [`{ident}`], each variant by its handler.");
         quote! {
             #[doc = #doc]
-            #[#actionable::async_trait::async_trait]
+            #[#actionable::async_trait]
             #visibility trait #dispatcher #generics: ::core::marker::Send + ::core::marker::Sync #bounds {
                 /// What requests are answered with.
                 type Output: ::core::marker::Send;

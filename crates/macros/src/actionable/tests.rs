@@ -13,7 +13,7 @@ fn each_variant_goes_to_its_handler() {
     contains(
         expand,
         input,
-        "#[x::y::async_trait::async_trait]
+        "#[x::y::async_trait]
         pub(crate) trait ADispatcher<T>: ::core::marker::Send + ::core::marker::Sync where T: B",
     );
     contains(
@@ -45,7 +45,7 @@ fn each_variant_goes_to_its_handler() {
     contains(
         expand,
         input,
-        "#[x::y::async_trait::async_trait]
+        "#[x::y::async_trait]
         pub(crate) trait CHandler<T>: ADispatcher<T> where T: B",
     );
 }

@@ -52,7 +52,8 @@ pub fn expand(input: &DeriveInput) -> Result<TokenStream> {
             Err(mistake) => (None, Some(mistake)),
         };
     let versions = versions.as_ref();
-    let collection = collection(input, &arguments, &core, &primary_key, &indexes, versions)?;
+    let id = (&primary_key, natural_id.is_some());
+    let collection = collection(input, &arguments, &core, id, &indexes, versions)?;
     let serialization = serialization(input, &arguments, &core, natural_id.as_ref(), versions)?;
     let indexes = indexes.iter().map(|index| index.expand(&core));
     let mistakes = mistakes.into_iter().chain(unversioned);
@@ -64,7 +65,7 @@ fn collection(
     input: &DeriveInput,
     arguments: &Arguments,
     core: &Path,
-    primary_key: &Type,
+    (primary_key, has_natural_id): (&Type, bool),
     indexes: &[Index<'_>],
     versions: Option<&Versions<'_>>,
 ) -> Result<TokenStream> {
@@ -81,6 +82,13 @@ fn collection(
     let encryption_key = encryption_key(arguments, core)?;
     let format_name = format_name(arguments);
     let version = versions.map(Versions::version);
+    let has_natural_id = has_natural_id.then(|| {
+        quote! {
+            fn has_natural_id() -> ::core::primitive::bool {
+                true
+            }
+        }
+    });
     let listed = listed(input, arguments, core, indexes);
     Ok(quote! {
         #[automatically_derived]
@@ -107,6 +115,14 @@ fn collection(
                 use #core::schema::json::{ByType as _, Unknown as _};
                 (&#core::schema::json::Probe::<Self>::new()).json_documents()
             }
+
+            fn decoder() -> ::core::option::Option<#core::schema::contents::Decode> {
+                #[allow(unused_imports)]
+                use #core::schema::contents::{Typed as _, Untyped as _};
+                (&#core::schema::json::Probe::<Self>::new()).decoder()
+            }
+
+            #has_natural_id
 
             #version
         }

@@ -25,6 +25,11 @@ fn a_name_is_enough() {
                 use x::schema::json::{ByType as _, Unknown as _};
                 (&x::schema::json::Probe::<Self>::new()).json_documents()
             }
+            fn decoder() -> ::core::option::Option<x::schema::contents::Decode> {
+                #[allow(unused_imports)]
+                use x::schema::contents::{Typed as _, Untyped as _};
+                (&x::schema::json::Probe::<Self>::new()).decoder()
+            }
         }
         #[automatically_derived]
         impl<T: B, const N: usize> x::__forgotten::Lists for A<T, N> where T: C {}
@@ -55,6 +60,11 @@ fn authority_primary_key_and_views_are_used() {
                 #[allow(unused_imports)]
                 use x::schema::json::{ByType as _, Unknown as _};
                 (&x::schema::json::Probe::<Self>::new()).json_documents()
+            }
+            fn decoder() -> ::core::option::Option<x::schema::contents::Decode> {
+                #[allow(unused_imports)]
+                use x::schema::contents::{Typed as _, Untyped as _};
+                (&x::schema::json::Probe::<Self>::new()).decoder()
             }
         }"#,
     );

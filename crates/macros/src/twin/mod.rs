@@ -8,6 +8,7 @@
 //! 4. An `async` block or closure is refused: a `return` or `?` in it would mean something else in the twin.
 //! 5. Arguments: `methods` (a trait or impl that holds both worlds: each `fn name_async` gets a sibling `fn name`),
 //!    `strip(Send, Sync)` (the twin's header loses these bounds), `optional` (the async text needs the feature `async`).
+//!    `#[strip(Send)]` before a method does the same for its header.
 //! 6. Two equal texts are a mistake: the attribute is not needed there.
 //!
 //! Every token keeps the span it was written with, so that errors in either world point at the one text. The rules see

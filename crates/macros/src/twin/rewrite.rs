@@ -44,6 +44,8 @@ enum Verdict {
     Drop,
     /// It goes, and what it stands before as well.
     DropItem,
+    /// It goes, and the blocking header of what it stands before loses these bounds.
+    Strip(Vec<String>),
 }
 
 impl Rewriter {
@@ -77,6 +79,7 @@ impl Rewriter {
                 out.extend([TokenTree::Punct(hash), TokenTree::Group(attribute)]);
             }
             Verdict::Drop => {}
+            Verdict::Strip(bounds) => out.extend(self.rewrite(extent::take_item(source), &bounds)),
             Verdict::DropItem => {
                 while let [.., hash, brackets] = out.as_slice()
                     && is(hash, "#")
@@ -101,6 +104,15 @@ impl Rewriter {
                         Verdict::Drop
                     }
                 }
+            }
+            [TokenTree::Ident(name), TokenTree::Group(bounds)] if name == "strip" => {
+                Verdict::Strip(
+                    bounds
+                        .stream()
+                        .into_iter()
+                        .map(|bound| bound.to_string())
+                        .collect(),
+                )
             }
             [TokenTree::Ident(name), equals, TokenTree::Literal(text)] if name == "doc" => {
                 let Lit::Str(text) = Lit::new(text.clone()) else {

@@ -310,6 +310,16 @@ fn strip_reaches_the_header_alone() {
 }
 
 #[test]
+fn a_method_strips_its_own_bounds() {
+    both(
+        "",
+        "trait AsyncA: Send { #[strip(Send)] fn f<T: Send>(); fn g<T: Send>(); }",
+        "trait A: Send { fn f<T>(); fn g<T: Send>(); }",
+        "trait AsyncA: Send { fn f<T: Send>(); fn g<T: Send>(); }",
+    );
+}
+
+#[test]
 fn strip_leaves_the_predicate_of_an_associated_type() {
     both(
         "strip(Send)",

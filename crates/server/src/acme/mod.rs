@@ -24,7 +24,7 @@ use tokio::sync::Mutex;
 use tokio::time::{sleep, timeout};
 
 use crate::Error;
-use crate::certificates::Certificates;
+use crate::certificates::{Certificates, Origin};
 
 /// The directory of Let's Encrypt.
 pub const LETS_ENCRYPT_PRODUCTION_DIRECTORY: &str =
@@ -44,7 +44,7 @@ const PATIENCE: Duration = Duration::from_secs(300);
 /// QUIC as well. It is kept in the storage, and replaced when a third of its time is left, while the server goes on. What
 /// fails is logged, and tried again after 2 seconds, then after pauses that grow to 6 hours.
 ///
-/// A certificate that was installed stays until it expires.
+/// A certificate that `serve` has made by itself is replaced at once. One that was installed stays until it expires.
 /// [`remove_certificate`](crate::CustomServer::remove_certificate) makes room for an ordered one before that.
 ///
 /// To order is to agree to the terms of the authority.
@@ -165,7 +165,9 @@ impl Acme {
         self.challenge.close();
         let late = || Error::AcmeOrder(format!("it takes longer than {PATIENCE:?}"));
         let pair = ordered.map_err(|_| late())??;
-        self.certificates.replace(pair, Some(directory)).await?;
+        self.certificates
+            .replace(pair, Origin::Ordered(directory))
+            .await?;
         tracing::info!(%host, authority = %directory, "there is a new certificate");
         let enough_for = self.enough_for().await?;
         if enough_for.is_zero() {

@@ -89,6 +89,8 @@ fn back_up_if_due(
     every: Duration,
     keep: usize,
 ) -> Result<Duration, local::Error> {
+    // The backups of another storage are no reason to wait, nor a success to report.
+    series.check_lineage()?;
     let last = series.list()?.into_iter().rev().find_map(Result::ok);
     if let Some(last) = &last {
         storage.note_backup(last.made_at);

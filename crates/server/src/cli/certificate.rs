@@ -22,6 +22,8 @@ pub enum Command {
         /// The certificate, and those of the authorities behind it, in PEM
         certificate_chain: PathBuf,
     },
+    /// Remove the certificate, so that the next `serve` orders or makes one
+    Remove,
 }
 
 impl Command {
@@ -48,6 +50,10 @@ impl Command {
                 let (key, chain) = (read(private_key).await?, read(certificate_chain).await?);
                 server.install_pem_certificate(&chain, &key).await?;
                 println!("the certificate is installed");
+            }
+            Self::Remove => {
+                server.remove_certificate().await?;
+                println!("the certificate is removed");
             }
         }
         Ok(())

@@ -20,6 +20,7 @@ use super::console::{Before, Console};
 use super::log::Log;
 use super::redirect::Redirect;
 use crate::Error;
+use crate::certificates::Origin;
 use crate::http::parse_origin;
 use crate::{Backend, BackendError, BonsaiListenConfig, CustomServer, NoBackend, TcpService};
 
@@ -178,7 +179,9 @@ impl<B: Backend> Serve<B> {
             certificates.name_host(domain).await?;
         }
         if !self.orders_certificate(server) && certificates.stored().await?.is_none() {
-            server.install_self_signed_certificate(false).await?;
+            certificates
+                .install_self_signed(false, Origin::Provisional)
+                .await?;
             let path = server.pinned_certificate_path();
             tracing::info!(path = %path.display(), "made a certificate, which clients by QUIC and HTTPS have to know");
         }
@@ -306,6 +309,7 @@ fn allow_many_connections() {
 fn listen_to_commands<B: Backend>(server: &CustomServer<B>) {
     #[cfg(unix)]
     if !server.shared.keeps_vault_key_elsewhere
+        && !server.as_blocking().is_memory_only()
         && let Some(owner) = server.with_effective_permissions(Permissions::allow_all())
     {
         let socket = server.path().join(CONTROL_SOCKET);

@@ -8,17 +8,17 @@ use bonsaidb_wire::{Operation, Request, decode};
 /// Returns the collection of a request, or its view.
 pub(super) fn collection(request: &Request<'_>) -> Option<String> {
     macro_rules! field {
-        ($($operation:ident $field:ident;)*) => {
+        ($($operation:ident $($field:ident).+;)*) => {
             match request.tag {
                 $(low_level::$operation::TAG => {
                     let decoded = decode::<low_level::$operation>(request.arguments).ok()?;
-                    Some(decoded.$field.to_string())
+                    Some(decoded$(.$field)+.to_string())
                 })*
                 ReadInPages::TAG => {
                     let decoded = decode::<ReadInPages>(request.arguments).ok()?;
                     Some(match decoded.selection {
                         Selection::Documents { collection, .. } => collection.to_string(),
-                        Selection::Mappings { view, .. } => view.to_string(),
+                        Selection::Mappings { query, .. } => query.view.to_string(),
                     })
                 }
                 _ => None,
@@ -36,6 +36,9 @@ pub(super) fn collection(request: &Request<'_>) -> Option<String> {
         ReduceByName view;
         ReduceGroupedByName view;
         DeleteDocsByName view;
+        ReduceSelected query.view;
+        ReduceSelectedGrouped query.view;
+        DeleteSelected query.view;
     }
 }
 

@@ -29,6 +29,8 @@ use crate::{Backend, ConnectedClient, CustomServer, Transport};
 /// Codes of a goodbye.
 const GOING_DOWN: u16 = 0;
 const NOT_WANTED: u16 = 1;
+/// How long the goodbye of a server that shuts down has to get out.
+const GOODBYE: Duration = Duration::from_millis(50);
 /// How long a client that is not wanted has to read why.
 const REFUSED: Duration = Duration::from_secs(5);
 
@@ -126,9 +128,10 @@ impl<B: Backend> Connection<B> {
         }
         self.driver
             .with(|connection| connection.bye(GOING_DOWN, "the server shuts down"));
+        let goodbye = tokio::time::sleep(GOODBYE);
         tokio::select! {
-            end = carried => end,
-            () = shutdown.over() => "the server has shut down".to_owned(),
+                    end = carried => end,
+                    _ = async { tokio::join!(shutdown.over(), goodbye) } => "the server has shut down".to_owned(),
         }
     }
 

@@ -223,9 +223,7 @@ impl<B: Backend> Connection<B> {
                 let Authenticate { authentication } = decode(arguments)?;
                 let (turns, address) = (&self.server.shared.login_turns, self.client.address());
                 let login = turns.authenticate(Some(address.ip()), storage, authentication);
-                let storage = login.await;
-                self.server.shared.metrics.count_login((&storage).into());
-                let storage = storage?;
+                let storage = login.await?;
                 self.begin_session(storage, None).await
             }
             ResumeSession::TAG => {

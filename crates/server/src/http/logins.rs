@@ -56,6 +56,9 @@ impl<'a, B: Backend> Asking<'a, B> {
                 return Err(Problem::new(401, "invalid-credentials", detail));
             }
             let found = sessions.find(stranger, token.trim()).await?;
+            if found.is_none() {
+                stranger.as_blocking().count_refused_login();
+            }
             Some(found.ok_or_else(|| refused("the token is wrong, was deleted, or has expired"))?)
         } else if let Some(ticket) = ticket {
             let found = sessions.take_ticket(ticket).await?;
@@ -103,7 +106,7 @@ impl<'a, B: Backend> Asking<'a, B> {
             Ok(storage) => web.begin(storage).await,
             Err(error) => Err(error),
         };
-        http.server.shared.metrics.count_login((&begun).into());
+
         let (token, known) = begun.map_err(|error| match error {
             Error::InvalidCredentials => {
                 if let Some(address) = self.address {

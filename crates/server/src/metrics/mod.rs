@@ -1,4 +1,4 @@
-//! What a server counts: requests and how long they take, connections and logins.
+//! What a server counts: requests and how long they take, and connections.
 //!
 //! A request is [begun](Metrics::begin) where it is carried out, and counts when it has ended. Labels are words of ours, such as the
 //! names of operations: never what clients write, so there is a bounded number of them.
@@ -19,6 +19,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 use std::time::{Duration, Instant};
 
 use bonsaidb_core::Error;
+use bonsaidb_local::statistics::Logins;
 use bonsaidb_local::statistics::{Durations, Histogram};
 use bonsaidb_wire::Fault;
 
@@ -141,7 +142,7 @@ pub(crate) struct Metrics {
     begun: Instant,
     requests: RwLock<HashMap<(Way, &'static str), Arc<Series>>>,
     connections: [AtomicU64; Way::ALL.len()],
-    logins: [AtomicU64; Outcome::ALL.len()],
+
     labels: Mutex<Labels>,
     slow: SlowRequests,
 }
@@ -169,7 +170,7 @@ impl Default for Metrics {
             begun: Instant::now(),
             requests: RwLock::default(),
             connections: Default::default(),
-            logins: Default::default(),
+
             labels: Mutex::default(),
             slow: SlowRequests::default(),
         }
@@ -238,16 +239,16 @@ impl Metrics {
     fn labels(&self) -> MutexGuard<'_, Labels> {
         lock(&self.labels)
     }
+}
 
-    /// Takes note of a login that was tried with a password or a token.
-    pub fn count_login(&self, outcome: Outcome) {
-        self.logins[outcome as usize].fetch_add(1, Ordering::Relaxed);
-    }
-
-    /// Returns how many logins came to what.
-    pub fn logins(&self) -> impl Iterator<Item = (Outcome, u64)> {
-        Outcome::ALL.into_iter().zip(read_all(&self.logins))
-    }
+/// Returns the counts of logins by their labels.
+fn labelled(logins: Logins) -> [(&'static str, u64); 3] {
+    [
+        (Outcome::Ok, logins.ok),
+        (Outcome::Refused, logins.refused),
+        (Outcome::Failed, logins.failed),
+    ]
+    .map(|(outcome, count)| (outcome.label(), count))
 }
 
 fn place(way: Way) -> usize {

@@ -12,8 +12,8 @@ impl<B: Backend> Watched for CustomServer<B> {
         let expiry = self.shared.certificates.expires_at();
         let connections = metrics.connections();
         let connections = connections.map(|(way, count)| (way.label().to_owned(), json!(count)));
-        let logins = metrics.logins();
-        let logins = logins.map(|(outcome, count)| (outcome.label().to_owned(), json!(count)));
+        let logins = super::labelled(self.shared.storage.as_blocking().logins()).into_iter();
+        let logins = logins.map(|(result, count)| (result.to_owned(), json!(count)));
         let slowest = metrics.slowest();
         let slowest = slowest.iter().map(describe).collect::<Result<Vec<_>, _>>();
         #[cfg(feature = "cluster")]

@@ -32,7 +32,7 @@ metrics! {
     COMMIT_DURATION Histogram "commit_duration_seconds" "How long transactions took from plan to disk";
     LOG_SYNCS Counter "log_syncs_total" "How often the log was made durable";
     LOG_SYNC_DURATION Histogram "log_sync_duration_seconds" "How long the disk took to make the log durable";
-    CONFLICTS Counter "conflicts_total" "Transactions that were planned again because of others";
+    CONFLICTS Counter "conflicts_total" "Transactions that failed with a conflict, or were planned again because of others";
     WRITABLE Gauge "writable" "Whether transactions are taken: 1 or 0";
     FILE_BYTES Gauge "file_bytes" "How long the file of a database is";
     LOG_BYTES Gauge "log_bytes" "How long the files of the log are";
@@ -73,8 +73,8 @@ impl Metrics {
         let requests = self.requests();
         let mut samples = text.begin(REQUESTS);
         for one in &requests {
-            let results = Outcome::ALL.into_iter().zip(one.results);
-            for (outcome, count) in results.filter(|(_, count)| *count > 0) {
+            // Also those that are 0: `rate` misses the step by which a series begins.
+            for (outcome, count) in Outcome::ALL.into_iter().zip(one.results) {
                 let labels = [
                     ("transport", one.way.label()),
                     ("operation", one.operation),
@@ -92,14 +92,14 @@ impl Metrics {
         for (way, count) in self.connections() {
             samples.add(&[("transport", way.label())], count);
         }
-        let mut samples = text.begin(LOGINS);
-        for (outcome, count) in self.logins() {
-            samples.add(&[("result", outcome.label())], count);
-        }
     }
 }
 
 fn write_storage(text: &mut Exposition, statistics: &Statistics) {
+    let mut samples = text.begin(LOGINS);
+    for (result, count) in super::labelled(statistics.logins) {
+        samples.add(&[("result", result)], count);
+    }
     let durations = &statistics.commits;
     text.begin(COMMIT_DURATION).add_durations(&[], durations);
     let syncs = &statistics.log_syncs;

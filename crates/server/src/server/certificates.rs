@@ -7,6 +7,7 @@ use bonsaidb_wire::tls::{CertificateChain, KeyPair, PrivateKey};
 use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
 
+use crate::certificates::Origin;
 #[cfg(feature = "pem")]
 use crate::certificates::chain_from_pem;
 use crate::{Backend, CustomServer, Error};
@@ -33,7 +34,7 @@ impl<B: Backend> CustomServer<B> {
     pub async fn install_self_signed_certificate(&self, overwrite: bool) -> Result<(), Error> {
         self.shared
             .certificates
-            .install_self_signed(overwrite)
+            .install_self_signed(overwrite, Origin::Installed)
             .await
     }
 

@@ -173,6 +173,37 @@ pub trait Backing: Debug + Send + Sync + 'static {
     }
 }
 
+impl dyn Folder {
+    /// Returns the contents of a small file, or `None` if there is none. Of a longer one, it returns the first MiB.
+    ///
+    /// # Errors
+    ///
+    /// What the medium reports.
+    pub fn read_file(&self, path: &str) -> io::Result<Option<Vec<u8>>> {
+        let file = match self.open(path, OpenMode::Read) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+            file => file?,
+        };
+        let mut bytes = vec![0; usize::try_from(file.length()?.min(1 << 20)).unwrap_or(0)];
+        file.read(0, &mut bytes)?;
+        Ok(Some(bytes))
+    }
+
+    /// Replaces a file atomically and durably, through one whose name ends in `.new`.
+    ///
+    /// # Errors
+    ///
+    /// What the medium reports.
+    pub fn replace_file(&self, path: &str, bytes: &[u8]) -> io::Result<()> {
+        let new = format!("{path}.new");
+        let file = self.open(&new, OpenMode::Create)?;
+        file.write(0, bytes)?;
+        file.sync()?;
+        self.rename(&new, path)?;
+        self.sync(parent(path))
+    }
+}
+
 /// The folder part of a path, empty when there is none.
 pub(crate) fn parent(path: &str) -> &str {
     path.rsplit_once('/').map_or("", |(parent, _)| parent)

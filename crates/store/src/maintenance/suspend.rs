@@ -79,6 +79,7 @@ impl OpenDatabases {
 impl Inner {
     /// The last committed state.
     pub(crate) fn published(&self) -> Result<Arc<Published>, Error> {
+        self.process.check()?;
         loop {
             if let Some(published) = self.pipeline.published()? {
                 return Ok(published);

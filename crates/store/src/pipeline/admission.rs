@@ -54,6 +54,7 @@ pub(crate) struct Draft {
     pub(crate) guards: Guards,
     pub(crate) raises: Vec<Raise>,
     pub(crate) catalog: Option<Box<CatalogChange>>,
+    pub(crate) sequence_min: Sequence,
 }
 
 /// An entry whose key begins with a number that is not known yet.
@@ -96,6 +97,7 @@ impl Draft {
             guards: Guards::default(),
             raises: Vec::new(),
             catalog: catalog.map(Box::new),
+            sequence_min: Sequence::default(),
         }
     }
 
@@ -191,7 +193,7 @@ impl Draft {
         let index = before.index.plus(u64::from(is_replicated));
         let mut sequence = match self.kind {
             Kind::Followed(sequence) => sequence.max(before.sequence),
-            _ => before.sequence,
+            _ => before.sequence.max(self.sequence_min),
         };
         for mut append in self.appends.drain(..) {
             let number = match append.table.scope() {

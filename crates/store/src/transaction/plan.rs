@@ -7,7 +7,7 @@ use std::ops::Bound;
 
 use crate::catalog::{Catalog, NEXT_TABLE_KEY};
 use crate::error::Error;
-use crate::ids::{LogIndex, Scope, TableId};
+use crate::ids::{LogIndex, Scope, Sequence, TableId};
 use crate::options::{KEY_BYTES_MAX, VALUE_BYTES_MAX};
 use crate::pipeline::{Append, CatalogChange, Draft, Head, Kind, Raise};
 use crate::reading::merge::{Layer, Merge, Resolution};
@@ -36,6 +36,8 @@ pub struct Plan<'a> {
     catalog: Option<Box<CatalogChange>>,
     /// The first write that cannot be done.
     refused: Option<Error>,
+    /// The sequence is at least this before anything is appended.
+    sequence_min: Sequence,
 }
 
 impl<'a> Plan<'a> {
@@ -50,6 +52,7 @@ impl<'a> Plan<'a> {
             absence: Absence::default(),
             catalog: None,
             refused: None,
+            sequence_min: Sequence::default(),
         }
     }
 
@@ -268,6 +271,12 @@ impl<'a> Plan<'a> {
         }
     }
 
+    /// Advances the [sequence](crate::Sequence) to at least `sequence`, before the entries of this plan are numbered. The plan must
+    /// write something replicated, too.
+    pub fn skip_sequence_to(&mut self, sequence: Sequence) {
+        self.sequence_min = self.sequence_min.max(sequence);
+    }
+
     /// Reads a value in order to [raise](Self::raise) it, which then does not read it again.
     ///
     /// # Errors
@@ -381,6 +390,7 @@ impl<'a> Plan<'a> {
             guards: self.guards,
             raises: self.raises,
             catalog: self.catalog,
+            sequence_min: self.sequence_min,
         })
     }
 }

@@ -28,6 +28,7 @@ const PATIENCE: Duration = Duration::from_secs(3);
 impl Inner {
     /// Refuses writes to a read-only store, and from within a plan.
     pub(crate) fn check_write(&self) -> Result<(), Error> {
+        self.process.check()?;
         if self.read_only {
             return Err(Error::ReadOnly);
         }

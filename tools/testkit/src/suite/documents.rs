@@ -32,7 +32,7 @@ behaviours! { $ documents:
     lists_follow_ranges,
     a_range_that_ends_before_it_starts_is_empty,
     lists_follow_order_and_limit,
-    counts_ignore_order_and_limit,
+    counts_obey_ranges_and_limits,
     headers_are_those_of_the_documents,
     prefixes_select_ids,
     builders_of_bytes_store_bytes,
@@ -441,12 +441,12 @@ mod behaviours_async {
         assert_eq!(raw_ids(&raw.unwrap()), [5, 4, 3]);
     }
 
-    pub async fn counts_ignore_order_and_limit<W: AsyncWorld>(world: &W) {
+    pub async fn counts_obey_ranges_and_limits<W: AsyncWorld>(world: &W) {
         let db = basic_async(world).await;
         assert_eq!(Note::all_async(&db).count().await.unwrap(), 0);
         let notes = five_notes(&db).await;
         let count = Note::all_async(&db).limit(1).descending().count().await;
-        assert_eq!(count.unwrap(), 5);
+        assert_eq!(count.unwrap(), 1);
         assert_eq!(Note::list_async(2..4, &db).count().await.unwrap(), 2);
         assert_eq!(db.count::<Note, _, _>(4..).await.unwrap(), 2);
         notes[2].delete_async(&db).await.unwrap();

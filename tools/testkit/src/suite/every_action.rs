@@ -230,7 +230,8 @@ mod behaviours_async {
                     DocumentAction::Count => notes.all().count().await.map(drop),
                     DocumentAction::Insert => notes.push(&Note::new("new")).await.map(drop),
                     DocumentAction::Update => {
-                        let update = Operation::update(Note::collection_name(), stale(), vec![1]);
+                        let contents = Note::serialize(&Note::new("new"))?;
+                        let update = Operation::update(Note::collection_name(), stale(), contents);
                         let update = Transaction::new().with(update);
                         match db.apply_transaction(update).await {
                             // It was allowed, and would have been done.

@@ -53,6 +53,10 @@ mod behaviours_async {
         seen
     }
 
+    async fn last_id<D: AsyncConnection>(db: &D) -> u64 {
+        db.last_transaction_id().await.unwrap().unwrap()
+    }
+
     pub async fn changes_come_once_and_in_order<W: AsyncWorld>(world: &W) {
         let db = basic_async(world).await;
         let seen = at_once_async(WRITERS + 1, &db, write_or_follow::<W::Database>).await;
@@ -66,37 +70,38 @@ mod behaviours_async {
         for name in ["a", "b", "c"] {
             Account::push_async(Account::of(name), &db).await.unwrap();
         }
+        let third = last_id(&db).await;
         db.set_numeric_key("k", 1_u64).execute().await.unwrap();
         db.compact_key_value_store().await.unwrap();
         Note::push_async(Note::new("x"), &db).await.unwrap();
         let first = notes.next_change().await.unwrap();
-        assert_eq!(first.id, 5);
-        let mut all = db.changes_after(3);
+        assert_eq!(first.id, third + 2);
+        let mut all = db.changes_after(third);
         let keys = all.next_change().await.unwrap();
         assert_eq!(keys.changes.keys().unwrap()[0].key, "k");
-        assert_eq!(all.next_change().await.unwrap().id, 5);
+        assert_eq!(all.next_change().await.unwrap().id, third + 2);
     }
 
     pub async fn changes_from_now_on_leave_out_the_past<W: AsyncWorld>(world: &W) {
         let db = basic_async(world).await;
         Note::push_async(Note::new("past"), &db).await.unwrap();
         let mut changes = db.changes().await.unwrap();
-        assert_eq!(changes.last_id(), 1);
+        let past = last_id(&db).await;
+        assert_eq!(changes.last_id(), past);
         Note::push_async(Note::new("now"), &db).await.unwrap();
-        assert_eq!(changes.next_change().await.unwrap().id, 2);
+        assert_eq!(changes.next_change().await.unwrap().id, past + 1);
     }
 
     pub async fn what_a_database_does_not_have_yet_is_an_error<W: AsyncWorld>(world: &W) {
         let db = basic_async(world).await;
         Note::push_async(Note::new("x"), &db).await.unwrap();
-        let ahead = db.changes_after(7).next_change().await;
-        assert!(matches!(
-            ahead,
-            Err(ChangesError::Ahead {
-                after: 7,
-                newest: 1
-            })
-        ));
+        let last = last_id(&db).await;
+        let ahead = db.changes_after(last + 6).next_change().await;
+        assert_error!(ahead, ChangesError::Ahead { after, newest } if (after, newest) == (last + 6, last));
+        assert_error!(
+            db.changes_after(7).next_change().await,
+            ChangesError::OtherHistory { after: 7 }
+        );
     }
 
     pub async fn following_needs_a_permission<W: AsyncWorld>(world: &W) {

@@ -230,11 +230,8 @@ mod behaviours_async {
             all.iter()
                 .all(|named| named.header.id == named.contents.name)
         );
-        // An id that is given wins.
-        let given = Named::insert_async("x", Named::new("y"), &db)
-            .await
-            .unwrap();
-        assert_eq!(given.header.id, "x");
+        let other = Named::insert_async("x", Named::new("y"), &db).await;
+        assert_error!(other.map_err(Error::from), Error::NaturalIdMismatch { .. });
     }
 
     pub async fn a_natural_id_in_use_is_a_conflict<W: AsyncWorld>(world: &W) {

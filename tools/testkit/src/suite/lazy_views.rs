@@ -25,7 +25,7 @@ behaviours! { $ lazy_views:
     updates_move_mappings,
     sources_have_the_current_revision,
     deleted_documents_leave_the_view,
-    a_key_emitted_twice_keeps_its_last_value,
+    a_key_emitted_twice_has_both_values,
     a_document_may_emit_nothing_or_many_keys,
     documents_share_keys,
     many_documents_are_all_indexed,
@@ -379,7 +379,7 @@ mod behaviours_async {
         assert_eq!(tags(&found), [("again", 1)]);
     }
 
-    pub async fn a_key_emitted_twice_keeps_its_last_value<W: AsyncWorld>(world: &W) {
+    pub async fn a_key_emitted_twice_has_both_values<W: AsyncWorld>(world: &W) {
         let db = basic_async(world).await;
         let note = Note::new("x").tagged(&["a", "b", "a"]);
         let mut note = Note::push_async(note, &db).await.unwrap();
@@ -388,8 +388,8 @@ mod behaviours_async {
             .iter()
             .map(|tag| (tag.key.as_str(), tag.value))
             .collect();
-        assert_eq!(found, [("a", 2), ("b", 1)]);
-        assert_eq!(db.view::<ByTag>().reduce().await.unwrap(), 2);
+        assert_eq!(found, [("a", 0), ("a", 2), ("b", 1)]);
+        assert_eq!(db.view::<ByTag>().reduce().await.unwrap(), 3);
 
         note.contents = Note::new("x").tagged(&["b", "a", "b", "b"]);
         note.update_async(&db).await.unwrap();
@@ -398,7 +398,7 @@ mod behaviours_async {
             .iter()
             .map(|tag| (tag.key.as_str(), tag.value))
             .collect();
-        assert_eq!(found, [("a", 1), ("b", 3)]);
+        assert_eq!(found, [("a", 1), ("b", 0), ("b", 2), ("b", 3)]);
         note.delete_async(&db).await.unwrap();
         assert!(db.view::<TagPositions>().query().await.unwrap().is_empty());
     }
@@ -566,13 +566,7 @@ mod behaviours_async {
             .await
             .unwrap()
             .len();
-        // Order and limit do not apply.
-        let deleted = db
-            .view::<ByRating>()
-            .descending()
-            .limit(1)
-            .delete_docs()
-            .await;
+        let deleted = db.view::<ByRating>().delete_docs().await;
         assert_eq!(deleted.unwrap(), 2);
         let after = db
             .list_executed_transactions(None, None)

@@ -113,6 +113,7 @@ macro_rules! conformance {
         $crate::eager_views! { $how, $world }
         $crate::unique_views! { $how, $world }
         $crate::streaming! { $how, $world }
+        $crate::options! { $how, $world }
         $crate::executed! { $how, $world }
         $crate::following! { $how, $world }
         $crate::key_value! { $how, $world }

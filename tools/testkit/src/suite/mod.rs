@@ -33,6 +33,7 @@ pub mod key_value;
 pub mod keys;
 pub mod lazy_views;
 pub mod logins;
+pub mod options;
 pub mod permissions;
 pub mod publishing;
 pub mod reducing;

@@ -13,7 +13,7 @@ behaviours! { $ reducing:
     reduce_of_nothing_asks_the_view,
     grouped_reduce_answers_by_key,
     reduce_follows_changes,
-    reduce_ignores_order_and_limit,
+    what_order_and_limit_select_is_reduced_ascending,
     a_view_without_reduce_says_so,
     borrowed_keys_are_borrowed,
 }
@@ -139,25 +139,25 @@ mod behaviours_async {
         assert_eq!(db.view::<ByTag>().reduce_grouped().await.unwrap().len(), 2);
     }
 
-    pub async fn reduce_ignores_order_and_limit<W: AsyncWorld>(world: &W) {
+    pub async fn what_order_and_limit_select_is_reduced_ascending<W: AsyncWorld>(world: &W) {
         let db = tagged_notes_async(world).await;
         let expected = db.view::<TextsByRating>().reduce().await.unwrap();
         assert_eq!(expected, "twofourthreeone");
         let reduced = db
             .view::<TextsByRating>()
             .descending()
-            .limit(1)
+            .limit(2)
             .reduce()
             .await;
-        assert_eq!(reduced.unwrap(), expected);
+        assert_eq!(reduced.unwrap(), "threeone");
         let groups = db
             .view::<TextsByRating>()
             .descending()
-            .limit(1)
+            .limit(2)
             .reduce_grouped()
             .await;
         let keys: Vec<_> = groups.unwrap().iter().map(|group| group.key).collect();
-        assert_eq!(keys, [-1, 0, 2, 3]);
+        assert_eq!(keys, [3, 2]);
     }
 
     pub async fn a_view_without_reduce_says_so<W: AsyncWorld>(world: &W) {
@@ -196,13 +196,13 @@ mod behaviours_async {
         lines.push_bytes(b"the dog".to_vec()).await.unwrap();
         assert_eq!(
             db.view::<ByWord>().with_key("the").reduce().await.unwrap(),
-            2
+            3
         );
-        assert_eq!(db.view::<ByWord>().reduce().await.unwrap(), 5);
+        assert_eq!(db.view::<ByWord>().reduce().await.unwrap(), 6);
         let groups = db.view::<ByWord>().reduce_grouped().await.unwrap();
         assert_eq!(groups.len(), 4);
         let words = db.view::<ByWord>().query().await.unwrap();
         let words: Vec<_> = words.iter().map(|word| word.key.as_str()).collect();
-        assert_eq!(words, ["dog", "lazy", "quick", "the", "the"]);
+        assert_eq!(words, ["dog", "lazy", "quick", "the", "the", "the"]);
     }
 }

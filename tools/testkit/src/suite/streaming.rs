@@ -185,7 +185,10 @@ mod behaviours_async {
                 let mut notes = list(&token).limit(70).stream().await.unwrap();
                 let page = take_async(&mut notes, usize::MAX).await;
                 assert_eq!(list(&token).limit(70).query().await.unwrap(), page);
-                assert_eq!(list(&token).count().await.unwrap(), u64::from(MANY));
+                assert_eq!(
+                    list(&token).count().await.unwrap(),
+                    u64::from(MANY) - all.len() as u64
+                );
                 if page.is_empty() {
                     assert_eq!(notes.token(), token);
                     break;
@@ -313,7 +316,11 @@ mod behaviours_async {
             Named::push_async(Named::new(name), &db).await.unwrap();
         }
         let named = db.collection::<Named>();
-        named.insert_bytes("broken", vec![0xff; 9]).await.unwrap();
+        let stored = named.insert_bytes("broken", vec![0xff; 9]).await;
+        if world.is_remote() {
+            return assert_error!(stored, Error::InvalidDocument { .. });
+        }
+        stored.unwrap();
         let documents = Named::all_async(&db).stream().await.unwrap();
         let mut documents = documents.filter(|document| document.contents.name != "a");
         let error = documents.next().await.unwrap().unwrap_err().to_string();

@@ -173,7 +173,12 @@ mod behaviours_async {
 
     pub async fn later_documents_are_refused_and_left_alone<W: AsyncWorld>(world: &W) {
         let db = memos_async(world).await;
-        let later = Later(1).push_into_async(&db).await.unwrap();
+        let later = Later(1).push_into_async(&db).await.map_err(Error::from);
+        if world.is_remote() {
+            // The server is updated first.
+            return assert_error!(later, Error::InvalidDocument { reason, .. } if reason.contains("version 4"));
+        }
+        let later = later.unwrap();
         let refused = Memo::get_async(&later.header.id, &db).await;
         assert_error!(refused, Error::Other { origin, error }
             if origin == "serialization"

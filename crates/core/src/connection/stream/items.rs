@@ -66,10 +66,17 @@ pub(super) struct Items<T> {
     begin: String,
     last: Option<Token>,
     source: Source,
+    epoch: u64,
 }
 
 impl<T> Items<T> {
-    pub const fn new(take: Take<T>, begin: String, source: Source) -> Self {
+    /// `after` is the position that the token `begin` stands for, if it is of a view.
+    pub fn new(
+        take: Take<T>,
+        begin: String,
+        after: Option<Position>,
+        (source, epoch): (Source, u64),
+    ) -> Self {
         Self {
             rest: Rest {
                 mappings: VecDeque::new(),
@@ -79,8 +86,9 @@ impl<T> Items<T> {
             },
             take,
             begin,
-            last: None,
+            last: after.map(Token::Mapping),
             source,
+            epoch,
         }
     }
 
@@ -94,14 +102,21 @@ impl<T> Items<T> {
     }
 
     pub fn next(&mut self) -> Option<Result<T, Error>> {
-        let (token, item) = (self.take)(&mut self.rest)?;
+        let (mut token, item) = (self.take)(&mut self.rest)?;
+        if let (Token::Mapping(position), Some(Token::Mapping(previous))) = (&mut token, &self.last)
+        {
+            position.count_after(previous);
+        }
         self.last = Some(token);
         Some(item)
     }
 
     pub fn token(&self) -> String {
         let last = self.last.as_ref();
-        last.map_or_else(|| self.begin.clone(), |last| self.source.write(last))
+        last.map_or_else(
+            || self.begin.clone(),
+            |last| self.source.write(last, self.epoch),
+        )
     }
 }
 
@@ -171,5 +186,6 @@ fn token(mapping: Serialized) -> Token {
     Token::Mapping(Position {
         key: mapping.key,
         id: mapping.source.id,
+        taken: 1,
     })
 }

@@ -22,10 +22,10 @@ pub(crate) use self::items::{
 };
 #[cfg(feature = "async")]
 pub use self::pages::AsyncPages;
-pub(crate) use self::pages::read_at_once;
-#[cfg(feature = "async")]
-pub(crate) use self::pages::read_at_once_async;
 pub use self::pages::{DamagedDocument, Page, Pages, Selection};
+pub(crate) use self::pages::{first_page, read_at_once};
+#[cfg(feature = "async")]
+pub(crate) use self::pages::{first_page_async, read_at_once_async};
 pub use self::token::Position;
 pub(crate) use self::token::{Source, ids_after, position};
 use crate::Error;
@@ -130,9 +130,13 @@ impl<T> AsyncStream<T> {
         take: Take<T>,
     ) -> Result<Self, Error> {
         let source = selection.source();
-        let mut pages = connection.read_in_pages(selection).await?;
-        let mut items = Items::new(take, token, source);
-        let first = pages.next_page().await?;
+        let after = match &selection {
+            Selection::Mappings { query, .. } => query.after.clone(),
+            Selection::Documents { .. } => None,
+        };
+        let (first, pages) = first_page_async(connection, selection, &token).await?;
+        let epoch = first.as_ref().map_or(0, |page| page.epoch);
+        let mut items = Items::new(take, token, after, (source, epoch));
         let has_more = first.is_some();
         items.fill(first.unwrap_or_default());
         Ok(Self {

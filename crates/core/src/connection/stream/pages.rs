@@ -7,14 +7,14 @@ use async_trait::async_trait;
 use bonsaidb_macros::twin;
 use serde::{Deserialize, Serialize};
 
-use super::{Position, Source};
+use super::Source;
 use crate::Error;
 #[cfg(feature = "async")]
 use crate::connection::AsyncLowLevelConnection;
-use crate::connection::{AccessPolicy, LowLevelConnection, Range, SerializedQueryKey, Sort};
+use crate::connection::{LowLevelConnection, Range, Sort, ViewQuery};
 use crate::document::{DocumentId, OwnedDocument};
+use crate::schema::CollectionName;
 use crate::schema::view::map::{MappedSerializedDocuments, Serialized};
-use crate::schema::{CollectionName, ViewName};
 
 /// What is read in pages, as data.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -32,18 +32,8 @@ pub enum Selection {
     },
     /// Mappings of a view.
     Mappings {
-        /// The view.
-        view: ViewName,
-        /// Their keys, all without.
-        key: Option<SerializedQueryKey>,
-        /// The mapping behind which they begin, in the order that is asked for.
-        after: Option<Position>,
-        /// The order of their keys.
-        order: Sort,
-        /// The greatest number of mappings.
-        limit: Option<u32>,
-        /// How current the view has to be.
-        access_policy: AccessPolicy,
+        /// Which ones.
+        query: ViewQuery,
         /// Whether their documents come with them.
         with_documents: bool,
     },
@@ -54,7 +44,7 @@ impl Selection {
     pub(super) fn source(&self) -> Source {
         match self {
             Self::Documents { collection, .. } => Source::new(collection),
-            Self::Mappings { view, .. } => Source::new(view),
+            Self::Mappings { query, .. } => Source::new(&query.view),
         }
     }
 }
@@ -68,6 +58,8 @@ pub struct Page {
     pub documents: Vec<OwnedDocument>,
     /// Those that are damaged, in the same order.
     pub damaged: Vec<DamagedDocument>,
+    /// The [epoch](crate::connection::TransactionsAfter::epoch) of the database, or 0 if the connection does not know it.
+    pub epoch: u64,
 }
 
 /// A document that was selected, and cannot be read because the file is damaged.
@@ -100,7 +92,7 @@ impl From<MappedSerializedDocuments> for Page {
         Self {
             mappings: found.mappings,
             documents: found.documents.into_values().collect(),
-            damaged: Vec::new(),
+            ..Self::default()
         }
     }
 }
@@ -164,14 +156,24 @@ pub(crate) async fn read_at_once_async<C: AsyncLowLevelConnection + ?Sized>(
             }
         }
         Selection::Mappings {
-            view,
-            key,
-            after,
-            order,
-            limit,
-            access_policy,
+            query,
             with_documents,
         } => {
+            let ViewQuery {
+                view,
+                key,
+                after,
+                order,
+                limit,
+                access_policy,
+                skip_unreadable,
+            } = query;
+            if skip_unreadable {
+                return Err(Error::other(
+                    "connection",
+                    "this connection cannot skip unreadable documents",
+                ));
+            }
             // How many come before the position is not known.
             let asked = limit.filter(|_| after.is_none());
             let mut page = if with_documents {
@@ -187,11 +189,28 @@ pub(crate) async fn read_at_once_async<C: AsyncLowLevelConnection + ?Sized>(
             };
             if let Some(after) = after {
                 let mappings = &mut page.mappings;
-                mappings.retain(|mapping| after.is_before(mapping, order));
+                after.remove_up_to(mappings, order);
                 mappings.truncate(limit.map_or(usize::MAX, |limit| limit as usize));
             }
             page
         }
     };
     Ok(Box::new(AtOnce(Some(page))))
+}
+
+/// Begins to read a selection that starts after `token`, and returns the first page and the rest.
+///
+/// Fails if the token is of another history of the database.
+#[twin(optional)]
+pub(crate) async fn first_page_async<C: AsyncLowLevelConnection>(
+    connection: &C,
+    selection: Selection,
+    token: &str,
+) -> Result<(Option<Page>, Box<dyn AsyncPages>), Error> {
+    let mut pages = connection.read_in_pages(selection).await?;
+    let first = pages.next_page().await?;
+    if let Some(first) = &first {
+        super::token::check_epoch(token, first.epoch)?;
+    }
+    Ok((first, pages))
 }

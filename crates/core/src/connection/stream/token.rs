@@ -1,7 +1,8 @@
-//! Where a program goes on, as text: `d2a.91b0c3f4` is behind the document with the id `2a`, `m2a.616e61.07dd41aa` behind what it
-//! emitted under a key. The last part tells lists and queries apart, so that none takes the token of another one. All parts are
-//! hexadecimal. An empty text is the beginning.
+//! Page tokens. `d2a.EPOCH.SOURCE` is the position after the document with the id `2a`, and `m2a.616e61.1.EPOCH.SOURCE` that after the
+//! first mapping it emitted under a key. `EPOCH` is that of the database and `SOURCE` a hash of the collection's or view's name, so that
+//! no other history, list or query accepts the token. All parts are hexadecimal. An empty token is the beginning.
 
+use std::cmp::Ordering;
 use std::fmt::{self, Display, Write};
 
 use arc_bytes::serde::Bytes;
@@ -21,17 +22,34 @@ pub struct Position {
     pub key: Bytes,
     /// The document that emitted it.
     pub id: DocumentId,
+    /// How many of the mappings that the document emitted under the key are passed: 1, unless it emitted the key several times.
+    pub taken: u32,
 }
 
 impl Position {
-    /// Whether `mapping` comes behind this place.
-    pub(super) fn is_before(&self, mapping: &Serialized, order: Sort) -> bool {
-        let this = (&self.key[..], &self.id);
-        let other = (&mapping.key[..], &mapping.source.id);
-        match order {
-            Sort::Ascending => this < other,
-            Sort::Descending => this > other,
+    /// Counts the mappings that `previous` has passed, if it is of the same key and document.
+    pub fn count_after(&mut self, previous: &Self) {
+        if self.id == previous.id && self.key == previous.key {
+            self.taken = self.taken.saturating_add(previous.taken);
         }
+    }
+
+    /// Removes the mappings up to this position from a list in `order`.
+    pub(super) fn remove_up_to(&self, mappings: &mut Vec<Serialized>, order: Sort) {
+        let mut taken = 0;
+        mappings.retain(|mapping| {
+            match (
+                (&mapping.key[..], &mapping.source.id).cmp(&(&self.key[..], &self.id)),
+                order,
+            ) {
+                (Ordering::Equal, _) => {
+                    taken += 1;
+                    taken > self.taken
+                }
+                (ordering, Sort::Ascending) => ordering.is_gt(),
+                (ordering, Sort::Descending) => ordering.is_lt(),
+            }
+        });
     }
 }
 
@@ -46,13 +64,14 @@ impl Display for Token {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (kind, id, key) = match self {
             Self::Document(id) => ('d', id, None),
-            Self::Mapping(Position { key, id }) => ('m', id, Some(key)),
+            Self::Mapping(Position { key, id, taken }) => ('m', id, Some((key, taken))),
         };
         f.write_char(kind)?;
         hex::write(f, id)?;
-        key.map_or(Ok(()), |key| {
+        key.map_or(Ok(()), |(key, taken)| {
             f.write_char('.')?;
-            hex::write(f, key)
+            hex::write(f, key)?;
+            write!(f, ".{taken:x}")
         })
     }
 }
@@ -68,13 +87,14 @@ impl Source {
     }
 
     /// Returns the text of a token.
-    pub(super) fn write(self, token: &Token) -> String {
-        format!("{token}.{:08x}", u32::from_be_bytes(self.0))
+    pub(super) fn write(self, token: &Token, epoch: u64) -> String {
+        format!("{token}.{epoch:x}.{:08x}", u32::from_be_bytes(self.0))
     }
 
     /// Returns the token without what tells it from others, if it is one of this source.
     fn strip(self, token: &str) -> Option<&str> {
         let (token, source) = token.rsplit_once('.')?;
+        let (token, _epoch) = token.rsplit_once('.')?;
         (hex::decode(source)? == self.0).then_some(token)
     }
 }
@@ -109,21 +129,29 @@ pub(crate) fn ids_after(
     })
 }
 
-/// Returns the place of the token's mapping, or nothing without a token.
-pub(crate) fn position(token: &str, source: Source) -> Result<Option<Position>, Error> {
-    if token.is_empty() {
-        return Ok(None);
+/// Returns the position of the token's mapping.
+pub(crate) fn position(token: &str, source: Source) -> Result<Position, Error> {
+    let parse = || {
+        let (id, rest) = source.strip(token)?.strip_prefix('m')?.split_once('.')?;
+        let (key, count) = rest.split_once('.')?;
+        Some(Position {
+            key: Bytes(hex::decode(key)?),
+            id: DocumentId::try_from(&hex::decode(id)?[..]).ok()?,
+            taken: u32::from_str_radix(count, 16).ok()?,
+        })
+    };
+    parse().ok_or_else(|| invalid(token, "view query"))
+}
+
+/// Fails if the token was made in another epoch of the database. The empty token fits all.
+pub(super) fn check_epoch(token: &str, epoch: u64) -> Result<(), Error> {
+    match token.rsplit('.').nth(1) {
+        Some(made_in) if u64::from_str_radix(made_in, 16) != Ok(epoch) => Err(Error::other(
+            "page token",
+            "the token is of another database, or of this one before it was restored or created again: begin with the first page",
+        )),
+        _ => Ok(()),
     }
-    let parts = source.strip(token);
-    let parts = parts.and_then(|parts| parts.strip_prefix('m')?.split_once('.'));
-    let position = parts.and_then(|(id, key)| {
-        let id = DocumentId::try_from(&hex::decode(id)?[..]).ok()?;
-        let key = Bytes(hex::decode(key)?);
-        Some(Position { key, id })
-    });
-    position
-        .map(Some)
-        .ok_or_else(|| invalid(token, "view query"))
 }
 
 fn invalid(token: &str, of: &str) -> Error {
@@ -149,16 +177,18 @@ mod tests {
     #[test]
     fn tokens_read_back() {
         for bytes in [&b""[..], b"\0", b"a.b", &[0xff; 40]] {
-            let token = source().write(&Token::Document(id(bytes)));
+            let token = source().write(&Token::Document(id(bytes)), 7);
             let ids = ids_after(&token, source(), Range::default(), Sort::Ascending).unwrap();
             assert_eq!(ids, Range::default().after(id(bytes)));
             for key in [&b""[..], b"\0.\xff"] {
                 let place = Position {
                     key: Bytes::from(key),
                     id: id(bytes),
+                    taken: 2,
                 };
-                let token = source().write(&Token::Mapping(place.clone()));
-                assert_eq!(position(&token, source()).unwrap(), Some(place));
+                let token = source().write(&Token::Mapping(place.clone()), 7);
+                assert_eq!(position(&token, source()).unwrap(), place);
+                assert!(check_epoch(&token, 7).is_ok() && check_epoch(&token, 8).is_err());
                 assert!(position(&token, Source::new(&"others")).is_err());
                 let is_plain = |c: char| c.is_ascii_alphanumeric() || c == '.';
                 assert!(token.chars().all(is_plain), "{token}");
@@ -169,7 +199,7 @@ mod tests {
     #[test]
     fn what_is_no_token_is_refused() {
         let of_notes = |token: &str| {
-            let source = source().write(&Token::Document(id(b"")));
+            let source = source().write(&Token::Document(id(b"")), 7);
             format!("{token}{}", &source[1..])
         };
         for token in ["x", "00", "d0", "d0 ", "d+1", "dé", "m00.00", "d00."] {
@@ -179,12 +209,12 @@ mod tests {
                 assert!(text.contains(&token), "{text}");
             }
         }
-        for token in ["x", "d00", "m00", "m00.0", "mé.é", "m00.00.00"] {
+        for token in ["x", "d00", "m00", "m00.0", "mé.é", "m00.00", "m00.00.00.00"] {
             assert!(position(token, source()).is_err(), "{token}");
             assert!(position(&of_notes(token), source()).is_err(), "{token}");
         }
         let too_long = "00".repeat(DocumentId::MAX_LENGTH + 1);
-        assert!(position(&of_notes(&format!("m{too_long}.")), source()).is_err());
+        assert!(position(&of_notes(&format!("m{too_long}..1")), source()).is_err());
     }
 
     /// Otherwise, a program that is given a list of a few documents could make it one of others.
@@ -192,7 +222,7 @@ mod tests {
     fn a_token_from_elsewhere_does_not_widen_a_range() {
         let range = || Range::default().start_at(id(b"c")).before(id(b"f"));
         let after = |token: &[u8], order| {
-            let token = source().write(&Token::Document(id(token)));
+            let token = source().write(&Token::Document(id(token)), 7);
             ids_after(&token, source(), range(), order).unwrap()
         };
         assert_eq!(after(b"a", Sort::Ascending), range());

@@ -8,6 +8,7 @@ use bonsaidb_macros::twin;
 use super::AsyncView;
 use super::View;
 use crate::Error;
+use crate::connection::ViewQuery;
 use crate::connection::stream::{self, Source, Take};
 #[cfg(feature = "async")]
 use crate::connection::{AsyncLowLevelConnection, AsyncStream};
@@ -107,43 +108,72 @@ where
         with_documents: bool,
         take: Take<T>,
     ) -> Result<AsyncStream<T>, Error> {
-        let selection = self.selection(with_documents)?;
+        let query = self.to_query()?;
+        let selection = Selection::Mappings {
+            query,
+            with_documents,
+        };
         AsyncStream::begin(self.connection, selection, self.after, take).await
     }
 
-    fn selection(&self, with_documents: bool) -> Result<Selection, Error> {
+    fn to_query(&self) -> Result<ViewQuery, Error> {
         let key = self.key.as_ref().map(QueryKey::serialized).transpose()?;
         let view = self.connection.schematic().view::<V>()?.view_name();
-        Ok(Selection::Mappings {
-            after: stream::position(&self.after, Source::new(&view))?,
+        let after = match &*self.after {
+            "" => None,
+            token => Some(stream::position(token, Source::new(&view))?),
+        };
+        Ok(ViewQuery {
             view,
             key,
+            after,
             order: self.sort,
             limit: self.limit,
             access_policy: self.access_policy,
-            with_documents,
+            skip_unreadable: self.skip_unreadable,
         })
     }
 
-    pub(super) async fn query_after(self) -> Result<ViewMappings<V>, Error> {
+    /// Returns the query for an operation without pages, after checking that its token is of this database.
+    pub(super) async fn checked_query(&self) -> Result<ViewQuery, Error> {
+        let query = self.to_query()?;
+        if query.after.is_some() {
+            let first = Selection::Mappings {
+                query: ViewQuery {
+                    limit: Some(1),
+                    ..query.clone()
+                },
+                with_documents: false,
+            };
+            stream::first_page_async(self.connection, first, &self.after).await?;
+        }
+        Ok(query)
+    }
+
+    pub(super) async fn query_in_pages(self) -> Result<ViewMappings<V>, Error> {
         let found = self.read_all(false).await?;
         Serialized::deserialized_mappings::<V>(&found.mappings)
     }
 
-    pub(super) async fn query_with_docs_after(
+    pub(super) async fn query_with_docs_in_pages(
         self,
     ) -> Result<MappedDocuments<OwnedDocument, V>, Error> {
         self.read_all(true).await?.deserialized::<V>()
     }
 
     async fn read_all(self, with_documents: bool) -> Result<MappedSerializedDocuments, Error> {
-        let selection = self.selection(with_documents)?;
-        let mut pages = self.connection.read_in_pages(selection).await?;
+        let selection = Selection::Mappings {
+            query: self.to_query()?,
+            with_documents,
+        };
+        let (mut next, mut pages) =
+            stream::first_page_async(self.connection, selection, &self.after).await?;
         let mut found = MappedSerializedDocuments::default();
-        while let Some(page) = pages.next_page().await? {
+        while let Some(page) = next {
             let page = MappedSerializedDocuments::try_from(page)?;
             found.mappings.extend(page.mappings);
             found.documents.extend(page.documents);
+            next = pages.next_page().await?;
         }
         Ok(found)
     }

@@ -46,6 +46,10 @@ macro_rules! choice {
         }
 
         impl<T: $bound + Clone + Send + Sync + 'static> Reduction for $name<T> {
+            fn shape() -> super::Shape {
+                super::Shape::Choice
+            }
+
             fn append(&mut self, next: &Self) {
                 let replaces = match (self.get(), next.get()) {
                     (Some($kept), Some($next)) => $replaces,

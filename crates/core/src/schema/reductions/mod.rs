@@ -46,6 +46,7 @@
 //! ```
 
 mod choices;
+mod shape;
 mod sums;
 
 use std::fmt::{self, Display};
@@ -53,6 +54,7 @@ use std::fmt::{self, Display};
 use serde::{Deserialize, Serialize};
 
 pub use self::choices::{First, Last, Max, Min};
+pub use self::shape::Shape;
 pub use self::sums::{Average, FloatSum, Number, Sum, Summand};
 
 /// A value that is reduced by itself.
@@ -62,6 +64,12 @@ pub use self::sums::{Average, FloatSum, Number, Sum, Summand};
 pub trait Reduction: Clone + Default + Send + Sync + 'static {
     /// Takes in `next`, which is about mappings behind those of `self`.
     fn append(&mut self, next: &Self);
+
+    /// Returns how tools find the result in the serialized value.
+    #[must_use]
+    fn shape() -> Shape {
+        Shape::Plain
+    }
 
     /// Reduces `values` to one.
     fn reduce<'a>(values: impl Iterator<Item = &'a Self>) -> Self {
@@ -142,6 +150,10 @@ macro_rules! impl_tuple {
         impl<$($field: Reduction),+> Reduction for ($($field,)+) {
             fn append(&mut self, next: &Self) {
                 $(self.$index.append(&next.$index);)+
+            }
+
+            fn shape() -> Shape {
+                Shape::Tuple(vec![$($field::shape()),+])
             }
         }
     };

@@ -5,7 +5,7 @@ use std::fmt::{self, Display};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use super::{Reduction, display};
+use super::{Reduction, Shape, display};
 
 /// A number, or something else that can be summed up. Integers have sums of twice their size, so that none overflows.
 pub trait Summand: Clone + fmt::Debug + PartialEq + Send + Sync + 'static {
@@ -13,6 +13,9 @@ pub trait Summand: Clone + fmt::Debug + PartialEq + Send + Sync + 'static {
     type Sum: Clone + Default + PartialEq + fmt::Debug + Serialize + DeserializeOwned + Send + Sync;
     /// What is told as the sum.
     type Total;
+
+    /// How tools find the total in the serialized sum.
+    const SHAPE: Shape = Shape::Plain;
 
     /// Returns the sum of this one alone.
     fn into_sum(self) -> Self::Sum;
@@ -48,6 +51,10 @@ impl<T: Summand> Default for Sum<T> {
 impl<T: Summand> Reduction for Sum<T> {
     fn append(&mut self, next: &Self) {
         T::add(&mut self.0, &next.0);
+    }
+
+    fn shape() -> Shape {
+        T::SHAPE
     }
 }
 
@@ -124,6 +131,8 @@ macro_rules! impl_float_summand {
             type Sum = FloatSum;
             type Total = f64;
 
+            const SHAPE: Shape = Shape::FloatSum;
+
             fn into_sum(self) -> FloatSum {
                 FloatSum::of(self.into())
             }
@@ -145,6 +154,8 @@ impl_float_summand!(f32, f64);
 impl<T: Summand> Summand for Option<T> {
     type Sum = T::Sum;
     type Total = T::Total;
+
+    const SHAPE: Shape = T::SHAPE;
 
     fn into_sum(self) -> T::Sum {
         self.map(T::into_sum).unwrap_or_default()
@@ -213,5 +224,9 @@ impl Reduction for Average {
     fn append(&mut self, next: &Self) {
         self.0.add(next.0);
         self.1 = self.1.saturating_add(next.1);
+    }
+
+    fn shape() -> Shape {
+        Shape::Average
     }
 }

@@ -7,6 +7,7 @@ use transmog_pot::Pot;
 
 use crate::document::BorrowedDocument;
 use crate::key::{ByteSource, Key, KeyDescription, KeyEncoding, KeyLayout};
+use crate::schema::reductions::Shape;
 use crate::schema::view::{Error, SerializedView, View, ViewSchema, ViewUpdatePolicy, map};
 use crate::schema::{Collection, CollectionName, MapReduce, ViewName};
 
@@ -24,6 +25,11 @@ pub trait Serialized: Send + Sync {
     fn value_format(&self) -> Option<&'static str> {
         None
     }
+    /// Returns how tools show values.
+    fn value_shape(&self) -> Shape {
+        Shape::Plain
+    }
+
     /// Returns when the view is brought up to date.
     fn update_policy(&self) -> ViewUpdatePolicy;
     /// Returns the version of the view's functions.
@@ -87,6 +93,10 @@ where
         (TypeId::of::<V::Format>() == TypeId::of::<Pot>()).then_some("pot")
     }
 
+    fn value_shape(&self) -> Shape {
+        V::value_shape()
+    }
+
     fn update_policy(&self) -> ViewUpdatePolicy {
         self.schema.update_policy()
     }
@@ -104,7 +114,8 @@ where
     }
 
     fn map(&self, document: &BorrowedDocument<'_>) -> Result<Vec<map::Serialized>, Error> {
-        self.schema
+        let mut mappings = self
+            .schema
             .map(document)?
             .into_iter()
             .map(|map::Map { source, key, value }| {
@@ -115,7 +126,11 @@ where
                     value: Bytes::from(V::serialize(&value)?),
                 })
             })
-            .collect()
+            .collect::<Result<Vec<_>, Error>>()?;
+        if self.schema.has_distinct_keys() {
+            keep_distinct_keys(&mut mappings);
+        }
+        Ok(mappings)
     }
 
     fn check_document(&self, document: &BorrowedDocument<'_>) -> Result<(), Error> {
@@ -133,4 +148,9 @@ where
             .collect::<Result<Vec<_>, Error>>()?;
         Ok(V::serialize(&self.schema.reduce(&mappings, rereduce)?)?)
     }
+}
+
+fn keep_distinct_keys(mappings: &mut Vec<map::Serialized>) {
+    mappings.sort_unstable_by(|one, other| one.key[..].cmp(&other.key));
+    mappings.dedup_by(|one, other| one.key[..] == other.key[..]);
 }

@@ -2,6 +2,7 @@
 
 use crate::Error;
 use crate::key::Key;
+use crate::schema::reductions::Shape;
 use crate::schema::view::{SerializedView, ViewUpdatePolicy};
 use crate::schema::{Collection, Name, ViewName};
 
@@ -101,6 +102,12 @@ pub trait View: Sized + Send + Sync + 'static {
     {
         Err(Error::ReduceUnimplemented)
     }
+
+    /// Returns how tools show values. The derive's flag `reduce` has it from the [`Reduction`](crate::schema::reductions::Reduction).
+    #[must_use]
+    fn value_shape() -> Shape {
+        Shape::Plain
+    }
 }
 
 /// How a view is kept. Often implemented by the view itself.
@@ -154,6 +161,12 @@ pub trait ViewSchema: Send + Sync + 'static {
     /// errors of the query, which name the view, and the others are taken as they are.
     fn version(&self) -> u64 {
         0
+    }
+
+    /// Returns whether a key that a document emits several times counts once, as for `each(..)` of an index.
+    #[doc(hidden)]
+    fn has_distinct_keys(&self) -> bool {
+        false
     }
 
     /// Returns whether the results of `reduce` may depend a little on how mappings are grouped, as those of sketches and

@@ -13,7 +13,7 @@ impl Keys {
         Ok(Self)
     }
 
-    pub fn prepare(&mut self, _: &dyn Objects, _: &Storage, _: bool) -> Result<(), Error> {
+    pub fn prepare(&mut self, _: &dyn Objects, _: &Storage, _: bool, _: u32) -> Result<(), Error> {
         Ok(())
     }
 

@@ -6,12 +6,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use bonsaidb_core as core;
 use bonsaidb_core::schema::Qualified;
 
 use super::additions::Additions;
 use super::archive::{Archive, Damage};
 use super::changed::Changed;
+use super::claim::Claim;
 use super::copying::Copying;
 use super::earlier::Earlier;
 use super::manifest::{Manifest, StoredDatabase};
@@ -30,7 +30,11 @@ const ALIKE: usize = 8;
 const RUNS_MAX: usize = 64;
 
 /// Adds a backup of all databases.
-pub(super) fn add(storage: &Storage, archive: Archive<'_>) -> Result<Manifest, Error> {
+pub(super) fn add(
+    storage: &Storage,
+    archive: Archive<'_>,
+    claim: Claim<'_>,
+) -> Result<Manifest, Error> {
     // Before the data, so that no deleted database gets the id of the next one of its name.
     let listed = storage.listed().ok();
     let (databases, elsewhere) = Source::list(storage)?;
@@ -40,14 +44,7 @@ pub(super) fn add(storage: &Storage, archive: Archive<'_>) -> Result<Manifest, E
     // Of those that cannot be read, nothing is known.
     let mut readable = backups.iter().rev();
     let last = readable.find_map(|number| Manifest::load(archive, *number).ok());
-    let id = storage.unique_id().to_string();
-    if last.as_ref().is_some_and(|last| last.is_of_other(&id)) {
-        // One that was restored goes on with the series. If this one does, too, each removes what the other one has.
-        let mut before = readable.filter_map(|number| Manifest::load(archive, *number).ok());
-        if before.any(|backup| backup.storage == id) {
-            return Err(shared_place());
-        }
-    }
+
     let key = archive.keys.number();
     let mut adding = Adding {
         archive,
@@ -82,33 +79,25 @@ pub(super) fn add(storage: &Storage, archive: Archive<'_>) -> Result<Manifest, E
         }
         Ok(())
     })?;
-    let manifest = Manifest {
-        number: backups.last().copied().unwrap_or(0) + 1,
+    let mut manifest = Manifest {
+        number: claim.number,
         series: adding.series,
-        storage: id,
+        storage: storage.unique_id().to_string(),
+        epoch: Some(storage.epoch()),
+        is_recorded: false,
         made_at_ms: kept::now_ms(),
         key,
         databases: copied,
         elsewhere,
         ids,
     };
-    manifest.store(archive, &mut adding.additions)?;
-    // Another storage may have begun a series here at the same moment.
-    if Manifest::load(archive, manifest.number)?.is_of_other(&manifest.storage) {
-        return Err(shared_place());
-    }
+    claim.commit(archive, &mut manifest, &mut adding.additions)?;
     for (data, last) in histories {
         if let Err(error) = data.trim_history(last) {
             tracing::warn!(db.namespace = %data.name, %error, "the next backup has what is in this one, too");
         }
     }
     adding.missing.check().map(|()| manifest)
-}
-
-fn shared_place() -> Error {
-    let text =
-        "another storage adds backups to this place, too: choose a place of its own for each";
-    core::Error::other("backup", text).into()
 }
 
 /// A backup that is being added.
@@ -151,6 +140,7 @@ impl Adding<'_> {
         };
         let continued = former.filter(|former| {
             self.has_same_key
+                && former.has_revisions
                 && are_whole
                 && former.schema == *source.schema()
                 && former.collections == collections
@@ -183,6 +173,8 @@ impl Adding<'_> {
             schema: source.schema().clone(),
             collections,
             runs,
+            has_revisions: true,
+            counters: source.counters(),
             transaction,
             history,
             mark: copied.damaged.and_then(make_mark),
@@ -249,7 +241,7 @@ impl Adding<'_> {
 
     /// Copies a database of the last backup.
     fn copy_again(&mut self, last: &StoredDatabase) -> Result<StoredDatabase, Error> {
-        let mut merged = Merged::of(self.archive, &last.runs)?;
+        let mut merged = Merged::of(self.archive, &last.runs, last.has_revisions)?;
         let mut run = RunWriter::new(&mut self.additions);
         while let Some((key, state)) = merged.next()? {
             if let State::Value(value) = state {
@@ -258,6 +250,7 @@ impl Adding<'_> {
         }
         Ok(StoredDatabase {
             runs: run.finish(last.transaction)?.into_iter().collect(),
+            has_revisions: true,
             history: None,
             mark: None,
             damaged: None,

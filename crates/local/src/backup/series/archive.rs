@@ -105,11 +105,19 @@ impl Damage {
     /// Whether the objects of a backup are damaged or missing, by an error of it. If not, they may be there the next time: the location has
     /// failed, or a key is not there.
     pub fn has_caused(error: &Error) -> bool {
+        matches!(Self::of(error), Some(Self::Changed | Self::Missing))
+    }
+
+    /// Whether an error is that an object is encrypted for a vault key that is not there.
+    pub fn is_missing_key(error: &Error) -> bool {
+        Self::of(error) == Some(&Self::NoKey)
+    }
+
+    fn of(error: &Error) -> Option<&Self> {
         let Error::Backup(error) = error else {
-            return false;
+            return None;
         };
-        let damage = error.source().and_then(|source| source.downcast_ref());
-        matches!(damage, Some(Self::Changed | Self::Missing))
+        error.source()?.downcast_ref()
     }
 }
 

@@ -61,7 +61,7 @@ pub(super) fn after(source: &Source, mut id: u64) -> Result<Option<Changed>, Err
     let snapshot = source.snapshot();
     let mut changed = Changed::default();
     while id < snapshot.sequence().as_u64() {
-        let page = follow::after(snapshot, source.data().transactions, id, None)?;
+        let page = follow::after(snapshot, source.data(), id, None)?;
         if page.last_id <= id {
             return Ok(None);
         }

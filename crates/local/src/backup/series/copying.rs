@@ -11,6 +11,7 @@ use bonsaidb_store as store;
 
 use super::changed::Changed;
 use super::earlier::Earlier;
+use super::run::document_value;
 use super::run::{Run, RunWriter};
 use crate::Error;
 use crate::backup::missing::Missing;
@@ -112,7 +113,7 @@ impl<'a, 'b> Copying<'a, 'b> {
                     self.take_over(&key_of(container, &damaged.id), &damaged.error)?;
                 }
                 let key = key_of(container, &document.header.id);
-                self.push(&key, Some(&document.contents))?;
+                self.push(&key, Some(&document_value(document)))?;
             }
             for damaged in damaged {
                 self.take_over(&key_of(container, &damaged.id), &damaged.error)?;
@@ -131,7 +132,10 @@ impl<'a, 'b> Copying<'a, 'b> {
                     let entry = self.source.entry(id);
                     entry.map(|entry| entry.map(|entry| entry.encode(None)))
                 }
-                _ => self.source.contents(container, id),
+                _ => self
+                    .source
+                    .document(container, id)
+                    .map(|found| found.as_ref().map(document_value)),
             };
             self.push_found(&key, value)?;
         }

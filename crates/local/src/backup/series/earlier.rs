@@ -16,6 +16,7 @@ use crate::changeset::{State, split_key};
 pub(super) struct Earlier<'a> {
     archive: Archive<'a>,
     runs: Vec<Run>,
+    has_revisions: bool,
     /// What the ids of documents are in them, by the encoded names of collections.
     collections: BTreeMap<String, KeyLayout>,
     /// Read when something is looked up.
@@ -30,6 +31,7 @@ impl<'a> Earlier<'a> {
             archive,
             runs: last.map_or(Vec::new(), |last| last.runs[kept..].to_vec()),
             collections: last.map_or(BTreeMap::new(), |last| last.collections.clone()),
+            has_revisions: last.is_some_and(|last| last.has_revisions),
             merged: None,
             next: None,
         }
@@ -65,7 +67,9 @@ impl<'a> Earlier<'a> {
     fn advance(&mut self, key: &[u8]) -> Result<(), Error> {
         let merged = match &mut self.merged {
             Some(merged) => merged,
-            None => self.merged.insert(Merged::of(self.archive, &self.runs)?),
+            None => self
+                .merged
+                .insert(Merged::of(self.archive, &self.runs, self.has_revisions)?),
         };
         while self.next.as_ref().is_none_or(|next| *next.0 < *key) {
             self.next = merged.next()?;

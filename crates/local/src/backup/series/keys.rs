@@ -32,8 +32,8 @@ pub(super) struct Keys {
     unreadable: BTreeMap<u32, String>,
 }
 
-/// The id of a storage, and a key of it.
-type Key = (StorageId, Zeroizing<[u8; KEY_BYTES]>);
+/// A key, and whether the current vault key of this storage opens it.
+type Key = (Zeroizing<[u8; KEY_BYTES]>, bool);
 
 struct Last {
     number: u32,
@@ -53,9 +53,9 @@ impl Keys {
             found.last = None;
             match read(objects, vault, number) {
                 Ok(None) => {}
-                Ok(Some((id, key))) => {
+                Ok(Some((key, is_current))) => {
                     found.add(number, &key);
-                    found.last.take_if(|_| id != vault.id());
+                    found.last.take_if(|_| !is_current);
                 }
                 Err(error) => _ = found.unreadable.insert(number, error.to_string()),
             }
@@ -69,6 +69,7 @@ impl Keys {
         objects: &dyn Objects,
         storage: &Storage,
         is_plain: bool,
+        backup: u32,
     ) -> Result<(), Error> {
         let vault = match storage.backup_vault() {
             Some(vault) if !is_plain && (vault.is_used()? || storage.is_to_be_encrypted()?) => {
@@ -83,7 +84,8 @@ impl Keys {
             return Ok(());
         }
         let last = numbers(objects, KEYS)?.last().copied();
-        let number = last.unwrap_or(0) + 1;
+        // No other storage has claimed the number of the backup.
+        let number = backup.max(last.unwrap_or(0) + 1);
         let mut key = Zeroizing::new([0; KEY_BYTES]);
         getrandom::fill(&mut *key).map_err(|error| Error::Io(io::Error::other(error)))?;
         let encrypted = vault.encrypt_backup_key(&*key)?;
@@ -141,7 +143,7 @@ impl Keys {
     }
 }
 
-/// Returns a key and the storage that it is of, unless the vault does not open it.
+/// Returns a key, unless the vault does not open it.
 fn read(objects: &dyn Objects, vault: &Vault, number: u32) -> Result<Option<Key>, Error> {
     let object = objects.load(at(KEYS), &name_of(number))?;
     let Some((id, encrypted)) = object.split_first_chunk() else {
@@ -149,6 +151,6 @@ fn read(objects: &dyn Objects, vault: &Vault, number: u32) -> Result<Option<Key>
     };
     let id = StorageId::from(u64::from_le_bytes(*id));
     let key = vault.decrypt_backup_key(id, encrypted)?;
-    let key = key.and_then(|key| key[..].try_into().ok());
-    Ok(key.map(|key| (id, Zeroizing::new(key))))
+    Ok(key
+        .and_then(|(key, is_current)| Some((Zeroizing::new(key[..].try_into().ok()?), is_current))))
 }

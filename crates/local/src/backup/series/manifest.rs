@@ -8,9 +8,12 @@ use bonsaidb_core::schema::SchemaName;
 use serde::{Deserialize, Serialize};
 
 use super::additions::Additions;
+use super::archive::Name;
 use super::archive::{Archive, Damage, failed};
 use super::history::History;
 use super::run::Run;
+use crate::Storage;
+use crate::documents::IdCounters;
 use crate::{Error, shards};
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,6 +25,12 @@ pub(super) struct Manifest {
     /// The id of the storage that it is of.
     #[serde(default)]
     pub storage: String,
+    /// The [epoch](crate::Storage::epoch) of that storage.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub epoch: Option<u64>,
+    /// Whether the storage has noted the backup in its [lineage](crate::backup::lineage). A read-only one, or one on a full disk, cannot.
+    #[serde(default)]
+    pub is_recorded: bool,
     /// In milliseconds since 1970.
     pub made_at_ms: u64,
     /// The number of the key that it is encrypted with.
@@ -45,6 +54,12 @@ pub(super) struct StoredDatabase {
     pub collections: BTreeMap<String, KeyLayout>,
     /// What the database has is what remains of these, the first one first.
     pub runs: Vec<Run>,
+    /// Whether the value of a document in these begins with its revision number, varint.
+    #[serde(default)]
+    pub has_revisions: bool,
+    /// The id counters of the collections.
+    #[serde(default)]
+    pub counters: Vec<IdCounters>,
     /// The last transaction that is in it.
     pub transaction: u64,
     /// What there was before, if that was kept.
@@ -83,10 +98,9 @@ impl Manifest {
         Ok(manifest)
     }
 
-    /// Stores it, after everything else.
-    pub fn store(&self, archive: Archive<'_>, additions: &mut Additions<'_>) -> Result<(), Error> {
-        let json = serde_json::to_vec(self).map_err(std::io::Error::from)?;
-        archive.add(self.number, additions.store(&json)?)
+    /// Stores it as an object, and returns its name.
+    pub fn store(&self, additions: &mut Additions<'_>) -> Result<Name, Error> {
+        additions.store(&serde_json::to_vec(self).map_err(std::io::Error::from)?)
     }
 
     /// Whether a database of this backup had been deleted when another node made `newer`.
@@ -100,9 +114,10 @@ impl Manifest {
         self.databases.iter().flat_map(StoredDatabase::all_runs)
     }
 
-    /// Whether it was made by another storage than the one with this id.
-    pub fn is_of_other(&self, id: &str) -> bool {
-        !self.storage.is_empty() && self.storage != id
+    /// Whether it was made by the storage in this folder, in any of its states. Earlier formats say less.
+    pub fn is_of(&self, storage: &Storage) -> bool {
+        (self.storage.is_empty() || self.storage == storage.unique_id().to_string())
+            && self.epoch.is_none_or(|epoch| epoch == storage.epoch())
     }
 
     pub fn made_at(&self) -> SystemTime {

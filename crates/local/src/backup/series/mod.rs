@@ -8,6 +8,7 @@ mod add;
 mod additions;
 mod archive;
 mod changed;
+mod claim;
 mod copying;
 mod earlier;
 mod history;
@@ -25,6 +26,7 @@ mod verify;
 
 use std::time::SystemTime;
 
+use self::claim::Claim;
 use archive::Archive;
 use keys::Keys;
 use manifest::Manifest;
@@ -78,7 +80,8 @@ use crate::{Error, Storage};
 /// # }
 /// ```
 ///
-/// A series takes a place of its own, and one storage at a time that [adds](Self::add) or [removes](Self::keep_last). Async programs call it
+/// A series takes a place of its own. Only the storage that made the last backup, or one that was restored from the series since, can
+/// [add](Self::add) or [remove](Self::keep_last) backups. Async programs call it
 /// in `tokio::task::spawn_blocking`, with the storage that `AsyncStorage::as_blocking` returns.
 ///
 /// # Encryption
@@ -86,7 +89,7 @@ use crate::{Error, Storage};
 /// If any database of the storage is encrypted, so are the backups, unless they are to be [plain](Self::plain). The one with users, which always is, counts if
 /// the vault key is elsewhere. They can be read with the vault key
 /// of the storage alone, which has to be [elsewhere](crate::config::StorageConfiguration::vault_key_storage): give the storage that
-/// they are restored into the same `vault_key_storage`. After the vault key was changed, the next backup copies everything; those before it need the former key.
+/// they are restored into the same `vault_key_storage`. After the vault key was changed, the next backup copies everything; those before it are read with the former key, which stays in that place.
 /// Visible are the number of backups and when they were made, and the sizes of their objects.
 #[derive(Clone, Debug)]
 pub struct BackupSeries<L> {
@@ -155,6 +158,7 @@ impl<L: BackupLocation> BackupSeries<L> {
     ///
     /// # Errors
     ///
+    /// [`core::Error::Other`](bonsaidb_core::Error) if the last backup is of another storage, or another one adds a backup meanwhile.
     /// [`Error::Backup`] if the location fails; the backups before are not touched. [`Error::IncompleteBackup`] if something is damaged in the storage:
     /// there is a backup with everything else, and with damaged documents, keys and databases as the one before has them. They are told of each time, until they are written anew.
     /// [`core::Error::PermissionDenied`](bonsaidb_core::Error) unless the handle may list everything.
@@ -163,11 +167,27 @@ impl<L: BackupLocation> BackupSeries<L> {
         let _turn = self.storage.backup_turn(objects.identity())?;
         let objects = &*objects;
         let mut keys = Keys::open(objects, &self.storage)?;
-        keys.prepare(objects, &self.storage, self.is_plain)?;
+        let claim = Claim::take(
+            &self.storage,
+            Archive {
+                objects,
+                keys: &keys,
+            },
+        )?;
+        keys.prepare(objects, &self.storage, self.is_plain, claim.number)?;
         let keys = &keys;
-        let backup = SeriesBackup::from(add::add(&self.storage, Archive { objects, keys })?);
+        let backup = SeriesBackup::from(add::add(&self.storage, Archive { objects, keys }, claim)?);
         self.storage.note_backup(backup.made_at);
         Ok(backup)
+    }
+
+    /// Fails unless this storage may add to the series: it has made the last backup, or was restored from it, or there is none.
+    ///
+    /// # Errors
+    ///
+    /// [`core::Error::Other`](bonsaidb_core::Error) if the last backup is of another storage; [`Error::Backup`] if the location fails.
+    pub fn check_lineage(&self) -> Result<(), Error> {
+        self.read(|archive| claim::expect_descendant(&self.storage, archive, &archive.backups()?))
     }
 
     /// Returns the backups that there are, the last one last, and in the place of those that cannot be read, why.
@@ -246,6 +266,9 @@ impl<L: BackupLocation> BackupSeries<L> {
     /// [`Error::Backup`] if the location cannot list or remove something.
     pub fn keep_last(&self, count: usize) -> Result<Vec<UnreadableBackup>, Error> {
         let _turn = self.storage.backup_turn(self.location.identity())?;
-        self.read(|archive| keep::keep_last(archive, count))
+        self.read(|archive| {
+            claim::expect_descendant(&self.storage, archive, &archive.backups()?)?;
+            keep::keep_last(archive, count)
+        })
     }
 }

@@ -9,8 +9,10 @@ use bonsaidb_core::schema::{Qualified, Schematic};
 use bonsaidb_core::shown;
 
 use super::archive::Archive;
+use super::claim::record_restore;
 use super::manifest::{Manifest, StoredDatabase};
 use super::run::Merged;
+use super::run::split_document;
 use crate::backup::missing::Missing;
 use crate::backup::restore::{Filling, Stored, restore_all};
 use crate::backup::{BackupLocation, BackupSeries, RestoreOptions};
@@ -30,6 +32,7 @@ pub(super) fn restore(
     restore_databases(storage, archive, backup.databases, options, None)?;
     let mut missing = Missing::default();
     if options.only.is_empty() {
+        record_restore(storage, archive, &backup.series)?;
         add_lacking(&backup.elsewhere, &mut missing);
     }
     missing.check()
@@ -98,6 +101,9 @@ impl<L: BackupLocation> BackupSeries<L> {
                 series.read(|archive| fill(archive, database, None, filling, &mut missing))
             },
         )?;
+        for (series, backup) in backups.iter().filter(|_| options.only.is_empty()) {
+            series.read(|archive| record_restore(&self.storage, archive, &backup.series))?;
+        }
         missing.check()
     }
 }
@@ -184,6 +190,7 @@ fn fill(
 ) -> Result<(), Error> {
     let schematic = filling.schematic();
     check_keys(database, &schematic)?;
+    filling.add_counters(&database.counters);
     let collections = schematic.collections();
     let collections = collections.map(|collection| (collection.encoded(), collection));
     let collections = collections.collect::<BTreeMap<_, _>>();
@@ -209,7 +216,14 @@ fn fill(
             (State::Nothing, _) => {}
             (State::Value(value), None) => filling.add_key(id, Entry::decode(id, &value)?)?,
             (State::Value(value), Some(collection)) => {
-                filling.add(collection, DocumentId::try_from(id)?, value)?;
+                let (revision, contents) = split_document(&value)
+                    .ok_or_else(|| Error::damaged("a document of the backup"))?;
+                filling.add(
+                    collection,
+                    DocumentId::try_from(id)?,
+                    revision,
+                    contents.to_vec(),
+                )?;
             }
             (State::Damaged, None) => {
                 let (_, key) = split_row_key(id).unwrap_or_default();

@@ -5,6 +5,7 @@
 
 use std::vec;
 
+use bonsaidb_core::document::OwnedDocument;
 use serde::{Deserialize, Serialize};
 
 use super::additions::Additions;
@@ -12,7 +13,9 @@ use super::archive::{Archive, Damage, Name, failed};
 use super::history;
 use super::manifest::StoredDatabase;
 use crate::Error;
-use crate::changeset::{self, Changeset, State};
+
+use crate::changeset::{self, Changeset, KEYS, State, split_key};
+use crate::varint;
 
 /// About how long objects are. One of each run is in memory when a backup is read.
 const OBJECT_BYTES: u64 = 1 << 20;
@@ -165,6 +168,19 @@ impl<'a> RunReader<'a> {
     }
 }
 
+/// Returns the value of a document in a run: its revision number, varint, and its contents.
+pub(super) fn document_value(document: &OwnedDocument) -> Vec<u8> {
+    let mut value = Vec::with_capacity(5 + document.contents.len());
+    varint::push(document.header.revision.id.into(), &mut value);
+    value.extend_from_slice(&document.contents);
+    value
+}
+
+/// Returns the revision number and the contents in such a value.
+pub(super) fn split_document(mut value: &[u8]) -> Option<(u32, &[u8])> {
+    Some((u32::try_from(varint::split(&mut value)?).ok()?, value))
+}
+
 /// A key, and what there is under it.
 pub(super) type Row = (Vec<u8>, State<Vec<u8>>);
 
@@ -173,12 +189,20 @@ struct Layer<'a> {
     reader: RunReader<'a>,
     /// Of a run of [history](super::history), the last transaction that counts, and the last key that was returned.
     until: Option<(u64, Vec<u8>)>,
+    /// Whether its documents have revision numbers. Those of history and of earlier formats are given 0.
+    has_revisions: bool,
     next: Option<Row>,
 }
 
 impl<'a> Layer<'a> {
-    fn new(archive: Archive<'a>, run: &Run, until: Option<u64>) -> Result<Self, Error> {
+    fn new(
+        archive: Archive<'a>,
+        run: &Run,
+        until: Option<u64>,
+        has_revisions: bool,
+    ) -> Result<Self, Error> {
         let mut layer = Self {
+            has_revisions,
             reader: RunReader::new(archive, run)?,
             until: until.map(|transaction| (transaction, Vec::new())),
             next: None,
@@ -204,6 +228,11 @@ impl<'a> Layer<'a> {
                 break;
             }
         }
+        if let (false, Some((key, State::Value(value)))) = (self.has_revisions, &mut self.next)
+            && split_key(key).is_some_and(|(container, _)| container != KEYS)
+        {
+            value.insert(0, 0);
+        }
         Ok(())
     }
 }
@@ -225,19 +254,21 @@ impl<'a> Merged<'a> {
         let history = database.history.iter().flat_map(|history| &history.runs);
         let history = history.rev().map(|run| (run, until));
         let layers = runs.chain(history.filter(|(_, until)| until.is_some()));
-        Self::of_layers(archive, layers)
+        Self::of_layers(archive, layers, database.has_revisions)
     }
 
     /// Reads some runs of a database.
-    pub fn of(archive: Archive<'a>, runs: &[Run]) -> Result<Self, Error> {
-        Self::of_layers(archive, runs.iter().map(|run| (run, None)))
+    pub fn of(archive: Archive<'a>, runs: &[Run], has_revisions: bool) -> Result<Self, Error> {
+        Self::of_layers(archive, runs.iter().map(|run| (run, None)), has_revisions)
     }
 
     fn of_layers<'b>(
         archive: Archive<'a>,
         layers: impl Iterator<Item = (&'b Run, Option<u64>)>,
+        has_revisions: bool,
     ) -> Result<Self, Error> {
-        let layers = layers.map(|(run, until)| Layer::new(archive, run, until));
+        let layers = layers
+            .map(|(run, until)| Layer::new(archive, run, until, has_revisions && until.is_none()));
         Ok(Self {
             layers: layers.collect::<Result<_, _>>()?,
         })

@@ -40,6 +40,20 @@ pub enum Command {
     Can(Can),
 }
 
+impl Command {
+    pub(super) const fn only_reads(&self) -> bool {
+        match self {
+            Self::User(UserCommand::List)
+            | Self::Group(GroupCommand::List)
+            | Self::Role(RoleCommand::List)
+            | Self::Can(_) => true,
+            #[cfg(feature = "token-authentication")]
+            Self::Token(TokenCommand::List) => true,
+            _ => false,
+        }
+    }
+}
+
 #[twin(methods)]
 impl Command {
     /// Runs the command.

@@ -110,19 +110,6 @@ impl Shared {
         let is_encrypted = self.protection.is_for(schematic);
         let update = |store: &_| update_tables(store, schematic);
         let store = self.store.database_or_create(name, is_encrypted, update)?;
-        if is_encrypted && !store.is_encrypted() && !self.read_only {
-            tracing::info!(db.namespace = name, "encrypting");
-            match self
-                .compaction
-                .follow(name, |progress| store.encrypt_with(progress))
-            {
-                // A damaged row or a full disk must not keep all other databases from being opened. It is tried again next time.
-                Err(error) if name == ADMIN_DATABASE_NAME => {
-                    tracing::warn!(%error, "users and the list of databases are not encrypted");
-                }
-                encrypted => encrypted?,
-            }
-        }
         let relay = outdated.map_or_else(|| self.open_relay(name), |data| Arc::clone(&data.relay));
         let data = Arc::new(Data::open(
             name,
@@ -168,6 +155,21 @@ impl Shared {
             }
         });
         data.key_value.begin(&data)?;
+        // After the journal, whose records are plain.
+        let store = &data.store;
+        if is_encrypted && !store.is_encrypted() && !self.read_only {
+            tracing::info!(db.namespace = name, "encrypting");
+            match self
+                .compaction
+                .follow(name, |progress| store.encrypt_with(progress))
+            {
+                // A damaged row or a full disk must not keep all other databases from being opened. It is tried again next time.
+                Err(error) if name == ADMIN_DATABASE_NAME => {
+                    tracing::warn!(%error, "users and the list of databases are not encrypted");
+                }
+                encrypted => encrypted?,
+            }
+        }
         data.commits.notify(); // A copy may have brought changes.
         Ok(data)
     }

@@ -39,10 +39,12 @@ use crate::transactions::kept::Kept;
 #[cfg(feature = "encryption")]
 use crate::vault::Vault;
 
+#[allow(clippy::struct_excessive_bools)] // independent settings
 pub(super) struct Shared {
     pub path: PathBuf,
     pub id: StorageId,
     pub read_only: bool,
+    pub memory_only: bool,
     pub authenticated_permissions: Permissions,
     pub sessions: Sessions,
     #[cfg(feature = "password-hashing")]
@@ -127,6 +129,7 @@ impl Shared {
             path: opening.path,
             id: opening.id,
             read_only: configuration.read_only,
+            memory_only: configuration.memory_only,
             authenticated_permissions: configuration.authenticated_permissions,
             sessions: Sessions::default(),
             #[cfg(feature = "password-hashing")]
@@ -174,6 +177,10 @@ impl Shared {
     }
 
     pub fn close(&self) -> Result<(), Error> {
+        if self.store.is_forked() {
+            // The threads are those of the parent.
+            return Ok(self.store.close()?);
+        }
         self.jobs.stop();
         self.key_writer.stop();
         #[cfg(feature = "password-hashing")]

@@ -43,6 +43,9 @@ impl Drop for Remains {
 
 impl Drop for Shared {
     fn drop(&mut self) {
+        if self.store.is_forked() {
+            return; // The threads and the unwritten keys are those of the parent.
+        }
         let slots = std::mem::take(&mut *lock(&self.databases));
         let open = slots.values().filter_map(|slot| lock(slot).take());
         let remains = Remains {

@@ -11,9 +11,10 @@ use bonsaidb_store::Plan;
 
 use crate::Error;
 use crate::views::entry::Layout;
+use crate::views::entry::after;
 use crate::views::index::Tables;
 use crate::views::summary::hash::Shape;
-use crate::views::summary::record::{Record, Scope, after};
+use crate::views::summary::record::{Record, Scope};
 use crate::views::summary::rows::{Rows, key_part};
 use crate::views::summary::run::{Difference, Run, Runs, differences};
 use crate::views::summary::values::{Reducer, Values};
@@ -279,7 +280,7 @@ impl Apply<'_, '_> {
             light.values.clear();
             light.cuts = false;
         }
-        light.values.push(&light.key, &self.rows().value(stored)?)?;
+        light.values.push(&light.key, self.rows().values(stored)?)?;
         light.cuts = light.cuts || self.shape.cuts(entry, 1);
         let is_heavy = light.values.len() as u64 >= self.shape.heavy_min;
         Ok(is_heavy.then(|| Until::Heavy(std::mem::take(&mut light.key))))
@@ -303,7 +304,7 @@ impl Apply<'_, '_> {
         stretch.after_heavy = false;
         let reduced = self.reducer.first(values)?;
         let count = values.len() as u64;
-        stretch.segment.push(key, count, Some(&reduced))?;
+        stretch.segment.push(key, count, Some(&reduced[..]))?;
         Ok(false)
     }
 

@@ -9,6 +9,7 @@ use std::ops::ControlFlow;
 use bonsaidb_store::Entries;
 
 use crate::Error;
+use crate::views::entry_values::EntryValues;
 use crate::views::summary::hash::Shape;
 use crate::views::summary::record::{Record, Scope};
 use crate::views::summary::rows::{Rows, key_part};
@@ -74,7 +75,7 @@ impl Build<'_> {
                     self.end_key(&mut outer, &mut key)?;
                     key.begin(key_part(entry)?);
                 }
-                self.entry(&mut key, entry, &rows.value(stored)?)?;
+                self.entry(&mut key, entry, rows.values(stored)?)?;
             }
             chunk.fill(&mut entries)?;
         }
@@ -84,7 +85,7 @@ impl Build<'_> {
     }
 
     /// Adds the next entry of a key.
-    fn entry(&mut self, key: &mut Key, entry: &[u8], value: &[u8]) -> Result<(), Error> {
+    fn entry(&mut self, key: &mut Key, entry: &[u8], value: EntryValues<'_>) -> Result<(), Error> {
         let document = entry.get(key.part.len()..).unwrap_or_default();
         if let Some(tree) = &mut key.tree {
             return tree.push(self, 0, document, 1, Some(value));
@@ -96,7 +97,7 @@ impl Build<'_> {
         if key.values.len() as u64 >= self.shape.heavy_min {
             let mut tree = Levels::new(Scope::inner(key.part.clone()), Vec::new());
             let mut start = 0;
-            for (end, (_, value)) in key.ends.iter().zip(key.values.slices()) {
+            for (end, value) in key.ends.iter().zip(key.values.items()) {
                 tree.push(self, 0, &key.documents[start..*end], 1, Some(value))?;
                 start = *end;
             }
@@ -121,7 +122,7 @@ impl Build<'_> {
         outer.after_heavy = false;
         let reduced = self.reducer.first(&key.values)?;
         let count = key.values.len() as u64;
-        outer.segment.push(&key.part, count, Some(&reduced))
+        outer.segment.push(&key.part, count, Some(&reduced[..]))
     }
 
     /// Ends the segment that is being gathered, if it has any keys; the next one begins at `next`.
@@ -142,7 +143,13 @@ impl Build<'_> {
         record: Record,
     ) -> Result<(), Error> {
         let levels = &mut outer.levels;
-        levels.push(self, 0, start, record.count, record.value.as_deref())?;
+        levels.push(
+            self,
+            0,
+            start,
+            record.count,
+            record.value.as_deref().map(Into::into),
+        )?;
         (self.take)((Scope::outer().row(1, start), record))
     }
 }
@@ -239,7 +246,7 @@ impl Levels {
         above: u8,
         item: &[u8],
         count: u64,
-        value: Option<&[u8]>,
+        value: Option<EntryValues<'_>>,
     ) -> Result<(), Error> {
         let level = self.scope.lowest_level() + above;
         let at = usize::from(above);
@@ -284,7 +291,7 @@ impl Levels {
             above + 1,
             &start,
             record.count,
-            record.value.as_deref(),
+            record.value.as_deref().map(Into::into),
         )?;
         let row = (
             self.scope.row(self.scope.lowest_level() + above, &start),

@@ -27,6 +27,7 @@ use std::collections::BTreeMap;
 use std::fmt::{self, Display};
 
 use crate::Error;
+use crate::views::entry_values::EntryValues;
 use crate::views::summary::hash::Shape;
 use crate::views::summary::record::{META, Meta, Record, Scope};
 use crate::views::summary::rows::{Rows, key_part};
@@ -142,14 +143,14 @@ impl Expected<'_> {
                 self.first_key.clone_from(&key);
             }
             let mut cuts = self.shape.cuts(&entry, 1);
-            let mut items = vec![(entry[key.len()..].to_vec(), item(&rows.value(&stored)?))];
+            let mut items = vec![(entry[key.len()..].to_vec(), item(&rows.values(&stored)?))];
             while let Some(next) = entries.next_if(|next| {
                 let next = next.as_ref().ok();
                 next.is_some_and(|(next, _)| next.starts_with(&key))
             }) {
                 let (entry, stored) = next?;
                 cuts |= self.shape.cuts(&entry, 1);
-                items.push((entry[key.len()..].to_vec(), item(&rows.value(&stored)?)));
+                items.push((entry[key.len()..].to_vec(), item(&rows.values(&stored)?)));
             }
             let is_heavy = items.len() as u64 >= self.shape.heavy_min;
             if is_heavy || after_heavy || cuts {
@@ -163,7 +164,7 @@ impl Expected<'_> {
             }
             let mut whole = Run::of_entries(Vec::new());
             for (_, record) in &items {
-                whole.push(&key, 1, record.value.as_deref())?;
+                whole.push(&key, 1, entry_values(record))?;
             }
             let (_, whole) = self.finish(&mut whole, &[], u64::MAX)?;
             segment.push(&key, whole.count, whole.value.as_deref())?;
@@ -208,7 +209,12 @@ impl Expected<'_> {
                     [] => &self.first_key,
                     start => start,
                 };
-                run.push(key, record.count, record.value.as_deref())?;
+                let value = if level == 1 {
+                    entry_values(record)
+                } else {
+                    record.value.as_deref().map(Into::into)
+                };
+                run.push(key, record.count, value)?;
             }
             self.end_segment(&mut run, &[], &mut runs)?;
             if runs.len() < 2 {
@@ -227,10 +233,18 @@ impl Expected<'_> {
     }
 }
 
-fn item(value: &[u8]) -> Record {
+/// An entry as an item of level 0. Its height says whether it has a list of values.
+fn item(values: &EntryValues<'_>) -> Record {
     Record {
-        height: 0,
+        height: values.is_list.into(),
         count: 1,
-        value: Some(value.to_vec()),
+        value: Some(values.bytes.to_vec()),
     }
+}
+
+fn entry_values(item: &Record) -> Option<EntryValues<'_>> {
+    Some(EntryValues {
+        bytes: item.value.as_deref()?.into(),
+        is_list: item.height == 1,
+    })
 }

@@ -15,8 +15,8 @@ use bonsaidb_store::Read;
 
 use crate::Error;
 use crate::inspect::Contents;
+use crate::views::entry::after;
 use crate::views::summary::alike::{are_alike, read};
-use crate::views::summary::record::after;
 use crate::views::summary::rows::{Rows, key_part};
 use crate::views::summary::upkeep::Upkeep;
 use crate::views::summary::values::{Reducer, Values};
@@ -101,7 +101,7 @@ fn sample(rows: &Rows<'_>) -> Result<Vec<Values>, Error> {
             if bytes > BYTES_MAX {
                 return Ok(keys);
             }
-            values.push(part, &rows.value(&stored)?)?;
+            values.push(part, rows.values(&stored)?)?;
         }
         if values.is_empty() {
             break;

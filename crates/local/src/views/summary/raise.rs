@@ -1,6 +1,7 @@
 //! Carrying changes upwards: from the items of one level to the runs of the next, up to the root.
 
 use crate::Error;
+use crate::views::entry_values::EntryValues;
 use crate::views::summary::apply::Apply;
 use crate::views::summary::record::{Record, Scope};
 use crate::views::summary::run::{Difference, Run, Runs, differences};
@@ -161,7 +162,7 @@ impl Apply<'_, '_> {
         scope: &Scope,
         level: u8,
         from: &[u8],
-        mut each: impl FnMut(&[u8], u64, Option<&[u8]>) -> Result<bool, Error>,
+        mut each: impl FnMut(&[u8], u64, Option<EntryValues<'_>>) -> Result<bool, Error>,
     ) -> Result<(), Error> {
         let rows = self.rows();
         let key = scope.key();
@@ -171,14 +172,18 @@ impl Apply<'_, '_> {
                 let Some(document) = entry.strip_prefix(key) else {
                     break;
                 };
-                if !each(document, 1, Some(&*rows.value(&stored)?))? {
+                if !each(document, 1, Some(rows.values(&stored)?))? {
                     break;
                 }
             }
         } else {
             for run in rows.records(&scope.row(level, from), &scope.end(level))? {
                 let (row, record) = run?;
-                if !each(scope.item(&row), record.count, record.value.as_deref())? {
+                if !each(
+                    scope.item(&row),
+                    record.count,
+                    record.value.as_deref().map(Into::into),
+                )? {
                     break;
                 }
             }

@@ -7,11 +7,15 @@
 use std::ops::ControlFlow;
 
 use bonsaidb_core::connection::SerializedQueryKey;
+use bonsaidb_core::connection::Sort;
 use bonsaidb_core::schema::view::map::MappedSerializedValue;
 
 use crate::Error;
+use crate::documents::direction;
 use crate::views::entry::EntryRange;
-use crate::views::summary::record::{Meta, Record, Scope, after};
+use crate::views::entry::after;
+use crate::views::summary::are_alike;
+use crate::views::summary::record::{Meta, Record, Scope};
 use crate::views::summary::rows::{Rows, damaged, key_part, view_key};
 use crate::views::summary::values::{Group, Reducer, Results};
 
@@ -24,6 +28,12 @@ pub(crate) struct Reader<'a> {
 
 /// Takes a key, with its terminator, and what its entries come to.
 type EachKey<'e> = dyn FnMut(&[u8], &[u8]) -> Result<(), Error> + 'e;
+
+/// How many runs of a tree are compared with the reduce function.
+const SAMPLED_RUNS: usize = 4;
+
+/// The start of a run, the start of the next one, and its record.
+type BoundedRun = (Vec<u8>, Option<Vec<u8>>, Record);
 
 /// Where to go on after a level was read.
 enum Next {
@@ -53,13 +63,19 @@ impl Reader<'_> {
         results.finish()
     }
 
-    /// Returns the reduced value of each key that matches, ascending.
+    /// Returns the reduced values of the first `limit` keys that match, in `order`.
     pub fn reduce_grouped(
         &self,
         key: Option<&SerializedQueryKey>,
+        order: Sort,
+        limit: Option<u32>,
     ) -> Result<Vec<MappedSerializedValue>, Error> {
+        let mut ranges = EntryRange::all_of(key);
+        if let Some(limit) = limit {
+            ranges = self.first_keys(ranges, order, limit as usize)?;
+        }
         let mut mappings = Vec::new();
-        for range in EntryRange::all_of(key) {
+        for range in ranges {
             self.grouped(&range, &mut |key, value| {
                 mappings.push(MappedSerializedValue {
                     key: view_key(key)?,
@@ -68,7 +84,105 @@ impl Reader<'_> {
                 Ok(())
             })?;
         }
+        if matches!(order, Sort::Descending) {
+            mappings.reverse();
+        }
         Ok(mappings)
+    }
+
+    /// Returns a range for each of the first `limit` keys in `order`, ascending. Costs one seek for each.
+    fn first_keys(
+        &self,
+        mut ranges: Vec<EntryRange>,
+        order: Sort,
+        limit: usize,
+    ) -> Result<Vec<EntryRange>, Error> {
+        let is_descending = matches!(order, Sort::Descending);
+        if is_descending {
+            ranges.reverse();
+        }
+        let mut keys = Vec::new();
+        for mut rest in ranges {
+            while keys.len() < limit
+                && let Some(key) = self.rows.first_key_in(&rest, direction(order))?
+            {
+                let end = after(&key);
+                if is_descending {
+                    rest.end = Some(key.clone());
+                } else {
+                    rest.start.clone_from(&end);
+                }
+                keys.push(EntryRange {
+                    start: key,
+                    end: Some(end),
+                });
+            }
+        }
+        if is_descending {
+            keys.reverse();
+        }
+        Ok(keys)
+    }
+
+    pub const fn has_summary(&self) -> bool {
+        self.meta.is_some()
+    }
+
+    /// Whether the first stored runs, and the root, are what the reduce function of this program makes of their items.
+    pub fn matches_function(&self) -> Result<bool, Error> {
+        if self.reducer.view.is_approximate() {
+            return Ok(true);
+        }
+        let matches =
+            |stored: &Option<Vec<u8>>, reduce: &dyn Fn(&mut Results<'_>) -> Result<(), Error>| {
+                let mut results = Results::new(self.reducer);
+                let reduced = reduce(&mut results).and_then(|()| results.finish());
+                // A function that fails on stored results may have another type of values.
+                stored.as_ref().is_none_or(|stored| {
+                    reduced.is_ok_and(|reduced| are_alike(stored, &reduced, &[], &[]))
+                })
+            };
+        let outer = Scope::outer();
+        for (start, end, record) in self.first_runs(&outer)? {
+            let is_same = if record.is_heavy() {
+                let scope = Scope::inner(start);
+                let mut runs = self.first_runs(&scope)?;
+                if runs.is_empty() {
+                    runs.push((Vec::new(), None, record));
+                }
+                runs.iter().all(|(from, to, run)| {
+                    matches(&run.value, &|results| {
+                        self.inner(&scope, 0, from, to.as_deref(), results)
+                    })
+                })
+            } else {
+                matches(&record.value, &|results| {
+                    self.entries(&start, end.as_deref(), results)
+                })
+            };
+            if !is_same {
+                return Ok(false);
+            }
+        }
+        let all = EntryRange {
+            start: Vec::new(),
+            end: None,
+        };
+        Ok(matches(&self.whole(), &|results| self.range(&all, results)))
+    }
+
+    /// Returns the first runs on level 1 of a tree, each with its start and its end.
+    fn first_runs(&self, scope: &Scope) -> Result<Vec<BoundedRun>, Error> {
+        let runs = self
+            .rows
+            .records(&scope.row(1, &[]), &scope.end(1))?
+            .take(SAMPLED_RUNS + 1);
+        let runs = runs.collect::<Result<Vec<_>, _>>()?;
+        let start = |at: usize| runs.get(at).map(|(row, _)| scope.item(row).to_vec());
+        let sampled = runs.iter().take(SAMPLED_RUNS).enumerate();
+        Ok(sampled
+            .map(|(at, (row, record))| (scope.item(row).to_vec(), start(at + 1), record.clone()))
+            .collect())
     }
 
     /// What all entries come to, if that is stored.
@@ -299,7 +413,7 @@ impl Reader<'_> {
                 key.clear();
                 key.extend_from_slice(part);
             }
-            group.push(&key, &self.rows.value(stored)?)?;
+            group.push(&key, self.rows.values(stored)?)?;
             Ok(ControlFlow::Continue(()))
         })?;
         if !group.is_empty() {

@@ -10,6 +10,7 @@
 //! entry's key follows the level. The run before the first cut has an empty start, or document.
 
 use crate::varint;
+use crate::views::entry::after;
 use crate::views::summary::hash::Shape;
 
 /// The key of the meta row.
@@ -221,15 +222,6 @@ impl Scope {
         }
         [&self.key, item].concat()
     }
-}
-
-/// The first position after everything that begins with `key`, which ends with a terminator.
-pub(super) fn after(key: &[u8]) -> Vec<u8> {
-    let mut after = key.to_vec();
-    if let Some(last) = after.last_mut() {
-        *last += 1;
-    }
-    after
 }
 
 #[cfg(test)]

@@ -1,13 +1,13 @@
 //! Reading entries and runs, from a snapshot or from a plan.
 
-use std::borrow::Cow;
 use std::ops::ControlFlow;
 
 use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_store::{Direction, Entries, Read, Value};
 
 use crate::Error;
-use crate::views::entry::{self, Layout, bounds};
+use crate::views::entry::{self, EntryRange, Layout, bounds};
+use crate::views::entry_values::EntryValues;
 use crate::views::index::Tables;
 use crate::views::summary::record::{META, Meta, Record, Scope};
 
@@ -126,9 +126,28 @@ impl<'a> Rows<'a> {
         Ok(key_part(&entry)?.to_vec())
     }
 
-    /// The serialized value of an entry.
-    pub fn value<'v>(&self, stored: &'v [u8]) -> Result<Cow<'v, [u8]>, Error> {
-        self.layout.value(stored)
+    /// The serialized values of an entry.
+    pub fn values<'v>(&self, stored: &'v [u8]) -> Result<EntryValues<'v>, Error> {
+        self.layout.values(stored)
+    }
+
+    /// The first key in `range` in a direction, with its terminator.
+    pub fn first_key_in(
+        &self,
+        range: &EntryRange,
+        direction: Direction,
+    ) -> Result<Option<Vec<u8>>, Error> {
+        if range.end.as_ref().is_some_and(|end| *end <= range.start) {
+            return Ok(None);
+        }
+        let first = self
+            .reader
+            .range(self.tables.entries, range.bounds(), direction)?
+            .next()
+            .transpose()?;
+        first
+            .map(|(entry, _)| Ok(key_part(&entry)?.to_vec()))
+            .transpose()
     }
 }
 

@@ -1,6 +1,7 @@
 //! A run while its items are gathered, and what differs from the runs that are stored.
 
 use crate::Error;
+use crate::views::entry_values::EntryValues;
 use crate::views::summary::hash::Shape;
 use crate::views::summary::record::{Record, Scope};
 use crate::views::summary::rows::Rows;
@@ -43,7 +44,12 @@ impl Run {
     }
 
     /// Appends an item: the smallest key it covers, with terminator, its entries and its value.
-    pub fn push(&mut self, key: &[u8], count: u64, value: Option<&[u8]>) -> Result<(), Error> {
+    pub fn push<'v>(
+        &mut self,
+        key: &[u8],
+        count: u64,
+        value: Option<impl Into<EntryValues<'v>>>,
+    ) -> Result<(), Error> {
         self.count += count;
         match value {
             _ if self.hidden => {}

@@ -185,7 +185,7 @@ impl<'a> Upkeep<'a> {
         if let Some(first) = rows.entries(&[], None)?.next() {
             let (entry, stored) = first?;
             let mut values = Values::default();
-            values.push(key_part(&entry)?, &rows.value(&stored)?)?;
+            values.push(key_part(&entry)?, rows.values(&stored)?)?;
             self.reducer.first(&values)?;
         }
         self.check_law(reader)
@@ -238,6 +238,22 @@ impl<'a> Upkeep<'a> {
             return self.trim_rows(store, meta.applied);
         }
         Ok(())
+    }
+
+    /// Marks the summary as stale, so that the next reduce builds another one.
+    pub fn discard(&self, store: &Database) -> Result<(), Error> {
+        store.derive(|plan| {
+            if let Some(meta) = self.rows(plan).meta()? {
+                self.put(
+                    plan,
+                    Meta {
+                        phase: Phase::Stale,
+                        ..meta
+                    },
+                );
+            }
+            Ok(())
+        })
     }
 
     /// Removes a summary that no query uses, and stops noting for it.

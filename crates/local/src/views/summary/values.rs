@@ -11,6 +11,7 @@ use bonsaidb_core::schema::{ViewName, view};
 use crate::Error;
 use crate::user_code;
 use crate::views::entry::push_view_key;
+use crate::views::entry_values::{self, EntryValues};
 use crate::views::summary::rows::damaged_entry;
 
 /// How many values a reduce function gets at once while an answer is put together.
@@ -18,21 +19,26 @@ const VALUES_MAX: usize = 4_096;
 /// How many bytes of values it gets at once then.
 const BYTES_MAX: usize = 4 << 20;
 
-/// Keys and values, in order.
+/// Keys and values, in order. An item is one entry or one result.
 #[derive(Debug, Default)]
 pub(super) struct Values {
     bytes: Vec<u8>,
-    /// Where each key ends in `bytes`, and the value behind it.
-    ends: Vec<(usize, usize)>,
+    /// For each item: where its key ends in `bytes`, where the value behind it ends, and whether that is a list of values.
+    ends: Vec<(usize, usize, bool)>,
 }
 
 impl Values {
-    /// Appends a value of a key, which is given with its terminator.
-    pub fn push(&mut self, key: &[u8], value: &[u8]) -> Result<(), Error> {
+    /// Appends an item of a key, which is given with its terminator.
+    pub fn push<'v>(
+        &mut self,
+        key: &[u8],
+        values: impl Into<EntryValues<'v>>,
+    ) -> Result<(), Error> {
+        let values = values.into();
         push_view_key(key, &mut self.bytes).ok_or_else(damaged_entry)?;
         let key_end = self.bytes.len();
-        self.bytes.extend_from_slice(value);
-        self.ends.push((key_end, self.bytes.len()));
+        self.bytes.extend_from_slice(&values.bytes);
+        self.ends.push((key_end, self.bytes.len(), values.is_list));
         Ok(())
     }
 
@@ -53,33 +59,47 @@ impl Values {
         self.len() >= VALUES_MAX || (self.bytes.len() >= BYTES_MAX && self.len() > 1)
     }
 
-    pub fn slices(&self) -> Vec<(&[u8], &[u8])> {
+    /// The key, the bytes and whether they are a list, of each item.
+    fn parts(&self) -> impl Iterator<Item = (&[u8], &[u8], bool)> {
         let mut start = 0;
-        self.ends
-            .iter()
-            .map(|(key_end, end)| {
-                let mapping = (&self.bytes[start..*key_end], &self.bytes[*key_end..*end]);
-                start = *end;
-                mapping
-            })
-            .collect()
+        self.ends.iter().map(move |&(key_end, end, is_list)| {
+            let key = &self.bytes[std::mem::replace(&mut start, end)..key_end];
+            (key, &self.bytes[key_end..end], is_list)
+        })
+    }
+
+    /// The values of each item.
+    pub fn items(&self) -> impl Iterator<Item = EntryValues<'_>> {
+        self.parts().map(|(_, bytes, is_list)| EntryValues {
+            bytes: bytes.into(),
+            is_list,
+        })
+    }
+
+    /// Every value with its key.
+    pub fn slices(&self) -> Vec<(&[u8], &[u8])> {
+        let mut slices = Vec::with_capacity(self.len());
+        for (key, bytes, is_list) in self.parts() {
+            slices.extend(entry_values::split(bytes, is_list).map(|value| (key, value)));
+        }
+        slices
     }
 
     /// The only value and its key.
     fn only(&self) -> Option<(&[u8], &[u8])> {
         match self.ends[..] {
-            [(key_end, end)] => Some((&self.bytes[..key_end], &self.bytes[key_end..end])),
+            [(key_end, end, false)] => Some((&self.bytes[..key_end], &self.bytes[key_end..end])),
             _ => None,
         }
     }
 
     /// Replaces the values by one, with the key of the first.
     fn replace(&mut self, value: &[u8]) {
-        let key_end = self.ends.first().map_or(0, |(key_end, _)| *key_end);
+        let key_end = self.ends.first().map_or(0, |(key_end, ..)| *key_end);
         self.bytes.truncate(key_end);
         self.bytes.extend_from_slice(value);
         self.ends.clear();
-        self.ends.push((key_end, self.bytes.len()));
+        self.ends.push((key_end, self.bytes.len(), false));
     }
 }
 
@@ -179,7 +199,7 @@ impl<'a> Group<'a> {
         self.values.is_empty()
     }
 
-    pub fn push(&mut self, key: &[u8], value: &[u8]) -> Result<(), Error> {
+    pub fn push(&mut self, key: &[u8], value: EntryValues<'_>) -> Result<(), Error> {
         if self.values.is_full() {
             self.reduce(key)?;
         }

@@ -202,7 +202,17 @@ impl<'a> Index<'a> {
             let of = value.field.as_ref().map(field).unwrap_or_default();
             format!("{} {of}", value.reduction)
         });
-        keys.chain(values).collect::<Vec<_>>().join(", ")
+        // Those of the type rename fields and supply defaults.
+        let of_type = self
+            .collection
+            .attrs
+            .iter()
+            .filter(is_serde)
+            .map(|attribute| quote!(#attribute).to_string());
+        keys.chain(values)
+            .chain(of_type)
+            .collect::<Vec<_>>()
+            .join(", ")
     }
 
     /// What the map function does with `header` and `contents`.
@@ -256,6 +266,14 @@ impl<'a> Index<'a> {
                 }
             }
         });
+        let has_each = self.arguments.keys.iter().any(|key| key.is_each);
+        let distinct = has_each.then(|| {
+            quote! {
+                fn has_distinct_keys(&self) -> ::core::primitive::bool {
+                    true
+                }
+            }
+        });
         // With another definition, the index is built anew.
         let definition = hash(&self.definition());
         let version = self.arguments.version.iter();
@@ -288,6 +306,8 @@ impl<'a> Index<'a> {
                 type MappedKey<'doc> = #key;
 
                 #policy
+
+                #distinct
 
                 fn version(&self) -> ::core::primitive::u64 {
                     let definition: ::core::primitive::u64 = #definition;

@@ -7,6 +7,7 @@ use std::sync::LazyLock;
 use std::sync::atomic::AtomicBool;
 
 use bonsaidb_core::arc_bytes::serde::Bytes;
+use bonsaidb_core::connection::Sort;
 use bonsaidb_core::connection::{self, SerializedQueryKey};
 use bonsaidb_core::document::{DocumentId, Header, Revision};
 use bonsaidb_core::schema::view::map::Serialized;
@@ -88,7 +89,7 @@ pub(super) fn stored(layout: Layout, key: &[u8], id: &[u8], value: &[u8]) -> Sto
         key: Bytes::from(key),
         value: Bytes::from(value),
     };
-    layout.encode(&mapping, None)
+    layout.encode(&[mapping], None)
 }
 
 /// Changes an entry in the model and in the plan. Returns its key.
@@ -207,7 +208,9 @@ pub(super) fn compare(
         let (grouped, whole) = computed(model, view, query.as_ref());
         let reduced = reader.reduce(query.as_ref()).unwrap();
         assert_eq!(reduced, whole, "{context}: {query:?}");
-        let by_key = reader.reduce_grouped(query.as_ref()).unwrap();
+        let by_key = reader
+            .reduce_grouped(query.as_ref(), Sort::Ascending, None)
+            .unwrap();
         let by_key = by_key
             .into_iter()
             .map(|mapping| (mapping.key.to_vec(), mapping.value.to_vec()))

@@ -1,9 +1,11 @@
 //! Summaries that are kept beside entries which transactions and derived writes change.
 
 use std::ops::Bound;
+use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use bonsaidb_core::connection::Sort;
 use bonsaidb_store::{Database, Direction, Options, Plan, Read, Store};
 use bonsaidb_testkit::disk::{Faults, FaultyFolder, Random};
 use bonsaidb_testkit::seeds::{fault_points, with_seeds};
@@ -442,14 +444,23 @@ fn settle(database: &Database, model: &mut Model, uncertain: Option<Model>) {
     let all = (Bound::Unbounded, Bound::Unbounded);
     let entries = snapshot.range(table, all, Direction::Ascending).unwrap();
     let view = "private.notes.by-text".parse().unwrap();
-    let stored = entries
-        .map(|entry| {
-            let (key, value) = entry.unwrap();
-            let mapping = LAYOUT.decode(&view, key, value.into_vec()).unwrap();
-            let place = (mapping.key.to_vec(), mapping.source.id.to_vec());
-            (place, mapping.value.to_vec())
-        })
-        .collect::<Model>();
+    let mut stored = Model::new();
+    for entry in entries {
+        let (key, value) = entry.unwrap();
+        let decoded = LAYOUT.decode(
+            &view,
+            (&key, &value.into_vec()),
+            Sort::Ascending,
+            |mapping| {
+                stored.insert(
+                    (mapping.key.to_vec(), mapping.source.id.to_vec()),
+                    mapping.value.to_vec(),
+                );
+                Ok(ControlFlow::Continue(()))
+            },
+        );
+        assert!(decoded.unwrap().is_continue());
+    }
     assert!(
         stored == *model || stored == after,
         "neither before nor after"

@@ -1,0 +1,126 @@
+//! The command `export`: collections as files, with a document in each line.
+
+use std::fs::{self, File};
+use std::io::{self, BufWriter, Write};
+use std::path::{Path, PathBuf};
+
+use anyhow::Context;
+use bonsaidb_gateway::{Body, LINES};
+use clap::Args;
+use indicatif::HumanCount;
+
+use super::failure::{DAMAGED, Failure, USAGE};
+use super::target::{Target, get};
+
+/// Writes collections to files.
+#[derive(Args, Clone, Debug)]
+pub(super) struct Export {
+    /// The collections, all without. A single one is printed unless there is a folder
+    collections: Vec<String>,
+    /// The folder, in which each collection gets a file
+    #[arg(long, value_name = "FOLDER")]
+    to: Option<PathBuf>,
+}
+
+#[derive(Default)]
+struct Counts {
+    documents: u64,
+    unreadable: u64,
+}
+
+impl Export {
+    pub async fn execute(self, target: &Target, database: &str) -> anyhow::Result<()> {
+        let collections = match self.collections.as_slice() {
+            [] => {
+                let description = target
+                    .ask_json(get(["db", database]).with_query("brief", "true"))
+                    .await?;
+                let all = description["collections"].as_array().into_iter().flatten();
+                let names = all.filter_map(|one| one["name"].as_str().map(str::to_owned));
+                names.collect()
+            }
+            _ => self.collections,
+        };
+        if self.to.is_none() && collections.len() != 1 {
+            let text = "there are several collections: say where their files go by `--to`";
+            return Err(Failure::new(USAGE, text).into());
+        }
+        // Damage in one collection does not keep the others from being saved.
+        let mut damage = Vec::new();
+        for collection in collections {
+            let counts = match &self.to {
+                Some(folder) => write_file(target, database, &collection, folder).await?,
+                None => write(target, database, &collection, &mut io::stdout()).await?,
+            };
+            if counts.unreadable > 0 {
+                damage.push(format!("{} documents of `{collection}`", counts.unreadable));
+            }
+        }
+        if damage.is_empty() {
+            return Ok(());
+        }
+        let text = format!(
+            "{} cannot be read, and have the reason in their place: docs/operations/damage.md says what to do",
+            damage.join(" and ")
+        );
+        Err(Failure::new(DAMAGED, text).into())
+    }
+}
+
+/// Writes the file of a collection. It ends in `.part` unless it has every document.
+async fn write_file(
+    target: &Target,
+    database: &str,
+    collection: &str,
+    folder: &Path,
+) -> anyhow::Result<Counts> {
+    fs::create_dir_all(folder).with_context(|| format!("cannot make {}", folder.display()))?;
+    let mut path = folder.join(format!("{collection}.jsonl.part"));
+    let file = File::create(&path).with_context(|| format!("cannot write {}", path.display()))?;
+    let mut file = BufWriter::new(file);
+    let counts = write(target, database, collection, &mut file).await?;
+    file.into_inner()?.sync_all()?;
+    if counts.unreadable == 0 {
+        fs::rename(&path, path.with_extension(""))?;
+        path.set_extension("");
+    }
+    eprintln!(
+        "{}  {} documents",
+        path.display(),
+        HumanCount(counts.documents)
+    );
+    Ok(counts)
+}
+
+/// Writes the documents of a collection from one snapshot.
+async fn write(
+    target: &Target,
+    database: &str,
+    collection: &str,
+    file: &mut (impl Write + Send),
+) -> anyhow::Result<Counts> {
+    let request = get(["db", database, "docs", collection]).with_header("accept", LINES);
+    let mut counts = Counts::default();
+    let Body::Parts(mut parts) = target.ask(request).await?.body else {
+        return Ok(counts);
+    };
+    while let Some(part) = parts.next().await? {
+        for line in part
+            .split(|byte| *byte == b'\n')
+            .filter(|line| !line.is_empty())
+        {
+            // Those that can be read have a revision. In texts, quotation marks are escaped.
+            if str::from_utf8(line).is_ok_and(|line| line.contains(r#","rev":""#)) {
+                counts.documents += 1;
+            } else {
+                counts.unreadable += 1;
+            }
+        }
+        match file.write_all(&part) {
+            Err(error) if error.kind() == io::ErrorKind::BrokenPipe => return Ok(counts),
+            written => written?,
+        }
+    }
+    file.flush()?;
+    Ok(counts)
+}

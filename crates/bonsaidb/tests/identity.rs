@@ -1,0 +1,127 @@
+//! Ids, revisions and positions after a restore or a re-creation, and whose backups a storage may continue.
+
+use std::path::PathBuf;
+
+use bonsaidb::core::connection::{ChangesError, Connection, StorageConnection};
+use bonsaidb::core::schema::{Collection, SerializedCollection};
+use bonsaidb::local::config::{Builder, StorageConfiguration};
+use bonsaidb::local::{BackupSeries, Database, Storage};
+use serde::{Deserialize, Serialize};
+use tempfile::{TempDir, tempdir};
+
+#[derive(Debug, Serialize, Deserialize, Collection)]
+#[collection(name = "notes")]
+struct Note(u32);
+
+fn open(folder: &TempDir, name: &str) -> Storage {
+    let configuration = StorageConfiguration::new(folder.path().join(name));
+    Storage::open(configuration.with_schema::<Note>().unwrap()).unwrap()
+}
+
+fn notes(storage: &Storage) -> Database {
+    storage.create_database::<Note>("notes", true).unwrap()
+}
+
+fn series(storage: &Storage, folder: &TempDir) -> BackupSeries<PathBuf> {
+    BackupSeries::new(storage, folder.path().join("series"))
+}
+
+/// Returns a storage whose last note and last user were deleted, and whose first note was updated.
+fn used(folder: &TempDir) -> Storage {
+    let storage = open(folder, "used");
+    let db = notes(&storage);
+    let mut stored = Note::push_all([1, 2, 3].map(Note), &db).unwrap();
+    stored[2].delete(&db).unwrap();
+    stored[0].contents.0 = 7;
+    stored[0].update(&db).unwrap();
+    storage.create_user("ada").unwrap();
+    storage.delete_user("ada").unwrap();
+    storage
+}
+
+#[test]
+fn both_kinds_of_backups_carry_counters_and_revisions_and_begin_another_history() {
+    let folder = tempdir().unwrap();
+    let (original, plain) = (used(&folder), folder.path().join("plain"));
+    let db = notes(&original);
+    let header = Note::get(&1, &db).unwrap().unwrap().header;
+    let last = db.last_transaction_id().unwrap().unwrap();
+    let mut stream = Note::all(&db).stream().unwrap();
+    stream.next().unwrap().unwrap();
+    let token = stream.token();
+    original.backup(&plain).unwrap();
+    series(&original, &folder).add().unwrap();
+
+    let restored = [open(&folder, "of-plain"), open(&folder, "of-series")];
+    restored[0].restore(&plain).unwrap();
+    series(&restored[1], &folder).restore().unwrap();
+    for storage in restored {
+        let db = notes(&storage);
+        assert_eq!(Note::get(&1, &db).unwrap().unwrap().header, header);
+        assert_eq!(Note(4).push_into(&db).unwrap().header.id, 4);
+        assert_eq!(storage.create_user("bo").unwrap(), 2);
+        assert!(db.last_transaction_id().unwrap() > Some(last));
+        let followed = db.changes_after(last).next().unwrap();
+        assert!(
+            matches!(followed, Err(ChangesError::OtherHistory { .. })),
+            "{followed:?}"
+        );
+        let paged = Note::all(&db).after(&token).query().unwrap_err();
+        assert!(
+            paged.to_string().contains("restored or created again"),
+            "{paged}"
+        );
+    }
+}
+
+#[test]
+fn a_database_that_is_created_again_refuses_positions_of_the_former_one() {
+    let folder = tempdir().unwrap();
+    let storage = used(&folder);
+    let last = notes(&storage).last_transaction_id().unwrap().unwrap();
+    storage.delete_database("notes").unwrap();
+    let db = notes(&storage);
+    for number in 0..9 {
+        Note(number).push_into(&db).unwrap();
+    }
+    assert!(matches!(
+        db.changes_after(last).next().unwrap(),
+        Err(ChangesError::OtherHistory { .. })
+    ));
+}
+
+#[test]
+fn only_a_descendant_continues_or_prunes_a_series() {
+    let folder = tempdir().unwrap();
+    let original = used(&folder);
+    for _ in 0..2 {
+        series(&original, &folder).add().unwrap();
+    }
+    // As a server on a volume that was not mounted.
+    let empty = open(&folder, "empty");
+    notes(&empty);
+    let foreign = series(&empty, &folder);
+    assert!(
+        foreign.check_lineage().is_err() && foreign.add().is_err() && foreign.keep_last(1).is_err()
+    );
+    assert_eq!(foreign.list().unwrap().len(), 2);
+
+    let heir = open(&folder, "heir");
+    series(&heir, &folder).restore().unwrap();
+    assert_eq!(series(&heir, &folder).add().unwrap().number, 3);
+    assert!(series(&original, &folder).add().is_err());
+}
+
+#[test]
+fn a_plain_backup_does_not_replace_that_of_another_storage() {
+    let folder = tempdir().unwrap();
+    let (original, place) = (used(&folder), folder.path().join("plain"));
+    original.backup(&place).unwrap();
+    assert!(open(&folder, "empty").backup(&place).is_err());
+    original.backup(&place).unwrap();
+
+    let heir = open(&folder, "heir");
+    heir.restore(&place).unwrap();
+    assert_eq!(Note::all(&notes(&heir)).count().unwrap(), 2);
+    heir.backup(&place).unwrap();
+}

@@ -1,0 +1,61 @@
+//! A query of a view as data: all options of the builder, encoded.
+
+use serde::{Deserialize, Serialize};
+
+use crate::Error;
+use crate::connection::{AccessPolicy, Position, SerializedQueryKey, Sort};
+use crate::schema::ViewName;
+
+/// Which mappings of a view an operation reads, reduces or deletes the documents of.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct ViewQuery {
+    /// The view.
+    pub view: ViewName,
+    /// The keys; all without.
+    pub key: Option<SerializedQueryKey>,
+    /// The mapping after which the query begins, in its order.
+    pub after: Option<Position>,
+    /// The order of the keys.
+    pub order: Sort,
+    /// The greatest number of mappings, or of groups for a grouped reduce.
+    pub limit: Option<u32>,
+    /// How current the view has to be.
+    pub access_policy: AccessPolicy,
+    /// Whether a view that could not index some documents answers without them, instead of [`Error::IncompleteView`].
+    pub skip_unreadable: bool,
+}
+
+impl ViewQuery {
+    /// Returns the query for all mappings that match `key`, ascending.
+    #[must_use]
+    pub fn new(
+        view: &ViewName,
+        key: Option<SerializedQueryKey>,
+        access_policy: AccessPolicy,
+    ) -> Self {
+        Self {
+            view: view.clone(),
+            key,
+            after: None,
+            order: Sort::Ascending,
+            limit: None,
+            access_policy,
+            skip_unreadable: false,
+        }
+    }
+
+    /// Whether a limit or a position leaves out mappings that match the keys.
+    #[must_use]
+    pub const fn is_partial(&self) -> bool {
+        self.limit.is_some() || self.after.is_some()
+    }
+
+    /// Fails if the query has options that the operations by name cannot express.
+    pub(crate) fn expect_keys_only(&self) -> Result<(), Error> {
+        if self.is_partial() || self.skip_unreadable {
+            let text = "this connection reduces and deletes by keys only, without `limit`, `after` or `skip_unreadable`";
+            return Err(Error::other("connection", text));
+        }
+        Ok(())
+    }
+}

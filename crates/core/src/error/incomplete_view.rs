@@ -1,0 +1,61 @@
+//! The error of a view that could not index some documents.
+
+use std::fmt::{self, Display};
+
+use serde::{Deserialize, Serialize};
+
+use super::shown;
+use crate::document::DocumentId;
+use crate::schema::ViewName;
+
+/// How many ids the message lists.
+const SHOWN_MAX: usize = 10;
+
+/// The documents that a view could not index: they are damaged, do not decode as the collection's type, or emit too long a key.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct IncompleteView {
+    /// The view.
+    pub view: ViewName,
+    /// How many documents it lacks.
+    pub count: u64,
+    /// Those among the first hundred that the caller may get, by ascending id, each with the reason.
+    pub documents: Vec<(DocumentId, String)>,
+}
+
+impl Display for IncompleteView {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self {
+            view,
+            count,
+            documents,
+        } = self;
+        let (noun, them) = if *count == 1 {
+            ("document", "it")
+        } else {
+            ("documents", "them")
+        };
+        write!(
+            f,
+            "view `{view}` is incomplete: it cannot index {count} {noun}"
+        )?;
+        if let Some((_, reason)) = documents.first() {
+            let ids = documents
+                .iter()
+                .take(SHOWN_MAX)
+                .map(|(id, _)| shown::Id(id).to_string());
+            let ids = ids.collect::<Vec<_>>();
+            let more = if *count > ids.len() as u64 {
+                ", .."
+            } else {
+                ""
+            };
+            write!(f, " ({}{more}): {reason}", ids.join(", "))?;
+        }
+        write!(
+            f,
+            ". Overwrite or delete {them}, or query with `skip_unreadable`"
+        )
+    }
+}
+
+impl std::error::Error for IncompleteView {}

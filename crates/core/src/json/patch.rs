@@ -1,0 +1,67 @@
+//! JSON merge patches (RFC 7396). What a patch does not name is copied as text.
+
+use std::borrow::Cow;
+use std::collections::HashMap;
+
+use serde_json::Error;
+
+use super::node::{Json, Node};
+use super::read::Step;
+use super::write::Object;
+
+/// Appends `target` as `patch` changes it.
+pub(super) fn merge(
+    target: Option<Json<'_>>,
+    patch: Json<'_>,
+    json: &mut Vec<u8>,
+) -> Result<(), Error> {
+    let Node::Object(changes) = patch.node()? else {
+        json.extend_from_slice(patch.as_str().as_bytes());
+        return Ok(());
+    };
+    let present = match target.map(Json::node).transpose()? {
+        Some(Node::Object(entries)) => entries,
+        _ => Vec::new(),
+    };
+    let by_key = changes.iter().map(|&(key, change)| (identity(key), change));
+    let mut by_key = by_key.collect::<HashMap<_, _>>();
+    let present = present.into_iter().map(|(key, value)| (key, Some(value)));
+    let added = changes.iter().map(|&(key, _)| (key, None));
+    let mut object = Object::begin(json);
+    for (key, value) in present.chain(added) {
+        let change = by_key.remove(&identity(key));
+        let Some(next) = change.or(value) else {
+            continue;
+        };
+        if change.is_some() && next.as_str() == "null" {
+            continue;
+        }
+        object.begin_key(json);
+        json.extend_from_slice(key.as_str().as_bytes());
+        object.begin_value(json);
+        match change {
+            Some(change) => merge(value, change, json)?,
+            None => json.extend_from_slice(next.as_str().as_bytes()),
+        }
+    }
+    object.end(json);
+    Ok(())
+}
+
+/// The same for equal keys, however they are escaped or spaced.
+fn identity(key: Json<'_>) -> Cow<'_, str> {
+    key.name().unwrap_or_else(|| {
+        let compact = serde_json::to_string(&key);
+        compact.map_or(Cow::Borrowed(key.as_str()), Cow::Owned)
+    })
+}
+
+/// Returns whether the value at the end of `steps` comes from the patch.
+pub(super) fn names(patch: Json<'_>, steps: &[Step<'_>]) -> bool {
+    match (steps, patch.node()) {
+        ([Step::Key(key), rest @ ..], Ok(Node::Object(changes))) => changes
+            .into_iter()
+            .any(|(other, change)| identity(other) == identity(*key) && names(change, rest)),
+        _ => true,
+    }
+}

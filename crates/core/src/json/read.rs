@@ -1,0 +1,411 @@
+//! The deserializer. It reads forms, knows the path of an error, and notes the fields that a type ignores.
+
+use std::borrow::Cow;
+use std::cell::{Cell, RefCell};
+use std::fmt::Write;
+use std::str::FromStr;
+use std::{iter, vec};
+
+use serde::de::value::MapDeserializer;
+use serde::de::{
+    self, DeserializeOwned, DeserializeSeed, Deserializer, Error as _, Unexpected, Visitor,
+};
+use serde_json::Error;
+
+use super::node::{Json, Node, Number, is_finite};
+use super::write::VERBATIM;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Mode {
+    /// Forms are objects like others.
+    Literal,
+    Forms,
+    /// With forms. An enum may have two variants, of which a patch has added the second.
+    Patched,
+}
+
+/// A step of the path to a value.
+#[derive(Clone, Copy)]
+pub(super) enum Step<'de> {
+    Key(Json<'de>),
+    Index(usize),
+}
+
+/// The state of reading one value.
+pub(super) struct Reading<'de> {
+    mode: Mode,
+    /// The path of the value that is being read, or that has failed.
+    path: RefCell<Vec<Step<'de>>>,
+    ignored: RefCell<Vec<Vec<Step<'de>>>>,
+    has_forms: Cell<bool>,
+    value_forms: Cell<usize>,
+}
+
+impl<'de> Reading<'de> {
+    pub fn new(mode: Mode) -> Self {
+        Self {
+            mode,
+            path: RefCell::default(),
+            ignored: RefCell::default(),
+            has_forms: Cell::new(false),
+            value_forms: Cell::new(0),
+        }
+    }
+
+    pub fn value<T: DeserializeOwned>(&self, json: Json<'de>) -> Result<T, crate::Error> {
+        let reader = Reader {
+            reading: self,
+            json,
+            depth: 0,
+            is_key: false,
+        };
+        T::deserialize(reader).map_err(|error| self.explain(&error))
+    }
+
+    fn explain(&self, error: &Error) -> crate::Error {
+        match &*shown(&self.path.borrow()) {
+            "" => super::invalid(error),
+            path => super::invalid(format_args!("{path}: {error}")),
+        }
+    }
+
+    /// Returns the paths of those ignored fields that `filter` allows.
+    pub fn ignored(&self, filter: impl Fn(&[Step<'de>]) -> bool) -> Vec<String> {
+        let ignored = self.ignored.borrow();
+        let ignored = ignored.iter().filter(|path| filter(path));
+        ignored.map(|path| shown(path)).collect()
+    }
+
+    pub fn has_forms(&self) -> bool {
+        self.has_forms.get()
+    }
+
+    /// Returns how many forms of non-finite numbers and of `Some` were read.
+    pub fn value_forms(&self) -> usize {
+        self.value_forms.get()
+    }
+}
+
+fn shown(path: &[Step<'_>]) -> String {
+    let mut text = String::new();
+    for step in path {
+        let dot = if text.is_empty() { "" } else { "." };
+        let _ = match step {
+            Step::Index(index) => write!(text, "[{index}]"),
+            Step::Key(key) => write!(text, "{dot}{}", key.name().unwrap_or(key.as_str().into())),
+        };
+    }
+    text
+}
+
+#[derive(Clone, Copy)]
+struct Reader<'r, 'de> {
+    reading: &'r Reading<'de>,
+    json: Json<'de>,
+    /// The length of its path.
+    depth: usize,
+    /// Whether it is the key of a map, which has numbers and `bool` in quotes.
+    is_key: bool,
+}
+
+impl<'de> Reader<'_, 'de> {
+    fn peek(self) -> Result<(Node<'de>, bool), Error> {
+        let node = self.json.literal()?;
+        let form = (self.reading.mode != Mode::Literal).then(|| node.form());
+        Ok(form.flatten().map_or((node, false), |form| (form, true)))
+    }
+
+    fn node(self) -> Result<Node<'de>, Error> {
+        let (node, is_form) = self.peek()?;
+        if is_form {
+            let Reading {
+                has_forms,
+                value_forms,
+                ..
+            } = self.reading;
+            let is_of_value = match &node {
+                Node::Number(text) => !is_finite(text),
+                node => matches!(node, Node::Some(_)),
+            };
+            has_forms.set(true);
+            value_forms.set(value_forms.get() + usize::from(is_of_value));
+        }
+        Ok(node)
+    }
+
+    /// Parses a number or `bool` from its digits, so that it is rounded once at most.
+    fn scalar<T: FromStr>(self) -> Result<Result<(T, bool), Node<'de>>, Error> {
+        let node = self.node()?;
+        let text = match &node {
+            Node::Number(text) => text,
+            Node::Text(text) if self.is_key => text,
+            _ => return Ok(Err(node)),
+        };
+        let parsed = text.parse().ok().map(|value| (value, is_finite(text)));
+        Ok(parsed.ok_or(node))
+    }
+
+    /// Returns the reader of a part of this value.
+    fn enter(self, step: Step<'de>, json: Json<'de>, is_key: bool) -> Self {
+        self.leave();
+        self.reading.path.borrow_mut().push(step);
+        let depth = self.depth + 1;
+        Self {
+            json,
+            depth,
+            is_key,
+            ..self
+        }
+    }
+
+    /// Makes this the value that errors are about.
+    fn leave(self) {
+        self.reading.path.borrow_mut().truncate(self.depth);
+    }
+
+    fn visit<V: Visitor<'de>>(self, node: Node<'de>, visitor: V) -> Result<V::Value, Error> {
+        match node {
+            Node::Null => visitor.visit_unit(),
+            Node::Bool(value) => visitor.visit_bool(value),
+            Node::Number(text) => match Number::parse(&text)? {
+                Number::U64(number) => visitor.visit_u64(number),
+                Number::I64(number) => visitor.visit_i64(number),
+                Number::F64(number) => visitor.visit_f64(number),
+                Number::U128(number) => visitor.visit_u128(number),
+                Number::I128(number) => visitor.visit_i128(number),
+            },
+            Node::Text(Cow::Borrowed(text)) => visitor.visit_borrowed_str(text),
+            Node::Text(Cow::Owned(text)) => visitor.visit_string(text),
+            Node::Bytes(bytes) => visitor.visit_byte_buf(bytes),
+            Node::Some(json) => visitor.visit_some(Self { json, ..self }),
+            Node::Array(items) => {
+                let length = items.len();
+                let mut items = Items(self, items.into_iter().enumerate());
+                let value = visitor.visit_seq(&mut items)?;
+                self.leave();
+                match items.1.len() {
+                    0 => Ok(value),
+                    _ => Err(Error::invalid_length(length, &"fewer elements")),
+                }
+            }
+            Node::Object(entries) => visitor.visit_map(Entries(self, entries.into_iter(), None)),
+        }
+    }
+}
+
+macro_rules! exact {
+    ($($method:ident $visit:ident;)*) => {$(
+        fn $method<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+            match self.scalar()? {
+                Ok((value, _)) => visitor.$visit(value),
+                Err(node) => self.visit(node, visitor),
+            }
+        }
+    )*};
+}
+
+macro_rules! float {
+    ($($method:ident $visit:ident $type:ty;)*) => {$(
+        fn $method<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+            match self.scalar::<$type>()? {
+                Ok((value, is_finite)) if value.is_finite() == is_finite => visitor.$visit(value),
+                Ok(_) => Err(Error::custom("the number is out of range")),
+                Err(node) => self.visit(node, visitor),
+            }
+        }
+    )*};
+}
+
+impl<'de> Deserializer<'de> for Reader<'_, 'de> {
+    type Error = Error;
+
+    exact! {
+        deserialize_bool visit_bool;
+        deserialize_i8 visit_i64; deserialize_i16 visit_i64; deserialize_i32 visit_i64; deserialize_i64 visit_i64;
+        deserialize_u8 visit_u64; deserialize_u16 visit_u64; deserialize_u32 visit_u64; deserialize_u64 visit_u64;
+        deserialize_i128 visit_i128; deserialize_u128 visit_u128;
+    }
+
+    float! { deserialize_f32 visit_f32 f32; deserialize_f64 visit_f64 f64; }
+
+    serde::forward_to_deserialize_any! {
+        char str string bytes byte_buf unit unit_struct seq tuple tuple_struct map identifier
+    }
+
+    fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        self.visit(self.node()?, visitor)
+    }
+
+    fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        let text = self.json.as_str();
+        if text == "null" {
+            return visitor.visit_none();
+        }
+        let is_form = text.starts_with('{') && matches!(self.peek()?.0, Node::Some(_));
+        let json = match is_form.then(|| self.node()).transpose()? {
+            Some(Node::Some(json)) => json,
+            _ => self.json,
+        };
+        visitor.visit_some(Self { json, ..self })
+    }
+
+    fn deserialize_newtype_struct<V: Visitor<'de>>(
+        self,
+        name: &'static str,
+        visitor: V,
+    ) -> Result<V::Value, Error> {
+        if name.starts_with(VERBATIM) {
+            return visitor.visit_map(MapDeserializer::new(iter::once((name, self.json.as_str()))));
+        }
+        visitor.visit_newtype_struct(self)
+    }
+
+    fn deserialize_struct<V: Visitor<'de>>(
+        self,
+        _: &str,
+        _: &[&str],
+        visitor: V,
+    ) -> Result<V::Value, Error> {
+        match self.node()? {
+            // Serde would take the elements for the fields.
+            Node::Array(_) => Err(Error::invalid_type(Unexpected::Other("a list"), &visitor)),
+            node => self.visit(node, visitor),
+        }
+    }
+
+    fn deserialize_enum<V: Visitor<'de>>(
+        self,
+        _: &str,
+        _: &[&str],
+        visitor: V,
+    ) -> Result<V::Value, Error> {
+        let variant = match (self.node()?, self.reading.mode) {
+            (Node::Text(_), _) => Some((self.json, None)),
+            (Node::Object(entries), mode) => match (&entries[..], mode) {
+                (&[(name, fields)], _) | (&[_, (name, fields)], Mode::Patched) => {
+                    Some((name, Some(fields)))
+                }
+                _ => None,
+            },
+            _ => None,
+        };
+        let expected = || Error::custom(r#"expected a variant: "Name", or {"Name": fields}"#);
+        let (name, fields) = variant.ok_or_else(expected)?;
+        visitor.visit_enum(Variant {
+            reader: self,
+            name,
+            fields,
+        })
+    }
+
+    fn deserialize_ignored_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        let path = self.reading.path.borrow().clone();
+        self.reading.ignored.borrow_mut().push(path);
+        visitor.visit_unit()
+    }
+}
+
+struct Items<'r, 'de>(Reader<'r, 'de>, iter::Enumerate<vec::IntoIter<Json<'de>>>);
+
+impl<'de> de::SeqAccess<'de> for Items<'_, 'de> {
+    type Error = Error;
+
+    fn next_element_seed<T: DeserializeSeed<'de>>(
+        &mut self,
+        seed: T,
+    ) -> Result<Option<T::Value>, Error> {
+        let Some((index, json)) = self.1.next() else {
+            self.0.leave();
+            return Ok(None);
+        };
+        seed.deserialize(self.0.enter(Step::Index(index), json, false))
+            .map(Some)
+    }
+}
+
+type Entry<'de> = (Json<'de>, Json<'de>);
+
+/// The entries of an object, and the one whose key was read.
+struct Entries<'r, 'de>(
+    Reader<'r, 'de>,
+    vec::IntoIter<Entry<'de>>,
+    Option<Entry<'de>>,
+);
+
+impl<'de> de::MapAccess<'de> for Entries<'_, 'de> {
+    type Error = Error;
+
+    fn next_key_seed<K: DeserializeSeed<'de>>(
+        &mut self,
+        seed: K,
+    ) -> Result<Option<K::Value>, Error> {
+        self.2 = self.1.next();
+        let Some((key, _)) = self.2 else {
+            self.0.leave();
+            return Ok(None);
+        };
+        seed.deserialize(self.0.enter(Step::Key(key), key, true))
+            .map(Some)
+    }
+
+    fn next_value_seed<V: DeserializeSeed<'de>>(&mut self, seed: V) -> Result<V::Value, Error> {
+        let (key, value) = self
+            .2
+            .take()
+            .ok_or_else(|| Error::custom("a value has no key"))?;
+        seed.deserialize(self.0.enter(Step::Key(key), value, false))
+    }
+}
+
+struct Variant<'r, 'de> {
+    reader: Reader<'r, 'de>,
+    name: Json<'de>,
+    fields: Option<Json<'de>>,
+}
+
+impl<'r, 'de> Variant<'r, 'de> {
+    fn fields(self) -> Result<Reader<'r, 'de>, Error> {
+        let missing = || Error::custom(format_args!("{} lacks its fields", self.name.as_str()));
+        let fields = self.fields.ok_or_else(missing)?;
+        Ok(self.reader.enter(Step::Key(self.name), fields, false))
+    }
+}
+
+impl<'de> de::EnumAccess<'de> for Variant<'_, 'de> {
+    type Error = Error;
+    type Variant = Self;
+
+    fn variant_seed<V: DeserializeSeed<'de>>(self, seed: V) -> Result<(V::Value, Self), Error> {
+        let json = self.name;
+        Ok((
+            seed.deserialize(Reader {
+                json,
+                ..self.reader
+            })?,
+            self,
+        ))
+    }
+}
+
+impl<'de> de::VariantAccess<'de> for Variant<'_, 'de> {
+    type Error = Error;
+
+    fn unit_variant(self) -> Result<(), Error> {
+        match self.fields {
+            Some(_) => de::Deserialize::deserialize(self.fields()?),
+            None => Ok(()),
+        }
+    }
+
+    fn newtype_variant_seed<T: DeserializeSeed<'de>>(self, seed: T) -> Result<T::Value, Error> {
+        seed.deserialize(self.fields()?)
+    }
+
+    fn tuple_variant<V: Visitor<'de>>(self, _: usize, visitor: V) -> Result<V::Value, Error> {
+        self.fields()?.deserialize_any(visitor)
+    }
+
+    fn struct_variant<V: Visitor<'de>>(self, _: &[&str], visitor: V) -> Result<V::Value, Error> {
+        self.fields()?.deserialize_struct("", &[], visitor)
+    }
+}

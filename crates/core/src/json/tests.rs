@@ -1,0 +1,223 @@
+//! Round trips, patches, and the errors of reading.
+
+use std::collections::BTreeMap;
+use std::fmt::Debug;
+
+use proptest::collection::{btree_map, vec};
+use proptest::option;
+use proptest::prelude::*;
+use serde::Deserialize;
+use serde_json::value::RawValue;
+use serde_json::{Value, json};
+
+use super::*;
+
+/// All of serde's data model. Values are compared by `Debug`, which tells `-0.0` from `0.0`, and has not-a-number equal itself.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[allow(clippy::option_option)]
+enum Any {
+    Unit,
+    Nothing(()),
+    Floats(f32, f64),
+    Wide {
+        signed: i128,
+        unsigned: u128,
+    },
+    Text(String, char),
+    Bytes(arc_bytes::serde::Bytes),
+    Maybe(Option<Option<()>>, Option<f64>),
+    #[serde(rename = "$some")]
+    Optional(Option<Box<Self>>),
+    List(Vec<Self>),
+    ByName(BTreeMap<String, Self>),
+    ByNumber(BTreeMap<i64, Self>),
+    ByOption(BTreeMap<Option<bool>, Self>),
+    ByTuple(BTreeMap<(u8, String), Self>),
+    Tagged(Tagged),
+    Free(Option<Value>),
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(tag = "type")]
+enum Tagged {
+    Measured { value: Option<f64> },
+    Counted { counts: BTreeMap<u8, u8> },
+}
+
+fn name() -> impl Strategy<Value = String> {
+    "\\$(bytes|map|number|some|ref)|NaN|inf|00ff|[a-c\"\\\\\n]{0,2}"
+}
+
+fn free() -> impl Strategy<Value = Value> {
+    let leaf = prop_oneof![
+        Just(Value::Null),
+        name().prop_map(Value::from),
+        any::<f64>().prop_map(Value::from)
+    ];
+    leaf.prop_recursive(3, 8, 2, |inner| {
+        prop_oneof![
+            vec(inner.clone(), 0..3).prop_map(Value::from),
+            btree_map(name(), inner, 0..3).prop_map(Value::from_iter),
+        ]
+    })
+}
+
+fn value() -> impl Strategy<Value = Any> {
+    let float = || prop::num::f64::ANY;
+    let leaf = prop_oneof![
+        Just(Any::Unit),
+        Just(Any::Nothing(())),
+        (prop::num::f32::ANY, float()).prop_map(|(small, large)| Any::Floats(small, large)),
+        any::<(i128, u128)>().prop_map(|(signed, unsigned)| Any::Wide { signed, unsigned }),
+        (name(), any::<char>()).prop_map(|(text, letter)| Any::Text(text, letter)),
+        vec(any::<u8>(), 0..3).prop_map(|bytes| Any::Bytes(bytes.into())),
+        (any::<Option<Option<()>>>(), option::of(float())).prop_map(|(a, b)| Any::Maybe(a, b)),
+        option::of(float()).prop_map(|value| Any::Tagged(Tagged::Measured { value })),
+        btree_map(0..9_u8, 0..9_u8, 0..2)
+            .prop_map(|counts| Any::Tagged(Tagged::Counted { counts })),
+        option::of(free()).prop_map(Any::Free),
+    ];
+    leaf.prop_recursive(3, 12, 3, |inner| {
+        prop_oneof![
+            option::of(inner.clone().prop_map(Box::new)).prop_map(Any::Optional),
+            vec(inner.clone(), 0..3).prop_map(Any::List),
+            btree_map(name(), inner.clone(), 0..3).prop_map(Any::ByName),
+            btree_map(any::<i64>(), inner.clone(), 0..3).prop_map(Any::ByNumber),
+            btree_map(any::<Option<bool>>(), inner.clone(), 0..3).prop_map(Any::ByOption),
+            btree_map((0..9_u8, name()), inner, 0..3).prop_map(Any::ByTuple),
+        ]
+    })
+}
+
+fn text<T: Serialize + DeserializeOwned>(value: &T) -> String {
+    let mut json = Vec::new();
+    write(value, &mut json).unwrap();
+    String::from_utf8(json).unwrap()
+}
+
+fn error<T: Serialize + DeserializeOwned + Debug>(json: &str) -> String {
+    read::<T>(json.as_bytes()).unwrap_err().to_string()
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+struct Numbered {
+    number: u8,
+    rest: Any,
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(1_000))]
+
+    #[test]
+    fn every_value_comes_back_and_a_patch_of_another_field_keeps_it(rest in value()) {
+        let mut value = Numbered { number: 1, rest };
+        let json = text(&value);
+        let back = read::<Numbered>(json.as_bytes()).unwrap();
+        prop_assert_eq!(format!("{:?}", back.value), format!("{value:?}"), "{}", json);
+        prop_assert!(back.ignored.is_empty());
+
+        let patched = patch(&value, br#"{"number": 2}"#).unwrap();
+        value.number = 2;
+        prop_assert_eq!(format!("{patched:?}"), format!("{value:?}"));
+    }
+}
+
+#[test]
+fn only_values_that_need_a_form_have_one() {
+    let ordinary = (
+        0.1_f32,
+        u128::MAX,
+        Some(1),
+        BTreeMap::from([(1, 'a')]),
+        json!({"$ref": "x"}),
+    );
+    assert_eq!(text(&ordinary), serde_json::to_string(&ordinary).unwrap());
+    assert_eq!(text(&f64::NEG_INFINITY), r#"{"$number":"-inf"}"#);
+    assert_eq!(text(&Some(Some(()))), r#"{"$some":{"$some":null}}"#);
+    let grid = BTreeMap::from([((1, 2), 3), ((4, 5), 6)]);
+    assert_eq!(text(&grid), r#"{"$map":[[[1,2],3],[[4,5],6]]}"#);
+    let raw = read::<Vec<Box<RawValue>>>(b"[{\"a\":\n1.50}]")
+        .unwrap()
+        .value;
+    assert_eq!(text(&raw), r#"[{"a": 1.50}]"#);
+}
+
+#[test]
+fn a_form_that_the_type_cannot_hold_is_read_literally() {
+    for object in [
+        json!({"$number": "NaN"}),
+        json!({"$number": "5"}),
+        json!({"$bytes": "00"}),
+        json!({"$some": null}),
+        json!({"$map": [["a", 1]]}),
+        json!({"$map": [[[1], 1]]}),
+    ] {
+        let json = object.to_string();
+        assert_eq!(read::<Value>(json.as_bytes()).unwrap().value, object);
+    }
+}
+
+#[test]
+fn a_number_is_refused_where_it_would_change() {
+    assert_eq!(error::<f32>("1e39"), "json: the number is out of range");
+    assert_eq!(error::<f64>("1e999"), "json: the number is out of range");
+    assert!(read::<Value>(b"18446744073709551617").is_err());
+    assert_eq!(read::<Value>(b"100000000000000000000").unwrap().value, 1e20);
+}
+
+#[test]
+fn errors_and_ignored_fields_have_their_path() {
+    let wrong = r#"{"number": 1, "rest": {"List": ["Unit", {"Wide": {"signed": "x"}}]}}"#;
+    assert_eq!(
+        error::<Numbered>(wrong),
+        r#"json: rest.List[1].Wide.signed: invalid type: string "x", expected i128"#
+    );
+    assert_eq!(
+        error::<Numbered>(r#"{"number": 1}"#),
+        "json: missing field `rest`"
+    );
+    assert!(error::<Numbered>(r#"[1, "Unit"]"#).contains("a list"));
+    assert!(error::<Value>(&("[".repeat(9_999) + &"]".repeat(9_999))).contains("too deep"));
+
+    let json =
+        br#"{"nummer": 1, "number": 1, "rest": {"Wide": {"signed": 1, "unsigned": 2, "x": 3}}}"#;
+    assert_eq!(
+        read::<Numbered>(json).unwrap().ignored,
+        ["nummer", "rest.Wide.x"]
+    );
+}
+
+#[test]
+fn patches_are_those_of_the_standard() {
+    let merged =
+        |value: Value, change: Value| patch(&value, change.to_string().as_bytes()).unwrap();
+    assert_eq!(
+        merged(
+            json!({"a": "b", "c": {"d": "e", "f": "g"}, "n": null}),
+            json!({"a": "z", "c": {"f": null}})
+        ),
+        json!({"a": "z", "c": {"d": "e"}, "n": null})
+    );
+    assert_eq!(
+        merged(json!([1]), json!({"a": {"b": null, "c": 1}})),
+        json!({"a": {"c": 1}})
+    );
+    assert_eq!(merged(json!({"a": 1}), json!([2])), json!([2]));
+}
+
+#[test]
+fn a_patch_switches_variants_and_refuses_unknown_fields() {
+    let rest = Any::Wide {
+        signed: 1,
+        unsigned: 2,
+    };
+    let value = Numbered { number: 1, rest };
+    let switched = patch(&value, br#"{"rest": {"Text": ["a", "b"]}}"#).unwrap();
+    assert_eq!(text(&switched.rest), r#"{"Text":["a","b"]}"#);
+    let typo = patch(&value, br#"{"nummer": 2}"#).unwrap_err();
+    assert_eq!(typo.to_string(), "json: nummer: there is no such field");
+
+    let grid = BTreeMap::from([((1, 2), 3), ((4, 5), 6)]);
+    let changed = patch(&grid, br#"{"$map": [[[1, 2], 7]]}"#).unwrap();
+    assert_eq!(changed, BTreeMap::from([((1, 2), 7), ((4, 5), 6)]));
+}

@@ -1,0 +1,55 @@
+//! Type-erased checks of a document's contents: that they decode, and which natural id they hold.
+
+use crate::Error;
+use crate::document::DocumentId;
+use crate::schema::SerializedCollection;
+use crate::schema::json::Probe;
+
+/// Decodes contents as the type of a collection, and returns their natural id if they have one.
+pub type Decode = fn(&[u8]) -> Result<Option<DocumentId>, Error>;
+
+/// Returns the encoded natural id of `contents`.
+pub(crate) fn natural_id<C: SerializedCollection>(
+    contents: &C::Contents,
+) -> Result<Option<DocumentId>, Error> {
+    let id = C::natural_id(contents);
+    id.map(|id| DocumentId::new::<C::PrimaryKey, C::PrimaryKey>(&id))
+        .transpose()
+}
+
+/// Serializes contents that are to be stored under `id`, unless their natural id is another one.
+///
+/// The planner checks the same, but only knows the natural ids that a derive declares.
+pub(crate) fn serialize_for<C: SerializedCollection>(
+    id: &DocumentId,
+    contents: &C::Contents,
+) -> Result<Vec<u8>, Error> {
+    match natural_id::<C>(contents)? {
+        Some(natural_id) if natural_id != *id => Err(Error::NaturalIdMismatch {
+            collection: C::collection_name(),
+            id: Box::new(id.clone()),
+            natural_id: Box::new(natural_id),
+        }),
+        _ => C::serialize(contents),
+    }
+}
+
+/// The method of a `&Probe<C>` where `C` is a [`SerializedCollection`].
+pub trait Typed {
+    fn decoder(&self) -> Option<Decode>;
+}
+
+impl<C: SerializedCollection> Typed for Probe<C> {
+    fn decoder(&self) -> Option<Decode> {
+        Some(|bytes| natural_id::<C>(&C::deserialize(bytes)?))
+    }
+}
+
+/// The method of a `&Probe<C>` where documents are bytes.
+pub trait Untyped {
+    fn decoder(&self) -> Option<Decode> {
+        None
+    }
+}
+
+impl<C> Untyped for &Probe<C> {}

@@ -1,0 +1,20 @@
+//! The serialized state of reductions, for tools that show their results without their types.
+
+use serde::{Deserialize, Serialize};
+
+/// How the result of a [`Reduction`](super::Reduction) follows from its serialized state.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Shape {
+    /// The state is the result.
+    #[default]
+    Plain,
+    /// `[sum, rounding error]`.
+    FloatSum,
+    /// `[[sum, rounding error], count]`.
+    Average,
+    /// `[value]`, or nothing.
+    Choice,
+    /// Several reductions.
+    Tuple(Vec<Self>),
+}

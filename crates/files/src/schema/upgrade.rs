@@ -1,0 +1,110 @@
+//! The files in a backup of BonsaiDb 0.5. There, an entry has an optional `path`. Blocks are numbered across all files, and end with
+//! the id of their file (4 bytes) and the time of appending (8 bytes), both big-endian.
+
+use std::collections::BTreeMap;
+use std::marker::PhantomData;
+
+use bonsaidb_core::Error;
+use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::key::time::TimestampAsNanoseconds;
+use bonsaidb_core::schema::upgrade::{Upgrade, Upgraded};
+use bonsaidb_core::schema::{CollectionName, SerializedCollection};
+use serde::Deserialize;
+
+use super::Entry;
+use crate::FileConfig;
+use crate::direct::block::{self, Block};
+use crate::direct::extent::Extent;
+
+#[derive(Deserialize)]
+#[serde(bound = "")]
+struct FormerEntry<Config: FileConfig> {
+    path: Option<String>,
+    name: String,
+    created_at: TimestampAsNanoseconds,
+    metadata: Config::Metadata,
+}
+
+struct Files<Config> {
+    extents: BTreeMap<u32, Extent>,
+    config: PhantomData<Config>,
+}
+
+pub(crate) fn begin<Config: FileConfig>() -> Box<dyn Upgrade> {
+    Box::new(Files::<Config> {
+        extents: BTreeMap::new(),
+        config: PhantomData,
+    })
+}
+
+impl<Config: FileConfig> Files<Config> {
+    fn entry(&mut self, id: DocumentId, contents: &[u8]) -> Result<Upgraded, Error> {
+        let FormerEntry::<Config> {
+            path,
+            name,
+            created_at,
+            metadata,
+        } = bonsaidb_core::api::deserialize(contents)?;
+        let mut folder = path.unwrap_or_default();
+        if !folder.ends_with('/') {
+            folder.push('/');
+        }
+        self.extents.insert(id.deserialize()?, Extent::empty());
+        let entry = Entry::<Config> {
+            folder,
+            name,
+            created_at,
+            metadata,
+        };
+        Ok((Config::files_name(), id, Entry::serialize(&entry)?))
+    }
+
+    /// A block whose file was deleted is left out.
+    fn block(&mut self, contents: &[u8]) -> Result<Option<Upgraded>, Error> {
+        let parts = || {
+            let (rest, time) = contents.split_last_chunk()?;
+            let (bytes, file) = rest.split_last_chunk()?;
+            Some((bytes, u32::from_be_bytes(*file), i64::from_be_bytes(*time)))
+        };
+        let (bytes, file, time) =
+            parts().ok_or_else(|| Error::other("bonsaidb-files", "the block is cut off"))?;
+        let Some(extent) = self.extents.get_mut(&file).filter(|_| !bytes.is_empty()) else {
+            return Ok(None);
+        };
+        let start = extent.next;
+        extent.next.number = start.number.saturating_add(1);
+        extent.next.offset += bytes.len() as u64;
+        extent.appended_at = TimestampAsNanoseconds::from_representation(time);
+        Ok(Some((
+            Config::blocks_name(),
+            block::id(file, start.number),
+            Block::contents(bytes, start.offset, 0),
+        )))
+    }
+}
+
+impl<Config: FileConfig> Upgrade for Files<Config> {
+    fn sources(&self) -> Vec<CollectionName> {
+        vec![Config::files_name(), Config::blocks_name()]
+    }
+
+    fn document(
+        &mut self,
+        source: &CollectionName,
+        id: DocumentId,
+        contents: Vec<u8>,
+    ) -> Result<Vec<Upgraded>, Error> {
+        if *source == Config::files_name() {
+            Ok(vec![self.entry(id, &contents)?])
+        } else {
+            Ok(Vec::from_iter(self.block(&contents)?))
+        }
+    }
+
+    fn finish(self: Box<Self>) -> Vec<Upgraded> {
+        let document = |(file, extent): (u32, Extent)| {
+            (Config::blocks_name(), block::id(file, 0), extent.to_bytes())
+        };
+        self.extents.into_iter().map(document).collect()
+    }
+}

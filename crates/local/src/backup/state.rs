@@ -1,0 +1,52 @@
+//! The object of a plain backup that holds what 0.5 does not store of a database: id counters and revision numbers.
+//!
+//! Length of the JSON, varint ‖ the [counters](IdCounters) as JSON ‖ a [changeset](crate::changeset) from collection and object name to
+//! the revision number, varint, for each document whose number is not 0.
+
+use std::collections::HashMap;
+use std::io;
+
+use crate::changeset::{self, Changeset};
+use crate::documents::IdCounters;
+use crate::{Error, varint};
+
+pub(super) const CONTAINER: &str = "_state";
+pub(super) const NAME: &str = "ids";
+
+/// The object, decoded. A backup of 0.5 has none.
+#[derive(Debug, Default)]
+pub(super) struct State {
+    pub counters: Vec<IdCounters>,
+    pub revisions: HashMap<Vec<u8>, u32>,
+}
+
+/// Notes the revision number of the document with this [key](changeset::key_of).
+pub(super) fn push_revision(revisions: &mut Changeset, key: &[u8], number: u32) {
+    let mut value = Vec::new();
+    varint::push(number.into(), &mut value);
+    revisions.push(key, Some(&value));
+}
+
+pub(super) fn encode(counters: &[IdCounters], revisions: &Changeset) -> Result<Vec<u8>, Error> {
+    let json = serde_json::to_vec(counters).map_err(io::Error::from)?;
+    let mut object = Vec::new();
+    varint::push(json.len() as u64, &mut object);
+    object.extend(json);
+    object.extend_from_slice(&revisions.bytes);
+    Ok(object)
+}
+
+/// Returns `None` if the object is damaged.
+pub(super) fn decode(mut object: &[u8]) -> Option<State> {
+    let length = usize::try_from(varint::split(&mut object)?).ok()?;
+    let (json, mut rest) = object.split_at_checked(length)?;
+    let (mut revisions, mut key) = (HashMap::new(), Vec::new());
+    while !rest.is_empty() {
+        let number = varint::split(&mut changeset::take(&mut rest, &mut key)??)?;
+        revisions.insert(key.clone(), u32::try_from(number).ok()?);
+    }
+    Some(State {
+        counters: serde_json::from_slice(json).ok()?,
+        revisions,
+    })
+}

@@ -1,0 +1,90 @@
+//! The vault keys of a storage in their [key storage](super::VaultKeyStorage): the current one, and all former ones.
+//!
+//! A key storage has one slot for each id, and a failed write may leave a slot empty. So a rotation first copies the current key to a
+//! slot of its own, under an id derived from the storage's. Those slots are never overwritten, and earlier backups stay readable.
+
+use std::sync::Arc;
+
+use super::{AnyVaultKeyStorage, Error, KeyPair, PublicKey};
+use crate::StorageId;
+
+/// How many former keys are looked for.
+const FORMER_MAX: u64 = 10_000;
+
+/// A key storage, with its slots for former keys.
+#[derive(Debug)]
+pub(super) struct VaultKeys(pub Arc<dyn AnyVaultKeyStorage>);
+
+/// What a key has opened.
+pub(super) struct Opened<T> {
+    pub value: T,
+    /// Whether the key is the current one.
+    pub is_current: bool,
+}
+
+/// The id of the slot for the `number`th former key. The factor, 2^64 over the golden ratio, keeps slots away from ids that people pick.
+fn former_slot(id: StorageId, number: u64) -> StorageId {
+    StorageId::from(id.as_u64() ^ number.wrapping_mul(0x9e37_79b9_7f4a_7c15))
+}
+
+impl VaultKeys {
+    /// Returns what `open` makes of the first key that fits: the current one, or else a former one. `None` if none does.
+    pub fn find<T>(
+        &self,
+        id: StorageId,
+        mut open: impl FnMut(&KeyPair) -> Option<T>,
+    ) -> Result<Option<Opened<T>>, Error> {
+        let current = self.0.vault_key_for(id);
+        if let Ok(Some(pair)) = &current
+            && let Some(value) = open(pair)
+        {
+            return Ok(Some(Opened {
+                value,
+                is_current: true,
+            }));
+        }
+        match self
+            .former(id)
+            .map(|former| former.iter().rev().find_map(open))
+        {
+            Ok(Some(value)) => Ok(Some(Opened {
+                value,
+                is_current: false,
+            })),
+            former => current.and(former).map(|_| None),
+        }
+    }
+
+    /// Returns the former keys, the oldest first.
+    fn former(&self, id: StorageId) -> Result<Vec<KeyPair>, Error> {
+        let slots = (1..=FORMER_MAX)
+            .map(|number| self.0.vault_key_for(former_slot(id, number)).transpose());
+        slots.map_while(|slot| slot).collect()
+    }
+
+    /// Makes `pair` the current key. The one before it is kept as a former one, and read back, before its slot is touched.
+    pub fn rotate(&self, id: StorageId, pair: KeyPair) -> Result<(), Error> {
+        if let Some(current) = self.0.vault_key_for(id)? {
+            let (former, public) = (self.former(id)?, PublicKey::from(&current));
+            if former
+                .iter()
+                .all(|former| PublicKey::from(former) != public)
+            {
+                self.store(former_slot(id, former.len() as u64 + 1), current)?;
+            }
+        }
+        self.store(id, pair).map(drop)
+    }
+
+    /// Puts a key into a slot, and reads it back.
+    pub fn store(&self, slot: StorageId, pair: KeyPair) -> Result<KeyPair, Error> {
+        let public = PublicKey::from(&pair);
+        self.0.set_vault_key_for(slot, pair)?;
+        let text = match self.0.vault_key_for(slot)? {
+            Some(found) if PublicKey::from(&found) == public => return Ok(found),
+            Some(_) => "another key was there after it was stored",
+            None => "no key was there after it was stored",
+        };
+        Err(Error::VaultKeyStorage(text.to_owned()))
+    }
+}

@@ -1,0 +1,151 @@
+//! Detection of a map function that changed without a new version.
+//!
+//! Code cannot be compared, but its results can. At the first use of a view after opening, a sample of the documents is mapped again. If
+//! one emits something else than the index has, the index is rebuilt. The sample has every document of a small collection.
+
+use std::collections::BTreeSet;
+use std::ops::{Bound, ControlFlow};
+use std::sync::atomic::Ordering;
+
+use bonsaidb_store::{Direction, Read, Snapshot, TableId};
+
+use crate::Error;
+use crate::views::entry::{self, Layout};
+use crate::views::update::Indexer;
+use crate::views::{State, StoredView};
+
+/// How many documents are taken from each end of the collection.
+const AT_EACH_END: usize = 64;
+/// How many are taken at even distances between the ends.
+const SPREAD: u128 = 32;
+/// How many keys contribute their first document, so that a rare variant of an enum is among them.
+const KEYS: usize = 32;
+
+impl Indexer<'_> {
+    /// Compares the index with the map function, once after opening. If they differ, it has the view scan all documents again, and
+    /// returns true.
+    pub fn rescan_if_stale(&self) -> Result<bool, Error> {
+        let (index, data) = (self.index, self.data);
+        let is_follower =
+            index.policy.is_eager() && data.store.is_replicated() && !data.store.takes_writes();
+        if index.is_map_checked.load(Ordering::Acquire) || is_follower {
+            return Ok(false);
+        }
+        let (snapshot, state) = self.next()?;
+        let is_stale = (state.is_deduplicated && !data.is_read_only)
+            || self.sample_differs(&snapshot, &state)?;
+        if is_stale {
+            tracing::info!(view = %index.name, "the map function emits something else than the index has: it is rebuilt");
+            let state = State {
+                is_deduplicated: false,
+                ..state.rescan(&snapshot)
+            };
+            self.write_state(&state, |_| Ok(()))?;
+            index.current_before.store(0, Ordering::Release);
+        }
+        index.is_map_checked.store(true, Ordering::Release);
+        Ok(is_stale)
+    }
+
+    fn sample_differs(&self, snapshot: &Snapshot, state: &State) -> Result<bool, Error> {
+        let index = self.index;
+        let stored = StoredView {
+            name: index.name.clone(),
+            state: state.clone(),
+            description: None,
+        };
+        let compare = || {
+            let mut ids = spread_ids(snapshot, self.collection.documents)?;
+            ids.extend(first_ids_of_keys(
+                snapshot,
+                index.tables()?.entries,
+                index.layout,
+            )?);
+            stored.maps_otherwise(snapshot, self.view, &ids)
+        };
+        match compare() {
+            // Whoever reads the damaged part gets the error.
+            Err(error) if error.is_damaged_value() || error.is_damaged_page() => Ok(false),
+            differs => differs,
+        }
+    }
+}
+
+/// Returns the ids at both ends of a collection, and some between them.
+fn spread_ids(snapshot: &Snapshot, documents: TableId) -> Result<BTreeSet<Vec<u8>>, Error> {
+    let mut ids = BTreeSet::new();
+    let take = |ids: &mut BTreeSet<_>, from, direction, mut count: usize| {
+        snapshot
+            .range(documents, (from, Bound::Unbounded), direction)?
+            .visit_all(|id, _| {
+                ids.insert(id.to_vec());
+                count -= 1;
+                Ok::<_, Error>(if count == 0 {
+                    ControlFlow::Break(())
+                } else {
+                    ControlFlow::Continue(())
+                })
+            })
+    };
+    take(
+        &mut ids,
+        Bound::Unbounded,
+        Direction::Ascending,
+        AT_EACH_END,
+    )?;
+    take(
+        &mut ids,
+        Bound::Unbounded,
+        Direction::Descending,
+        AT_EACH_END,
+    )?;
+    let (Some(first), Some(last)) = (ids.first(), ids.last()) else {
+        return Ok(ids);
+    };
+    let points = points_between(first, last);
+    for point in &points {
+        take(
+            &mut ids,
+            Bound::Included(&point[..]),
+            Direction::Ascending,
+            1,
+        )?;
+    }
+    Ok(ids)
+}
+
+/// Returns byte strings at even distances between two ids.
+fn points_between(first: &[u8], last: &[u8]) -> Vec<Vec<u8>> {
+    let common = first.iter().zip(last).take_while(|(a, b)| a == b).count();
+    let number = |id: &[u8]| {
+        u128::from_be_bytes(std::array::from_fn(|at| {
+            id.get(common + at).copied().unwrap_or(0)
+        }))
+    };
+    let (low, step) = (number(first), (number(last) - number(first)) / SPREAD);
+    (1..SPREAD)
+        .map(|n| [&first[..common], &(low + n * step).to_be_bytes()].concat())
+        .collect()
+}
+
+/// Returns the first document of each of the first keys of an index.
+fn first_ids_of_keys(
+    snapshot: &Snapshot,
+    entries: TableId,
+    layout: Layout,
+) -> Result<Vec<Vec<u8>>, Error> {
+    let (mut ids, mut from) = (Vec::new(), Vec::new());
+    while ids.len() < KEYS
+        && let Some(row) = snapshot
+            .range(entries, entry::bounds(&from, None), Direction::Ascending)?
+            .next()
+    {
+        let (key, value) = row?;
+        let Some((source, part)) = layout.source(&key, &value).zip(entry::key_part(&key)) else {
+            break;
+        };
+        ids.push(source.id.to_vec());
+        from = entry::after(part);
+    }
+    Ok(ids)
+}

@@ -1,0 +1,298 @@
+//! An unsynced redo journal beside the WAL, for changes that are acknowledged before they are committed.
+//!
+//! An append is one write to the page cache. So a record survives the end of the process, and may be lost with the power. Its owner commits
+//! the changes later, with the number of the last record, and after a crash replays what follows that number.
+//!
+//! A journal is two files that are overwritten in turn, `_log/keys-HASH-0.journal` and `-1`. Each begins with the length of the database's
+//! name, 1 byte, and the name. A record is: CRC-32 of the rest, seeded with the salt, 4 ‖ length of the content, 4 ‖ number, 8 ‖ content,
+//! encrypted if the database is. Numbers are little-endian.
+//!
+//! Invariants:
+//! 1. Records are numbered without gaps. Replay ends at the first one that is missing, so it yields a prefix of the changes.
+//! 2. A file is overwritten only when all its records are committed.
+//! 3. The files of an earlier run are removed, durably, before a record is appended: its number may be in them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::sync::Arc;
+
+use twox_hash::XxHash3_128;
+
+use crate::files::io_error;
+use crate::log::LOG_FOLDER;
+use crate::shared::Shared;
+use crate::sync::lock;
+use crate::{Backing, Database, Error, Folder, OpenMode};
+
+/// From this length on, appends go to the other file as soon as that may be overwritten.
+const ROTATE_BYTES: u64 = 1 << 20;
+/// The fixed part of a record.
+const HEADER_BYTES: usize = 16;
+/// How much memory the buffer of a record keeps between appends.
+const BUFFER_BYTES: usize = 64 << 10;
+
+/// The journal of one database.
+#[derive(Debug)]
+pub struct Journal {
+    database: Database,
+    salt: u32,
+    files: [Option<File>; 2],
+    /// Which file is appended to.
+    active: usize,
+    /// The number of the last record.
+    last: u64,
+    buffer: Vec<u8>,
+}
+
+#[derive(Debug)]
+struct File {
+    backing: Arc<dyn Backing>,
+    /// Where the next record goes.
+    end: u64,
+    /// The number of its last record.
+    last: u64,
+}
+
+impl Journal {
+    /// Opens the journal of a database whose records up to `committed` are committed. Returns the contents of those after it, which have to
+    /// be committed before anything is appended. `salt` tells the database from earlier ones of its name.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Io`], [`Error::Encrypted`].
+    pub fn open(
+        database: &Database,
+        salt: u32,
+        committed: u64,
+    ) -> Result<(Self, Vec<Vec<u8>>), Error> {
+        let mut journal = Self {
+            database: database.clone(),
+            salt,
+            files: [None, None],
+            active: 0,
+            last: committed,
+            buffer: Vec::new(),
+        };
+        let mut records = BTreeMap::new();
+        if lock(&database.shared().journaled).contains(database.name()) {
+            for side in 0..2 {
+                let (folder, path) = (&*database.shared().folder, path(database.name(), side));
+                let bytes = read(folder, &path)
+                    .map_err(|source| io_error(folder, "read", &path, source))?;
+                let rest = bytes.get(1 + database.name().len()..).unwrap_or_default();
+                let uncommitted = parse(rest, salt).filter(|(number, _)| *number > committed);
+                records.extend(uncommitted.map(|(number, content)| (number, content.to_vec())));
+            }
+        }
+        let (inner, mut contents) = (database.inner(), Vec::new());
+        while let Some(content) = records.remove(&(journal.last + 1)) {
+            journal.last += 1;
+            contents.push(if database.is_encrypted() {
+                inner
+                    .files
+                    .decrypt(&journal.associated(journal.last), &content)?
+            } else {
+                content
+            });
+        }
+        Ok((journal, contents))
+    }
+
+    /// Returns the number of the last record.
+    pub const fn last(&self) -> u64 {
+        self.last
+    }
+
+    /// Appends a record with what `fill` appends. Records up to `committed` are not needed any more. Does nothing in a store in memory.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Io`], for example on a full disk. The record does not count then.
+    pub fn append(&mut self, committed: u64, fill: impl FnOnce(&mut Vec<u8>)) -> Result<(), Error> {
+        if self.database.shared().log.is_none() {
+            return Ok(());
+        }
+        let number = self.last + 1;
+        self.encode(number, fill)?;
+        self.prepare(committed)?;
+        if let Some(file) = &mut self.files[self.active] {
+            if let Err(source) = file.backing.write(file.end, &self.buffer) {
+                return Err(self.failed("write", source));
+            }
+            file.end += self.buffer.len() as u64;
+            file.last = number;
+        }
+        self.last = number;
+        self.buffer.clear();
+        self.buffer.shrink_to(BUFFER_BYTES);
+        Ok(())
+    }
+
+    /// Removes the files. All records must be committed, or of no use any more.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Io`].
+    pub fn remove(&mut self) -> Result<(), Error> {
+        self.files = [None, None];
+        remove(self.database.shared(), self.database.name())
+    }
+
+    fn encode(&mut self, number: u64, fill: impl FnOnce(&mut Vec<u8>)) -> Result<(), Error> {
+        self.buffer.clear();
+        self.buffer.resize(HEADER_BYTES, 0);
+        fill(&mut self.buffer);
+        if self.database.is_encrypted() {
+            let associated = self.associated(number);
+            self.database.inner().files.keys()?.encrypt(
+                &associated,
+                &mut self.buffer,
+                HEADER_BYTES,
+            );
+        }
+        let length = u32::try_from(self.buffer.len() - HEADER_BYTES)
+            .map_err(|_| self.failed("write", io::ErrorKind::FileTooLarge.into()))?;
+        self.buffer[4..8].copy_from_slice(&length.to_le_bytes());
+        self.buffer[8..HEADER_BYTES].copy_from_slice(&number.to_le_bytes());
+        let checksum = checksum(self.salt, &self.buffer[4..]);
+        self.buffer[..4].copy_from_slice(&checksum.to_le_bytes());
+        Ok(())
+    }
+
+    /// Makes sure that the active file is there, and rotates if it is time.
+    fn prepare(&mut self, committed: u64) -> Result<(), Error> {
+        let (active, other) = (&self.files[self.active], &self.files[1 - self.active]);
+        match active {
+            Some(file)
+                if file.end < ROTATE_BYTES
+                    || other.as_ref().is_some_and(|other| other.last > committed) =>
+            {
+                return Ok(());
+            }
+            Some(_) => self.active = 1 - self.active,
+            None if other.is_none() => self.remove()?,
+            None => {}
+        }
+        let name = self.database.name();
+        let start = 1 + name.len() as u64;
+        if let Some(file) = &mut self.files[self.active] {
+            file.end = start;
+            return Ok(());
+        }
+        let shared = self.database.shared();
+        lock(&shared.journaled).insert(name.to_owned());
+        let header = [&name.len().to_le_bytes()[..1], name.as_bytes()].concat();
+        let created = shared
+            .folder
+            .open(&path(name, self.active), OpenMode::Create)
+            .and_then(|backing| backing.write(0, &header).map(|()| backing));
+        let backing = created.map_err(|source| self.failed("create", source))?;
+        self.files[self.active] = Some(File {
+            backing,
+            end: start,
+            last: 0,
+        });
+        Ok(())
+    }
+
+    /// What an encrypted record is bound to.
+    fn associated(&self, number: u64) -> Vec<u8> {
+        [
+            &b"journal"[..],
+            &self.salt.to_le_bytes(),
+            &number.to_le_bytes(),
+        ]
+        .concat()
+    }
+
+    fn failed(&self, action: &'static str, source: io::Error) -> Error {
+        io_error(
+            &*self.database.shared().folder,
+            action,
+            &path(self.database.name(), self.active),
+            source,
+        )
+    }
+}
+
+fn path(database: &str, side: usize) -> String {
+    format!(
+        "{LOG_FOLDER}/keys-{:032x}-{side}.journal",
+        XxHash3_128::oneshot(database.as_bytes())
+    )
+}
+
+fn checksum(salt: u32, bytes: &[u8]) -> u32 {
+    let mut hasher = crc32fast::Hasher::new_with_initial(salt);
+    hasher.update(bytes);
+    hasher.finalize()
+}
+
+/// Returns all of a file, or nothing if it is not there.
+fn read(folder: &dyn Folder, path: &str) -> io::Result<Vec<u8>> {
+    let file = match folder.open(path, OpenMode::Read) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
+        file => file?,
+    };
+    let mut bytes = vec![0; usize::try_from(file.length()?).map_err(io::Error::other)?];
+    file.read(0, &mut bytes)?;
+    Ok(bytes)
+}
+
+/// Returns the number and the content of each record, up to the first that is not whole.
+fn parse(mut bytes: &[u8], salt: u32) -> impl Iterator<Item = (u64, &[u8])> {
+    std::iter::from_fn(move || {
+        let (stored, checked) = bytes.split_first_chunk()?;
+        let (length, rest) = checked.split_first_chunk()?;
+        let (number, rest) = rest.split_first_chunk()?;
+        let (content, rest) = rest.split_at_checked(u32::from_le_bytes(*length) as usize)?;
+        bytes = rest;
+        let is_whole =
+            checksum(salt, &checked[..checked.len() - rest.len()]) == u32::from_le_bytes(*stored);
+        is_whole.then_some((u64::from_le_bytes(*number), content))
+    })
+}
+
+/// Returns the names of the databases whose journals an earlier run has left.
+pub(crate) fn find(folder: &dyn Folder) -> Result<BTreeSet<String>, Error> {
+    let files = folder
+        .list(LOG_FOLDER)
+        .map_err(|source| io_error(folder, "list", LOG_FOLDER, source))?;
+    let mut names = BTreeSet::new();
+    for file in files.iter().filter(|file| file.starts_with("keys-")) {
+        let path = format!("{LOG_FOLDER}/{file}");
+        let bytes = folder
+            .read_file(&path)
+            .map_err(|source| io_error(folder, "read", &path, source))?;
+        let name = bytes
+            .as_deref()
+            .and_then(<[u8]>::split_first)
+            .and_then(|(length, rest)| rest.get(..usize::from(*length)));
+        names.extend(
+            name.and_then(|name| String::from_utf8(name.to_vec()).ok())
+                .filter(|name| (0..2).any(|side| self::path(name, side) == path)),
+        );
+    }
+    Ok(names)
+}
+
+/// Removes the files of a database's journal, durably.
+pub(crate) fn remove(shared: &Shared, database: &str) -> Result<(), Error> {
+    if shared.is_read_only() || !lock(&shared.journaled).contains(database) {
+        return Ok(());
+    }
+    let folder = &*shared.folder;
+    for path in [0, 1].map(|side| path(database, side)) {
+        match folder.remove(&path) {
+            Err(source) if source.kind() != io::ErrorKind::NotFound => {
+                return Err(io_error(folder, "remove", &path, source));
+            }
+            _ => {}
+        }
+    }
+    folder
+        .sync(LOG_FOLDER)
+        .map_err(|source| io_error(folder, "sync", LOG_FOLDER, source))?;
+    lock(&shared.journaled).remove(database);
+    Ok(())
+}
