@@ -651,6 +651,18 @@ fn an_import_reads_arrays_and_byte_order_marks_and_keeps_ids() {
 }
 
 #[test]
+fn an_import_does_not_skip_or_replace_its_own_lines() {
+    let lines = "{\"text\": \"a\"}\n".repeat(1_000) + r#"{"id": 3, "text": "b"}"#;
+    for existing in ["skip", "replace"] {
+        let (_, said) = Folder::new().error(&["import", "notes", "--existing", existing], &lines);
+        assert!(
+            said.contains("line 1001") && said.contains("ids first"),
+            "{said}"
+        );
+    }
+}
+
+#[test]
 fn commands_that_read_create_no_storage_and_no_database() {
     let folder = Folder::new();
     let reads: [&[&str]; 5] = [
@@ -662,6 +674,9 @@ fn commands_that_read_create_no_storage_and_no_database() {
     ];
     for read in reads {
         folder.fails(read, 3, "there is no storage");
+    }
+    for read in ["list", "verify"] {
+        folder.error(&["backups", read, "missing"], "");
     }
     assert_eq!(folder.path().read_dir().unwrap().count(), 0);
 

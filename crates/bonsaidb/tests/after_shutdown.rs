@@ -11,7 +11,7 @@ use bonsaidb::local::config::Builder;
 use bonsaidb::server::{BonsaiListenConfig, DefaultPermissions, Server, ServerConfiguration};
 use tokio::task::JoinSet;
 
-async fn round(scheme: &'static str) {
+async fn round(scheme: &'static str, delay: u64) {
     let configuration = ServerConfiguration::default().memory_only();
     let server = Server::open(configuration.default_permissions(DefaultPermissions::AllowAll))
         .await
@@ -47,16 +47,20 @@ async fn round(scheme: &'static str) {
         }
     }
     server.shutdown(None).await.unwrap();
-    let error = client.list_databases().await.unwrap_err();
-    assert!(
-        !matches!(error, Error::Networking(networking::Error::RequestTimeout)),
-        "{scheme}"
-    );
+    tokio::time::sleep(Duration::from_millis(delay)).await;
+    for request in 1..=2 {
+        let error = client.list_databases().await.unwrap_err();
+        let has_waited = matches!(error, Error::Networking(networking::Error::RequestTimeout));
+        assert!(!has_waited, "{scheme}, request {request}");
+    }
 }
 
 /// It is a race, hence the rounds.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_client_is_told() {
-    let rounds = ["bonsaidb", "ws"].repeat(6).into_iter().map(round);
+    let rounds = [("bonsaidb", 0), ("bonsaidb", 50), ("ws", 0), ("ws", 50)].repeat(3);
+    let rounds = rounds
+        .into_iter()
+        .map(|(scheme, delay)| round(scheme, delay));
     rounds.collect::<JoinSet<()>>().join_all().await;
 }

@@ -125,3 +125,22 @@ fn a_plain_backup_does_not_replace_that_of_another_storage() {
     assert_eq!(Note::all(&notes(&heir)).count().unwrap(), 2);
     heir.backup(&place).unwrap();
 }
+
+#[test]
+fn a_plain_backup_does_not_replace_a_later_one_or_one_of_the_published_version() {
+    let folder = tempdir().unwrap();
+    let (original, place) = (used(&folder), folder.path().join("plain"));
+    original.backup(&place).unwrap();
+    let stale = open(&folder, "stale");
+    stale.restore(&place).unwrap();
+    Note(4).push_into(&notes(&original)).unwrap();
+    original.backup(&place).unwrap();
+    assert!(stale.backup(&place).is_err());
+
+    // BonsaiDb 0.5 writes no list.
+    std::fs::remove_dir_all(place.join("khonsulabs.bonsaidb-admin/_admin/_backup")).unwrap();
+    let migrated = open(&folder, "migrated");
+    assert!(migrated.backup(&place).is_err());
+    migrated.restore(&place).unwrap();
+    migrated.backup(&place).unwrap();
+}

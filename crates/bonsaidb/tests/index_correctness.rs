@@ -150,7 +150,7 @@ fn an_incomplete_index_names_what_it_lacks_unless_that_is_skipped() {
 }
 
 macro_rules! words {
-    ($program:ident, $key:expr) => {
+    ($program:ident, $key:expr, $value:expr) => {
         mod $program {
             use super::*;
 
@@ -159,20 +159,22 @@ macro_rules! words {
             pub struct Word(pub String);
 
             #[derive(Debug, Clone, View, ViewSchema)]
-            #[view(collection = Word, key = String, name = "by-text")]
+            #[view(collection = Word, key = String, value = (u8, u8), name = "by-text")]
             pub struct ByText;
 
             impl CollectionMapReduce for ByText {
                 fn map<'doc>(&self, word: CollectionDocument<Word>) -> ViewMapResult<'doc, Self> {
-                    word.header.emit_key($key(&word.contents.0))
+                    word.header
+                        .emit_key_and_value($key(&word.contents.0), $value)
                 }
             }
         }
     };
 }
 
-words!(exact, String::clone);
-words!(folded, str::to_lowercase);
+words!(exact, String::clone, (1, 2));
+words!(folded, str::to_lowercase, (1, 2));
+words!(swapped, str::to_lowercase, (2, 1));
 
 #[test]
 fn a_map_function_that_changed_without_a_new_version_is_noticed() {
@@ -183,6 +185,12 @@ fn a_map_function_that_changed_without_a_new_version_is_noticed() {
     drop(db);
     let db = open::<folded::Word>(&folder);
     assert_eq!(db.view::<folded::ByText>().query().unwrap()[0].key, "tree");
+    drop(db);
+    let db = open::<swapped::Word>(&folder);
+    assert_eq!(
+        db.view::<swapped::ByText>().query().unwrap()[0].value,
+        (2, 1)
+    );
 }
 
 #[derive(Debug, Serialize, Deserialize, Collection)]

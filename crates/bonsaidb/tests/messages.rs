@@ -576,6 +576,7 @@ fn networks(page: &mut Page) {
 }
 
 /// What takes more than a test to happen.
+#[allow(clippy::too_many_lines)] // a table
 fn rare(page: &mut Page) {
     use bonsaidb::local::Error as Local;
     page.section("Seldom");

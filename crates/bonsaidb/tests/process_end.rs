@@ -5,6 +5,7 @@ use std::{env, process, thread};
 
 use bonsaidb::core::connection::Connection;
 use bonsaidb::core::keyvalue::{KeyTransaction, KeyValue};
+use bonsaidb::core::pubsub::{PubSub, Subscriber};
 use bonsaidb::local::Database;
 use bonsaidb::local::config::{Builder, StorageConfiguration};
 use bonsaidb::server::{Server, ServerConfiguration};
@@ -56,7 +57,9 @@ fn a_forked_child_gets_errors_and_does_not_hang() {
         let folder = tempdir().unwrap();
         let db = Database::open::<()>(StorageConfiguration::new(folder.path())).unwrap();
         db.set_key("parent", &1).execute().unwrap();
+        let subscriber = db.create_subscriber().unwrap();
         let fork::Fork::Parent(child) = fork::fork().unwrap() else {
+            let has_ended = subscriber.receiver().receive().is_err();
             let outcomes = [
                 db.set_key("child", &1).execute().map(drop),
                 db.storage().close().map_err(Into::into),
@@ -67,7 +70,7 @@ fn a_forked_child_gets_errors_and_does_not_hang() {
                     .is_err_and(|error| error.to_string().contains("fork"))
             };
             drop(db);
-            process::exit(i32::from(!outcomes.iter().all(says_why)));
+            process::exit(i32::from(!(has_ended && outcomes.iter().all(says_why))));
         };
         assert_eq!(fork::waitpid(child).unwrap(), 0);
         db.set_key("parent", &2).execute().unwrap();

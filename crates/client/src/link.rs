@@ -43,6 +43,8 @@ pub(crate) struct Link {
     current: Mutex<Current>,
     /// The address that worked last.
     first: AtomicUsize,
+    /// Set from when a server says that it shuts down until a connection is made.
+    is_down: AtomicBool,
     writes: Writes,
     bookmarks: Bookmarks,
 }
@@ -90,6 +92,7 @@ impl Link {
             identity,
             current: Mutex::new(Current::None),
             first: AtomicUsize::new(0),
+            is_down: AtomicBool::new(false),
             writes: Writes::default(),
             bookmarks: Bookmarks::default(),
         }))
@@ -129,6 +132,9 @@ impl Link {
             Current::Connecting(connecting) => connecting.clone(),
             Current::Over => return Err(runtime_ended()),
             current => {
+                if matches!(current, Current::Connected(last) if last.has_shut_down()) {
+                    self.is_down.store(true, Ordering::Relaxed);
+                }
                 let (sender, receiver) = watch::channel(None);
                 *current = Current::Connecting(receiver.clone());
                 let link = Arc::downgrade(self);
@@ -140,6 +146,7 @@ impl Link {
                     };
                     let connected = connected.map(|(way, connection)| {
                         link.first.store(way, Ordering::Relaxed);
+                        link.is_down.store(false, Ordering::Relaxed);
                         Arc::new(connection)
                     });
                     *link.lock() = match &connected {
@@ -172,7 +179,10 @@ impl Link {
 
     /// Whether the server of the last connection has said that it shuts down.
     fn has_shut_down(&self) -> bool {
-        matches!(&*self.lock(), Current::Connected(connection) if connection.has_shut_down())
+        match &*self.lock() {
+            Current::Connected(connection) => connection.has_shut_down(),
+            _ => self.is_down.load(Ordering::Relaxed),
+        }
     }
 
     /// Connects to the first server that answers, and says which one it is.

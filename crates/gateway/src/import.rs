@@ -95,6 +95,14 @@ pub async fn add(
             }
         }
         let mut answer = json!({ "stored": stored, "skipped": count.saturating_sub(stored) });
+        // A later request must not skip or replace these because it has a line with the same id.
+        let numbered = documents
+            .iter()
+            .filter(|document| document.id.is_none())
+            .count();
+        if numbered > 0 && existing != Existing::Fail {
+            answer["numbered"] = numbered.into();
+        }
         let ignored = documents
             .iter()
             .flat_map(|document| &document.ignored)

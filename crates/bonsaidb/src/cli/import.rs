@@ -58,17 +58,18 @@ impl Import {
         let (sender, mut batches) = mpsc::channel(AHEAD);
         let from_line = self.from_line.max(1);
         let reading = thread::spawn(move || import_input::read(input, from_line, sender));
-        let existing = match self.existing {
+        let mut existing = match self.existing {
             Existing::Fail => "fail",
             Existing::Skip => "skip",
             Existing::Replace => "replace",
         };
         let request = Request::new(Method::Post, ["db", database, "docs", &self.collection]);
-        let request = request.with_query("existing", existing);
+
         let request = request.with_query("renumber", &self.renumber.to_string());
         let request = request.with_header("content-type", LINES);
         let mut progress = Progress::new(&self.collection, length);
         let (mut stored, mut skipped, mut ignored) = (0, 0, BTreeSet::new());
+        let mut has_numbered = false;
         while let Some(batch) = batches.recv().await {
             let Batch {
                 first,
@@ -76,11 +77,18 @@ impl Import {
                 text,
                 end,
             } = batch;
-            let answer = target.ask_json(request.clone().with_body(text)).await;
-            let answer = answer.map_err(|error| {
+            let batch = request
+                .clone()
+                .with_query("existing", existing)
+                .with_body(text);
+            let answer = target.ask_json(batch).await.map_err(|error| {
                 progress.end();
-                at_line(error, first, lines, stored)
+                at_line(error, first, lines, stored, has_numbered)
             })?;
+            // From here on, a document that exists may be an earlier line of this file.
+            if answer["numbered"].is_number() {
+                (existing, has_numbered) = ("fail", true);
+            }
             stored += answer["stored"].as_u64().unwrap_or_default();
             skipped += answer["skipped"].as_u64().unwrap_or_default();
             ignored.extend(
@@ -125,7 +133,13 @@ impl Import {
 }
 
 /// Names the line of the file, and says how to go on.
-fn at_line(error: anyhow::Error, first: usize, lines: usize, stored: u64) -> anyhow::Error {
+fn at_line(
+    error: anyhow::Error,
+    first: usize,
+    lines: usize,
+    stored: u64,
+    has_numbered: bool,
+) -> anyhow::Error {
     let stored = HumanCount(stored);
     let next = format!("{stored} documents are stored. Go on with --from-line {first}");
     match error.downcast::<Refused>() {
@@ -134,7 +148,10 @@ fn at_line(error: anyhow::Error, first: usize, lines: usize, stored: u64) -> any
                 Some(line) => format!("line {}", first + line - 1),
                 None => format!("from line {first} on"),
             };
-            let detail = problem.detail.replace("`renumber`", "`--renumber`");
+            let mut detail = problem.detail.replace("`renumber`", "`--renumber`");
+            if has_numbered && problem.status == 409 {
+                detail += ". An earlier line without an id may have been given this one, so nothing is skipped or replaced: put the lines with ids first";
+            }
             problem.detail = format!("{place}: {detail}\n{next}");
             Refused(problem).into()
         }

@@ -241,6 +241,13 @@ async fn on_folder(arguments: Args<Program>, mut program: Program) -> anyhow::Re
             );
             return Err(Failure::new(NOT_FOUND, text).into());
         }
+        program.memory_only = !has_storage(&program.folder)
+            && matches!(
+                arguments.command,
+                Command::Server(cli::Command::Storage(StorageCommand::Backups(
+                    BackupsCommand::List { .. } | BackupsCommand::Verify { .. }
+                )))
+            );
         return arguments.execute(program).await;
     };
     let login = Login {
@@ -340,6 +347,8 @@ struct Program {
     /// None for the binary, which knows no schema.
     database: Option<OwnDatabase>,
     creates_database: Creation,
+    /// Set for a command that reads backups alone, where there is no storage.
+    memory_only: bool,
     configure: Box<Configure>,
 }
 
@@ -359,6 +368,7 @@ impl Program {
             folder,
             database: None,
             creates_database: Creation::IfMissing,
+            memory_only: false,
             configure: Box::new(anyhow::Ok::<ServerConfiguration>),
         }
     }
@@ -433,7 +443,8 @@ impl CommandLine for Program {
         if let Some(database) = &self.database {
             (database.register)(&mut configuration.storage)?;
         }
-        let configuration = (self.configure)(configuration)?;
+        let mut configuration = (self.configure)(configuration)?;
+        configuration.storage.memory_only |= self.memory_only;
         anyhow::ensure!(
             configuration.storage.path.as_ref() == Some(&self.folder),
             "the configuration of `main_with` must keep its path: name the folder before the command"

@@ -58,11 +58,13 @@ where
     where
         Cl: SerializedCollection,
     {
-        let contents = Cl::serialize(item)?;
-        match Cl::natural_id(item) {
-            Some(id) => self.insert_bytes(&id, contents).await,
-            None => self.push_bytes(contents).await,
-        }
+        let Some(id) = Cl::natural_id(item) else {
+            let contents = Cl::serialize(item)?;
+            return self.push_bytes(contents).await;
+        };
+        let encoded = DocumentId::new::<Cl::PrimaryKey, Cl::PrimaryKey>(&id)?;
+        let contents = serialize_for::<Cl>(&encoded, item)?;
+        self.insert_bytes(&id, contents).await
     }
 
     /// Stores `contents` under the next free id.

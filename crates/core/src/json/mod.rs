@@ -12,6 +12,7 @@
 //! `{"$bytes": "00ff"}`, and `{"$number": ".."}` of an integer beyond 64 bits, are read as well: programs without the types write them.
 //! An object that looks like a form is read literally where the type cannot hold what the form stands for.
 
+mod dropped;
 mod node;
 mod patch;
 mod read;
@@ -25,6 +26,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 pub use self::node::Json;
+use self::patch::Absent;
 use self::read::{Mode, Reading};
 use self::write::Writer;
 use crate::Error;
@@ -47,10 +49,17 @@ pub fn write<T: Serialize + DeserializeOwned>(value: &T, json: &mut Vec<u8>) -> 
     let start = json.len();
     let mut writer = Writer::new(json);
     value.serialize(&mut writer).map_err(invalid)?;
-    // Within an untagged enum or a flattened struct, serde does not read the key `"1"` as a number.
-    if writer.has_quoted_keys && read::<T>(&json[start..]).is_err() {
+    // Within an untagged enum or a flattened struct, serde does not read the key `"1"` as a number, nor a list as bytes.
+    let ambiguous = writer.ambiguous;
+    let comes_back = |json| {
+        let read = Json::parse(json).and_then(|json| read_in::<T>(json, Mode::Forms));
+        read.is_ok_and(|(value, _)| {
+            rewrite(&value).is_some_and(|again| again.ambiguous == ambiguous)
+        })
+    };
+    if ambiguous > 0 && !comes_back(&json[start..]) {
         json.truncate(start);
-        let mut writer = Writer::new(json).without_quoting();
+        let mut writer = Writer::new(json).exact();
         value.serialize(&mut writer).map_err(invalid)?;
     }
     Ok(())
@@ -62,7 +71,9 @@ pub fn write<T: Serialize + DeserializeOwned>(value: &T, json: &mut Vec<u8>) -> 
 ///
 /// [`Error::Other`] of origin `json`, which names the field at fault.
 pub fn read<T: Serialize + DeserializeOwned>(json: &[u8]) -> Result<Read<T>, Error> {
-    let (value, reading) = read_in(Json::parse(json)?, Mode::Forms)?;
+    let json = Json::parse(json)?;
+    let (value, reading) = read_in(json, Mode::Forms)?;
+    reading.find_dropped(json, &value);
     let ignored = reading.ignored(|_| true);
     Ok(Read { value, ignored })
 }
@@ -83,11 +94,30 @@ pub fn parse<T: DeserializeOwned>(json: &[u8]) -> Result<T, Error> {
 ///
 /// Those of [`read`], also if the patch sets a field that the type does not have.
 pub fn patch<T: Serialize + DeserializeOwned>(value: &T, patch: &[u8]) -> Result<T, Error> {
-    let (patch, mut before, mut after) = (Json::parse(patch)?, Vec::new(), Vec::new());
+    let (patch, mut before, mut literal) = (Json::parse(patch)?, Vec::new(), Vec::new());
     write(value, &mut before)?;
-    patch::merge(Some(Json::parse(&before)?), patch, &mut after).map_err(invalid)?;
-    let (value, reading) = read_in(Json::parse(&after)?, Mode::Patched)?;
-    match reading.ignored(|steps| patch::names(patch, steps)).first() {
+    let apply = |patch, absent| {
+        let mut after = Vec::new();
+        patch::merge(Some(Json::parse(&before)?), patch, absent, &mut after).map_err(invalid)?;
+        let (after, reading) = (Json::parse(&after)?, Reading::new(Mode::Patched));
+        let value = reading.value::<T>(after)?;
+        reading.find_dropped(after, &value);
+        let unknown = reading.ignored(|steps| patch::names(patch, steps));
+        let holds = holds_forms(&value, &reading);
+        Ok::<_, Error>((value, unknown.into_iter().next(), holds))
+    };
+    let mut applied = apply(patch, Absent::Stays);
+    if !matches!(applied, Ok((.., true))) {
+        // The patch alone is taken literally: the forms of the document stay forms.
+        patch::escape(patch, &mut literal).map_err(invalid)?;
+        applied = apply(Json::parse(&literal)?, Absent::Stays).or(applied);
+    }
+    let (value, mut unknown, _) = applied?;
+    if unknown.is_none() && patch.as_str().contains("null") {
+        let probed = apply(patch, Absent::BecomesNull);
+        unknown = probed.ok().and_then(|(_, unknown, _)| unknown);
+    }
+    match unknown {
         Some(field) => Err(invalid(format_args!("{field}: there is no such field"))),
         None => Ok(value),
     }
@@ -100,18 +130,41 @@ fn read_in<T: Serialize + DeserializeOwned>(
 ) -> Result<(T, Reading<'_>), Error> {
     let reading = Reading::new(mode);
     let value = reading.value::<T>(json);
-    let holds_forms = |value: &T| {
-        let mut json = Vec::new();
-        let mut writer = Writer::new(&mut json);
-        value.serialize(&mut writer).is_ok() && writer.value_forms >= reading.value_forms()
-    };
-    if reading.has_forms() && !value.as_ref().is_ok_and(holds_forms) {
+    if reading.has_forms()
+        && !value
+            .as_ref()
+            .is_ok_and(|value| holds_forms(value, &reading))
+    {
         let literal = Reading::new(Mode::Literal);
         if let Ok(value) = literal.value(json) {
             return Ok((value, literal));
         }
     }
     Ok((value?, reading))
+}
+
+/// Returns whether `value` has the non-finite numbers and `Some`s that it was read from.
+fn holds_forms(value: &impl Serialize, reading: &Reading<'_>) -> bool {
+    !reading.has_forms()
+        || rewrite(value).is_some_and(|again| again.value_forms >= reading.value_forms())
+}
+
+/// The JSON of a value that was read, and the counts of its [`Writer`].
+struct Rewritten {
+    json: Vec<u8>,
+    ambiguous: usize,
+    value_forms: usize,
+}
+
+fn rewrite(value: &impl Serialize) -> Option<Rewritten> {
+    let mut json = Vec::new();
+    let mut writer = Writer::new(&mut json);
+    value.serialize(&mut writer).ok()?;
+    Some(Rewritten {
+        ambiguous: writer.ambiguous,
+        value_forms: writer.value_forms,
+        json,
+    })
 }
 
 fn invalid(error: impl Display) -> Error {

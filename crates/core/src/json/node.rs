@@ -11,8 +11,8 @@ use serde_json::{Error, from_str};
 
 use crate::hex;
 
-/// How deep values may be nested. Each level takes some of the stack.
-const DEPTH_MAX: usize = 127;
+/// How deep values may be nested: the 256 levels of a stored document, and an envelope around it. Each level takes some of the stack.
+const DEPTH_MAX: usize = 260;
 const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
 /// Returns whether an object whose only field has this name needs the form `$map`.

@@ -9,10 +9,19 @@ use super::node::{Json, Node};
 use super::read::Step;
 use super::write::Object;
 
+/// What a `null` does to a field that the target lacks.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Absent {
+    Stays,
+    /// It is added, so that the type can say whether it has such a field.
+    BecomesNull,
+}
+
 /// Appends `target` as `patch` changes it.
 pub(super) fn merge(
     target: Option<Json<'_>>,
     patch: Json<'_>,
+    absent: Absent,
     json: &mut Vec<u8>,
 ) -> Result<(), Error> {
     let Node::Object(changes) = patch.node()? else {
@@ -33,14 +42,17 @@ pub(super) fn merge(
         let Some(next) = change.or(value) else {
             continue;
         };
-        if change.is_some() && next.as_str() == "null" {
+        if change.is_some()
+            && next.as_str() == "null"
+            && (value.is_some() || absent == Absent::Stays)
+        {
             continue;
         }
         object.begin_key(json);
         json.extend_from_slice(key.as_str().as_bytes());
         object.begin_value(json);
         match change {
-            Some(change) => merge(value, change, json)?,
+            Some(change) => merge(value, change, absent, json)?,
             None => json.extend_from_slice(next.as_str().as_bytes()),
         }
     }
@@ -48,8 +60,33 @@ pub(super) fn merge(
     Ok(())
 }
 
+/// Appends `patch` with the form `$map` for each object that looks like a form.
+pub(super) fn escape(patch: Json<'_>, json: &mut Vec<u8>) -> Result<(), Error> {
+    match patch.literal()? {
+        Node::Object(entries) => {
+            let mut object = Object::begin(json);
+            for (key, value) in entries {
+                object.begin_key(json);
+                json.extend_from_slice(key.as_str().as_bytes());
+                object.begin_value(json);
+                escape(value, json)?;
+            }
+            object.end(json);
+        }
+        Node::Array(items) if !items.is_empty() => {
+            for (index, item) in items.into_iter().enumerate() {
+                json.push(if index == 0 { b'[' } else { b',' });
+                escape(item, json)?;
+            }
+            json.push(b']');
+        }
+        _ => json.extend_from_slice(patch.as_str().as_bytes()),
+    }
+    Ok(())
+}
+
 /// The same for equal keys, however they are escaped or spaced.
-fn identity(key: Json<'_>) -> Cow<'_, str> {
+pub(super) fn identity(key: Json<'_>) -> Cow<'_, str> {
     key.name().unwrap_or_else(|| {
         let compact = serde_json::to_string(&key);
         compact.map_or(Cow::Borrowed(key.as_str()), Cow::Owned)

@@ -33,10 +33,12 @@ pub(super) enum Step<'de> {
 
 /// The state of reading one value.
 pub(super) struct Reading<'de> {
-    mode: Mode,
+    pub mode: Mode,
     /// The path of the value that is being read, or that has failed.
     path: RefCell<Vec<Step<'de>>>,
-    ignored: RefCell<Vec<Vec<Step<'de>>>>,
+    pub ignored: RefCell<Vec<Vec<Step<'de>>>>,
+    /// Whether an object was read as a map. Serde buffers tagged and flattened values so, and drops their unknown fields unseen.
+    pub has_maps: Cell<bool>,
     has_forms: Cell<bool>,
     value_forms: Cell<usize>,
 }
@@ -47,6 +49,7 @@ impl<'de> Reading<'de> {
             mode,
             path: RefCell::default(),
             ignored: RefCell::default(),
+            has_maps: Cell::new(false),
             has_forms: Cell::new(false),
             value_forms: Cell::new(0),
         }
@@ -233,7 +236,11 @@ impl<'de> Deserializer<'de> for Reader<'_, 'de> {
     }
 
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        self.visit(self.node()?, visitor)
+        let node = self.node()?;
+        if matches!(node, Node::Object(_)) {
+            self.reading.has_maps.set(true);
+        }
+        self.visit(node, visitor)
     }
 
     fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {

@@ -216,8 +216,70 @@ fn a_patch_switches_variants_and_refuses_unknown_fields() {
     assert_eq!(text(&switched.rest), r#"{"Text":["a","b"]}"#);
     let typo = patch(&value, br#"{"nummer": 2}"#).unwrap_err();
     assert_eq!(typo.to_string(), "json: nummer: there is no such field");
+    let typo = patch(&value, br#"{"nummer": null}"#).unwrap_err();
+    assert_eq!(typo.to_string(), "json: nummer: there is no such field");
 
     let grid = BTreeMap::from([((1, 2), 3), ((4, 5), 6)]);
     let changed = patch(&grid, br#"{"$map": [[[1, 2], 7]]}"#).unwrap();
     assert_eq!(changed, BTreeMap::from([((1, 2), 7), ((4, 5), 6)]));
+}
+
+#[test]
+fn a_patch_leaves_what_looks_like_a_form_in_other_fields() {
+    let before = json!({"a": {"$bytes": "00"}});
+    for form in [json!({"$bytes": "01"}), json!([{"$number": "inf"}])] {
+        let after = patch(&before, json!({"b": form}).to_string().as_bytes()).unwrap();
+        assert_eq!(after, json!({"a": {"$bytes": "00"}, "b": form}));
+    }
+}
+
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
+#[serde(untagged)]
+enum Untagged {
+    ById(BTreeMap<u32, u8>),
+    ByName(BTreeMap<String, u8>),
+    List(Vec<u32>),
+    Bytes(arc_bytes::serde::Bytes),
+    Float(f32),
+}
+
+#[test]
+fn untagged_values_come_back_as_their_variant() {
+    for value in [
+        Untagged::ById([(1, 1)].into()),
+        Untagged::ByName([("1".to_owned(), 1)].into()),
+        Untagged::List(vec![1]),
+        Untagged::Bytes(vec![1].into()),
+        Untagged::Float(7.038_531e-26),
+    ] {
+        let mut json = Vec::new();
+        write(&value, &mut json).unwrap();
+        assert_eq!(read::<Untagged>(&json).unwrap().value, value);
+    }
+}
+
+#[test]
+fn the_deepest_stored_value_is_read() {
+    let deep = (0..256).fold(json!(1), |inner, _| json!([inner]));
+    let mut json = Vec::new();
+    write(&deep, &mut json).unwrap();
+    assert_eq!(read::<Value>(&json).unwrap().value, deep);
+}
+
+#[test]
+fn unknown_fields_of_a_tagged_enum_are_named() {
+    #[derive(Debug, Serialize, Deserialize)]
+    #[serde(tag = "t")]
+    enum Tagged {
+        A {
+            #[serde(alias = "ex")]
+            x: u8,
+            #[serde(default, skip_serializing_if = "Vec::is_empty")]
+            tags: Vec<u8>,
+        },
+    }
+    let tagged = read::<Tagged>(br#"{"t": "A", "ex": 1, "tags": [], "ntoe": "lost"}"#).unwrap();
+    assert_eq!(tagged.ignored, ["ntoe"]);
+    assert!(patch(&tagged.value, br#"{"typo": 2}"#).is_err());
+    assert!(patch(&tagged.value, br#"{"tags": []}"#).is_ok());
 }

@@ -1,5 +1,7 @@
 //! The serializer. It writes what `serde_json` does, and rewrites a value as a form once that turns out to be needed.
 
+use crate::hex;
+
 use serde::ser::{self, Serialize, Serializer};
 use serde_json::Error;
 
@@ -10,9 +12,10 @@ pub(super) const VERBATIM: &str = "$serde_json::private::";
 
 pub(super) struct Writer<'a> {
     json: &'a mut Vec<u8>,
-    /// Whether keys that are numbers or `bool` become names of fields.
-    quotes_keys: bool,
-    pub has_quoted_keys: bool,
+    /// Whether keys that are numbers or `bool` become names of fields, and bytes become lists, as with `serde_json`.
+    is_conventional: bool,
+    /// How many keys and byte strings were written so. Serde may read them back as another type.
+    pub ambiguous: usize,
     /// How many forms `$number` and `$some` were written.
     pub value_forms: usize,
 }
@@ -21,14 +24,14 @@ impl<'a> Writer<'a> {
     pub const fn new(json: &'a mut Vec<u8>) -> Self {
         Self {
             json,
-            quotes_keys: true,
-            has_quoted_keys: false,
+            is_conventional: true,
+            ambiguous: 0,
             value_forms: 0,
         }
     }
 
-    pub const fn without_quoting(mut self) -> Self {
-        self.quotes_keys = false;
+    pub const fn exact(mut self) -> Self {
+        self.is_conventional = false;
         self
     }
 
@@ -149,18 +152,6 @@ macro_rules! plain {
     )*};
 }
 
-macro_rules! float {
-    ($($method:ident $type:ty;)*) => {$(
-        fn $method(self, value: $type) -> Result<(), Error> {
-            if value.is_finite() {
-                return self.plain(&value);
-            }
-            self.non_finite(value.into());
-            Ok(())
-        }
-    )*};
-}
-
 impl<'w, 'a> Serializer for &'w mut Writer<'a> {
     type Error = Error;
     type Ok = ();
@@ -173,12 +164,36 @@ impl<'w, 'a> Serializer for &'w mut Writer<'a> {
     type SerializeTupleVariant = Array<'w, 'a>;
 
     plain! {
-        serialize_bool bool; serialize_char char; serialize_str &str; serialize_bytes &[u8];
+        serialize_bool bool; serialize_char char; serialize_str &str;
         serialize_i8 i8; serialize_i16 i16; serialize_i32 i32; serialize_i64 i64; serialize_i128 i128;
         serialize_u8 u8; serialize_u16 u16; serialize_u32 u32; serialize_u64 u64; serialize_u128 u128;
     }
 
-    float! { serialize_f32 f32; serialize_f64 f64; }
+    fn serialize_f32(self, value: f32) -> Result<(), Error> {
+        // The shortest digits of this one number round to its neighbour where serde reads them as an `f64` first.
+        if value.is_finite() && value.abs().to_bits() != 7.038_531e-26_f32.to_bits() {
+            return self.plain(&value);
+        }
+        self.serialize_f64(value.into())
+    }
+
+    fn serialize_f64(self, value: f64) -> Result<(), Error> {
+        if value.is_finite() {
+            return self.plain(&value);
+        }
+        self.non_finite(value);
+        Ok(())
+    }
+
+    fn serialize_bytes(self, bytes: &[u8]) -> Result<(), Error> {
+        if self.is_conventional {
+            self.ambiguous += 1;
+            return self.plain(bytes);
+        }
+        let form = format!(r#"{{"$bytes":"{}"}}"#, hex::encode(bytes));
+        self.json.extend_from_slice(form.as_bytes());
+        Ok(())
+    }
 
     fn serialize_none(self) -> Result<(), Error> {
         self.plain(&())
@@ -358,8 +373,8 @@ impl ser::SerializeMap for Map<'_, '_> {
             writer.json.truncate(object.start);
             // A document is one line. Within strings, line ends are escaped.
             writer.json.extend(text.replace(['\r', '\n'], " ").bytes());
-        } else if writer.quotes_keys && object.has_scalar_keys(writer.json) {
-            writer.has_quoted_keys = true;
+        } else if writer.is_conventional && object.has_scalar_keys(writer.json) {
+            writer.ambiguous += object.keys.len();
             object.end_quoted(writer.json);
         } else {
             object.end(writer.json);

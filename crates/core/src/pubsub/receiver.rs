@@ -19,6 +19,8 @@ pub struct Receiver {
     messages: flume::Receiver<Message>,
     backlog: Option<Backlog>,
     strips_prefixes: bool,
+    /// The process whose threads send the messages. A child of `fork` has none of them.
+    process: Option<u32>,
 }
 
 /// The subscriber or the database is gone, and no message is left.
@@ -37,6 +39,11 @@ pub enum TryReceiveError {
     Empty,
 }
 
+/// The id of this process, on systems that have `fork`.
+fn process_id() -> Option<u32> {
+    cfg!(unix).then(std::process::id)
+}
+
 impl Receiver {
     #[doc(hidden)]
     pub const fn new(messages: flume::Receiver<Message>) -> Self {
@@ -44,6 +51,7 @@ impl Receiver {
             messages,
             backlog: None,
             strips_prefixes: false,
+            process: None,
         }
     }
 
@@ -54,6 +62,7 @@ impl Receiver {
             messages,
             backlog: None,
             strips_prefixes: true,
+            process: None,
         }
     }
 
@@ -61,6 +70,7 @@ impl Receiver {
     pub fn of(subscriber: &Subscriber) -> Self {
         Self {
             backlog: Some(subscriber.backlog().clone()),
+            process: process_id(),
             ..Self::new(subscriber.receiver().clone())
         }
     }
@@ -69,6 +79,7 @@ impl Receiver {
     pub fn of_queue(queue: &Queue) -> Self {
         Self {
             backlog: Some(queue.backlog.clone()),
+            process: process_id(),
             ..Self::new(queue.receiver.clone())
         }
     }
@@ -87,6 +98,7 @@ impl Receiver {
                 Ok(message) => return Ok(message),
             }
         }
+        self.expect_senders()?;
         let message = self.messages.recv();
         message.map_or(Err(Disconnected), |message| Ok(self.received(message)))
     }
@@ -98,8 +110,17 @@ impl Receiver {
     /// [`Disconnected`] when there will be none.
     #[cfg(feature = "async")]
     pub async fn receive_async(&self) -> Result<Message, Disconnected> {
+        if self.messages.is_empty() {
+            self.expect_senders()?;
+        }
         let message = self.messages.recv_async().await;
         message.map_or(Err(Disconnected), |message| Ok(self.received(message)))
+    }
+
+    /// Fails in a child of `fork`, where waiting would never end.
+    fn expect_senders(&self) -> Result<(), Disconnected> {
+        let is_forked = self.process.is_some() && self.process != process_id();
+        if is_forked { Err(Disconnected) } else { Ok(()) }
     }
 
     /// Returns the next message if it is there.

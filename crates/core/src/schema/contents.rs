@@ -3,6 +3,7 @@
 use crate::Error;
 use crate::document::DocumentId;
 use crate::schema::SerializedCollection;
+use crate::schema::checked;
 use crate::schema::json::Probe;
 
 /// Decodes contents as the type of a collection, and returns their natural id if they have one.
@@ -30,7 +31,12 @@ pub(crate) fn serialize_for<C: SerializedCollection>(
             id: Box::new(id.clone()),
             natural_id: Box::new(natural_id),
         }),
-        _ => C::serialize(contents),
+        Some(_) => {
+            let bytes = C::serialize(contents)?;
+            checked::insert(&C::collection_name(), id, &bytes);
+            Ok(bytes)
+        }
+        None => C::serialize(contents),
     }
 }
 

@@ -1,5 +1,7 @@
 //! Schemas: which collections and views a database has.
 
+#[doc(hidden)]
+pub mod checked;
 mod collection;
 #[doc(hidden)]
 pub mod contents;

@@ -4,26 +4,70 @@
 //! replace or prune the good backups of the real one. The file belongs to the folder and not to a database, so that it is copied and
 //! rolled back with the data, and is not replicated.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::hash::{BuildHasher, RandomState};
 
 use bonsaidb_core as core;
 use serde::{Deserialize, Serialize};
 
+use crate::backup::list::Contents;
 use crate::sync::lock;
 use crate::{Error, Storage};
 
 const FILE: &str = "backup-lineage";
+/// How many ids of plain backups are kept.
+const PLAIN_MAX: usize = 1024;
 
 /// The contents of the file, as JSON.
 #[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub(super) struct Lineage {
     /// For each series, by its id: the numbers and manifest names of the last backups that this storage descends from.
     pub series: BTreeMap<String, BTreeMap<u32, String>>,
     /// The [epochs](Storage::epoch) of the storages whose plain backups were restored into this one.
-    pub ancestors: BTreeSet<u64>,
+    ancestors: BTreeSet<u64>,
+    /// The ids of the last plain backups that were made or restored, the oldest first.
+    plain: VecDeque<u64>,
+    /// Whether a backup of BonsaiDb 0.5 was restored. Those have neither an id nor an epoch.
+    has_published: bool,
 }
 
 impl Lineage {
+    /// Fails unless the storage has made this plain backup, or was restored from it.
+    pub fn expect_descendant(storage: &Storage, backup: &Contents) -> Result<(), Error> {
+        let lineage = Self::read(storage)?;
+        let descends = match (backup.id, backup.epoch) {
+            (Some(id), _) => lineage.plain.contains(&id),
+            (None, Some(epoch)) => epoch == storage.epoch() || lineage.ancestors.contains(&epoch),
+            (None, None) => !backup.is_published || lineage.has_published,
+        };
+        descends.then_some(()).ok_or_else(foreign_backup)
+    }
+
+    /// Records the id of a plain backup that is about to be made. Returns `None` if the folder cannot be written.
+    pub fn new_id(storage: &Storage) -> Option<u64> {
+        let id = RandomState::new().hash_one(storage.epoch());
+        Self::update(storage, |lineage| lineage.push(id))
+            .ok()
+            .map(|()| id)
+    }
+
+    /// Records that a plain backup was restored.
+    pub fn add_restored(&mut self, backup: &Contents) {
+        self.ancestors.extend(backup.epoch);
+        self.has_published |= backup.is_published;
+        if let Some(id) = backup.id {
+            self.push(id);
+        }
+    }
+
+    fn push(&mut self, id: u64) {
+        if self.plain.len() >= PLAIN_MAX {
+            self.plain.pop_front();
+        }
+        self.plain.push_back(id);
+    }
+
     /// Reads the file. A missing or damaged one knows no backup.
     pub fn read(storage: &Storage) -> Result<Self, Error> {
         let folder = storage.store().folder();

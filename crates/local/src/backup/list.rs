@@ -5,7 +5,7 @@
 //!    overwrites the usual containers, and points it back.
 //! 3. What a location has of other databases is of an earlier backup, and is not restored.
 //!
-//! Each line is `SCHEMA/DATABASE`, `epoch N` or `staged`. The published BonsaiDb 0.5 has no list: then everything counts that is there.
+//! Each line is `SCHEMA/DATABASE`, `epoch N`, `id N` or `staged`. The published BonsaiDb 0.5 has no list: then everything counts that is there.
 
 use std::io;
 
@@ -29,6 +29,8 @@ pub(super) struct Contents {
     pub databases: Vec<Listed>,
     /// The [epoch](crate::Storage::epoch) of the storage, if it is known.
     pub epoch: Option<u64>,
+    /// The random id under which its storage has [recorded](super::lineage) this backup. A read-only storage records none.
+    pub id: Option<u64>,
     /// Whether the objects are in the staging containers.
     pub is_staged: bool,
     /// Whether there is no list, as in a backup of BonsaiDb 0.5.
@@ -73,7 +75,12 @@ impl<'a> List<'a> {
             .map(|(schema, name)| format!("{}/{name}\n", schema.encoded()));
         let epoch = contents.epoch.map(|epoch| format!("epoch {epoch}\n"));
         let staged = contents.is_staged.then(|| "staged\n".to_owned());
-        let text = databases.chain(epoch).chain(staged).collect::<String>();
+        let id = contents.id.map(|id| format!("id {id}\n"));
+        let text = databases
+            .chain(epoch)
+            .chain(id)
+            .chain(staged)
+            .collect::<String>();
         self.objects.store_durably(self.at(), NAME, text.as_bytes())
     }
 
@@ -107,6 +114,7 @@ impl<'a> List<'a> {
             }
             _ => Ok(self.find().ok().map(|databases| Contents {
                 databases,
+                is_published: true,
                 ..Contents::default()
             })),
         }
@@ -139,6 +147,8 @@ fn parse(object: &[u8]) -> Option<Contents> {
                 .push((schema.parse().ok()?, name.to_owned()));
         } else if line == "staged" {
             contents.is_staged = true;
+        } else if let Some(id) = line.strip_prefix("id ") {
+            contents.id = Some(id.parse().ok()?);
         } else {
             contents.epoch = Some(line.strip_prefix("epoch ")?.parse().ok()?);
         }

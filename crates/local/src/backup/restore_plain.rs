@@ -26,19 +26,23 @@ pub(super) fn restore(
     objects: &dyn Objects,
     options: &RestoreOptions,
 ) -> Result<(), Error> {
+    let backup = List::of(objects).read()?;
     let Contents {
-        databases,
-        epoch,
         is_staged,
         is_published,
-    } = List::of(objects).read()?;
-    let databases = databases.into_iter().filter_map(|(schema, name)| {
-        Some(Stored {
-            schema: present_schema(storage, &schema)?,
-            contents: (schema, name.clone()),
-            name,
-        })
-    });
+        ..
+    } = backup;
+    let databases = backup
+        .databases
+        .iter()
+        .cloned()
+        .filter_map(|(schema, name)| {
+            Some(Stored {
+                schema: present_schema(storage, &schema)?,
+                contents: (schema, name.clone()),
+                name,
+            })
+        });
     restore_all(
         storage,
         databases.collect(),
@@ -56,12 +60,10 @@ pub(super) fn restore(
             .give_to(filling)
         },
     )?;
-    match epoch {
-        Some(epoch) if options.only.is_empty() => {
-            Lineage::update(storage, |lineage| _ = lineage.ancestors.insert(epoch))
-        }
-        _ => Ok(()),
+    if options.only.is_empty() {
+        Lineage::update(storage, |lineage| lineage.add_restored(&backup))?;
     }
+    Ok(())
 }
 
 /// Returns the schema that a database is restored with. A server of 0.5 has its certificate in one of another name, which is left out

@@ -8,7 +8,7 @@ use super::location::Objects;
 use super::missing::Missing;
 use super::published::{self, KEYS};
 use super::source::{PAGE_BYTES, Source};
-use crate::backup::lineage::{Lineage, foreign_backup};
+use crate::backup::lineage::Lineage;
 use crate::backup::list::{Contents, container_name};
 use crate::backup::location::Container;
 use crate::backup::state;
@@ -33,12 +33,7 @@ pub(super) fn write(storage: &Storage, objects: &dyn Objects) -> Result<(), Erro
         list.begin()?;
         return write_all(storage, objects, &databases, false)?.check();
     };
-    if let Some(epoch) = earlier.epoch
-        && epoch != storage.epoch()
-        && !Lineage::read(storage)?.ancestors.contains(&epoch)
-    {
-        return Err(foreign_backup());
-    }
+    Lineage::expect_descendant(storage, &earlier)?;
     if !earlier.is_staged {
         write_all(storage, objects, &databases, true)?;
     }
@@ -76,6 +71,7 @@ fn write_all(
         is_published: false,
         databases: copied,
         epoch: Some(storage.epoch()),
+        id: Lineage::new_id(storage),
         is_staged,
     })?;
     Ok(writer.missing)

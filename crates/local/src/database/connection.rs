@@ -28,6 +28,7 @@ impl Database {
     }
 
     /// Fails unless the session may do an operation, and the documents that it writes decode.
+    #[inline]
     pub(crate) fn guard(&self, needs: Needs<'_>) -> Result<(), Error> {
         let Some(session) = self.session() else {
             return Ok(());

@@ -311,15 +311,14 @@ impl<'a> Writes<'a> {
         {
             let place = self.place(collection)?;
             let writes = &mut self.collections[place as usize];
-            let contents = match command {
+            let (id, contents) = match command {
                 Command::Insert { contents, id } => {
                     writes.ids.pushes += usize::from(id.is_none());
-                    Some(contents)
+                    (id.as_ref(), Some(contents))
                 }
-                Command::Update { contents, .. } | Command::Overwrite { contents, .. } => {
-                    Some(contents)
-                }
-                Command::Delete { .. } | Command::Check { .. } => None,
+                Command::Update { header, contents } => (Some(&header.id), Some(contents)),
+                Command::Overwrite { id, contents } => (Some(id), Some(contents)),
+                Command::Delete { .. } | Command::Check { .. } => (None, None),
             };
             let number = self
                 .restored
@@ -331,7 +330,7 @@ impl<'a> Writes<'a> {
                 // A restore brings back what was there, also from before this was checked.
                 natural_id: contents
                     .filter(|_| self.restored.is_none())
-                    .and_then(|contents| writes.collection.natural_id(contents)),
+                    .and_then(|contents| writes.collection.natural_id(id, contents)),
             });
         }
         Ok(steps)

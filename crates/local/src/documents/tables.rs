@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::document::KeyId;
+use bonsaidb_core::schema::checked;
 use bonsaidb_core::schema::contents::Decode;
 use bonsaidb_core::schema::{CollectionName, Qualified, Schematic};
 use bonsaidb_store::{Direction, LogIndex, Plan, Read, Scope, Snapshot, TableId};
@@ -162,9 +163,12 @@ impl Collection {
         })
     }
 
-    /// Returns the natural id in `contents`. Bytes that do not decode have none.
-    pub fn natural_id(&self, contents: &[u8]) -> Option<Box<DocumentId>> {
+    /// Returns the natural id in `contents`, unless it is known to be `id`. Bytes that do not decode have none.
+    pub fn natural_id(&self, id: Option<&DocumentId>, contents: &[u8]) -> Option<Box<DocumentId>> {
         let decode = self.natural_id?;
+        if id.is_some_and(|id| checked::take(&self.name, id, contents)) {
+            return None;
+        }
         user_code::call("deserialization", || decode(contents))
             .ok()?
             .map(Box::new)

@@ -71,6 +71,7 @@ pub(super) fn execute(
     })
 }
 
+#[inline]
 fn execute_set(before: Option<&Entry>, set: SetCommand) -> Result<(Output, Change), Error> {
     let value = set.value.validate()?;
     if let Value::Bytes(bytes) = &value

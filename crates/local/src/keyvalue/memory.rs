@@ -262,6 +262,7 @@ impl Memory {
     }
 
     /// Appends changes to the journal. They may be made when this succeeds.
+    #[inline]
     pub fn journal<'a>(
         &mut self,
         changes: impl IntoIterator<Item = (&'a [u8], Option<&'a Entry>)>,

@@ -20,13 +20,15 @@ use crate::Error;
 use crate::documents::{Packing, changes, changes_name, packed, table_name};
 use crate::views::entry::Layout;
 use crate::views::index::Tables;
-use crate::views::mapping::map;
+use crate::views::mapping::{Emissions, map};
 use crate::views::summary::{Touched, Trials, Upkeep, are_alike};
 use crate::views::{StoredView, emitted};
 
 /// How many documents are mapped, and how many bytes of them, before the next ones are read.
 const DOCUMENTS_MAX: usize = 1_024;
 const BYTES_MAX: usize = 8 << 20;
+/// How often a document is mapped again before its bytes count as deterministic. A set of two has one order so often once in 2^32.
+const REPETITIONS: usize = 32;
 
 /// What is wrong with an index: how many documents have each kind of it, and the first one.
 #[derive(Debug, Default)]
@@ -368,6 +370,7 @@ impl Compared<'_> {
             return Ok(());
         };
         let mut is_same = emissions.keys().eq(keys.iter().copied());
+        let mut is_exact = true;
         for mappings in emissions.entries() {
             if !is_same {
                 break;
@@ -382,10 +385,23 @@ impl Compared<'_> {
             }
             let values = self.layout.values(&stored)?;
             is_same = values.iter().count() == mappings.len()
-                && values
-                    .iter()
-                    .zip(mappings)
-                    .all(|(value, mapping)| are_alike(value, &mapping.value, &[], &[]));
+                && values.iter().zip(mappings).all(|(value, mapping)| {
+                    is_exact &= *value == *mapping.value;
+                    are_alike(value, &mapping.value, &[], &[])
+                });
+        }
+        if is_same && !is_exact {
+            // Only a function whose bytes vary, as those of a `HashSet` do, may differ from what is stored.
+            let values = |emissions: &Emissions| {
+                let mappings = emissions.entries().flatten();
+                mappings
+                    .map(|mapping| mapping.value.to_vec())
+                    .collect::<Vec<_>>()
+            };
+            let first = values(&emissions);
+            is_same = (0..REPETITIONS).any(|_| {
+                map(view, &self.view.name, &document).is_ok_and(|again| values(&again) != first)
+            });
         }
         if !is_same && (self.is_current || self.is_of(&document, &keys)) {
             self.found.add(Difference::Mapped, id)?;

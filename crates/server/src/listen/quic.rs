@@ -71,6 +71,8 @@ impl<B: Backend> CustomServer<B> {
         }
         endpoint.set_server_config(None); // No new clients.
         self.shared.shutdown.over().await;
+        // Closing discards what is unsent, and each connection has a goodbye to send.
+        let _ = timeout(LAST_WORDS, self.shared.shutdown.idle()).await;
         endpoint.close(0_u8.into(), b"the server has shut down");
         let _ = timeout(LAST_WORDS, endpoint.wait_idle()).await;
         Ok(())

@@ -80,7 +80,11 @@ impl Values {
     pub fn slices(&self) -> Vec<(&[u8], &[u8])> {
         let mut slices = Vec::with_capacity(self.len());
         for (key, bytes, is_list) in self.parts() {
-            slices.extend(entry_values::split(bytes, is_list).map(|value| (key, value)));
+            if is_list {
+                slices.extend(entry_values::split(bytes, true).map(|value| (key, value)));
+            } else {
+                slices.push((key, bytes));
+            }
         }
         slices
     }

@@ -1,0 +1,94 @@
+//! Unknown fields within `#[serde(flatten)]`, `tag` and `untagged`, which serde drops without telling the deserializer.
+//!
+//! A field of the input that the value does not write again may also be an alias, or be skipped because it is empty. It is unknown if
+//! the value is read all the same when that field holds nonsense.
+
+use std::collections::{HashMap, HashSet};
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use super::node::{Json, Node};
+use super::patch::identity;
+use super::read::{Reading, Step};
+use super::rewrite;
+
+/// How many fields of one value are tried. Each costs a read of the whole value.
+const PROBES_MAX: usize = 16;
+const NONSENSE: &str = r#"[[{"":[]}],0,""]"#;
+
+impl<'de> Reading<'de> {
+    /// Adds the fields of `input` that serde has dropped from `value` to those that were ignored.
+    pub fn find_dropped<T: Serialize + DeserializeOwned>(&self, input: Json<'de>, value: &T) {
+        let Some(output) = self.has_maps.get().then(|| rewrite(value)).flatten() else {
+            return;
+        };
+        let Ok(written) = Json::parse(&output.json) else {
+            return;
+        };
+        let mut ignored = self.ignored.borrow_mut();
+        let known = ignored.iter().filter_map(|path| match path.last()? {
+            Step::Key(key) => Some(key.as_str().as_ptr().addr()),
+            Step::Index(_) => None,
+        });
+        let mut missing = Missing {
+            known: known.collect(),
+            path: Vec::new(),
+            found: Vec::new(),
+        };
+        missing.compare(input, written);
+        for (path, field) in missing.found {
+            let (text, field) = (input.as_str(), field.as_str());
+            let start = field.as_ptr().addr() - text.as_ptr().addr();
+            let probe = [&text[..start], NONSENSE, &text[start + field.len()..]].concat();
+            let read = Json::parse(probe.as_bytes())
+                .and_then(|probe| Reading::new(self.mode).value::<T>(probe));
+            let again = read.ok().and_then(|value| rewrite(&value));
+            // Lengths are compared, since sets and maps are written in any order.
+            if again.is_some_and(|again| again.json.len() == output.json.len()) {
+                ignored.push(path);
+            }
+        }
+    }
+}
+
+/// The search for fields that the input has and the output lacks.
+struct Missing<'de> {
+    /// The addresses of the keys that are known to be ignored.
+    known: HashSet<usize>,
+    path: Vec<Step<'de>>,
+    /// Paths, and the values at their ends.
+    found: Vec<(Vec<Step<'de>>, Json<'de>)>,
+}
+
+impl<'de> Missing<'de> {
+    fn compare(&mut self, input: Json<'de>, output: Json<'_>) {
+        match (input.node(), output.node()) {
+            (Ok(Node::Object(input)), Ok(Node::Object(output))) => {
+                let output = output
+                    .into_iter()
+                    .map(|(key, value)| (identity(key), value));
+                let output = output.collect::<HashMap<_, _>>();
+                for (key, value) in input {
+                    self.path.push(Step::Key(key));
+                    if let Some(&written) = output.get(&*identity(key)) {
+                        self.compare(value, written);
+                    } else if self.found.len() < PROBES_MAX
+                        && !self.known.contains(&key.as_str().as_ptr().addr())
+                    {
+                        self.found.push((self.path.clone(), value));
+                    }
+                    self.path.pop();
+                }
+            }
+            (Ok(Node::Array(input)), Ok(Node::Array(output))) => {
+                for (index, (item, written)) in input.into_iter().zip(output).enumerate() {
+                    self.path.push(Step::Index(index));
+                    self.compare(item, written);
+                    self.path.pop();
+                }
+            }
+            _ => {}
+        }
+    }
+}
