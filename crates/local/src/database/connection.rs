@@ -91,11 +91,14 @@ impl Database {
             .data
             .views()
             .filter(|view| view.name.collection == *collection && !view.policy.is_eager());
-        views.try_for_each(|view| {
-            view.emissions(&self.data, &document)
-                .map(drop)
-                .map_err(|error| error.to_string())
-        })
+        // A map function that fails is the fault of the program, and is reported by queries.
+        let excess = views.find_map(|view| {
+            let serialized = self.data.schematic.view_by_name(&view.name).ok()?;
+            let emissions = views::map(serialized, &view.name, &document).ok()?;
+            let reason = emissions.excess(view.layout, &document.header.id)?;
+            Some(format!("view `{}`: {reason}", view.name))
+        });
+        excess.map_or(Ok(()), Err)
     }
 
     /// Removes from an error what the session may not see.
