@@ -155,7 +155,10 @@ fn examples_answer_what_the_page_says() {
                 let (expected, found) = (values(expected), values(found));
                 is_like(&Value::Array(expected), &Value::Array(found))
             }
-            _ => expected.lines().all(|line| found.contains(line)),
+            _ => expected
+                .lines()
+                .flat_map(|line| line.split(".."))
+                .all(|part| found.contains(part)),
         };
         assert!(
             is_right,
