@@ -1,4 +1,4 @@
-//! What was typed on the command line.
+//! The command-line arguments.
 
 use std::error::Error;
 use std::ffi::OsString;

@@ -1,4 +1,4 @@
-//! What becomes of keys and of a storage when the process exits or forks, and of one in memory.
+//! Keys and storages at process exit and after a fork, and storages in memory.
 
 use std::time::Duration;
 use std::{env, process, thread};

@@ -1,4 +1,4 @@
-//! What the builders of the key-value store ask for, and what they make of the answers, in both worlds.
+//! The requests and results of the key-value builders, blocking and async.
 
 use std::collections::VecDeque;
 use std::pin::pin;

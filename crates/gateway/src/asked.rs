@@ -1,4 +1,4 @@
-//! What the function of a route is given: the request, the names in its path, and the handle of who asks.
+//! The context of a route handler: the request, its path parameters, and the caller's storage handle.
 
 use bonsaidb_core::Error;
 use bonsaidb_core::json;

@@ -1,4 +1,4 @@
-//! What went wrong, as RFC 9457 has it.
+//! Errors as problem details (RFC 9457).
 
 use bonsaidb_core::Error;
 use bonsaidb_local as local;

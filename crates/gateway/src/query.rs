@@ -1,4 +1,4 @@
-//! What follows `?`.
+//! The query string of a request.
 
 use std::str::FromStr;
 

@@ -1,4 +1,4 @@
-//! Which function carries out a request.
+//! The routing table: a handler for each method and path.
 
 use std::future::Future;
 use std::pin::Pin;

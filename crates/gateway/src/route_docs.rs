@@ -1,4 +1,4 @@
-//! What routes take and give, as the table of them says it for [`openapi`](crate::openapi).
+//! The parameters and response shapes of routes, for [`openapi`](crate::openapi).
 
 use serde_json::Value;
 

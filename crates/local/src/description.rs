@@ -1,4 +1,4 @@
-//! What a database says of its collections and views, so that they are read without the program's types, and
+//! The stored description of a database's collections and views, so that they are read without the program's types, and
 //! a changed key type is noticed. One row each, in JSON.
 //!
 //! The rows of collections stay as long as their documents: also when the schema does not have them.

@@ -1,4 +1,4 @@
-//! What a storage has counted since it was opened, and what it takes now: for metrics.
+//! The counters and gauges of a storage, for metrics.
 //!
 //! Counting takes no lock and no memory. Asking for it costs little enough to be done every few seconds: databases that are not in
 //! use stay closed, and of views it is counted up to a limit how far behind they are.

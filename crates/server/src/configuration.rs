@@ -1,4 +1,4 @@
-//! How a server is opened.
+//! The configuration of a server.
 
 use std::path::Path;
 

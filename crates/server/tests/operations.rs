@@ -1,4 +1,4 @@
-//! What those who look after a server are told.
+//! The information that a server gives its operators.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! What a store shares with its databases and snapshots: the folder, the log, and the databases that are open.
+//! The state that a store shares with its databases and snapshots: the folder, the log, and the open databases.
 //!
 //! Invariants:
 //! 1. There is at most one open [`Inner`] for each name.

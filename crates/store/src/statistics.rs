@@ -1,4 +1,4 @@
-//! What a store has counted since it was opened, and what it takes now.
+//! The counters and gauges of a store.
 //!
 //! Counters are added to without a lock and without memory. Whatever else there is to tell is found out when it is asked for,
 //! and no file is opened or kept open for it but to see how long it is.

@@ -1,4 +1,4 @@
-//! What went wrong, as the process tells those who called it: by a line, and by its status.
+//! Failures of commands: an error line and an exit status.
 
 use std::fmt::{self, Display};
 use std::process::ExitCode;

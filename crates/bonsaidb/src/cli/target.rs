@@ -1,4 +1,4 @@
-//! Where a command goes: a storage in this process, or a server elsewhere. Both are asked the same.
+//! The target of a command: a storage in this process, or a remote server. Both take the same requests.
 
 use std::path::Path;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! How the values of programs are serialized unless they say otherwise: as Pot that can be read
+//! The default serialization of values: Pot that can be read
 //! without the type of the value.
 
 mod bounded;

@@ -1,4 +1,4 @@
-//! When changes of the key-value store are written.
+//! The persistence policy of the key-value store.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! What one transaction writes to one collection: documents, their views, their changes, their ids.
+//! The writes of one transaction to one collection: documents, their views, their changes, their ids.
 //!
 //! A plan reads the head and guards what its answers depend on; nothing here touches storage otherwise.
 

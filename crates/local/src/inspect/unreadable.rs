@@ -1,4 +1,4 @@
-//! Which documents views leave out, because they cannot be read.
+//! The list of unreadable documents that views leave out.
 
 use std::fmt::{self, Display};
 

@@ -1,4 +1,4 @@
-//! What commands do to an entry, and what they answer.
+//! The effects of key-value commands on an entry, and their outputs.
 
 use bonsaidb_core as core;
 use bonsaidb_core::keyvalue::{

@@ -1,4 +1,4 @@
-//! Which tables views have, and bringing them in line with a schema.
+//! The tables of views, and their update to a schema.
 //!
 //! The tables of a strict view are replicated, and so is its state. Those of a lazy view, and what
 //! helps to reduce any, belong to the node: each node brings its own in line.

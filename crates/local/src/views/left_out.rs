@@ -1,4 +1,4 @@
-//! Which documents an index leaves out: a table beside that of what documents [emitted](super::emitted), written with it.
+//! The table of documents that an index leaves out, written together with that of what documents [emitted](super::emitted).
 //!
 //! One row per document: its revision, or one of zeros if that is damaged, then the reason. So what is left out is found without reading anything else.
 

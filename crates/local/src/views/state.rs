@@ -1,4 +1,4 @@
-//! How far a view's index is: one row per view.
+//! The indexing progress of views: one row per view.
 //!
 //! `05` ‖ version, 8 ‖ policy, 1 ‖ generation, 4 ‖ length of the scan position + 1 or 0 when there is
 //! none, varint ‖ scan position ‖ next change, 16. Numbers are little-endian. After `01`, the numbers of

@@ -1,4 +1,4 @@
-//! What a backup or a restore leaves out is warned of.
+//! Warnings about data that a backup or a restore leaves out.
 
 use std::sync::{Arc, Mutex};
 

@@ -1,4 +1,4 @@
-//! What handlers look like, and what is refused.
+//! The generated handlers, and the input that is refused.
 
 use super::expand;
 use crate::testing::{contains, mistakes};

@@ -1,4 +1,4 @@
-//! What is emitted for collections, and what is refused.
+//! The generated code for collections, and the input that is refused.
 
 use super::expand;
 use crate::testing::{contains, expansion, mistakes};

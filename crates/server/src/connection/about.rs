@@ -1,4 +1,4 @@
-//! What a request is about, for one that took long.
+//! The details of a request for the slow-request log.
 
 use bonsaidb_core::connection::Selection;
 use bonsaidb_wire::handles::ReadInPages;

@@ -1,4 +1,4 @@
-//! Who asks, and logging in and out, for one request.
+//! Authentication, login and logout for one HTTP request.
 
 use std::fmt::{self, Debug};
 use std::net::IpAddr;

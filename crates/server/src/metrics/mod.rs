@@ -1,4 +1,4 @@
-//! What a server counts: requests and how long they take, and connections.
+//! Server metrics: requests, their durations, and connections.
 //!
 //! A request is [begun](Metrics::begin) where it is carried out, and counts when it has ended. Labels are words of ours, such as the
 //! names of operations: never what clients write, so there is a bounded number of them.

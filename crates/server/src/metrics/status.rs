@@ -1,4 +1,4 @@
-//! What a server says of itself at `/api/status`, beside what its storage has counted.
+//! The server's part of `/api/status`, beside the statistics of its storage.
 
 use bonsaidb_gateway::{Problem, Watched, rfc3339};
 use serde_json::{Map, Value, json};

@@ -1,4 +1,4 @@
-//! What a view is: its collection, keys and values; and how it is kept.
+//! The definition of a view: its collection, keys, values and update policy.
 
 use crate::Error;
 use crate::key::Key;

@@ -1,4 +1,4 @@
-//! What there is without the feature `encryption`: no keys.
+//! The stand-in for backup keys without the feature `encryption`.
 
 use super::archive::{Damage, Name};
 use crate::backup::location::Objects;

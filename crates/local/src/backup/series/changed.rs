@@ -1,4 +1,4 @@
-//! What has changed in a database, by the record of executed transactions.
+//! The changes of a database, read from the record of executed transactions.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! What the last backup has of documents and keys that cannot be read any more.
+//! The last backup's copies of documents and keys that are now unreadable.
 //!
 //! The next one keeps some of its runs. What the others have is looked up here.
 

@@ -1,4 +1,4 @@
-//! Whether a summary is what it has to be.
+//! The consistency check of a summary.
 //!
 //! 1. **S1** Level 1 partitions the view's keys: each segment starts at a key that has entries, or
 //!    is the one before the first cut, and ends where the next begins.

@@ -1,4 +1,4 @@
-//! What a summary should answer, and a place to keep one.
+//! The reference model of a summary, and a store for testing one.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
