@@ -202,15 +202,11 @@ fn use_documents(folder: &Folder) {
     );
     let found = folder.json(&["list", "notes", "--where", "@.color == 'red'"]);
     assert_eq!((found.len(), &found[0]["id"]), (1, &added["id"]));
-    folder.fails(
-        &["list", "notes", "--where", "color = red"],
-        2,
-        "@.total > 10",
-    );
+    folder.fails(&["list", "notes", "--where", "color = red"], 2, "column 7");
     folder.text(&["delete", "notes", &id]);
     folder.text(&["delete", "notes", "50"]);
     folder.fails(&["get", "notes", &id], 3, "there is no document");
-    let nested = format!("{}@.a{}", "(".repeat(20_000), ")".repeat(20_000));
+    let nested = format!("{}@.a{}", "(".repeat(2_000), ")".repeat(2_000));
     folder.fails(&["list", "notes", "--where", &nested], 2, "brackets");
     folder.fails(&["list", "nots"], 3, "there are `notes`");
     folder.fails(

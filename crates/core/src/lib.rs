@@ -25,6 +25,8 @@ mod clock;
 pub mod connection;
 pub mod document;
 mod error;
+#[cfg(feature = "json")]
+pub mod filter;
 #[doc(hidden)]
 pub mod hex;
 #[cfg(feature = "json")]

@@ -20,10 +20,14 @@ impl About {
     pub fn request(method: Method, target: &str) -> Option<Self> {
         let path = target.split('?').next().unwrap_or_default();
         let (route, names) = route::find(method, path).ok()?;
-        let places = route.path.split('/').filter(|part| part.starts_with('{'));
         let find = |wanted| {
-            let mut found = places.clone().zip(&names);
-            found.find_map(|(place, name)| (place == wanted).then(|| name.clone()))
+            Some(
+                route
+                    .named(&names, wanted)?
+                    .chars()
+                    .take(255)
+                    .collect::<String>(),
+            )
         };
         let collection = find("{collection}");
         let of_view = collection.clone().zip(find("{view}"));

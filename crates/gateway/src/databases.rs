@@ -12,7 +12,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::asked::Asked;
-use crate::check_knowing;
+
 use crate::lookup::{Collection, short};
 use crate::message::Response;
 use crate::problem::Problem;
@@ -52,7 +52,13 @@ pub async fn create(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem
 }
 
 /// Deletes a database.
-pub async fn delete(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
+pub async fn delete(asked: Asked<'_>, query: &mut Query) -> Result<Response, Problem> {
+    if query.take("confirm").as_deref() != Some(asked.name(0)) {
+        return Err(Problem::invalid(format!(
+            "to delete this database, repeat its name: `?confirm={}`",
+            asked.name(0)
+        )));
+    }
     asked.storage.delete_database(asked.name(0)).await?;
     Ok(Response::done())
 }
@@ -92,7 +98,6 @@ async fn count(
 
 /// Describes the collections and views of a database. With `brief`, documents are not counted, which takes a while if there are many.
 pub async fn describe(asked: Asked<'_>, query: &mut Query) -> Result<Response, Problem> {
-    check_knowing(asked.storage)?;
     let database = asked.database().await?;
     let is_brief = query.take_flag("brief")?;
     let schematic = database.schematic();

@@ -24,7 +24,16 @@ pub async fn get(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
     let found = Found::of(&asked).await?;
     let document = found.stored().await?;
     let revision = format!("\"{}\"", document.header.revision);
-    if asked.request.header("if-none-match") == Some(&*revision) {
+    // A proxy that compresses makes the tag weak.
+    let known = asked
+        .request
+        .header("if-none-match")
+        .unwrap_or_default()
+        .split(',');
+    if known
+        .map(|tag| tag.trim().trim_start_matches("W/"))
+        .any(|tag| tag == revision)
+    {
         return Ok(Response::unchanged().with_header("etag", revision));
     }
     let mut body = Vec::new();
@@ -69,7 +78,15 @@ pub async fn put(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
             ));
         }
     };
-    changed(database, collection, operation, 200, &document.ignored).await
+    changed(database, collection, operation, 200, &document.ignored)
+        .await
+        .map_err(|problem| {
+            if conditions[0].is_some() {
+                lost_race(problem)
+            } else {
+                problem
+            }
+        })
 }
 
 /// Changes fields, as RFC 7396 has it: `null` removes one.
@@ -95,6 +112,16 @@ pub async fn delete(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem
     let name = &found.collection.name;
     let delete = |document: OwnedDocument| Ok(Operation::delete(name.clone(), document.header));
     found.change(revision, delete).await
+}
+
+/// A precondition has failed also where another writer came between its check and the change.
+fn lost_race(problem: Problem) -> Problem {
+    let status = if problem.revision.is_some() {
+        412
+    } else {
+        problem.status
+    };
+    Problem { status, ..problem }
 }
 
 /// The revision that a change expects.
@@ -151,7 +178,10 @@ impl Found {
             let outcome = changed(&self.database, &self.collection, operation, 200, &[]).await;
             match outcome {
                 Err(problem) if problem.status == 409 && problem.revision.is_some() => {
-                    if revision.is_some() || tries == TRIES {
+                    if revision.is_some() {
+                        return Err(lost_race(problem));
+                    }
+                    if tries == TRIES {
                         return Err(problem);
                     }
                 }

@@ -202,7 +202,8 @@ impl Parts for Followed {
                     Ok(items) => items,
                     Err(problem) => return self.end(&problem).map(Some),
                 },
-                () = sleep(QUIET), if self.has_events => return Ok(Some(self.place())),
+                // Proxies cut a connection that is silent. Readers of lines skip an empty one.
+                () = sleep(QUIET) => return Ok(Some(if self.has_events { self.place() } else { b"\n".to_vec() })),
             };
             if !items.is_empty() {
                 return Ok(Some(self.write(&items)));

@@ -84,6 +84,9 @@ fn missing(asked: &Asked<'_>) -> Problem {
 /// Lists keys: their names, or with `values` also what they have, and in how many seconds those expire that do.
 pub async fn list(asked: Asked<'_>, query: &mut Query) -> Result<Response, Problem> {
     let limit = query.take_number("limit")?.unwrap_or(PAGE);
+    if limit > PAGE {
+        return Err(Problem::invalid(format!("a page has up to {PAGE} keys")));
+    }
     let with_values = query.take_flag("values")?;
     let range = KeyRange {
         namespace: query.take("ns"),

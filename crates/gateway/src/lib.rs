@@ -59,6 +59,7 @@ mod maintenance;
 mod matching;
 mod message;
 mod named;
+mod needs;
 mod openapi;
 mod problem;
 mod query;
@@ -93,6 +94,11 @@ use self::query::Query;
 pub use self::route::{ROUTES, Route, methods};
 pub use self::status::{Watched, rfc3339};
 pub use self::tasks::Tasks;
+
+/// How long the target of a request may be, and its headers together.
+const HEAD_BYTES_MAX: usize = 64 << 10;
+/// How long the body of a request may be, unless it is a command on the server's machine.
+pub const BODY_BYTES_MAX: usize = 16 << 20;
 
 /// What a client gets to see beside what its session may do.
 #[derive(Clone, Copy, Debug, Default)]
@@ -149,6 +155,73 @@ pub async fn answer(storage: &AsyncStorage, access: Access<'_>, request: Request
     }
 }
 
+/// Checks what [`answer`] checks first: that there is such a route, and that the handle has the permission for it. A server calls
+/// it before it reads the body.
+///
+/// # Errors
+///
+/// The problem that would be the answer.
+pub fn authorize(
+    storage: &AsyncStorage,
+    access: Access<'_>,
+    method: Method,
+    target: &str,
+) -> Result<(), Problem> {
+    let authorized = authorized_route(storage, method, target);
+    authorized
+        .map(drop)
+        .map_err(|problem| for_stranger(problem, storage, access))
+}
+
+fn authorized_route(
+    storage: &AsyncStorage,
+    method: Method,
+    target: &str,
+) -> Result<(&'static Route, Vec<String>), Problem> {
+    if target.len() > HEAD_BYTES_MAX {
+        return Err(Problem::new(
+            414,
+            "target-too-long",
+            "the path and the query have up to 64 KiB",
+        ));
+    }
+    let (route, names) = route::find(method, target.split('?').next().unwrap_or_default())?;
+    if let Some(session) = storage.session() {
+        let [database, collection] =
+            ["{database}", "{collection}"].map(|name| route.named(&names, name));
+        route.needs.check(session, database, collection)?;
+    }
+    Ok((route, names))
+}
+
+/// The limits are the same on every transport.
+fn check_sizes(route: &Route, request: &Request) -> Result<(), Problem> {
+    let headers = request
+        .headers
+        .iter()
+        .map(|(name, value)| name.len() + value.len() + 1);
+    if headers.sum::<usize>() > HEAD_BYTES_MAX {
+        return Err(Problem::new(
+            431,
+            "headers-too-long",
+            "the headers have up to 64 KiB",
+        ));
+    }
+    let limit = if route.path.starts_with("/login") {
+        HEAD_BYTES_MAX
+    } else {
+        BODY_BYTES_MAX
+    };
+    if request.body.len() > limit {
+        return Err(Problem::new(
+            413,
+            "body-too-long",
+            format!("the body of this request has up to {} KiB", limit >> 10),
+        ));
+    }
+    Ok(())
+}
+
 /// Problems that tell what there is.
 const NAMES_OTHERS: [&str; 3] = [
     "urn:bonsaidb:database-not-found",
@@ -180,12 +253,23 @@ async fn carry_out(
     access: Access<'_>,
     request: &Request,
 ) -> Result<Response, Problem> {
-    let (path, query) = request
-        .target
-        .split_once('?')
-        .unwrap_or((&request.target, ""));
-    let (route, names) = route::find(request.method, path)?;
-    let mut query = Query::parse(query)?;
+    let (route, mut names) = authorized_route(storage, request.method, &request.target)?;
+    if !access.names_folders {
+        check_sizes(route, request)?;
+    }
+    let mut query = Query::parse(
+        request
+            .target
+            .split_once('?')
+            .map_or("", |(_, query)| query),
+    )?;
+    query.check(route)?;
+    route.check_preconditions(request)?;
+    match (query.take("name"), names.last_mut()) {
+        (Some(name), Some(last)) if last == "-" => *last = name,
+        (Some(_), _) => return Err(Problem::invalid("with `name`, the path ends in `/-`")),
+        (None, _) => {}
+    }
     let asked = Asked {
         storage,
         access,
@@ -193,8 +277,6 @@ async fn carry_out(
         names,
     };
     asked.check_database()?;
-    query.check(route.facts.query)?;
-    route.check_preconditions(request)?;
     if request.wants_events() && request.method == Method::Get && route.path != events::PATH {
         return live::listen(asked, route.path).await;
     }

@@ -14,7 +14,7 @@ use data_encoding::HEXLOWER;
 
 use crate::asked::Asked;
 use crate::lookup::Collection;
-use crate::matching::{Expression, Matching};
+use crate::matching::{Matching, take_filter};
 use crate::message::{Parts, Request, Response};
 use crate::problem::Problem;
 use crate::query::Query;
@@ -142,20 +142,25 @@ impl Part {
         }
         body.push(b']');
         if let Some(place) = next {
-            let next = link(&request.target, place, self.epoch.unwrap_or_default());
-            body.extend_from_slice(format!(r#","next":"{next}""#).as_bytes());
+            let after = format!(
+                "{}.{:x}",
+                HEXLOWER.encode(place),
+                self.epoch.unwrap_or_default()
+            );
+            let next = link(&request.target, &after);
+            body.extend_from_slice(format!(r#","next":"{next}","after":"{after}""#).as_bytes());
         }
         body.push(b'}');
         Ok(Response::new(200, body))
     }
 }
 
-/// The query of the page behind `place`, whose path is the same. It has no characters that JSON escapes.
-fn link(target: &str, place: &[u8], epoch: u64) -> String {
+/// The query of the page behind `after`, whose path is the same. It has no characters that JSON escapes.
+fn link(target: &str, after: &str) -> String {
     let query = target.split_once('?').map_or("", |(_, query)| query);
     let others = query.split('&');
     let others = others.filter(|pair| !pair.is_empty() && !pair.starts_with("after="));
-    let after = format!("after={}.{epoch:x}", HEXLOWER.encode(place));
+    let after = format!("after={after}");
     let pairs = others.chain([&*after]).collect::<Vec<_>>();
     format!("?{}", pairs.join("&")).replace(['"', '\\'], "")
 }
@@ -169,7 +174,7 @@ fn token(text: &str) -> Result<(Vec<u8>, Option<u64>), Problem> {
         };
         Some((HEXLOWER.decode(place.as_bytes()).ok()?, epoch))
     };
-    parse().ok_or_else(|| Problem::invalid("`after` is what `next` of the last page has"))
+    parse().ok_or_else(|| Problem::invalid("`after` is the field `after` of the last page"))
 }
 
 /// Pages, of which the first one has been read.
@@ -277,20 +282,23 @@ pub async fn list(asked: Asked<'_>, query: &mut Query) -> Result<Response, Probl
             *bound = Bound::Excluded(after);
         }
     }
-    let (expression, limit) = (Expression::take(query)?, part.read_limit(asked.request));
+    let (filter, limit) = (
+        take_filter(query, &collection)?,
+        part.read_limit(asked.request),
+    );
     let selection = Selection::Documents {
         collection: collection.name.clone(),
         ids,
         order: part.order,
-        limit: limit.filter(|_| expression.is_none()),
+        limit: limit.filter(|_| filter.is_none()),
     };
     let pages = part.read(&database, selection).await?;
     let documents = Documents { collection, pages };
-    let Some(expression) = expression else {
+    let Some(filter) = filter else {
         return part.respond(asked.request, documents).await;
     };
     let is_page = !asked.request.wants_lines();
-    let matching = Matching::new(documents, expression, limit, is_page);
+    let matching = Matching::new(documents, filter, limit, is_page);
     part.respond(asked.request, matching).await
 }
 

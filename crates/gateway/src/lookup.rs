@@ -3,6 +3,7 @@
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::HasSchema;
 use bonsaidb_core::document::{DocumentId, Revision};
+use bonsaidb_core::filter::Filter;
 use bonsaidb_core::json::Json;
 use bonsaidb_core::key::KeyLayout;
 use bonsaidb_core::schema::json::{FromJson, JsonDocuments};
@@ -120,6 +121,12 @@ impl Collection {
         Ok(at_work(contents.len() + patch.len(), || {
             by_type.patch(contents, patch)
         })?)
+    }
+
+    /// Fails if the type is known, and lacks a field of the filter.
+    pub fn check_filter(&self, filter: &Filter) -> Result<(), Error> {
+        self.json
+            .map_or(Ok(()), |by_type| by_type.check_filter(filter))
     }
 
     fn by_type(&self) -> Result<JsonDocuments, Problem> {

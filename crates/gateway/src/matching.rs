@@ -1,4 +1,4 @@
-//! Lists of the documents that an expression is true of: a filter of `JSONPath` (RFC 9535), such as `@.total > 10`.
+//! Lists of the documents that match a [filter](bonsaidb_core::filter), such as `total > 10`.
 //!
 //! Each document is read for it. So a page may have less than there is room for, after [`SCAN`], and goes on behind the last one that was read.
 
@@ -6,91 +6,82 @@ use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
 use bonsaidb_core::Error;
-use serde_json::Value;
-use serde_json_path::JsonPath;
+use bonsaidb_core::filter::{Budget, Filter};
+use bonsaidb_core::json::Json;
 
 use crate::at_work::at_work;
 use crate::lists::{Item, Items};
+use crate::lookup::Collection;
 use crate::problem::Problem;
 use crate::query::Query;
 
 /// How long documents are read for one page.
 const SCAN: Duration = Duration::from_secs(1);
+/// How long documents are tested before the request can be cancelled, and other tasks run.
+const SLICE: Duration = Duration::from_millis(10);
 
-/// How many brackets an expression may have, however they stand.
-const BRACKETS_MAX: usize = 64;
+pub fn take_filter(query: &mut Query, collection: &Collection) -> Result<Option<Filter>, Problem> {
+    let Some(text) = query.take("where") else {
+        return Ok(None);
+    };
+    let filter = text
+        .parse::<Filter>()
+        .map_err(|error| Problem::invalid(error.to_string()))?;
+    collection.check_filter(&filter)?;
+    Ok(Some(filter))
+}
 
-/// An expression that is true of some documents.
-pub struct Expression(JsonPath);
-
-impl Expression {
-    pub fn take(query: &mut Query) -> Result<Option<Self>, Problem> {
-        let Some(text) = query.take("where") else {
-            return Ok(None);
-        };
-        // The parser takes some of the stack for each.
-        let brackets = text.bytes().filter(|byte| matches!(byte, b'(' | b'['));
-        if brackets.count() > BRACKETS_MAX {
-            let detail = format!("`where` has more than {BRACKETS_MAX} brackets");
-            return Err(Problem::invalid(detail));
-        }
-        let parsed = JsonPath::parse(&format!("$[?{text}]"));
-        let path = parsed.map_err(|error| {
-            let reason = error.message();
-            let detail = format!("`{text}` is no expression such as `@.total > 10`: {reason}");
-            Problem::invalid(detail)
-        })?;
-        Ok(Some(Self(path)))
-    }
-
-    /// Whether it is true of the document of an item, or that cannot be read.
-    fn allows(&self, item: &Item) -> bool {
-        match serde_json::from_slice::<Value>(&item.json) {
-            Ok(mut item) if item.get("doc").is_some() => {
-                let document = Value::from(vec![item["doc"].take()]);
-                !self.0.query(&document).is_empty()
-            }
-            _ => true,
-        }
-    }
+/// Whether the filter is true of the document of an item. One that cannot be read is listed, with its error.
+fn matches(filter: &Filter, item: &Item) -> Result<bool, Error> {
+    let fields = Json::parse(&item.json)?.fields().unwrap_or_default();
+    let Some((_, document)) = fields.into_iter().find(|(name, _)| name == "doc") else {
+        return Ok(true);
+    };
+    filter
+        .matches(document, &mut Budget::for_document(document))
+        .map_err(|error| Error::other("filter", error))
 }
 
 /// Those of `items` that match.
 pub struct Matching<I> {
     items: I,
-    expression: Expression,
+    filter: Filter,
+    /// Those that were read and are not tested yet.
+    untested: std::vec::IntoIter<Item>,
     /// How many more are wanted.
-    left: Option<usize>,
+    left: usize,
     /// When to stop reading, for a page.
     until: Option<Instant>,
-    /// The place of the last one that was read, as long as there may be more.
-    read_to: Option<Vec<u8>>,
-}
-
-impl<I: Items> Matching<I> {
-    pub fn new(items: I, expression: Expression, limit: Option<u32>, is_page: bool) -> Self {
-        Self {
-            items,
-            expression,
-            left: limit.map(|limit| limit as usize),
-            until: is_page.then(|| Instant::now() + SCAN),
-            read_to: None,
-        }
-    }
+    /// The place of the last one that was tested, as long as there may be more.
+    tested_to: Option<Vec<u8>>,
 }
 
 impl<I> Matching<I> {
-    /// Removes what does not match, and what there is no time for.
-    fn retain(&mut self, items: &mut Vec<Item>) {
-        let mut is_late = false;
-        items.retain(|item| {
-            if is_late {
-                return false;
+    pub fn new(items: I, filter: Filter, limit: Option<u32>, is_page: bool) -> Self {
+        Self {
+            items,
+            filter,
+            untested: Vec::new().into_iter(),
+            left: limit.map_or(usize::MAX, |limit| limit as usize),
+            until: is_page.then(|| Instant::now() + SCAN),
+            tested_to: None,
+        }
+    }
+
+    /// Tests items for one [`SLICE`], and returns those that match.
+    fn test_some(&mut self) -> Result<Vec<Item>, Error> {
+        let (begun, mut found) = (Instant::now(), Vec::new());
+        for item in self.untested.by_ref() {
+            self.tested_to = Some(item.place.clone());
+            if matches(&self.filter, &item)? {
+                found.push(item);
+                self.left -= 1;
             }
-            self.read_to = Some(item.place.clone());
-            is_late = self.until.is_some_and(|until| Instant::now() >= until);
-            self.expression.allows(item)
-        });
+            if self.left == 0 || begun.elapsed() >= SLICE {
+                break;
+            }
+        }
+        Ok(found)
     }
 }
 
@@ -99,25 +90,25 @@ impl<I: Items> Items for Matching<I> {
     async fn next(&mut self) -> Result<Option<Vec<Item>>, Error> {
         loop {
             let is_late = self.until.is_some_and(|until| Instant::now() >= until);
-            if self.left == Some(0) || (is_late && self.read_to.is_some()) {
+            if self.left == 0 || (is_late && self.tested_to.is_some()) {
                 return Ok(None);
             }
-            let Some(mut items) = self.items.next().await? else {
-                self.read_to = None;
-                return Ok(None);
-            };
-            at_work(usize::MAX, || self.retain(&mut items));
-            if let Some(left) = &mut self.left {
-                items.truncate(*left);
-                *left -= items.len();
+            if self.untested.len() == 0 {
+                let Some(items) = self.items.next().await? else {
+                    self.tested_to = None;
+                    return Ok(None);
+                };
+                self.untested = items.into_iter();
             }
-            if !items.is_empty() {
-                return Ok(Some(items));
+            let found = at_work(usize::MAX, || self.test_some())?;
+            if !found.is_empty() {
+                return Ok(Some(found));
             }
+            tokio::task::yield_now().await;
         }
     }
 
     fn stopped_at(&self) -> Option<&[u8]> {
-        self.read_to.as_deref()
+        self.tested_to.as_deref()
     }
 }

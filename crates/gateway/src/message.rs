@@ -165,7 +165,10 @@ impl Response {
     pub(crate) fn in_lines(parts: impl Parts + 'static) -> Self {
         Self {
             status: 200,
-            headers: vec![("content-type".to_owned(), LINES.to_owned())],
+            // Otherwise nginx keeps lines until it has many.
+            headers: [("content-type", LINES), ("x-accel-buffering", "no")]
+                .map(|(name, value)| (name.to_owned(), value.to_owned()))
+                .into(),
             body: Body::Parts(Box::new(parts)),
         }
     }

@@ -86,8 +86,7 @@ fn operation(route: &Route) -> Value {
             "schema": { "type": "string", "minLength": 1 }, "example": example,
         })
     });
-    let query = facts.query.iter().copied().flatten();
-    let query = query.map(|one| parameter(one, "query"));
+    let query = route.parameters().map(|one| parameter(one, "query"));
     let headers = facts.headers.iter().map(|one| parameter(one, "header"));
     let words = route
         .path
@@ -113,11 +112,7 @@ fn operation(route: &Route) -> Value {
 }
 
 fn parameter(parameter: &Parameter, place: &str) -> Value {
-    let schema = shape::parse(parameter.value).map(|shape| match shape {
-        // Its name is enough: `?docs`.
-        Value::Bool(_) => json!({ "type": ["boolean", "string"], "enum": [true, false, ""] }),
-        shape => schema(&shape, true),
-    });
+    let schema = shape::parse(parameter.value).map(|shape| schema(&shape, true));
     json!({
         "name": parameter.name,
         "in": place,

@@ -35,7 +35,7 @@ impl Problem {
         Self {
             kind: format!("urn:bonsaidb:{kind}"),
             status,
-            detail: detail.into(),
+            detail: shortened(detail.into()),
             revision: None,
             line: None,
             error: None,
@@ -87,7 +87,8 @@ impl From<Error> for Problem {
             Error::Other { origin, .. } => match &**origin {
                 "json" => 422,
                 "login" => 429,
-                "key serialization" | "key-value" | "page token" | "shards" => 400,
+                "filter" | "limit" | "key serialization" | "key-value" | "page token"
+                | "shards" => 400,
                 _ => 500,
             },
             _ => 400,
@@ -112,6 +113,15 @@ impl From<local::Error> for Problem {
     fn from(error: local::Error) -> Self {
         Error::from(error).into()
     }
+}
+
+/// Cuts a detail that repeats long input.
+fn shortened(mut detail: String) -> String {
+    const CHARACTERS_MAX: usize = 2_000;
+    if let Some((end, _)) = detail.char_indices().nth(CHARACTERS_MAX) {
+        detail.replace_range(end.., "…");
+    }
+    detail
 }
 
 /// The name of the variant, in lower case and with hyphens.

@@ -5,7 +5,9 @@ use std::str::FromStr;
 use percent_encoding::percent_decode_str;
 
 use crate::problem::Problem;
-use crate::route_docs::Parameter;
+use crate::route::Route;
+
+const PARAMETERS_MAX: usize = 256;
 
 /// The parameters of a request. Each is taken once.
 #[derive(Debug, Default)]
@@ -14,6 +16,11 @@ pub struct Query(Vec<(String, String)>);
 impl Query {
     pub fn parse(text: &str) -> Result<Self, Problem> {
         let pairs = text.split('&').filter(|pair| !pair.is_empty());
+        if pairs.clone().count() > PARAMETERS_MAX {
+            return Err(Problem::invalid(format!(
+                "a request has at most {PARAMETERS_MAX} parameters"
+            )));
+        }
         let pairs = pairs.map(|pair| {
             let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
             // Forms write a space like that, and so do the libraries of most languages.
@@ -58,8 +65,8 @@ impl Query {
     }
 
     /// Fails for a parameter that a route does not have, or has only once. It is checked before the route changes anything.
-    pub fn check(&self, known: &[&[Parameter]]) -> Result<(), Problem> {
-        let known = || known.iter().copied().flatten();
+    pub fn check(&self, route: &Route) -> Result<(), Problem> {
+        let known = || route.parameters();
         for (place, (name, _)) in self.0.iter().enumerate() {
             let Some(parameter) = known().find(|parameter| parameter.name == name) else {
                 let names = known()

@@ -7,6 +7,7 @@ use serde_json::Value;
 
 use crate::asked::Asked;
 use crate::message::{Method, Request, Response};
+use crate::needs::{self, Needs};
 use crate::problem::Problem;
 use crate::query::{Query, decode};
 #[allow(clippy::wildcard_imports)] // they are for the table
@@ -30,6 +31,7 @@ pub struct Route {
     pub operation: &'static str,
     /// What it does.
     pub summary: &'static str,
+    pub(crate) needs: Needs,
     pub(crate) facts: Facts,
     pub(crate) carry_out: CarryOut,
 }
@@ -62,6 +64,30 @@ pub fn name_of(segment: &str) -> Option<&str> {
 }
 
 impl Route {
+    /// Returns the parameters: its own, and `name` if the last segment of its path is a name that proxies might change.
+    pub(crate) fn parameters(&self) -> impl Iterator<Item = &'static Parameter> + Clone {
+        let has_free_name = ["{id}", "{key}", "{topic}", "{user}", "{group}", "{role}"]
+            .iter()
+            .any(|name| self.path.ends_with(name));
+        self.facts
+            .query
+            .iter()
+            .copied()
+            .flatten()
+            .chain(has_free_name.then_some(&NAME))
+    }
+
+    /// Returns what stands in a path for the segment `name`, such as `{database}`.
+    pub(crate) fn named<'a>(&self, names: &'a [String], name: &str) -> Option<&'a str> {
+        let mut segments = self
+            .path
+            .split('/')
+            .filter(|segment| segment.starts_with('{'));
+        names
+            .get(segments.position(|segment| segment == name)?)
+            .map(String::as_str)
+    }
+
     /// Fails if a request has a precondition that this route would not check.
     pub(crate) fn check_preconditions(&self, request: &Request) -> Result<(), Problem> {
         for name in [IF_MATCH.name, IF_NONE_MATCH.name] {
@@ -122,13 +148,14 @@ macro_rules! verb {
 }
 
 macro_rules! routes {
-    ($($method:ident $path:literal $summary:literal => $function:path $({ $($fact:ident: $value:expr),* })?;)*) => {
+    ($($method:ident $path:literal $needs:ident $summary:literal => $function:path $({ $($fact:ident: $value:expr),* })?;)*) => {
         /// All routes.
         pub const ROUTES: &[Route] = &[$(Route {
             method: Method::$method,
             path: $path,
             operation: concat!(verb!($method), " ", $path),
             summary: $summary,
+            needs: needs::$needs,
             facts: Facts { $($($fact: $value,)*)? ..NOTHING },
             carry_out: |asked, query| Box::pin($function(asked, query)),
         }),*];
@@ -136,138 +163,140 @@ macro_rules! routes {
 }
 
 routes! {
-    Get "/login" "Say who asks" => login::who {
+    Get "/login" PUBLIC "Say who asks" => login::who {
         answer: r#"{"user?": "ada", "role?": "clerk", "first?": true}"#
     };
-    Post "/login" "Log in" => login::log_in {
+    Post "/login" PUBLIC "Log in" => login::log_in {
         query: &[COOKIE], body: r#"{"username": "ada", "password": "correct horse"}"#, answer: LOGGED_IN, fails: &[429]
     };
-    Delete "/login" "Log out" => login::log_out;
-    Post "/login/first" "Create the first administrator" => login::log_in_first {
+    Delete "/login" PUBLIC "Log out" => login::log_out;
+    Post "/login/first" PUBLIC "Create the first administrator" => login::log_in_first {
         body: r#"{"secret": "secret", "username": "ada", "password": "correct horse"}"#, answer: LOGGED_IN
     };
-    Post "/login/password" "Change the own password" => login::change_password {
+    Post "/login/password" PUBLIC "Change the own password" => login::change_password {
         query: &[COOKIE], body: r#"{"password": "correct horse", "new": "battery staple"}"#, answer: LOGGED_IN, fails: &[429]
     };
-    Post "/login/ticket" "Get a ticket for one request" => login::ticket {
+    Post "/login/ticket" PUBLIC "Get a ticket for one request" => login::ticket {
         answer: r#"{"ticket": "secret"}"#
     };
-    Get "/db" "List the databases" => databases::list {
+    Get "/db" LIST_DATABASES "List the databases" => databases::list {
         answer: r#"[{"name": "notes", "schema": "private.notes"}]"#
     };
-    Post "/db" "Create a database; with `shards`, over so many shards" => databases::create {
+    Post "/db" CREATE_DATABASE "Create a database; with `shards`, over so many shards" => databases::create {
         body: r#"{"name": "notes", "schema": "private.notes"}"#, fails: &[404, 409]
     };
-    Get "/db/{database}" "Describe a database: its collections and views" => databases::describe {
+    Get "/db/{database}" DESCRIBE "Describe a database: its collections and views" => databases::describe {
         query: &[BRIEF], answer: DATABASE
     };
-    Delete "/db/{database}" "Delete a database" => databases::delete;
-    Get "/db/{database}/docs/{collection}" "List documents" => lists::list {
+    Delete "/db/{database}" DELETE_DATABASE "Delete a database" => databases::delete {
+        query: &[CONFIRM]
+    };
+    Get "/db/{database}/docs/{collection}" LIST "List documents" => lists::list {
         query: &[RANGE, PAGE, FILTER], answer: DOCUMENTS, gives_lines: true
     };
-    Post "/db/{database}/docs/{collection}" "Add a document, or one for each line" => documents::add {
+    Post "/db/{database}/docs/{collection}" ADD "Add a document, or one for each line" => documents::add {
         query: &[IMPORT], body: DOCUMENT, takes_lines: true, status: 201, answer: WRITTEN, gives_revision: true, fails: &[405, 409]
     };
-    Get "/db/{database}/docs/{collection}/{id}" "Get a document" => documents::get {
+    Get "/db/{database}/docs/{collection}/{id}" GET "Get a document" => documents::get {
         headers: &[IF_CHANGED], answer: DOCUMENT, gives_revision: true
     };
-    Put "/db/{database}/docs/{collection}/{id}" "Store a document" => documents::put {
+    Put "/db/{database}/docs/{collection}/{id}" PUT "Store a document" => documents::put {
         headers: &[IF_MATCH, IF_NONE_MATCH], body: DOCUMENT, answer: WRITTEN, gives_revision: true, fails: &[405, 409, 412]
     };
-    Patch "/db/{database}/docs/{collection}/{id}" "Change fields of a document" => documents::patch {
+    Patch "/db/{database}/docs/{collection}/{id}" UPDATE "Change fields of a document" => documents::patch {
         headers: &[IF_MATCH], body: r#"{"..": {"color": "red"}}"#, answer: WRITTEN, gives_revision: true, fails: &[405, 409, 412]
     };
-    Delete "/db/{database}/docs/{collection}/{id}" "Delete a document" => documents::delete {
+    Delete "/db/{database}/docs/{collection}/{id}" DELETE "Delete a document" => documents::delete {
         headers: &[IF_MATCH], fails: &[409, 412]
     };
-    Get "/db/{database}/views/{collection}/{view}" "Query a view" => views::query {
+    Get "/db/{database}/views/{collection}/{view}" QUERY "Query a view" => views::query {
         query: &[RANGE, PAGE, OF_VIEW], answer: MAPPINGS, gives_lines: true
     };
-    Post "/db/{database}/transaction" "Change documents: all, or none" => transactions::apply {
+    Post "/db/{database}/transaction" CHANGE "Change documents: all, or none" => transactions::apply {
         body: CHANGES, answer: r#"[{"|": [{"id": {"..": 42}, "rev": "0-9f0c", "ignored?": ["colour"]}, null]}]"#, fails: &[405, 409]
     };
-    Get "/db/{database}/kv" "List keys" => keys::list {
+    Get "/db/{database}/kv" USE_KEYS "List keys" => keys::list {
         query: &[KEYS, NAMESPACE], answer: r#"{"items": [{"..": "greeting"}], "after": {"..": "greeting"}}"#
     };
-    Get "/db/{database}/kv/{key}" "Get the value of a key" => keys::get {
+    Get "/db/{database}/kv/{key}" USE_KEYS "Get the value of a key" => keys::get {
         query: &[NAMESPACE], answer: r#"{"..": "hello"}"#
     };
-    Put "/db/{database}/kv/{key}" "Set the value of a key" => keys::set {
+    Put "/db/{database}/kv/{key}" USE_KEYS "Set the value of a key" => keys::set {
         query: &[NAMESPACE, TIME_TO_LIVE], headers: &[IF_NONE_MATCH], body: r#"{"..": "hello"}"#, fails: &[412]
     };
-    Post "/db/{database}/kv/{key}" "Add to the number of a key" => keys::add {
+    Post "/db/{database}/kv/{key}" USE_KEYS "Add to the number of a key" => keys::add {
         query: &[NAMESPACE], body: "1.5", answer: "1.5"
     };
-    Delete "/db/{database}/kv/{key}" "Delete a key" => keys::delete {
+    Delete "/db/{database}/kv/{key}" USE_KEYS "Delete a key" => keys::delete {
         query: &[NAMESPACE]
     };
-    Post "/db/{database}/compact" "Give space back that is not used any more" => maintenance::compact;
-    Get "/db/{database}/events" "Follow messages and changes" => events::follow {
+    Post "/db/{database}/compact" COMPACT "Give space back that is not used any more" => maintenance::compact;
+    Get "/db/{database}/events" FOLLOW "Follow messages and changes" => events::follow {
         query: &[FOLLOWED], headers: &[LAST_EVENT], fails: &[410], answer: r#"{"..": {"transaction": 7}}"#, gives_lines: true
     };
-    Post "/db/{database}/topics/{topic}" "Publish a message" => events::publish {
+    Post "/db/{database}/topics/{topic}" PUBLISH "Publish a message" => events::publish {
         body: r#"{"..": {"text": "hello"}}"#
     };
-    Post "/call/{api}" "Have a custom API answer the request in the body" => calls::call {
+    Post "/call/{api}" PUBLIC "Have a custom API answer the request in the body" => calls::call {
         body: r#"{"..": {"order": 1}}"#, answer: r#"{"..": true}"#
     };
-    Get "/users" "List users, with their groups and roles" => users::list {
+    Get "/users" READ_ACCOUNTS "List users, with their groups and roles" => users::list {
         answer: r#"[{"name": "ada", "groups": ["readers"], "roles": ["clerk"], "password": true}]"#
     };
-    Post "/users" "Create a user" => users::create {
+    Post "/users" CREATE_USER "Create a user" => users::create {
         body: r#"{"name": "ada", "password?": "correct horse", "groups?": ["readers"], "roles?": ["clerk"]}"#, status: 201, answer: r#"{"name": "ada"}"#, fails: &[404, 409]
     };
-    Patch "/users/{user}" "Change a user: each field replaces what the user has" => users::change {
+    Patch "/users/{user}" CHANGE_USER "Change a user: each field replaces what the user has" => users::change {
         body: r#"{"name?": "ada", "password?": "correct horse", "groups?": ["readers"], "roles?": ["clerk"]}"#, fails: &[409]
     };
-    Delete "/users/{user}" "Delete a user" => users::delete;
-    Get "/groups" "List groups, with what their members may do" => groups::list {
+    Delete "/users/{user}" DELETE_USER "Delete a user" => users::delete;
+    Get "/groups" READ_ACCOUNTS "List groups, with what their members may do" => groups::list {
         answer: r#"[{"name": "readers", "statements": [{"resources": [{"..": "bonsaidb.notes"}], "actions": {"|": ["all", ["Database.Document.Get"]]}, "configuration?": {"..": {}}}]}]"#
     };
-    Put "/groups/{group}" "Create a group, or replace what its members may do" => groups::put {
+    Put "/groups/{group}" CHANGE_ACCOUNTS "Create a group, or replace what its members may do" => groups::put {
         body: r#"{"statements": [{"resources": [{"..": "bonsaidb.notes"}], "actions": {"|": ["all", ["Database.Document.Get"]]}, "configuration?": {"..": {}}}]}"#, fails: &[409]
     };
-    Delete "/groups/{group}" "Delete a group" => groups::delete;
-    Get "/roles" "List roles, with the groups that those are in who have them" => groups::list_roles {
+    Delete "/groups/{group}" CHANGE_ACCOUNTS "Delete a group" => groups::delete;
+    Get "/roles" READ_ACCOUNTS "List roles, with the groups that those are in who have them" => groups::list_roles {
         answer: r#"[{"name": "clerk", "groups": ["readers"]}]"#
     };
-    Put "/roles/{role}" "Create a role, or replace its groups" => groups::put_role {
+    Put "/roles/{role}" CHANGE_ACCOUNTS "Create a role, or replace its groups" => groups::put_role {
         body: r#"{"groups": ["readers"]}"#, fails: &[409]
     };
-    Delete "/roles/{role}" "Delete a role" => groups::delete_role;
-    Get "/tokens" "List tokens, by which programs log in" => tokens::list {
+    Delete "/roles/{role}" CHANGE_ACCOUNTS "Delete a role" => groups::delete_role;
+    Get "/tokens" READ_ACCOUNTS "List tokens, by which programs log in" => tokens::list {
         answer: r#"[{"id": "7", "created": "2031-03-20T04:31:47Z", "user?": {"..": "ada"}, "role?": {"..": null}}]"#
     };
-    Post "/tokens" "Create a token for a user or a role. It is not shown again" => tokens::create {
+    Post "/tokens" CHANGE_ACCOUNTS "Create a token for a user or a role. It is not shown again" => tokens::create {
         body: r#"{"|": [{"user": "ada"}, {"role": "clerk"}]}"#, status: 201, answer: r#"{"id": "7", "token": "bdb_7_secret"}"#, fails: &[404]
     };
-    Delete "/tokens/{id}" "Delete a token" => tokens::delete;
-    Get "/can" "Say whether a user may do something, and what allows it" => can::can {
+    Delete "/tokens/{id}" CHANGE_ACCOUNTS "Delete a token" => tokens::delete;
+    Get "/can" READ_ACCOUNTS "Say whether a user may do something, and what allows it" => can::can {
         query: &[MAY], answer: r#"{"allowed": true, "by": [{"group": "readers", "role?": "clerk", "statement": {"..": {}}}]}"#, fails: &[404]
     };
-    Get "/actions" "List the names of actions" => can::actions {
+    Get "/actions" PUBLIC "List the names of actions" => can::actions {
         answer: r#"["Database.Document.Get"]"#
     };
-    Get "/tasks" "List what runs on when its request is answered, and what came of it" => tasks::list {
+    Get "/tasks" MAINTAIN "List what runs on when its request is answered, and what came of it" => tasks::list {
         answer: TASKS, fails: &[404]
     };
-    Post "/tasks" "Compact or verify databases, or make a backup, without waiting for it" => tasks::begin {
+    Post "/tasks" MAINTAIN "Compact or verify databases, or make a backup, without waiting for it" => tasks::begin {
         body: ORDER, status: 202, answer: TASK, fails: &[404, 429]
     };
-    Delete "/tasks/{id}" "Cancel a task, or forget one that has ended" => tasks::cancel;
-    Get "/openapi.json" "Describe all of this for tools, as `OpenAPI` 3.1 has it" => openapi::describe {
+    Delete "/tasks/{id}" MAINTAIN "Cancel a task, or forget one that has ended" => tasks::cancel;
+    Get "/openapi.json" PUBLIC "Describe all of this for tools, as `OpenAPI` 3.1 has it" => openapi::describe {
         answer: r#"{"..": {}}"#
     };
-    Get "/status" "Tell how the server is doing: its databases, its disk and the slowest requests" => status::show {
+    Get "/status" LIST_DATABASES "Tell how the server is doing: its databases, its disk and the slowest requests" => status::show {
         answer: STATUS
     };
-    Get "/problems" "Read everything, and list what is damaged" => maintenance::verify {
+    Get "/problems" MAINTAIN "Read everything, and list what is damaged" => maintenance::verify {
         answer: r#"[{"database": "notes", "collection": {"..": "notes"}, "view": {"..": null}, "detail": "document 42 is damaged"}]"#
     };
-    Post "/backup" "Copy all databases to a folder of the server's machine" => maintenance::back_up {
+    Post "/backup" LIST_DATABASES "Copy all databases to a folder of the server's machine" => maintenance::back_up {
         body: r#"{"path": "/backups/notes"}"#
     };
-    Post "/restore" "Bring back the databases of a backup" => maintenance::restore {
+    Post "/restore" CREATE_DATABASE "Bring back the databases of a backup" => maintenance::restore {
         body: r#"{"path": "/backups/notes"}"#, fails: &[404, 409]
     };
 }

@@ -89,6 +89,19 @@ pub const BRIEF: &[Parameter] = &[parameter(
     "Without counting documents, which takes a while if there are many",
 )];
 
+pub const CONFIRM: &[Parameter] = &[parameter(
+    "confirm",
+    r#""notes""#,
+    "The name of the database again, so that no shortened path deletes it",
+)
+.used(Use::Always)];
+
+pub static NAME: Parameter = parameter(
+    "name",
+    r#""..""#,
+    "The last name of the path, where `-` stands in its place. Clients and proxies change names such as `..` or `a/b` in a path",
+);
+
 /// Which keys or ids.
 pub const RANGE: &[Parameter] = &[
     parameter("key", r#""42""#, "The only key"),
@@ -112,15 +125,15 @@ pub const PAGE: &[Parameter] = &[
     parameter(
         "after",
         r#""000000000000002a""#,
-        "Where the last page has ended, as `next` of it says",
+        "The field `after` of the last page",
     ),
 ];
 
 pub const FILTER: &[Parameter] = &[
     parameter(
         "where",
-        r#""@.color == 'green'""#,
-        "A filter of JSONPath that documents have to match",
+        r#""color == 'green'""#,
+        "A filter that documents have to match",
     ),
     parameter("count", "true", "Answer how many there are"),
 ];
@@ -273,12 +286,12 @@ pub const STATUS: &str = r#"{
 pub const LOGGED_IN: &str = r#"{"user": "ada", "token?": "secret"}"#;
 /// A page of documents, or how many there are.
 pub const DOCUMENTS: &str = r#"{"|": [
-    {"items": [{"id": {"..": 42}, "rev?": "3-9f0c", "doc?": {"..": {"text": "Water the tree", "color": "green"}}, "error?": "it is damaged"}], "next?": "/db/notes/docs/notes?after=2a"},
+    {"items": [{"id": {"..": 42}, "rev?": "3-9f0c", "doc?": {"..": {"text": "Water the tree", "color": "green"}}, "error?": "it is damaged"}], "next?": "/db/notes/docs/notes?after=2a", "after?": "2a"},
     1204000
 ]}"#;
 /// A page of mappings, groups, or the value of all.
 pub const MAPPINGS: &str = r#"{"|": [
-    {"items": [{"key": {"..": "green"}, "value": {"..": 1}, "id": {"..": 42}, "rev?": "3-9f0c", "doc?": {"..": {}}, "error?": {"..": "it is damaged"}}], "next?": "/db/notes/views/notes/by-color?after=2a"},
+    {"items": [{"key": {"..": "green"}, "value": {"..": 1}, "id": {"..": 42}, "rev?": "3-9f0c", "doc?": {"..": {}}, "error?": {"..": "it is damaged"}}], "next?": "/db/notes/views/notes/by-color?after=2a", "after?": "2a"},
     [{"key": {"..": "green"}, "value": {"..": 1530}}],
     {"..": 5741}
 ]}"#;

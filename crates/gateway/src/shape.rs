@@ -54,9 +54,13 @@ pub fn example(shape: &Value) -> Value {
 pub fn schema(shape: &Value, closed: bool) -> Value {
     match Part::from(shape) {
         Part::Anything(_) => json!({}),
+        // Generators of clients know `enum` better than a union of constants.
+        Part::OneOf(words) if words.iter().all(Value::is_string) => {
+            json!({ "type": "string", "enum": words })
+        }
         Part::OneOf(forms) => {
             let forms = forms.iter().map(|form| match form {
-                Value::String(text) => json!({ "const": text }),
+                Value::String(text) => json!({ "type": "string", "enum": [text] }),
                 form => schema(form, closed),
             });
             json!({ "anyOf": forms.collect::<Vec<_>>() })

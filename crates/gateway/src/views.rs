@@ -106,7 +106,7 @@ fn position(place: &[u8]) -> Result<Position, Problem> {
             rest.split_at_checked(u32::from_le_bytes(*length) as usize)?,
         ))
     };
-    let invalid = || Problem::invalid("`after` is what `next` of the last page has");
+    let invalid = || Problem::invalid("`after` is the field `after` of the last page");
     let (taken, (key, id)) = parts().ok_or_else(invalid)?;
     Ok(Position {
         key: Bytes::from(key.to_vec()),

@@ -513,7 +513,7 @@ async fn a_storage_is_kept_in_order() {
     };
     assert_eq!(answer(&world.storage, access, backup).await.status, 204);
     world
-        .done(Request::new(Method::Delete, ["db", "home"]))
+        .done(Request::new(Method::Delete, ["db", "home"]).with_query("confirm", "home"))
         .await;
     assert_eq!(answer(&world.storage, access, restore).await.status, 204);
     assert_eq!(world.done(get("/db/home/docs/notes?count")).await, 1);
@@ -551,7 +551,12 @@ async fn requests_mean_what_other_languages_write() {
     );
     let put = docs(Method::Put, ["notes", "7"]).with_header("If-Match", "*");
     assert_eq!(world.ask(put.with_body(dark.to_string())).await.0, 404);
-    // Each document would take a while.
-    let hard = "/db/home/docs/notes?where=search(@.text,'((a{100}){100}){100}')";
-    assert_eq!(world.ask(get(hard)).await.0, 200);
+    let (status, problem) = world
+        .ask(get("/db/home/docs/notes?where=colour=='red'"))
+        .await;
+    let detail = problem["detail"].as_str().unwrap();
+    assert!(
+        status == 400 && detail.contains("did you mean `color`"),
+        "{detail}"
+    );
 }

@@ -65,5 +65,16 @@ async fn without_permissions_every_route_is_forbidden() {
         };
         let body = String::from_utf8_lossy(&body);
         assert_eq!(response.status, 403, "{request:?}: {body}");
+
+        // The permission is checked before anything is read.
+        request.target += if request.target.contains('?') {
+            "&"
+        } else {
+            "?"
+        };
+        request.target += "where=((&limit=x&%ff";
+        request.body = b"{\xff".to_vec();
+        let response = answer(&nothing, access, request.clone()).await;
+        assert_eq!(response.status, 403, "{request:?}");
     }
 }

@@ -6,14 +6,19 @@
 
 use std::fmt::{self, Debug};
 use std::mem;
+use std::time::{Duration, Instant};
 
 use bonsaidb_core as core;
+use bonsaidb_core::connection::HasSession;
 use bonsaidb_core::connection::{self, Page};
 
 use crate::{Database, Error};
 
 /// About how long the pages are that streams are made of: so long that beginning one costs little beside it.
 pub(crate) const PAGE_BYTES: usize = 64 << 10;
+
+/// How long a session may take for the pages of one result.
+const AGE_MAX: Duration = Duration::from_secs(60 * 60);
 
 type ReadPage<T> = dyn FnMut(&Database, &mut Room) -> Result<T, Error> + Send;
 
@@ -86,6 +91,30 @@ impl<T> Pages<T> {
 }
 
 impl<T: 'static> Pages<T> {
+    /// Has each page of a session need its permission again, and come within [`AGE_MAX`]: the snapshot keeps space from being reused.
+    pub(crate) fn guarded(
+        self,
+        needs: impl Fn(&Database) -> Result<(), core::Error> + Send + 'static,
+    ) -> Self {
+        let Self { read, database } = self;
+        let mut read = match read {
+            Some(read) if database.session().is_some() => read,
+            read => return Self { read, database },
+        };
+        let begun = Instant::now();
+        Self::new(database, move |database, room| {
+            needs(database)?;
+            if begun.elapsed() > AGE_MAX {
+                return Err(core::Error::other(
+                    "limit",
+                    "the stream has been open for an hour: go on after its token",
+                )
+                .into());
+            }
+            read(database, room)
+        })
+    }
+
     pub(crate) fn and_then<U>(
         self,
         mut change: impl FnMut(T) -> Result<U, core::Error> + Send + 'static,
@@ -138,6 +167,22 @@ impl<T> Debug for Pages<T> {
             .field("database", &self.database)
             .field("has_ended", &self.has_ended())
             .finish_non_exhaustive()
+    }
+}
+
+/// The bytes that a request reads more than once. They are bounded, since a short request could ask for any amount of them.
+#[derive(Default)]
+pub(crate) struct Repeated(usize);
+
+impl Repeated {
+    const BYTES_MAX: usize = 16 << 20;
+
+    pub fn add(&mut self, bytes: usize) -> Result<(), Error> {
+        self.0 = self.0.saturating_add(bytes);
+        if self.0 > Self::BYTES_MAX {
+            return Err(core::Error::other("limit", "the request names the same documents or keys too often: more than 16 MiB would be repeated").into());
+        }
+        Ok(())
     }
 }
 

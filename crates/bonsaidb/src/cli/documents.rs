@@ -69,7 +69,7 @@ enum Action {
         collection: String,
         #[command(flatten)]
         range: Range,
-        /// Only those that this is true of, such as '@.total > 10' (filters of RFC 9535). All documents are read for it
+        /// Only those that this is true of, such as 'total > 10 && paid'. All documents are read for it
         #[arg(long = "where", value_name = "EXPRESSION")]
         expression: Option<String>,
         /// Print them again when they change
@@ -410,7 +410,7 @@ impl FromArgMatches for DocumentCommand {
 
 /// Deletes a database. If there is none, the error does not advise to create it.
 async fn delete_database(target: &Target, name: &str) -> anyhow::Result<()> {
-    let request = Request::new(Method::Delete, ["db", name]);
+    let request = Request::new(Method::Delete, ["db", name]).with_query("confirm", name);
     let Err(error) = target.ask(request).await else {
         return Ok(());
     };

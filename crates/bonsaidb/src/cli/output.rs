@@ -54,6 +54,8 @@ impl Output {
 
     /// Prints lines with a value of JSON in each.
     pub fn print_lines(&self, lines: &[u8]) {
+        // An empty line is a heartbeat.
+        let lines = lines.trim_ascii_start();
         if self.is_for_programs {
             self.write(lines);
             if !lines.is_empty() && !lines.ends_with(b"\n") {

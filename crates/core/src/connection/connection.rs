@@ -110,7 +110,7 @@ pub trait AsyncConnection: AsyncLowLevelConnection + Sized + Send + Sync {
     /// # Errors
     ///
     /// Those of the connection.
-    #[needs(Needs::Nothing)]
+    #[needs(Needs::Anything)]
     async fn count_shards(&self) -> Result<u16, Error> {
         Ok(1)
     }

@@ -7,11 +7,13 @@ use serde::{Deserialize, Serialize};
 
 use crate::Error;
 use crate::actionable::{Action, Identifier, Permissions};
+use crate::admin::ADMIN_DATABASE_NAME;
 use crate::connection::Identity;
 #[cfg(feature = "token-authentication")]
 use crate::connection::TokenChallengeAlgorithm;
 #[cfg(feature = "token-authentication")]
 use crate::key::time::TimestampAsNanoseconds;
+use crate::permissions::{PermissionDenied, ResourceName};
 
 /// The id of a session, unique within a running storage.
 #[derive(Default, Clone, Copy, Eq, PartialEq, Hash, Debug, Serialize, Deserialize)]
@@ -53,13 +55,18 @@ pub enum SessionAuthentication {
 }
 
 impl Session {
-    /// Returns true if `action` on the resource is allowed.
+    /// Returns true if `action` on the resource is allowed. The documents of `_admin` and `_hosted`, which hold credentials, need a
+    /// statement that names their database or allows all actions.
     pub fn allowed_to<'a, R: AsRef<[Identifier<'a>]>, P: Action>(
         &self,
         resource_name: R,
         action: &P,
     ) -> bool {
-        self.permissions.allowed_to(resource_name, action)
+        let resource = resource_name.as_ref();
+        if is_on_secrets(resource, action) {
+            return self.permissions.allowed_by_name(resource, action, 1);
+        }
+        self.permissions.allowed_to(resource, action)
     }
 
     /// Fails unless `action` on the resource is allowed.
@@ -72,9 +79,36 @@ impl Session {
         resource_name: R,
         action: &P,
     ) -> Result<(), Error> {
-        self.permissions
-            .check(resource_name, action)
-            .map_err(Error::from)
+        if self.allowed_to(&resource_name, action) {
+            return Ok(());
+        }
+        Err(Error::from(PermissionDenied {
+            resource: ResourceName::from(resource_name.as_ref()).to_owned(),
+            action: action.name(),
+        }))
+    }
+
+    /// Fails unless one of `actions` is allowed on the resource or on something below it. The error names the first one.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::PermissionDenied`].
+    pub fn check_any_within<P: Action>(
+        &self,
+        resource: &ResourceName<'_>,
+        actions: impl IntoIterator<Item = P>,
+    ) -> Result<(), Error> {
+        let mut first = None;
+        for action in actions {
+            if self.permissions.allowed_within(resource, &action) {
+                return Ok(());
+            }
+            first.get_or_insert(action);
+        }
+        Err(Error::from(PermissionDenied {
+            resource: resource.to_owned(),
+            action: first.map(|action| action.name()).unwrap_or_default(),
+        }))
     }
 
     /// Returns the authenticated identity.
@@ -84,6 +118,25 @@ impl Session {
         }
         None
     }
+}
+
+/// Returns whether this reads or changes documents of a database that holds credentials.
+fn is_on_secrets(resource: &[Identifier<'_>], action: &impl Action) -> bool {
+    let [root, database, ..] = resource else {
+        return false;
+    };
+    [ADMIN_DATABASE_NAME, "_hosted"]
+        .into_iter()
+        .any(|name| *database == Identifier::from(name))
+        && *root == Identifier::from("bonsaidb")
+        && {
+            let name = action.name();
+            let segments = name.0.iter().map(|segment| &**segment).collect::<Vec<_>>();
+            matches!(
+                segments[..],
+                ["Database", "Document", ..] | ["Database", "View", "DeleteDocs"]
+            )
+        }
 }
 
 impl PartialEq for Session {

@@ -26,10 +26,12 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 pub use self::node::Json;
+pub(crate) use self::node::Node;
 use self::patch::Absent;
 use self::read::{Mode, Reading};
 use self::write::Writer;
 use crate::Error;
+use crate::filter::Segment;
 
 /// A value that was read.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -121,6 +123,40 @@ pub fn patch<T: Serialize + DeserializeOwned>(value: &T, patch: &[u8]) -> Result
         Some(field) => Err(invalid(format_args!("{field}: there is no such field"))),
         None => Ok(value),
     }
+}
+
+/// Fails if `T` is known not to have a field of the path. Nothing is known below maps, tuples, and untagged or flattened parts.
+///
+/// # Errors
+///
+/// [`Error::Other`] of origin `filter`, with the field that was probably meant.
+pub fn check_path<T: DeserializeOwned>(path: &[Segment]) -> Result<(), Error> {
+    // The type reads a value that has this path alone, and says on its way which fields it has.
+    let probe = path
+        .iter()
+        .rev()
+        .fold("null".to_owned(), |inner, segment| match segment {
+            Segment::Name(name) => format!("{{{}:{inner}}}", serde_json::Value::from(&**name)),
+            Segment::Index(_) => format!("[{inner}]"),
+        });
+    let reading = Reading::new(Mode::Probe);
+    let _ = reading.value::<T>(Json::parse(probe.as_bytes())?);
+    let Some((name, known)) = reading.unknown() else {
+        return Ok(());
+    };
+    let nearest = known
+        .iter()
+        .min_by_key(|other| strsim::damerau_levenshtein(&name, other));
+    let meant = nearest.map(|nearest| {
+        format!(
+            ": did you mean `{nearest}`? There are `{}`",
+            known.join("`, `")
+        )
+    });
+    Err(Error::other(
+        "filter",
+        format_args!("there is no field `{name}`{}", meant.unwrap_or_default()),
+    ))
 }
 
 /// Reads the forms of `json` as what they stand for if `T` holds that, and else literally.

@@ -28,7 +28,7 @@ pub struct Json<'a> {
 }
 
 /// The outermost level of a value.
-pub(super) enum Node<'a> {
+pub(crate) enum Node<'a> {
     Null,
     Bool(bool),
     /// The digits, or the text of the form `$number`.
@@ -97,7 +97,7 @@ impl<'a> Json<'a> {
     }
 
     /// Returns the contents of a string.
-    pub(super) fn name(self) -> Option<Cow<'a, str>> {
+    pub(crate) fn name(self) -> Option<Cow<'a, str>> {
         let quoted = self.text.strip_prefix('"')?.strip_suffix('"')?;
         if quoted.contains('\\') {
             from_str(self.text).ok().map(Cow::Owned)
@@ -138,7 +138,7 @@ impl<'a> Json<'a> {
     }
 
     /// Parses the outermost level, with its form.
-    pub(super) fn node(self) -> Result<Node<'a>, Error> {
+    pub(crate) fn node(self) -> Result<Node<'a>, Error> {
         let node = self.literal()?;
         Ok(node.form().unwrap_or(node))
     }

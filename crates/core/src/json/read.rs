@@ -22,6 +22,8 @@ pub(super) enum Mode {
     Forms,
     /// With forms. An enum may have two variants, of which a patch has added the second.
     Patched,
+    /// Literal. The value is a path, and the first of its names that a type lacks is noted.
+    Probe,
 }
 
 /// A step of the path to a value.
@@ -30,6 +32,9 @@ pub(super) enum Step<'de> {
     Key(Json<'de>),
     Index(usize),
 }
+
+/// The fields of a struct, or the variants of an enum.
+type Names = &'static [&'static str];
 
 /// The state of reading one value.
 pub(super) struct Reading<'de> {
@@ -41,6 +46,8 @@ pub(super) struct Reading<'de> {
     pub has_maps: Cell<bool>,
     has_forms: Cell<bool>,
     value_forms: Cell<usize>,
+    /// The name that a probe has not found, and those that there are in its place.
+    unknown: Cell<Option<(String, Names)>>,
 }
 
 impl<'de> Reading<'de> {
@@ -52,6 +59,7 @@ impl<'de> Reading<'de> {
             has_maps: Cell::new(false),
             has_forms: Cell::new(false),
             value_forms: Cell::new(0),
+            unknown: Cell::new(None),
         }
     }
 
@@ -77,6 +85,10 @@ impl<'de> Reading<'de> {
         let ignored = self.ignored.borrow();
         let ignored = ignored.iter().filter(|path| filter(path));
         ignored.map(|path| shown(path)).collect()
+    }
+
+    pub fn unknown(&self) -> Option<(String, Names)> {
+        self.unknown.take()
     }
 
     pub fn has_forms(&self) -> bool {
@@ -114,7 +126,7 @@ struct Reader<'r, 'de> {
 impl<'de> Reader<'_, 'de> {
     fn peek(self) -> Result<(Node<'de>, bool), Error> {
         let node = self.json.literal()?;
-        let form = (self.reading.mode != Mode::Literal).then(|| node.form());
+        let form = matches!(self.reading.mode, Mode::Forms | Mode::Patched).then(|| node.form());
         Ok(form.flatten().map_or((node, false), |form| (form, true)))
     }
 
@@ -146,6 +158,20 @@ impl<'de> Reader<'_, 'de> {
         };
         let parsed = text.parse().ok().map(|value| (value, is_finite(text)));
         Ok(parsed.ok_or(node))
+    }
+
+    /// In a probe, fails if this is an object with a field that is none of `names`.
+    fn probe(self, names: Names) -> Result<(), Error> {
+        let fields = (self.reading.mode == Mode::Probe)
+            .then(|| self.json.fields())
+            .flatten();
+        match fields.unwrap_or_default().pop() {
+            Some((name, _)) if !names.contains(&&*name) => {
+                self.reading.unknown.set(Some((name.into_owned(), names)));
+                Err(Error::custom("there is no such field"))
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Returns the reader of a part of this value.
@@ -232,7 +258,7 @@ impl<'de> Deserializer<'de> for Reader<'_, 'de> {
     float! { deserialize_f32 visit_f32 f32; deserialize_f64 visit_f64 f64; }
 
     serde::forward_to_deserialize_any! {
-        char str string bytes byte_buf unit unit_struct seq tuple tuple_struct map identifier
+        char str string bytes byte_buf unit unit_struct seq map identifier
     }
 
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
@@ -267,12 +293,31 @@ impl<'de> Deserializer<'de> for Reader<'_, 'de> {
         visitor.visit_newtype_struct(self)
     }
 
+    fn deserialize_tuple<V: Visitor<'de>>(self, _: usize, visitor: V) -> Result<V::Value, Error> {
+        if self.reading.mode == Mode::Probe {
+            return Err(Error::custom(
+                "a probe does not say which element it is for",
+            ));
+        }
+        self.deserialize_any(visitor)
+    }
+
+    fn deserialize_tuple_struct<V: Visitor<'de>>(
+        self,
+        _: &str,
+        length: usize,
+        visitor: V,
+    ) -> Result<V::Value, Error> {
+        self.deserialize_tuple(length, visitor)
+    }
+
     fn deserialize_struct<V: Visitor<'de>>(
         self,
         _: &str,
-        _: &[&str],
+        fields: Names,
         visitor: V,
     ) -> Result<V::Value, Error> {
+        self.probe(fields)?;
         match self.node()? {
             // Serde would take the elements for the fields.
             Node::Array(_) => Err(Error::invalid_type(Unexpected::Other("a list"), &visitor)),
@@ -283,9 +328,10 @@ impl<'de> Deserializer<'de> for Reader<'_, 'de> {
     fn deserialize_enum<V: Visitor<'de>>(
         self,
         _: &str,
-        _: &[&str],
+        variants: Names,
         visitor: V,
     ) -> Result<V::Value, Error> {
+        self.probe(variants)?;
         let variant = match (self.node()?, self.reading.mode) {
             (Node::Text(_), _) => Some((self.json, None)),
             (Node::Object(entries), mode) => match (&entries[..], mode) {
@@ -408,11 +454,11 @@ impl<'de> de::VariantAccess<'de> for Variant<'_, 'de> {
         seed.deserialize(self.fields()?)
     }
 
-    fn tuple_variant<V: Visitor<'de>>(self, _: usize, visitor: V) -> Result<V::Value, Error> {
-        self.fields()?.deserialize_any(visitor)
+    fn tuple_variant<V: Visitor<'de>>(self, length: usize, visitor: V) -> Result<V::Value, Error> {
+        self.fields()?.deserialize_tuple(length, visitor)
     }
 
-    fn struct_variant<V: Visitor<'de>>(self, _: &[&str], visitor: V) -> Result<V::Value, Error> {
-        self.fields()?.deserialize_struct("", &[], visitor)
+    fn struct_variant<V: Visitor<'de>>(self, names: Names, visitor: V) -> Result<V::Value, Error> {
+        self.fields()?.deserialize_struct("", names, visitor)
     }
 }

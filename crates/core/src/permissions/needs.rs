@@ -22,6 +22,8 @@ use crate::transaction::{Command, Transaction};
 pub enum Needs<'a> {
     /// No permission.
     Nothing,
+    /// Any action on anything in the database. So only those who may use it learn that it exists.
+    Anything,
     /// One action.
     Action(BonsaiAction, Resource<'a>),
     /// One action on each of several documents.
@@ -115,6 +117,20 @@ impl<'a> Needs<'a> {
         let document = |action| BonsaiAction::Database(DatabaseAction::Document(action));
         match self {
             Self::Nothing => Ok(()),
+            Self::Anything => session.check_any_within(
+                &database_resource_name(database),
+                BonsaiAction::of_databases(),
+            ),
+            // Otherwise an empty list would need no permission.
+            Self::Documents(_, _, []) | Self::Topics(_, []) => {
+                Self::Anything.check(Some(session), database)
+            }
+            Self::Transaction(transaction) if transaction.operations.is_empty() => {
+                Self::Anything.check(Some(session), database)
+            }
+            Self::Keys(keys) if keys.operations.is_empty() && keys.conditions.is_empty() => {
+                Self::Anything.check(Some(session), database)
+            }
             Self::Action(action, resource) => check(action, resource),
             Self::User(action, _) => check(BonsaiAction::Server(action), Resource::User(0)),
             Self::Documents(action, collection, ids) => ids

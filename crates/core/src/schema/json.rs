@@ -13,6 +13,8 @@ use serde::de::DeserializeOwned;
 
 #[cfg(feature = "json")]
 use crate::document::DocumentId;
+#[cfg(feature = "json")]
+use crate::filter::{Filter, Segment};
 use crate::schema::SerializedCollection;
 #[cfg(feature = "json")]
 use crate::{Error, json};
@@ -27,6 +29,8 @@ pub struct JsonDocuments {
     read: fn(&[u8]) -> Result<FromJson, Error>,
     #[cfg(feature = "json")]
     patch: Patch,
+    #[cfg(feature = "json")]
+    check_path: fn(&[Segment]) -> Result<(), Error>,
 }
 
 #[cfg(feature = "json")]
@@ -57,6 +61,7 @@ impl JsonDocuments {
                     ignored,
                 })
             },
+            check_path: json::check_path::<C::Contents>,
             patch: |contents, patch| C::serialize(&json::patch(&C::deserialize(contents)?, patch)?),
         }
     }
@@ -86,6 +91,18 @@ impl JsonDocuments {
     /// Those of [`write`](Self::write) and [`read`](Self::read).
     pub fn patch(self, contents: &[u8], patch: &[u8]) -> Result<Vec<u8>, Error> {
         (self.patch)(contents, patch)
+    }
+
+    /// Fails if the filter names a field that the type does not have.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`json::check_path`].
+    pub fn check_filter(self, filter: &Filter) -> Result<(), Error> {
+        filter
+            .paths()
+            .iter()
+            .try_for_each(|path| (self.check_path)(path))
     }
 }
 

@@ -147,7 +147,16 @@ impl Serialize for Name {
 
 impl<'de> Deserialize<'de> for Name {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        String::deserialize(deserializer).map(Self::from)
+        // Names are repeated in errors, logs and metrics.
+        const BYTES_MAX: usize = 1_024;
+        let name = String::deserialize(deserializer)?;
+        if name.len() > BYTES_MAX {
+            return Err(serde::de::Error::invalid_length(
+                name.len(),
+                &"a name of at most 1024 bytes",
+            ));
+        }
+        Ok(Self::from(name))
     }
 }
 

@@ -56,6 +56,21 @@ impl Database {
         collection: &CollectionName,
     ) -> Result<Pages<Vec<Header>>, core::Error> {
         enter_operation!(read_in_pages, self);
+        let (pages, collection) = (
+            self.header_pages(ids, order, limit, collection)?,
+            collection.clone(),
+        );
+        Ok(pages
+            .guarded(move |database| database.check_list(DocumentAction::ListHeaders, &collection)))
+    }
+
+    fn header_pages(
+        &self,
+        ids: Range<DocumentId>,
+        order: Sort,
+        limit: Option<u32>,
+        collection: &CollectionName,
+    ) -> Result<Pages<Vec<Header>>, core::Error> {
         if SHARDING && let Some(sharded) = self.sharded() {
             return sharded.list_headers_in_pages(&ids, order, limit, collection);
         }
@@ -140,7 +155,15 @@ impl Database {
     /// Those of [`list_in_pages`](Self::list_in_pages) and [`query_in_pages`](Self::query_in_pages).
     pub fn select_in_pages(&self, selection: Selection) -> Result<Pages<Page>, core::Error> {
         enter_operation!(read_in_pages, self);
-        self.select(selection).map_err(|error| self.redact(error))
+        let guarded = self.session().map(|_| selection.clone());
+        let pages = self.select(selection).map_err(|error| self.redact(error))?;
+        Ok(pages.guarded(move |database| match &guarded {
+            Some(Selection::Documents { collection, .. }) => {
+                database.check_list(DocumentAction::List, collection)
+            }
+            Some(Selection::Mappings { query, .. }) => database.check_query(&query.view),
+            None => Ok(()),
+        }))
     }
 
     fn select(&self, selection: Selection) -> Result<Pages<Page>, core::Error> {
@@ -202,14 +225,32 @@ impl Database {
         }
     }
 
+    fn check_list(
+        &self,
+        action: DocumentAction,
+        collection: &CollectionName,
+    ) -> Result<(), core::Error> {
+        Needs::action(
+            DatabaseAction::Document(action),
+            Resource::Collection(collection),
+        )
+        .check(self.session(), &self.data.name)
+    }
+
+    fn check_query(&self, view: &ViewName) -> Result<(), core::Error> {
+        Needs::action(
+            DatabaseAction::View(ViewAction::Query),
+            Resource::View(view),
+        )
+        .check(self.session(), &self.data.name)
+    }
+
     fn begin_list(
         &self,
         action: DocumentAction,
         collection: &CollectionName,
     ) -> Result<Snapshot, core::Error> {
-        let action = DatabaseAction::Document(action);
-        Needs::action(action, Resource::Collection(collection))
-            .check(self.session(), &self.data.name)?;
+        self.check_list(action, collection)?;
         self.data.collection(collection)?;
         Ok(self.data.store.snapshot().map_err(Error::from)?)
     }
@@ -220,8 +261,7 @@ impl Database {
         reads: Reads<'_>,
     ) -> Result<(Arc<ViewIndex>, ViewSnapshot), core::Error> {
         let view = &query.view;
-        let action = DatabaseAction::View(ViewAction::Query);
-        Needs::action(action, Resource::View(view)).check(self.session(), &self.data.name)?;
+        self.check_query(view)?;
         let view = Arc::clone(self.data.view(view)?);
         let snapshot =
             view.with_snapshot(&self.data, query.into(), reads, |now| Ok(now.clone()))?;

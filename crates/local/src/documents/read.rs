@@ -12,6 +12,7 @@ use bonsaidb_store::{self as store, Between, Direction, Read};
 use crate::Error;
 use crate::documents::packed::{self, REVISION_BYTES};
 use crate::documents::{ABSENT, Collection};
+use crate::pages::Repeated;
 use crate::pages::Room;
 
 /// The documents of a collection in one snapshot, or in a plan.
@@ -95,9 +96,14 @@ impl<R: Read> Documents<'_, R> {
     pub fn get_multiple(&self, ids: &[DocumentId]) -> Result<Vec<OwnedDocument>, Error> {
         let mut ids = ids.to_vec();
         ids.sort_unstable();
-        ids.iter()
-            .filter_map(|id| self.get(id).transpose())
-            .collect()
+        let (mut documents, mut repeated) = (Vec::new(), Repeated::default());
+        for same in ids.chunk_by(DocumentId::eq) {
+            if let Some(document) = self.get(&same[0])? {
+                repeated.add(document.contents.len().saturating_mul(same.len() - 1))?;
+                documents.extend(std::iter::repeat_n(document, same.len()));
+            }
+        }
+        Ok(documents)
     }
 
     /// Returns present documents, whose ids ascend, also those that are damaged.

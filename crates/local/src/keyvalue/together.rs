@@ -3,6 +3,7 @@
 //! A thread *claims* the keys, in their order, so that two threads never wait for each other. Others that need one of
 //! them wait until it is released, and see all changes or none.
 
+use std::collections::HashSet;
 use std::sync::Arc;
 
 use bonsaidb_core::keyvalue::Command;
@@ -15,6 +16,7 @@ use super::memory::{Changes, Key};
 use super::store::{KeyValueStore, now};
 use crate::Error;
 use crate::database::Data;
+use crate::pages::Repeated;
 
 /// Keys that no other thread can use, with their entries.
 pub(crate) struct Claims<'a> {
@@ -131,6 +133,7 @@ pub(super) fn evaluate(
         }
     }
     let mut outputs = Vec::with_capacity(transaction.operations.len());
+    let (mut seen, mut repeated) = (HashSet::new(), Repeated::default());
     for operation in &transaction.operations {
         let key = row_key(operation)?;
         let before = match (&operation.command, changes.get(&*key)) {
@@ -138,6 +141,9 @@ pub(super) fn evaluate(
             (Command::Increment { .. } | Command::Decrement { .. }, Some(entry)) => entry.clone(),
             _ => current(&changes, &key),
         };
+        if !seen.insert(key.to_vec()) {
+            repeated.add(before.as_ref().map_or(0, Entry::bytes))?;
+        }
         let (output, change) =
             command::execute(before.as_ref(), operation.command.clone(), || now)?;
         outputs.push(output);

@@ -3,7 +3,8 @@
 use bonsaidb_core as core;
 use bonsaidb_core::admin::{PermissionGroup, Role, User};
 use bonsaidb_core::connection::{HasSession, Identity, IdentityReference, SessionAuthentication};
-use bonsaidb_core::operations::{Needs, Resource};
+use bonsaidb_core::operations::Needs;
+use bonsaidb_core::permissions::ResourceName;
 use bonsaidb_core::permissions::bonsai::{
     BonsaiAction, ServerAction, role_resource_name, user_resource_name,
 };
@@ -87,18 +88,18 @@ impl Storage {
     ) -> Result<Self, core::Error> {
         let admin = self.internal_admin();
         let identity = match identity {
-            IdentityReference::User(user) => {
-                let user = User::load(user, &admin)?;
+            IdentityReference::User(named) => {
+                let user = User::load(named, &admin)?;
                 let id = user.as_ref().map_or(0, |user| user.header.id);
-                self.check(user_resource_name(id), ServerAction::AssumeIdentity)?;
+                self.check_on(user_resource_name(id), named, ServerAction::AssumeIdentity)?;
                 let user = user.ok_or(core::Error::InvalidCredentials)?;
                 let username = user.contents.username;
                 Identity::User { id, username }
             }
-            IdentityReference::Role(role) => {
-                let role = Role::load(role, &admin)?;
+            IdentityReference::Role(named) => {
+                let role = Role::load(named, &admin)?;
                 let id = role.as_ref().map_or(0, |role| role.header.id);
-                self.check(role_resource_name(id), ServerAction::AssumeIdentity)?;
+                self.check_on(role_resource_name(id), named, ServerAction::AssumeIdentity)?;
                 let role = role.ok_or(core::Error::InvalidCredentials)?;
                 let name = role.contents.name;
                 Identity::Role { id, name }
@@ -120,15 +121,32 @@ impl Storage {
 
     /// Fails unless the handle may do what an operation needs.
     pub(crate) fn check_needs(&self, needs: Needs<'_>) -> Result<(), core::Error> {
-        let needs = match needs {
+        match needs {
             Needs::User(action, user) if self.session().is_some() => {
-                // Those who may not do it do not learn which users there are.
                 let id = user.id::<User, _>(&self.internal_admin())?;
-                Needs::storage(action, Resource::User(id.unwrap_or(0)))
+                self.check_on(user_resource_name(id.unwrap_or(0)), user, action)
             }
-            needs => needs,
-        };
-        needs.check(self.session(), "")
+            needs => needs.check(self.session(), ""),
+        }
+    }
+
+    /// Checks an action on a user or role. A refusal names it as the caller did, so it does not tell whether it exists.
+    pub(super) fn check_on(
+        &self,
+        resource: ResourceName<'_>,
+        named: &Reference<'_>,
+        action: ServerAction,
+    ) -> Result<(), core::Error> {
+        self.check(&resource, action)
+            .map_err(|error| match (error, named) {
+                (core::Error::PermissionDenied(mut denied), NamedReference::Name(name)) => {
+                    denied.resource = ResourceName::from(&resource.as_ref()[..2])
+                        .and(&**name)
+                        .to_owned();
+                    denied.into()
+                }
+                (error, _) => error,
+            })
     }
 
     /// The id of a user.

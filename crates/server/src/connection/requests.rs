@@ -9,6 +9,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_core::connection::{AsyncStorageConnection, HasSession};
+use bonsaidb_core::operations::Needs;
 use bonsaidb_core::pubsub::{AsyncPubSub, AsyncSubscriber};
 use bonsaidb_core::transaction::WriteToken;
 use bonsaidb_core::{Error, networking};
@@ -75,7 +76,9 @@ impl<B: Backend> Connection<B> {
                 ended_at: SystemTime::now(),
                 way,
                 operation,
-                database: request.database.map(str::to_owned),
+                database: request
+                    .database
+                    .map(|name| name.chars().take(NAME_BYTES_MAX).collect()),
                 collection: about::collection(request),
                 time,
             });
@@ -136,7 +139,7 @@ impl<B: Backend> Connection<B> {
     }
 
     async fn serve(&self, id: u32, opened: &Opened<'_>) -> Result<Reply, Error> {
-        let Opened { request, call, .. } = opened;
+        let request = &opened.request;
         let (tag, arguments) = (request.tag, request.arguments);
         if request.subscriber != 0 {
             if tag == EndSubscriber::TAG {
@@ -155,10 +158,31 @@ impl<B: Backend> Connection<B> {
         let Some(name) = request.database else {
             return self.serve_storage(&storage, request).await;
         };
+        check_length(name)?;
+        let served = self.serve_named(id, opened, &storage, name).await;
+        // Only those who may use a database learn whether it exists.
+        if let Err(Error::DatabaseNotFound(_) | Error::PermissionDenied(_)) = served {
+            Needs::Anything.check(storage.session(), name)?;
+        }
+        served
+    }
+
+    async fn serve_named(
+        &self,
+        id: u32,
+        opened: &Opened<'_>,
+        storage: &AsyncStorage,
+        name: &str,
+    ) -> Result<Reply, Error> {
+        let Opened {
+            request: Request { tag, arguments, .. },
+            call,
+            ..
+        } = *opened;
         check_name(name)?;
         let mut database = storage.database_by_name(name).await?;
         if self.server.shared.node_id().is_some() {
-            database = database.as_blocking().with_call(*call).into_async();
+            database = database.as_blocking().with_call(call).into_async();
         }
         if tag == CreateSubscriber::TAG {
             let subscriber = database.create_subscriber().await?;

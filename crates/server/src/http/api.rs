@@ -35,6 +35,7 @@ impl<B: Backend> Http<B> {
             let answered = self.ask_gateway(visitor, (host, &site), request).await;
             answered.unwrap_or_else(problem_response)
         };
+        ask_for_login(&mut response);
         site.allow(&mut response);
         let is_wrong_method = response.status() == StatusCode::METHOD_NOT_ALLOWED;
         let headers = response.headers_mut();
@@ -72,13 +73,7 @@ impl<B: Backend> Http<B> {
             Some(_) => &shared.memory,
             None => &shared.memory_for_strangers,
         };
-        let (body, _room) = body::read(request, memory).await?;
-        let request = gateway::Request {
-            method,
-            target,
-            headers,
-            body,
-        };
+
         let apis = Calls {
             server: &self.server,
             client: &visitor.client,
@@ -93,6 +88,14 @@ impl<B: Backend> Http<B> {
             tasks: Some(&shared.tasks),
             ..Access::default()
         };
+        gateway::authorize(asking.storage(), access, method, &target)?;
+        let (body, room_of_request) = body::read(request, memory).await?;
+        let request = gateway::Request {
+            method,
+            target,
+            headers,
+            body,
+        };
         let answered = async {
             // Logins wait for each other already.
             let has_turn = !request.target.starts_with("/login");
@@ -101,19 +104,23 @@ impl<B: Backend> Http<B> {
             } else {
                 None
             };
-            let answered = answer(asking.storage(), access, request).await;
-            let room = body::make_room(body::length(&answered), memory).await;
-            (answered, room)
+            answer(asking.storage(), access, request).await
         };
         let answered = timeout(PATIENCE, answered).await.map_err(|_| {
             let detail = "the answer takes too long. What was asked for may still be done";
             Problem::new(504, "request-timeout", detail)
         })?;
-        let (answered, room) = answered;
+        drop(room_of_request);
+        // A write has happened, so its answer is not refused.
+        let room = body::take_room(body::length(&answered), memory).or_else(|problem| {
+            if method == Method::Get {
+                Err(problem)
+            } else {
+                Ok(None)
+            }
+        })?;
         let answered = with_session(answered, asking.known.as_ref(), shared);
-        let mut response = body::response(answered, room, Some(&shared.shutdown));
-        ask_for_login(&mut response);
-        Ok(response)
+        Ok(body::response(answered, room, Some(&shared.shutdown)))
     }
 }
 

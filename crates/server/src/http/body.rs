@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use bonsaidb_gateway::BODY_BYTES_MAX;
 use bonsaidb_gateway::{self as gateway, Parts, Problem};
 use futures_util::stream;
 use http_body_util::combinators::UnsyncBoxBody;
@@ -20,8 +21,7 @@ use tokio::time::timeout;
 use crate::listen::Progress;
 use crate::shutdown::Shutdown;
 
-/// How long a body of a request may be, and how long it may take to come.
-const BODY_MAX: usize = 16 << 20;
+/// How long the body of a request may take to come.
 const PATIENCE: Duration = Duration::from_secs(30);
 /// How much room a response takes at most: half of what strangers have.
 const LONGEST_KIB: u32 = 32 << 10;
@@ -47,10 +47,13 @@ pub(super) async fn read(
 ) -> Result<(Vec<u8>, Option<OwnedSemaphorePermit>), Problem> {
     let mut body = pin!(request.into_body());
     let too_long = || {
-        let detail = format!("the body of a request has up to {} MiB", BODY_MAX >> 20);
+        let detail = format!(
+            "the body of a request has up to {} MiB",
+            BODY_BYTES_MAX >> 20
+        );
         Problem::new(413, "body-too-long", detail)
     };
-    if body.size_hint().lower() > BODY_MAX as u64 {
+    if body.size_hint().lower() > BODY_BYTES_MAX as u64 {
         return Err(too_long());
     }
     let read = async {
@@ -66,7 +69,7 @@ pub(super) async fn read(
                 continue;
             };
             let length = read.len() + part.remaining();
-            if length > BODY_MAX {
+            if length > BODY_BYTES_MAX {
                 return Err(too_long());
             }
             if length > length_with_room {
@@ -206,19 +209,24 @@ pub(super) fn length(response: &gateway::Response) -> usize {
     }
 }
 
-/// Waits until there is room in memory for a response of some length, which stays there until the client has taken it.
-pub(super) async fn make_room(
+/// Takes room in memory for a response, which stays there until the client has taken it. It does not wait: the response is in memory
+/// already.
+pub(super) fn take_room(
     length: usize,
     memory: &Arc<Semaphore>,
-) -> Option<OwnedSemaphorePermit> {
+) -> Result<Option<OwnedSemaphorePermit>, Problem> {
     if length <= SHORT {
-        return None;
+        return Ok(None);
     }
     // One that is longer than everything gets all.
     let kibibytes = u32::try_from(length >> 10)
         .unwrap_or(u32::MAX)
         .min(LONGEST_KIB);
-    Arc::clone(memory).acquire_many_owned(kibibytes).await.ok()
+    let detail = "too many long answers wait for their clients: try again";
+    Arc::clone(memory)
+        .try_acquire_many_owned(kibibytes)
+        .map(Some)
+        .map_err(|_| Problem::new(503, "overloaded", detail))
 }
 
 /// A response of the gateway for HTTP. One in parts ends with the server.

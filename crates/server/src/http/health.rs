@@ -2,12 +2,17 @@
 //!
 //! Everyone may ask, by any name of the host, as orchestrators do. So the answers say nothing but that.
 
+use std::time::Duration;
+
 use hyper::header::{self, HeaderValue};
 use hyper::{Response, StatusCode};
 
 use super::body::HttpBody;
 use crate::health::Checks;
 use crate::{Backend, CustomServer};
+
+/// How long the check waits for its turn among the requests.
+const WORKER_WAIT: Duration = Duration::from_secs(2);
 
 /// Says that the process answers.
 pub(super) fn live() -> Response<HttpBody> {
@@ -35,6 +40,12 @@ pub(super) async fn ready<B: Backend>(server: &CustomServer<B>) -> Response<Http
             lines + "cluster: has no leader that this node reaches\n",
             false,
         ),
+    };
+    // All workers may be stuck while the storage is well.
+    let worker = tokio::time::timeout(WORKER_WAIT, server.shared.workers.acquire()).await;
+    let (lines, is_ready) = match worker {
+        Ok(_) => (lines, is_ready),
+        Err(_) => (lines + "requests: are not being served\n", false),
     };
     let mut response = text(lines);
     if !is_ready {

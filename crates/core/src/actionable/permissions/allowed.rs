@@ -51,6 +51,11 @@ impl AllowedActions {
         ends_at(candidates, depth)
     }
 
+    /// Returns whether every action is allowed.
+    pub fn allows_all(&self) -> bool {
+        ends_at(&self.names, 0)
+    }
+
     /// Returns whether nothing is allowed.
     pub fn is_empty(&self) -> bool {
         self.names.is_empty()

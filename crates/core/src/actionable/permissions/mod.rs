@@ -80,6 +80,25 @@ impl Permissions {
         self.tree.allows(resource_name.as_ref(), action)
     }
 
+    /// Returns whether `action` is allowed on the resource or on something below it.
+    pub fn allowed_within<'a, R: AsRef<[Identifier<'a>]>, P: Action>(
+        &self,
+        resource_name: R,
+        action: &P,
+    ) -> bool {
+        self.tree.allows_within(resource_name.as_ref(), action)
+    }
+
+    /// Like [`allowed_to`](Self::allowed_to). A wildcard for the segment at `depth` counts only in a statement that allows all actions.
+    pub(crate) fn allowed_by_name(
+        &self,
+        resource: &[Identifier<'_>],
+        action: &impl Action,
+        depth: usize,
+    ) -> bool {
+        self.tree.allows_by_name(resource, action, depth)
+    }
+
     /// Returns the value that statements attach to the resource under `key`.
     ///
     /// Of several, the one for the more specific resource is taken: from the left, a segment that is named goes

@@ -36,6 +36,50 @@ impl Tree {
             .is_some()
     }
 
+    /// Returns whether a statement allows `action` on `resource`, and either names its segment at `depth` or allows all actions.
+    pub fn allows_by_name(
+        &self,
+        resource: &[Identifier<'_>],
+        action: &impl Action,
+        depth: usize,
+    ) -> bool {
+        let allows = |node: &Node| {
+            node.allowed.allows_all()
+                || (node.allowed.allows(action) && self.names_segment(node, depth))
+        };
+        self.find(resource, |node| allows(node).then_some(()))
+            .is_some()
+    }
+
+    /// Returns whether a statement allows `action` on `resource` or on something below it.
+    pub fn allows_within(&self, resource: &[Identifier<'_>], action: &impl Action) -> bool {
+        let mut pending = vec![(ROOT, 0)];
+        while let Some((at, depth)) = pending.pop() {
+            let node = &self.nodes[at];
+            if node.allowed.allows(action) {
+                return true;
+            }
+            let below = |child: &usize| (*child, depth + 1);
+            pending.extend(node.any.iter().map(below));
+            match resource.get(depth).and_then(Identifier::bytes) {
+                Some(bytes) => pending.extend(node.named.get(&*bytes).map(below)),
+                None => pending.extend(node.named.values().map(below)),
+            }
+        }
+        false
+    }
+
+    /// Returns whether the resource of a node has a segment at `depth`, and that is no wildcard.
+    fn names_segment(&self, node: &Node, depth: usize) -> bool {
+        let ancestors = std::iter::successors(Some(node), |node| {
+            (node.parent != ROOT).then(|| &self.nodes[node.parent])
+        });
+        let above = ancestors.clone().count().checked_sub(depth + 1);
+        above
+            .and_then(|above| ancestors.clone().nth(above))
+            .is_some_and(|node| node.identifier != Identifier::Any)
+    }
+
     /// Returns the value of `key` at the most specific resource that covers `resource`.
     pub fn configuration(&self, resource: &[Identifier<'_>], key: &str) -> Option<&Configuration> {
         self.find(resource, |node| node.configuration.get(key))

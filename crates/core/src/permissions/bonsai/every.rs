@@ -9,6 +9,13 @@ use crate::connection::AuthenticationMethod;
 macro_rules! every_action {
     ($([$($action:tt)*])*) => {
         impl BonsaiAction {
+/// Returns the actions on what is in databases, beginning with that of getting a document.
+pub fn of_databases() -> impl Iterator<Item = Self> {
+let get = Self::Database(DatabaseAction::Document(DocumentAction::Get));
+let all = Self::EVERY.iter().copied().filter(|action| matches!(action, Self::Database(_)));
+std::iter::once(get).chain(all)
+}
+
             /// All actions.
             pub const EVERY: &'static [Self] = &[$(Self::$($action)*),*];
         }

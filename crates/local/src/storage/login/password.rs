@@ -8,7 +8,8 @@ use bonsaidb_core as core;
 use bonsaidb_core::connection::{
     AuthenticationMethod, HasSession, Identity, SessionAuthentication,
 };
-use bonsaidb_core::operations::{Needs, Resource, ServerAction};
+use bonsaidb_core::operations::ServerAction;
+use bonsaidb_core::permissions::bonsai::user_resource_name;
 use bonsaidb_core::schema::SerializedCollection;
 use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
@@ -67,8 +68,11 @@ impl Storage {
         let found = User::load(user, &admin)?;
         let id = found.as_ref().map_or(0, |user| user.header.id);
         let method = AuthenticationMethod::PasswordHash;
-        Needs::storage(ServerAction::Authenticate(method), Resource::User(id))
-            .check(self.session(), "")?;
+        self.check_on(
+            user_resource_name(id),
+            user,
+            ServerAction::Authenticate(method),
+        )?;
         if password.len() > Self::PASSWORD_BYTES_MAX {
             return Err(core::Error::InvalidCredentials.into());
         }

@@ -14,7 +14,13 @@ class Problem extends Error {
 
 /** The target of names and a query. */
 export function target(names, query = "") {
-  const text = new URLSearchParams(query).toString();
+  query = new URLSearchParams(query);
+  // Browsers and proxies change such names in a path.
+  if (/^\.{0,2}$|[/\\]/.test(names.at(-1))) {
+    query.set("name", names.at(-1));
+    names = [...names.slice(0, -1), "-"];
+  }
+  const text = query.toString();
   return names.map((name) => `/${encodeURIComponent(name)}`).join("") + (text && `?${text}`);
 }
 

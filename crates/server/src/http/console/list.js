@@ -41,11 +41,11 @@ export default function documentList(changed) {
       const parts = [...rangeParameters(values.get("range")), ["where", values.get("where").trim()]].filter(([, value]) => value);
       go(names(), values.has("desc") ? [...parts, ["desc", ""]] : parts);
     };
-    const hint = "An expression of JSONPath (RFC 9535). All documents are read for it.";
+    const hint = "A filter, with ==, <, &&, ||, in, contains() and more. All documents are read for it.";
     fill(list.bar,
       form({ class: "row", role: "search" }, find,
         rangeField("Id", query, about.id),
-        searchField("Filter", "where", query.get("where"), "@.total > 10", hint),
+        searchField("Filter", "where", query.get("where"), "total > 10", hint),
         choice("Descending", { name: "desc", checked: query.has("desc") }),
         h("button", {}, "Find")),
       h("div", { class: "row" }, live.element, newDocument("New")));

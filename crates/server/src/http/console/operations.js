@@ -27,7 +27,7 @@ export default function operationsPage() {
 
   function showDatabases(all, sizes) {
     const remove = (name) => async () => {
-      await send("DELETE", target(["db", name]));
+      await send("DELETE", target(["db", name], { confirm: name }));
       notify(`${name} is deleted.`);
       changed();
     };

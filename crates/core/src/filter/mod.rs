@@ -1,0 +1,127 @@
+//! Filters: conditions on documents, as a serializable expression tree and as text.
+//!
+//! ```
+//! use bonsaidb_core::filter::{Budget, Filter};
+//! use bonsaidb_core::json::Json;
+//!
+//! let filter = r#"status == "Open" && priority <= 2 && labels.contains("ui")"#.parse::<Filter>()?;
+//! let bug = Json::parse(br#"{"status": "Open", "priority": 1, "labels": ["ui"]}"#)?;
+//! assert!(filter.matches(bug, &mut Budget::for_document(bug))?);
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+//!
+//! | text | true if |
+//! |---|---|
+//! | `total > 10`, also `==`, `!=`, `<`, `<=`, `>=` | the field compares so with a number, `"text"`, `'text'`, `true` or `false` |
+//! | `address.city`, `tags[0]`, `tags[-1]`, `@["odd name"]` | (paths to fields; `@` is the document, and `@.total` is `total`) |
+//! | `paid < @.total` | two fields compare so. The right one needs its `@` |
+//! | `a && b`, `a \|\| b`, `!a`, `(a)` | both, either, not |
+//! | `status in ["Open", "New"]` | the field equals one of these |
+//! | `title.starts_with("How")` | the text begins so |
+//! | `title.contains("tree")`, `labels.contains("ui")` | the text has this part, or the list this element |
+//! | `lines.any(quantity > 2)`, `tags.any(@ == "ui")` | an element of the list matches |
+//! | `due == null`; `due.is_missing()` | the field is null or missing; it is missing |
+//! | `done`; `@.done` | the field is `true`; it is there, as in RFC 9535 |
+//!
+//! Numbers compare exactly, whatever their types. Text compares by code points. Values of different kinds, and missing ones, are unequal
+//! and have no order.
+
+mod evaluate;
+mod lexer;
+mod number;
+mod parse;
+#[cfg(test)]
+mod tests;
+
+use serde::{Deserialize, Serialize};
+
+pub use self::evaluate::{Budget, BudgetExceeded};
+pub use self::number::Number;
+pub use self::parse::ParseError;
+
+/// How many levels of brackets and negations the text of a filter may have.
+const DEPTH_MAX: usize = 32;
+
+/// A condition on a document.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Filter {
+    /// All of these hold. True without any.
+    And(Vec<Self>),
+    /// One of these holds. False without any.
+    Or(Vec<Self>),
+    /// This does not hold.
+    Not(Box<Self>),
+    /// The value at a path passes a test. The empty path is the document itself.
+    Field(Vec<Segment>, Test),
+}
+
+/// A step of a path.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Segment {
+    /// A field of a struct, a key of a map, or a variant of an enum.
+    Name(String),
+    /// An element of a list. -1 is the last one.
+    Index(i64),
+}
+
+/// A condition on one value.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Test {
+    /// It compares so with a constant.
+    Compare(Comparison, Literal),
+    /// It compares so with the value at another path.
+    CompareField(Comparison, Vec<Segment>),
+    /// It equals one of these.
+    In(Vec<Literal>),
+    /// It is text that begins with this.
+    StartsWith(String),
+    /// It is text with this part, or a list with this element.
+    Contains(Literal),
+    /// It is a list with an element that matches. Paths in the filter begin at the element.
+    Any(Box<Filter>),
+    /// There is none.
+    IsMissing,
+}
+
+/// A comparison operator.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs)] // the operators
+pub enum Comparison {
+    Equal,
+    NotEqual,
+    Less,
+    LessOrEqual,
+    Greater,
+    GreaterOrEqual,
+}
+
+/// A constant.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+#[allow(missing_docs)] // as in JSON
+pub enum Literal {
+    Null,
+    Bool(bool),
+    Number(Number),
+    Text(String),
+}
+
+impl Filter {
+    /// Returns the paths that it reads, from the document on. An element of a list has the index 0.
+    #[must_use]
+    pub fn paths(&self) -> Vec<Vec<Segment>> {
+        match self {
+            Self::And(all) | Self::Or(all) => all.iter().flat_map(Self::paths).collect(),
+            Self::Not(filter) => filter.paths(),
+            Self::Field(path, Test::CompareField(_, other)) => vec![path.clone(), other.clone()],
+            Self::Field(path, Test::Any(filter)) => {
+                let within =
+                    |inner: Vec<Segment>| [path, &[Segment::Index(0)][..], &inner].concat();
+                filter.paths().into_iter().map(within).collect()
+            }
+            Self::Field(path, _) => vec![path.clone()],
+        }
+    }
+}

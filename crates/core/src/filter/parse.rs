@@ -1,0 +1,272 @@
+//! The parser of filters: recursive descent with one token of lookahead, so it takes linear time.
+
+use std::str::FromStr;
+
+use super::lexer::{Token, tokens};
+use super::{Comparison, DEPTH_MAX, Filter, Literal, Number, Segment, Test};
+
+/// How long the text of a filter may be.
+const TEXT_BYTES_MAX: usize = 16 << 10;
+
+/// Each operator, and what it is with its sides exchanged.
+const COMPARISONS: [(&str, Comparison, Comparison); 6] = [
+    ("==", Comparison::Equal, Comparison::Equal),
+    ("!=", Comparison::NotEqual, Comparison::NotEqual),
+    ("<", Comparison::Less, Comparison::Greater),
+    ("<=", Comparison::LessOrEqual, Comparison::GreaterOrEqual),
+    (">", Comparison::Greater, Comparison::Less),
+    (">=", Comparison::GreaterOrEqual, Comparison::LessOrEqual),
+];
+
+/// The text of a filter is not valid.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("expected {expected} at column {column} of the filter, {}", found(.rest))]
+pub struct ParseError {
+    /// Where, in characters from 1.
+    pub column: usize,
+    /// What would be valid there.
+    pub expected: &'static str,
+    /// The first characters from there on.
+    pub rest: String,
+}
+
+fn found(rest: &str) -> String {
+    match rest {
+        "" => "where it ends".to_owned(),
+        rest => format!("before `{rest}`"),
+    }
+}
+
+impl ParseError {
+    pub(super) fn new(text: &str, offset: usize, expected: &'static str) -> Self {
+        let (before, rest) = text.split_at(offset);
+        Self {
+            column: before.chars().count() + 1,
+            expected,
+            rest: rest.chars().take(20).collect(),
+        }
+    }
+}
+
+impl FromStr for Filter {
+    type Err = ParseError;
+
+    fn from_str(text: &str) -> Result<Self, ParseError> {
+        if text.len() > TEXT_BYTES_MAX {
+            return Err(ParseError::new(text, 0, "at most 16 KiB"));
+        }
+        let mut parser = Parser {
+            text,
+            tokens: tokens(text)?,
+            next: 0,
+            depth: 0,
+        };
+        let filter = parser.or()?;
+        match parser.peek(0) {
+            Token::End => Ok(filter),
+            _ => Err(parser.expected("`&&`, `||` or the end")),
+        }
+    }
+}
+
+struct Parser<'a> {
+    text: &'a str,
+    tokens: Vec<(usize, Token<'a>)>,
+    next: usize,
+    depth: usize,
+}
+
+type Parsed<T> = Result<T, ParseError>;
+
+impl<'a> Parser<'a> {
+    fn peek(&self, ahead: usize) -> &Token<'a> {
+        self.tokens
+            .get(self.next + ahead)
+            .map_or(&Token::End, |(_, token)| token)
+    }
+
+    fn expected(&self, what: &'static str) -> ParseError {
+        self.expected_at(self.next, what)
+    }
+
+    fn expected_at(&self, token: usize, what: &'static str) -> ParseError {
+        let offset = self
+            .tokens
+            .get(token)
+            .map_or(self.text.len(), |(offset, _)| *offset);
+        ParseError::new(self.text, offset, what)
+    }
+
+    fn take(&mut self, token: &Token<'_>) -> bool {
+        let is_next = self.peek(0) == token;
+        self.next += usize::from(is_next);
+        is_next
+    }
+
+    fn symbol(&mut self, symbol: &'static str) -> bool {
+        self.take(&Token::Symbol(symbol))
+    }
+
+    fn expect(&mut self, symbol: &'static str, what: &'static str) -> Parsed<()> {
+        if self.symbol(symbol) {
+            Ok(())
+        } else {
+            Err(self.expected(what))
+        }
+    }
+
+    fn nested(&mut self, parse: fn(&mut Self) -> Parsed<Filter>) -> Parsed<Filter> {
+        if self.depth == DEPTH_MAX {
+            return Err(self.expected("fewer levels of brackets"));
+        }
+        self.depth += 1;
+        let filter = parse(self);
+        self.depth -= 1;
+        filter
+    }
+
+    fn or(&mut self) -> Parsed<Filter> {
+        self.joined("||", Filter::Or, |parser| {
+            parser.joined("&&", Filter::And, Self::unary)
+        })
+    }
+
+    fn joined(
+        &mut self,
+        symbol: &'static str,
+        join: fn(Vec<Filter>) -> Filter,
+        parse: fn(&mut Self) -> Parsed<Filter>,
+    ) -> Parsed<Filter> {
+        let mut parts = vec![parse(self)?];
+        while self.symbol(symbol) {
+            parts.push(parse(self)?);
+        }
+        Ok(<[Filter; 1]>::try_from(parts).map_or_else(join, |[only]| only))
+    }
+
+    fn unary(&mut self) -> Parsed<Filter> {
+        if self.symbol("!") {
+            return Ok(Filter::Not(Box::new(self.nested(Self::unary)?)));
+        }
+        if self.symbol("(") {
+            let filter = self.nested(Self::or)?;
+            return self.expect(")", "`)`").map(|()| filter);
+        }
+        if let Some(literal) = self.literal() {
+            return self.after_literal(literal);
+        }
+        let has_root = *self.peek(0) == Token::Symbol("@");
+        let path = self.path()?;
+        let test = if let Some((comparison, _)) = self.comparison() {
+            match self.peek(0) {
+                Token::Symbol("@") => Test::CompareField(comparison, self.path()?),
+                _ => Test::Compare(comparison, self.value()?),
+            }
+        } else if self.take(&Token::Name("in")) {
+            Test::In(self.list()?)
+        } else if self.symbol(".") {
+            self.method()?
+        } else if has_root {
+            return Ok(Filter::Not(Box::new(Filter::Field(path, Test::IsMissing))));
+        } else {
+            Test::Compare(Comparison::Equal, Literal::Bool(true))
+        };
+        Ok(Filter::Field(path, test))
+    }
+
+    /// `10 < total`, or `"ui" in labels`.
+    fn after_literal(&mut self, literal: Literal) -> Parsed<Filter> {
+        let test = match self.comparison() {
+            Some((_, exchanged)) => Test::Compare(exchanged, literal),
+            None if self.take(&Token::Name("in")) => Test::Contains(literal),
+            None => return Err(self.expected("an operator such as `==`")),
+        };
+        Ok(Filter::Field(self.path()?, test))
+    }
+
+    fn comparison(&mut self) -> Option<(Comparison, Comparison)> {
+        let found = COMPARISONS
+            .into_iter()
+            .find(|(symbol, ..)| self.symbol(symbol));
+        found.map(|(_, comparison, exchanged)| (comparison, exchanged))
+    }
+
+    fn path(&mut self) -> Parsed<Vec<Segment>> {
+        let mut path = match self.peek(0) {
+            Token::Symbol("@") => Vec::new(),
+            Token::Name(name) => vec![Segment::Name((*name).to_owned())],
+            _ => return Err(self.expected("a field, as in `total > 10`")),
+        };
+        self.next += 1;
+        loop {
+            let (segment, tokens) = match (self.peek(0), self.peek(1), self.peek(2)) {
+                (Token::Symbol("."), Token::Name(_), Token::Symbol("(")) => return Ok(path),
+                (Token::Symbol("."), Token::Name(name), _) => {
+                    (Some(Segment::Name((*name).to_owned())), 2)
+                }
+                (Token::Symbol("["), Token::Literal(key), Token::Symbol("]")) => (segment(key), 3),
+                (Token::Symbol("." | "["), ..) => (None, 0),
+                _ => return Ok(path),
+            };
+            path.push(segment.ok_or_else(|| self.expected(r#"`.field`, `[0]` or `["field"]`"#))?);
+            self.next += tokens;
+        }
+    }
+
+    fn method(&mut self) -> Parsed<Test> {
+        let (start, name) = (self.next, self.peek(0).clone());
+        self.next += 2;
+        let test = match name {
+            Token::Name("any") => Test::Any(Box::new(self.nested(Self::or)?)),
+            Token::Name("contains") => Test::Contains(self.value()?),
+            Token::Name("is_missing") => Test::IsMissing,
+            Token::Name("starts_with") => match self.literal() {
+                Some(Literal::Text(text)) => Test::StartsWith(text),
+                _ => return Err(self.expected_at(start + 2, "text in quotes")),
+            },
+            _ => {
+                return Err(
+                    self.expected_at(start, "`any`, `contains`, `is_missing` or `starts_with`")
+                );
+            }
+        };
+        self.expect(")", "`)`").map(|()| test)
+    }
+
+    fn list(&mut self) -> Parsed<Vec<Literal>> {
+        self.expect("[", "a list such as `[1, 2]`")?;
+        let mut values = Vec::new();
+        while !self.symbol("]") {
+            values.push(self.value()?);
+            if *self.peek(0) != Token::Symbol("]") {
+                self.expect(",", "`,` or `]`")?;
+            }
+        }
+        Ok(values)
+    }
+
+    fn literal(&mut self) -> Option<Literal> {
+        let literal = match self.peek(0) {
+            Token::Literal(literal) => literal.clone(),
+            Token::Name("null") => Literal::Null,
+            Token::Name(name) => Literal::Bool(name.parse().ok()?),
+            _ => return None,
+        };
+        self.next += 1;
+        Some(literal)
+    }
+
+    fn value(&mut self) -> Parsed<Literal> {
+        self.literal()
+            .ok_or_else(|| self.expected("a value (text needs quotes, another field `@.`)"))
+    }
+}
+
+fn segment(key: &Literal) -> Option<Segment> {
+    match key {
+        Literal::Text(name) => Some(Segment::Name(name.clone())),
+        Literal::Number(Number::Unsigned(index)) => (*index).try_into().ok().map(Segment::Index),
+        Literal::Number(Number::Signed(index)) => (*index).try_into().ok().map(Segment::Index),
+        _ => None,
+    }
+}

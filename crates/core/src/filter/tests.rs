@@ -1,0 +1,119 @@
+//! The meaning of filters, their errors, and their bounds.
+
+use proptest::prelude::*;
+
+use super::*;
+use crate::json::Json;
+
+const BUG: &str = r#"{
+    "n": 1234567890123456789, "wide": 340282366920938463463374607431768211455, "ratio": 0.1, "limit": {"$number": "inf"},
+    "on": true, "off": false, "due": null, "title": "It's \"new\"", "tags": ["a", "z"], "odd name": {"in": 2},
+    "lines": [{"quantity": 1, "price": 5}, {"quantity": 3, "price": 2}]
+}"#;
+
+fn evaluate(text: &str, document: &str) -> Result<bool, BudgetExceeded> {
+    let document = Json::parse(document.as_bytes()).unwrap();
+    let filter = text
+        .parse::<Filter>()
+        .unwrap_or_else(|error| panic!("{text}: {error}"));
+    let sent = pot::from_slice::<Filter>(&pot::to_vec(&filter).unwrap()).unwrap();
+    sent.matches(document, &mut Budget::for_document(document))
+}
+
+#[test]
+fn each_condition_is_true_where_it_should_be() {
+    for (holds, fails) in [
+        ("n == 1234567890123456789", "n == 1234567890123456790"),
+        ("@.n < 1234567890123456790", "@.n > 1234567890123456789"),
+        ("n > 1234567890123456768.0", "n == 1234567890123456768.0"),
+        (
+            "wide > 340282366920938463463374607431768211454",
+            "wide > 1e39",
+        ),
+        ("ratio == 0.1 && limit > 1e308", "ratio <= 0"),
+        ("0 < ratio", "-1.5 >= ratio"),
+        ("@.on >= true", "@.off >= true"),
+        ("on && !off && @.off", "off || @.nothing"),
+        ("on || off && off", "(on || off) && off"),
+        (
+            "@.tags[-1] == 'z' && tags[0] == \"a\"",
+            "tags[-3] == 'a' || tags[2] == 'z'",
+        ),
+        ("@['odd name'].in in [1, 2.0]", "@['odd name'].in in ['2']"),
+        (r#"title == 'It\'s "new"'"#, "title > 5"),
+        ("title != 5 && nothing != 5", "nothing < 5"),
+        (
+            "title.starts_with('It') && title.contains('new')",
+            "title.starts_with('new')",
+        ),
+        ("tags.contains('z') && 'a' in tags", "tags.contains('az')"),
+        (
+            "lines.any(quantity > 2 && price < @.quantity)",
+            "lines.any(quantity > 2 && price == 5)",
+        ),
+        ("tags.any(@ > 'y')", "title.any(@ != 1)"),
+        ("due == null && nothing == null", "on == null"),
+        ("nothing.is_missing()", "due.is_missing()"),
+    ] {
+        assert_eq!(evaluate(holds, BUG), Ok(true), "{holds}");
+        assert_eq!(evaluate(fails, BUG), Ok(false), "{fails}");
+    }
+}
+
+#[test]
+fn errors_point_at_the_place() {
+    let error = |text: &str| text.parse::<Filter>().unwrap_err();
+    assert_eq!(
+        error("état == Open").to_string(),
+        "expected a value (text needs quotes, another field `@.`) at column 9 of the filter, before `Open`"
+    );
+    for (text, column) in [
+        ("", 1),
+        ("a = 1", 3),
+        ("(a", 3),
+        ("a b", 3),
+        ("a == 'b", 6),
+        ("a.b.size()", 5),
+        ("a[1.5]", 2),
+        ("a in [1 2]", 9),
+    ] {
+        assert_eq!(error(text).column, column, "{text}");
+    }
+    assert!(error(&"(".repeat(9_000)).to_string().contains("brackets"));
+    assert!(error(&"!".repeat(9_000)).to_string().contains("brackets"));
+}
+
+#[test]
+fn the_budget_ends_a_long_evaluation() {
+    let document = format!("[{}0]", "0,".repeat(50_000));
+    assert_eq!(evaluate("@.any(@ == 1)", &document), Ok(false));
+    let many = vec!["@ == 1"; 100].join(" || ");
+    assert_eq!(
+        evaluate(&format!("@.any({many})"), &document),
+        Err(BudgetExceeded)
+    );
+    let deepest = format!(
+        "{}on{}",
+        "(off || on && ".repeat(DEPTH_MAX),
+        ")".repeat(DEPTH_MAX)
+    );
+    assert_eq!(evaluate(&deepest, BUG), Ok(true));
+}
+
+proptest! {
+    #[test]
+    fn no_text_panics(text in r#"(n|@|\.|\[|\]|\(|\)|!|&&|==|<|in| |1|-|e|'|"|\\|é|any|tags|,){0,12}"#) {
+        if text.parse::<Filter>().is_ok() {
+            prop_assert!(evaluate(&text, BUG).is_ok());
+        }
+    }
+
+    #[test]
+    fn integers_and_floats_compare_as_their_exact_values(whole in any::<i32>(), shift in 0..90_u32, off in -1..=1_i128) {
+        // The float is exact, and its neighbours among the integers mostly have none.
+        let float = Number::Float(f64::from(whole) * 2_f64.powi(shift.cast_signed()));
+        let integer = Number::Signed((i128::from(whole) << shift) + off);
+        prop_assert_eq!(integer.partial_cmp(&float), Some(off.cmp(&0)));
+        prop_assert_eq!(float.partial_cmp(&integer), Some(0.cmp(&off)));
+    }
+}

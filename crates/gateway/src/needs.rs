@@ -1,0 +1,117 @@
+//! The permission that a route needs, which is checked before its query or body is read.
+//!
+//! It is a necessary condition, found from the path alone: one of the actions has to be allowed on something within the database or
+//! collection that is named. So a refusal does not depend on what exists. The storage checks each operation exactly.
+
+use bonsaidb_core::Error;
+use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
+use bonsaidb_core::connection::Session;
+use bonsaidb_core::permissions::bonsai::BonsaiAction::{self, Database, Server};
+use bonsaidb_core::permissions::bonsai::DatabaseAction::{
+    Compact, Document, KeyValue, PubSub, Transaction, View,
+};
+use bonsaidb_core::permissions::bonsai::DocumentAction::{
+    Count, Delete, Get, Insert, List, Overwrite, Update,
+};
+use bonsaidb_core::permissions::bonsai::{
+    KeyValueAction, PubSubAction, ServerAction, TransactionAction, ViewAction,
+    bonsaidb_resource_name, database_resource_name,
+};
+
+/// What a route needs.
+#[derive(Clone, Copy, Debug)]
+pub enum Needs {
+    /// No permission: logins, the description of the API, and custom APIs, which decide themselves.
+    Nothing,
+    /// One of these, within what the path names.
+    OneOf(&'static [BonsaiAction]),
+    /// One of these, on the documents of users, groups, roles and tokens.
+    InAdmin(&'static [BonsaiAction]),
+    /// Any action within the database, or listing databases.
+    Anything,
+}
+
+pub const PUBLIC: Needs = Needs::Nothing;
+pub const DESCRIBE: Needs = Needs::Anything;
+pub const LIST_DATABASES: Needs = Needs::OneOf(&[Server(ServerAction::ListDatabases)]);
+pub const CREATE_DATABASE: Needs = Needs::OneOf(&[Server(ServerAction::CreateDatabase)]);
+pub const DELETE_DATABASE: Needs = Needs::OneOf(&[Server(ServerAction::DeleteDatabase)]);
+pub const LIST: Needs = Needs::OneOf(&[Database(Document(List)), Database(Document(Count))]);
+pub const GET: Needs = Needs::OneOf(&[Database(Document(Get))]);
+pub const ADD: Needs = Needs::OneOf(&[Database(Document(Insert)), Database(Document(Overwrite))]);
+pub const PUT: Needs = Needs::OneOf(&[
+    Database(Document(Overwrite)),
+    Database(Document(Update)),
+    Database(Document(Insert)),
+]);
+pub const UPDATE: Needs = Needs::OneOf(&[Database(Document(Update))]);
+pub const DELETE: Needs = Needs::OneOf(&[Database(Document(Delete))]);
+pub const CHANGE: Needs = Needs::OneOf(WRITES);
+pub const QUERY: Needs = Needs::OneOf(&[
+    Database(View(ViewAction::Query)),
+    Database(View(ViewAction::Reduce)),
+]);
+pub const USE_KEYS: Needs = Needs::OneOf(&[Database(KeyValue(KeyValueAction::ExecuteOperation))]);
+pub const COMPACT: Needs = Needs::OneOf(&[Database(Compact)]);
+pub const FOLLOW: Needs = Needs::OneOf(&[
+    Database(Transaction(TransactionAction::ListExecuted)),
+    Database(PubSub(PubSubAction::SubscribeTo)),
+]);
+pub const PUBLISH: Needs = Needs::OneOf(&[Database(PubSub(PubSubAction::Publish))]);
+pub const READ_ACCOUNTS: Needs =
+    Needs::InAdmin(&[Database(Document(List)), Database(Document(Get))]);
+pub const CHANGE_ACCOUNTS: Needs = Needs::InAdmin(WRITES);
+pub const CREATE_USER: Needs = Needs::OneOf(&[Server(ServerAction::CreateUser)]);
+pub const CHANGE_USER: Needs = Needs::OneOf(&[
+    Server(ServerAction::SetPassword),
+    Server(ServerAction::ModifyUserPermissionGroups),
+    Server(ServerAction::ModifyUserRoles),
+    Database(Document(Update)),
+]);
+pub const DELETE_USER: Needs = Needs::OneOf(&[Server(ServerAction::DeleteUser)]);
+pub const MAINTAIN: Needs = Needs::OneOf(&[Database(Compact), Server(ServerAction::ListDatabases)]);
+
+const WRITES: &[BonsaiAction] = &[
+    Database(Document(Insert)),
+    Database(Document(Update)),
+    Database(Document(Overwrite)),
+    Database(Document(Delete)),
+    Database(Document(Get)),
+];
+
+impl Needs {
+    /// Checks a session against the database and the collection that a path names, if it does.
+    pub fn check(
+        self,
+        session: &Session,
+        database: Option<&str>,
+        collection: Option<&str>,
+    ) -> Result<(), Error> {
+        let within = database.map_or_else(bonsaidb_resource_name, database_resource_name);
+        match (self, collection) {
+            (Self::Nothing, _) => Ok(()),
+            (Self::Anything, _) => session.check_any_within(
+                &within,
+                BonsaiAction::of_databases().chain([Server(ServerAction::ListDatabases)]),
+            ),
+            (Self::InAdmin(actions), _) => session.check_any_within(
+                &database_resource_name(ADMIN_DATABASE_NAME),
+                actions.iter().copied(),
+            ),
+            (Self::OneOf(actions), None) => {
+                session.check_any_within(&within, actions.iter().copied())
+            }
+            (Self::OneOf(actions), Some(name)) => {
+                let check = |name: String| {
+                    session.check_any_within(&within.clone().and(name), actions.iter().copied())
+                };
+                let private = check(format!("private.{name}"));
+                if name.contains('.') {
+                    private.or_else(|_| check(name.to_owned()))
+                } else {
+                    private
+                }
+            }
+        }
+    }
+}

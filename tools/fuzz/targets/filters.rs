@@ -1,0 +1,22 @@
+//! Any text as a filter, on any JSON. Neither may panic, or take longer than its length allows.
+
+#![no_main]
+
+use std::time::{Duration, Instant};
+
+use bonsaidb_core::filter::{Budget, Filter};
+use bonsaidb_core::json::Json;
+use libfuzzer_sys::fuzz_target;
+
+const DOCUMENT: &[u8] = br#"{"a": [{"a": [1, 2.5, "b"]}, null], "b": "text", "c": true}"#;
+
+fuzz_target!(|input: &str| {
+    let begun = Instant::now();
+    let (filter, document) = input.split_once('\n').unwrap_or((input, ""));
+    if let Ok(filter) = filter.parse::<Filter>() {
+        for document in [DOCUMENT, document.as_bytes()].map(Json::parse).into_iter().flatten() {
+            let _ = filter.matches(document, &mut Budget::for_document(document));
+        }
+    }
+    assert!(begun.elapsed() < Duration::from_secs(2));
+});
