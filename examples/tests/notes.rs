@@ -143,7 +143,24 @@ fn a_link_makes_the_first_administrator_once() {
         quic: String::new(),
     };
     let mut lines = errors.lines().map(Result::unwrap);
-    let link = lines.find(|line| line.contains("#first=")).unwrap();
+    // Standard error is a log here, so the link is in a file that others cannot read.
+    let told = lines
+        .find(|line| line.contains("first administrator"))
+        .unwrap();
+    assert!(
+        told.contains("first_administrator.txt") && !told.contains("#first="),
+        "{told}"
+    );
+    let file = folder
+        .0
+        .path()
+        .join("notes.bonsaidb/first_administrator.txt");
+    #[cfg(unix)]
+    assert_eq!(
+        std::os::unix::fs::MetadataExt::mode(&file.metadata().unwrap()) & 0o777,
+        0o600
+    );
+    let link = std::fs::read_to_string(file).unwrap();
     let (page, secret) = link.trim().split_once("#first=").unwrap();
     assert_eq!(page, format!("http://{port}/admin/"));
     assert!(lines.any(|line| line.contains("serving by HTTP")));

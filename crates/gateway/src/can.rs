@@ -23,6 +23,7 @@ pub async fn can(asked: Asked<'_>, query: &mut Query) -> Result<Response, Proble
     let wrong = |name: &str, error: String| Problem::invalid(format!("`{name}`: {error}"));
     let action = parse_action_name(&action).map_err(|error| wrong(&action, error))?;
     let resource = parse_resource_name(&resource).map_err(|error| wrong(&resource, error))?;
+    let resource = resource.with_typed_id_async(asked.storage).await;
     let admin = asked.storage.admin().await;
     let user = named::find::<User>(&admin, &user).await?;
     let session = User::assume_identity_async(user.header.id, asked.storage).await?;

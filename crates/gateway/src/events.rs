@@ -187,6 +187,10 @@ struct Followed {
 
 #[async_trait]
 impl Parts for Followed {
+    fn is_endless(&self) -> bool {
+        true
+    }
+
     async fn next(&mut self) -> Result<Option<Vec<u8>>, Error> {
         if self.has_events && std::mem::take(&mut self.is_new) {
             return Ok(Some(self.place()));

@@ -36,7 +36,14 @@ pub async fn put(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
     let statements = asked.body::<Group>()?.statements.into_iter();
     named::check(asked.name(0))?;
     let group = PermissionGroup::named(asked.name(0));
-    let group = group.with_group_ids(statements.map(Statement::from));
+    let mut group = group.with_group_ids(statements.map(Statement::from));
+    for resource in group
+        .statements
+        .iter_mut()
+        .flat_map(|statement| &mut statement.resources)
+    {
+        *resource = resource.clone().with_typed_id_async(asked.storage).await;
+    }
     named::put(&asked.storage.admin().await, group).await
 }
 

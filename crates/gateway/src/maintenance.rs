@@ -52,10 +52,12 @@ pub fn check_folders(asked: &Asked<'_>) -> Result<(), Problem> {
     Err(Problem::new(403, "not-on-this-machine", detail))
 }
 
-fn place(asked: &Asked<'_>) -> Result<PathBuf, Problem> {
+fn place(asked: &Asked<'_>) -> Result<local::BackupPlace, Problem> {
     check_folders(asked)?;
     let place = serde_json::from_slice::<Place>(&asked.request.body);
-    Ok(place.map_err(|error| Error::other("json", error))?.path)
+    Ok(local::BackupPlace::open(
+        &place.map_err(|error| Error::other("json", error))?.path,
+    )?)
 }
 
 /// Copies all databases.

@@ -199,10 +199,15 @@ impl std::fmt::Debug for Body {
 /// A body that is made while it is read. Dropping it ends what makes it.
 #[async_trait]
 pub trait Parts: Send {
-    /// Returns the next part: some whole lines. There is nothing after the last one, nor after an error.
+    /// Returns the next part: some whole lines, or a piece of a long event. There is nothing after the last one, nor after an error.
     ///
     /// # Errors
     ///
     /// What keeps the rest from being read.
     async fn next(&mut self) -> Result<Option<Vec<u8>>, Error>;
+
+    /// Returns whether the next part may take any time to come, as in a feed.
+    fn is_endless(&self) -> bool {
+        false
+    }
 }

@@ -265,10 +265,10 @@ routes! {
     };
     Delete "/roles/{role}" CHANGE_ACCOUNTS "Delete a role" => groups::delete_role;
     Get "/tokens" READ_ACCOUNTS "List tokens, by which programs log in" => tokens::list {
-        answer: r#"[{"id": "7", "created": "2031-03-20T04:31:47Z", "user?": {"..": "ada"}, "role?": {"..": null}}]"#
+        answer: r#"[{"id": "7", "created": "2031-03-20T04:31:47Z", "expires?": "2031-03-21T04:31:48Z", "user?": {"..": "ada"}, "role?": {"..": null}}]"#
     };
     Post "/tokens" CHANGE_ACCOUNTS "Create a token for a user or a role. It is not shown again" => tokens::create {
-        body: r#"{"|": [{"user": "ada"}, {"role": "clerk"}]}"#, status: 201, answer: r#"{"id": "7", "token": "bdb_7_secret"}"#, fails: &[404]
+        body: r#"{"|": [{"user": "ada", "expires_in?": 86400}, {"role": "clerk", "expires_in?": 86400}]}"#, status: 201, answer: r#"{"id": "7", "token": "bdb_7_secret"}"#, fails: &[404]
     };
     Delete "/tokens/{id}" CHANGE_ACCOUNTS "Delete a token" => tokens::delete;
     Get "/can" READ_ACCOUNTS "Say whether a user may do something, and what allows it" => can::can {

@@ -253,8 +253,8 @@ fn back_up(
 ) -> Result<Vec<local::Problem>, local::Error> {
     let storage = storage.as_blocking();
     match path {
-        Some(path) => storage.backup(path)?,
-        None => drop(BackupSeries::new(storage, backups.to_owned()).add()?),
+        Some(path) => storage.backup(&local::BackupPlace::open(path)?)?,
+        None => drop(BackupSeries::new(storage, local::BackupPlace::open(backups)?).add()?),
     }
     Ok(Vec::new())
 }

@@ -39,6 +39,13 @@ pub async fn list(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> 
         let created = SystemTime::try_from(*created_at);
         let created = rfc3339(created.map_err(|error| Error::other("time", error))?)?;
         let mut json = json!({ "id": token.header.id.to_string(), "created": created });
+        if let Some(expiry) = token
+            .contents
+            .expiry()
+            .and_then(|expiry| SystemTime::UNIX_EPOCH.checked_add(expiry))
+        {
+            json["expires"] = json!(rfc3339(expiry).ok());
+        }
         match identity {
             IdentityId::User(id) => json["user"] = json!(users.get(*id)),
             IdentityId::Role(id) => json["role"] = json!(roles.get(*id)),
@@ -58,6 +65,9 @@ struct Owner {
     user: Option<String>,
     #[serde(default, deserialize_with = "given")]
     role: Option<String>,
+    /// In seconds.
+    #[serde(default, deserialize_with = "given")]
+    expires_in: Option<u32>,
 }
 
 /// Creates a token. Its text is not shown again.
@@ -76,7 +86,10 @@ pub async fn create(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem
             return Err(Problem::invalid(detail));
         }
     };
-    let token = AuthenticationToken::create_async(identity?, &admin).await?;
+    let lifetime = owner
+        .expires_in
+        .map(|seconds| std::time::Duration::from_secs(seconds.into()));
+    let token = AuthenticationToken::create_expiring_async(&identity?, lifetime, &admin).await?;
     let id = token.header.id;
     let text = AuthenticationToken::to_text(id, &token.contents.token);
     let created = json!({ "id": id.to_string(), "token": text.as_str() });

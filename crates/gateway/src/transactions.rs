@@ -16,6 +16,8 @@ use crate::message::Response;
 use crate::problem::Problem;
 use crate::query::Query;
 
+const STEPS_MAX: usize = 100_000;
+
 /// A change. One of the first five names its collection.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -35,6 +37,16 @@ struct Step<'a> {
 /// Applies changes.
 pub async fn apply(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
     let database = asked.database().await?;
+    // Counted first, which takes no memory: a step is a hundred times as large as the shortest JSON of one.
+    if serde_json::from_slice::<Vec<serde::de::IgnoredAny>>(&asked.request.body)
+        .is_ok_and(|steps| steps.len() > STEPS_MAX)
+    {
+        return Err(Problem::new(
+            413,
+            "body-too-long",
+            format!("a transaction has up to {STEPS_MAX} changes"),
+        ));
+    }
     let steps = serde_json::from_slice::<Vec<Step<'_>>>(&asked.request.body);
     let steps = steps.map_err(|error| Error::other("json", error))?;
     let (mut transaction, mut ignored) = (Transaction::new(), vec![Vec::new(); steps.len()]);

@@ -67,6 +67,12 @@ mod watch;
 pub use argon2;
 #[cfg(feature = "async")]
 pub use asynchronous::{AsyncDatabase, AsyncPages, AsyncStorage};
+#[cfg(feature = "async")]
+#[doc(hidden)] // for servers
+pub use asynchronous::{CpuMeter, with_cpu_meter};
+#[cfg(feature = "backup")]
+#[doc(hidden)] // for command lines and servers
+pub use backup::BackupPlace;
 #[doc(hidden)]
 #[cfg(feature = "backup")]
 pub use backup::FileName;

@@ -170,18 +170,40 @@ impl<T> Debug for Pages<T> {
     }
 }
 
-/// The bytes that a request reads more than once. They are bounded, since a short request could ask for any amount of them.
-#[derive(Default)]
-pub(crate) struct Repeated(usize);
+/// The bytes that a request may still read into memory.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Budget {
+    left: usize,
+    excess: &'static str,
+}
 
-impl Repeated {
-    const BYTES_MAX: usize = 16 << 20;
+impl Budget {
+    /// For what a request reads more than once: a short request could ask for any amount of that.
+    pub const REPEATED: Self = Self {
+        left: 16 << 20,
+        excess: "the request names the same documents or keys too often: more than 16 MiB would be repeated",
+    };
+    pub const UNLIMITED: Self = Self {
+        left: usize::MAX,
+        excess: "",
+    };
 
-    pub fn add(&mut self, bytes: usize) -> Result<(), Error> {
-        self.0 = self.0.saturating_add(bytes);
-        if self.0 > Self::BYTES_MAX {
-            return Err(core::Error::other("limit", "the request names the same documents or keys too often: more than 16 MiB would be repeated").into());
+    /// For an answer that is built as a whole. The program itself has no limit.
+    pub const fn of_answer(session: Option<&connection::Session>) -> Self {
+        match session {
+            Some(_) => Self {
+                left: 256 << 20,
+                excess: "the answer would have more than 256 MiB: ask for less at once",
+            },
+            None => Self::UNLIMITED,
         }
+    }
+
+    pub fn spend(&mut self, bytes: usize) -> Result<(), Error> {
+        self.left = self
+            .left
+            .checked_sub(bytes)
+            .ok_or_else(|| core::Error::other("limit", self.excess))?;
         Ok(())
     }
 }

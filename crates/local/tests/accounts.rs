@@ -155,3 +155,119 @@ fn memberships_are_deleted_with_their_group_or_role() {
     bonsaidb_local::delete_with_references(&role, &admin).unwrap();
     assert!(user().roles.is_empty());
 }
+
+#[test]
+fn an_assumed_identity_ends_with_the_right_to_assume_it() {
+    use bonsaidb_core::permissions::Statement;
+    use bonsaidb_core::permissions::bonsai::{BonsaiAction, ServerAction};
+
+    let folder = tempfile::tempdir().unwrap();
+    let storage = open(&folder);
+    storage
+        .create_first_administrator("root", "secret".into())
+        .unwrap();
+    let assume = Statement::for_any().allowing(&BonsaiAction::Server(ServerAction::AssumeIdentity));
+    let group = PermissionGroup::named("sudo")
+        .with_group_ids([assume])
+        .push_into(&storage.admin())
+        .unwrap();
+    storage.create_user("ada").unwrap();
+    storage.add_permission_group_to_user("ada", &group).unwrap();
+    let root =
+        User::assume_identity("root", &User::assume_identity("ada", &storage).unwrap()).unwrap();
+    let again = User::assume_identity("root", &root).unwrap();
+    again.create_user("ben").unwrap();
+    storage
+        .remove_permission_group_from_user("ada", &group)
+        .unwrap();
+    for session in [root, again] {
+        assert!(matches!(
+            session.create_user("eve"),
+            Err(Error::PermissionDenied(_))
+        ));
+    }
+}
+
+#[cfg(feature = "token-authentication")]
+#[test]
+fn the_secrets_of_earlier_tokens_leave_the_files_and_keep_working() {
+    use bonsaidb_core::admin::AuthenticationToken;
+    use bonsaidb_core::connection::{IdentityId, LowLevelConnection};
+    use bonsaidb_core::schema::Collection;
+    use bonsaidb_core::transaction::Transaction;
+    use bonsaidb_core::transmog::Format;
+
+    const SECRET: &str = "a secret of an earlier version";
+    let folder = tempfile::tempdir().unwrap();
+    let files = || {
+        bonsaidb_testkit::files::files_with(&bonsaidb_store::DiskFolder::new(folder.path()), SECRET)
+    };
+    let storage = open(&folder);
+    let identity = IdentityId::User(storage.create_user("ada").unwrap());
+    let token = AuthenticationToken {
+        identity,
+        token: SECRET.into(),
+        created_at: bonsaidb_core::key::time::TimestampAsNanoseconds::now(),
+    };
+    let bytes = AuthenticationToken::format().serialize(&token).unwrap();
+    storage
+        .admin()
+        .apply_transaction(Transaction::insert(
+            AuthenticationToken::collection_name(),
+            None,
+            bytes,
+        ))
+        .unwrap();
+    storage.close().unwrap();
+    assert!(!files().is_empty());
+
+    let storage = open(&folder);
+    storage
+        .authenticate_with_token(1, &SECRET.into())
+        .map(drop)
+        .unwrap();
+    storage.close().unwrap();
+    assert_eq!(files(), [""; 0]);
+}
+
+#[cfg(feature = "token-authentication")]
+#[test]
+fn a_subscription_ends_with_its_token() {
+    use std::time::Duration;
+
+    use bonsaidb_core::admin::AuthenticationToken;
+    use bonsaidb_core::pubsub::{PubSub, Subscriber};
+
+    let folder = tempfile::tempdir().unwrap();
+    let storage = open(&folder);
+    storage
+        .create_first_administrator("ada", "secret".into())
+        .unwrap();
+    let chat = storage.create_database::<()>("chat", false).unwrap();
+    let ada = IdentityReference::user("ada").unwrap();
+    let token =
+        AuthenticationToken::create_expiring(&ada, Some(Duration::from_secs(2)), &storage.admin())
+            .unwrap();
+    let session = storage
+        .authenticate_with_token(token.header.id, &token.contents.token)
+        .unwrap();
+    let subscriber = session
+        .database::<()>("chat")
+        .unwrap()
+        .create_subscriber()
+        .unwrap();
+    subscriber.subscribe_to(&"news").unwrap();
+    for round in 0.. {
+        chat.publish(&"news", &round).unwrap();
+        if subscriber.receiver().try_receive().is_err() {
+            assert!(round > 0);
+            break;
+        }
+        assert!(round < 300, "the subscription has outlived its token");
+        std::thread::sleep(Duration::from_millis(100));
+    }
+    assert!(matches!(
+        session.list_databases(),
+        Err(Error::PermissionDenied(_))
+    ));
+}

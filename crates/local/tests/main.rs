@@ -1,6 +1,7 @@
 //! The tests of this crate from outside, a module for each behaviour. They are one program, because that compiles much faster.
 
 // These run in a build without features as well.
+mod limited_sessions;
 mod model;
 #[cfg(feature = "recovery")]
 mod recovery;

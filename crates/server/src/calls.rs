@@ -9,6 +9,7 @@ use async_trait::async_trait;
 use bonsaidb_core::Error;
 use bonsaidb_core::api::ApiName;
 use bonsaidb_core::arc_bytes::serde::Bytes;
+use bonsaidb_core::connection::HasSession;
 #[cfg(feature = "gateway")]
 use bonsaidb_core::schema::Qualified;
 #[cfg(feature = "gateway")]
@@ -17,6 +18,8 @@ use bonsaidb_local::AsyncStorage;
 use bonsaidb_wire::Fault;
 
 use crate::api::{AnyHandler, Format, HandlerSession};
+use crate::login_turns::counted_address;
+use crate::quota::{Meter, Principal};
 use crate::{Backend, ConnectedClient, CustomServer};
 
 impl<B: Backend> CustomServer<B> {
@@ -31,13 +34,21 @@ impl<B: Backend> CustomServer<B> {
         format: Format,
     ) -> Result<Bytes, Fault> {
         let (server, client) = (self.clone(), client.clone());
+        // The handler runs in a task of its own, which the meter of the request does not see.
+        let principal = match storage.session().and_then(|session| session.identity()) {
+            None => Principal::Address(counted_address(*client.address())),
+            identity => Principal::of(identity),
+        };
+        let meter = Meter::of(&self.shared.quotas.of(principal));
         let answer = tokio::spawn(async move {
             let session = HandlerSession {
                 server: &server.unrestricted(),
                 as_client: server.acting_as(storage),
                 client: &client,
             };
-            handler.answer(session, &request, format).await
+            meter
+                .run(std::pin::pin!(handler.answer(session, &request, format)))
+                .await
         });
         let panicked = |_| Error::other("server", format!("the handler of `{name}` has panicked"));
         let answer = answer.await.map_err(panicked);

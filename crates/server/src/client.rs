@@ -4,16 +4,19 @@ use std::collections::HashMap;
 use std::fmt::{self, Debug};
 use std::net::SocketAddr;
 use std::ops::{Deref, DerefMut};
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use bonsaidb_core::api::{self, Api};
 use bonsaidb_core::connection::{HasSession, Session, SessionId};
+use bonsaidb_core::permissions::bonsai::{BonsaiAction, ServerAction, bonsaidb_resource_name};
 use bonsaidb_local::AsyncStorage;
 use bonsaidb_wire::encode;
 use bonsaidb_wire::handles::ApiMessage;
 use tokio::sync::mpsc;
 
+use crate::login_turns::{counted_address, for_address};
 use crate::sync::lock;
 use crate::{Backend, Error, NoBackend};
 
@@ -42,6 +45,7 @@ struct Connected<B: Backend> {
     /// What requests without a session run as.
     anonymous: AsyncStorage,
     sessions: Mutex<HashMap<u64, AsyncStorage>>,
+    has_rights: OnceLock<bool>,
     data: tokio::sync::Mutex<Option<B::ClientData>>,
     messages: Outbox,
 }
@@ -53,13 +57,14 @@ struct Outbox {
 }
 
 impl<B: Backend> ConnectedClient<B> {
-    pub(crate) fn new(address: SocketAddr, transport: Transport, anonymous: AsyncStorage) -> Self {
+    pub(crate) fn new(address: SocketAddr, transport: Transport, anonymous: &AsyncStorage) -> Self {
         let (sender, receiver) = mpsc::channel(MESSAGES_MAX);
         Self(Arc::new(Connected {
             address,
             transport,
             is_here: AtomicBool::new(true),
-            anonymous,
+            anonymous: for_address(anonymous, counted_address(address)),
+            has_rights: OnceLock::new(),
             sessions: Mutex::default(),
             data: tokio::sync::Mutex::default(),
             messages: Outbox {
@@ -148,6 +153,27 @@ impl<B: Backend> ConnectedClient<B> {
     /// What requests without a session run as.
     pub(crate) fn anonymous(&self) -> &AsyncStorage {
         &self.0.anonymous
+    }
+
+    /// Whether the client may do more without a login than connect and log in.
+    pub(crate) fn has_anonymous_rights(&self) -> bool {
+        *self.0.has_rights.get_or_init(|| {
+            let is_login = |action: &BonsaiAction| {
+                matches!(
+                    action,
+                    BonsaiAction::Server(ServerAction::Connect | ServerAction::Authenticate(_))
+                )
+            };
+            let others = BonsaiAction::EVERY
+                .iter()
+                .copied()
+                .filter(|action| !is_login(action));
+            self.0.anonymous.session().is_none_or(|session| {
+                session
+                    .check_any_within(&bonsaidb_resource_name(), others)
+                    .is_ok()
+            })
+        })
     }
 
     /// Takes note that the client is gone, and returns the sessions that end with it.

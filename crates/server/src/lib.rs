@@ -35,6 +35,7 @@ mod login_turns;
 #[cfg_attr(not(feature = "http"), allow(dead_code))] // They are counted all the same.
 mod metrics;
 mod outcomes;
+mod quota;
 mod resuming;
 mod server;
 mod service;
@@ -64,7 +65,7 @@ pub use configuration::{DefaultPermissions, ServerConfiguration};
 pub use database::ServerDatabase;
 pub use error::{BackendError, Error};
 #[cfg(feature = "http")]
-pub use http::{Http, HttpBody};
+pub use http::{Http, HttpBody, TrustedProxies};
 pub use listen::BonsaiListenConfig;
 pub use server::{CustomServer, Server};
 pub use service::{ApplicationProtocols, HttpService, Peer, StandardTcpProtocols, TcpService};

@@ -1,6 +1,7 @@
 //! Logins by password take turns for each address, so that one client cannot keep the threads that hash from all others.
 
 use std::collections::HashMap;
+use std::net::SocketAddr;
 use std::net::{IpAddr, Ipv6Addr};
 use std::sync::{Arc, Mutex, Weak};
 
@@ -27,11 +28,12 @@ impl LoginTurns {
         storage: &AsyncStorage,
         authentication: Authentication,
     ) -> Result<AsyncStorage, Error> {
+        let storage = &for_address(storage, address);
         let is_hashed = matches!(
             &authentication,
             Authentication::Password { password, .. } if password.len() <= Storage::PASSWORD_BYTES_MAX
         );
-        let Some(address) = address.filter(|address| is_hashed && !address.is_unspecified()) else {
+        let Some(address) = address.filter(|_| is_hashed) else {
             return storage.authenticate(authentication).await;
         };
         let turn = self.of(address).acquire_owned().await;
@@ -46,7 +48,7 @@ impl LoginTurns {
     }
 
     fn of(&self, address: IpAddr) -> Arc<Semaphore> {
-        let (mut all, address) = (lock(&self.0), network(address));
+        let mut all = lock(&self.0);
         if let Some(turns) = all.get(&address).and_then(Weak::upgrade) {
             return turns;
         }
@@ -59,8 +61,19 @@ impl LoginTurns {
     }
 }
 
+/// Returns the address by which the limits count a client. There is none for a local socket, or if a router does not tell.
+pub(crate) fn counted_address(address: SocketAddr) -> Option<IpAddr> {
+    let is_socket = address.port() == 0 && address.ip().is_loopback();
+    (!is_socket && !address.ip().is_unspecified()).then(|| network(address.ip()))
+}
+
+/// Returns the same handle, whose failed logins count for `address`.
+pub(crate) fn for_address(storage: &AsyncStorage, address: Option<IpAddr>) -> AsyncStorage {
+    storage.as_blocking().for_address(address).into_async()
+}
+
 /// A client has many addresses of version 6, which share their first half.
-pub(crate) fn network(address: IpAddr) -> IpAddr {
+fn network(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
         IpAddr::V6(address) => {
             let first = u128::from(address) >> 64 << 64;

@@ -21,6 +21,8 @@ use crate::sync::lock;
 const KEPT_FOR: Duration = Duration::from_secs(600);
 /// How many sessions are kept at most.
 const KEPT_MAX: usize = 100_000;
+/// How many an identity may have, once half of the places are taken.
+const SHARE: usize = 100;
 
 /// Whom secrets stand for: each was given to a client when it logged in.
 #[derive(Debug)]
@@ -117,15 +119,21 @@ impl Resuming {
             secret: fingerprint(&secret),
             identity: identity.clone(),
             node,
-            proof,
+            proof: proof.clone(),
         };
         let expired = {
             let mut kept = self.lock();
             let mut expired = Vec::new();
-            if kept.len().is_power_of_two() || kept.len() >= KEPT_MAX {
+            if kept.len().is_power_of_two() || kept.len() >= KEPT_MAX / 2 {
                 expired = kept.extract_if(|_, one| one.is_over()).collect();
             }
-            if kept.len() >= KEPT_MAX {
+            let has_its_share = || {
+                kept.values()
+                    .filter(|one| is_same(&one.identity, &identity))
+                    .nth(SHARE)
+                    .is_some()
+            };
+            if kept.len() >= KEPT_MAX || (kept.len() >= KEPT_MAX / 2 && has_its_share()) {
                 return Ok(Secret::default());
             }
             let ended = None;
@@ -226,7 +234,7 @@ impl Resuming {
             return None;
         }
         (kept.connection, kept.ended) = (connection, None);
-        Some((kept.identity.clone(), kept.proof))
+        Some((kept.identity.clone(), kept.proof.clone()))
     }
 
     /// Forgets a session that was logged out.
@@ -259,6 +267,10 @@ impl Resuming {
             }
         }
     }
+}
+
+fn is_same(one: &IdentityReference<'_>, other: &IdentityReference<'_>) -> bool {
+    matches!((one, other), (IdentityReference::User(one), IdentityReference::User(other)) | (IdentityReference::Role(one), IdentityReference::Role(other)) if one == other)
 }
 
 fn reference(identity: &Identity) -> Option<IdentityReference<'static>> {
@@ -315,7 +327,7 @@ mod tests {
         let next = Resuming::open(database, None).await.unwrap();
         assert!(next.resume(&secret, 3).is_none());
         let nobody = Session::default();
-        let secret = next.keep(None, 1, &nobody, proof).await.unwrap();
+        let secret = next.keep(None, 1, &nobody, Proof::default()).await.unwrap();
         assert_eq!(secret, [0; 16]);
     }
 }

@@ -4,16 +4,21 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use bonsaidb_core::Error;
 use bonsaidb_core::connection::{AsyncStorageConnection, HasSession};
 use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::keyvalue::KeyTransaction;
 use bonsaidb_core::permissions::bonsai::{BonsaiAction, ServerAction};
 use bonsaidb_core::permissions::{Permissions, Statement};
 use bonsaidb_core::schema::{Collection, SerializedCollection};
+use bonsaidb_core::transaction::Transaction;
 use bonsaidb_local::config::Builder;
 use bonsaidb_server::{Server, ServerConfiguration, Transport};
 use bonsaidb_wire::handles::ResumeSession;
+use bonsaidb_wire::tables::key_value::ApplyTransactionWithKeys;
 use bonsaidb_wire::tables::low_level::GetFromCollection;
 use bonsaidb_wire::tables::storage::ListDatabases;
+use bonsaidb_wire::{Fault, decode};
 use bonsaidb_wire::{Operation, Request, encode};
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
@@ -278,4 +283,57 @@ async fn the_program_of_the_server_may_do_everything() {
     let server = server(Permissions::default()).await;
     assert!(server.session().is_none());
     assert!(server.list_databases().await.unwrap().len() > 1);
+}
+
+fn only_connect() -> Permissions {
+    Statement::for_any()
+        .allowing(&BonsaiAction::Server(ServerAction::Connect))
+        .into()
+}
+
+#[tokio::test]
+async fn without_rights_no_operation_of_a_database_is_decoded() {
+    let server = server(only_connect()).await;
+    let mut raw = Raw::greeted(&server).await;
+    let empty = ApplyTransactionWithKeys {
+        transaction: Transaction::new(),
+        keys: KeyTransaction::new(),
+    };
+    let empty = encode(&empty).unwrap();
+    for (tag, arguments) in [
+        (GetFromCollection::TAG, &[0xff; 9][..]),
+        (ApplyTransactionWithKeys::TAG, &empty),
+    ] {
+        let request = Request {
+            session: 0,
+            milliseconds: 10_000,
+            write: None,
+            database: Some("_admin"),
+            subscriber: 0,
+            tag,
+            arguments,
+        };
+        raw.send(REQUEST, 1, &encode(&request).unwrap()).await;
+        let (_, _, fault) = raw.receive().await.unwrap();
+        let error = Error::from(decode::<Fault>(&fault).unwrap());
+        assert!(matches!(error, Error::PermissionDenied(_)), "{error}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_long_request_that_never_comes_ends_its_connection() {
+    const PART: u8 = 1;
+    const PING: u8 = 8;
+    let server = server(only_connect()).await;
+    let mut raw = Raw::greeted(&server).await;
+    raw.send(PART, 1, &(1_u32 << 20).to_le_bytes()).await;
+    for seconds in 0.. {
+        assert!(seconds < 60, "pings keep the connection");
+        sleep(Duration::from_secs(1)).await;
+        raw.send(PING, 0, &[]).await;
+        if raw.receive().await.is_none() {
+            assert!(seconds > 20, "{seconds}");
+            break;
+        }
+    }
 }

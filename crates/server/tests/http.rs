@@ -7,7 +7,7 @@ use bonsaidb_core::admin::AuthenticationToken;
 use bonsaidb_core::connection::{AsyncStorageConnection, AuthenticationMethod, IdentityReference};
 use bonsaidb_core::permissions::bonsai::{BonsaiAction, ServerAction};
 use bonsaidb_core::permissions::{Permissions, Statement};
-use bonsaidb_core::schema::Collection;
+use bonsaidb_core::schema::{Collection, SerializedCollection};
 use bonsaidb_local::StorageNonBlocking;
 use bonsaidb_local::argon2::ParamsBuilder;
 use bonsaidb_local::config::{ArgonParams, Builder};
@@ -436,9 +436,35 @@ async fn nothing_secret_is_taken_where_others_could_read_it() {
     assert_eq!(encrypted.answer().await.status, 200);
     let mapped = from(&http, "[::ffff:127.0.0.1]:50000", false).by(&token);
     assert_eq!(mapped.answer().await.status, 200);
-    let by_proxy = world.server.http().behind_proxy();
-    let by_proxy = from(&by_proxy, "10.1.2.3:50000", false).by(&token);
-    assert_eq!(by_proxy.answer().await.status, 200);
+    let local_proxy = world.server.http().behind_proxy();
+    assert_eq!(
+        from(&local_proxy, "10.1.2.3:50000", false)
+            .by(&token)
+            .answer()
+            .await
+            .status,
+        403
+    );
+    let by_proxy = world
+        .server
+        .http()
+        .trusted_proxies("10.1.0.0/16".parse().unwrap());
+    assert_eq!(
+        from(&by_proxy, "10.1.2.3:50000", false)
+            .by(&token)
+            .answer()
+            .await
+            .status,
+        200
+    );
+    assert_eq!(
+        from(&by_proxy, "10.2.2.3:50000", false)
+            .by(&token)
+            .answer()
+            .await
+            .status,
+        403
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -627,5 +653,413 @@ async fn pages_of_other_sites_get_a_websocket_only_if_they_are_allowed() {
         let status = upgrade.response().await.status().as_u16();
         let expected = if is_refused { 403 } else { 101 };
         assert_eq!(status, expected, "{host} {origin:?}");
+    }
+}
+
+/// A user who may do these actions on `resource`. Returns its token.
+async fn user_with(
+    http: &Http,
+    admin: &str,
+    name: &str,
+    resource: &str,
+    actions: &[&str],
+) -> String {
+    let statements = json!({"statements": [{"resources": [resource], "actions": actions}]});
+    let mut last = Value::Null;
+    for (method, target, body) in [
+        (Method::PUT, format!("/api/groups/{name}"), statements),
+        (
+            Method::POST,
+            "/api/users".to_owned(),
+            json!({"name": name, "groups": [name]}),
+        ),
+        (
+            Method::POST,
+            "/api/tokens".to_owned(),
+            json!({"user": name}),
+        ),
+    ] {
+        let answer = ask(http, &method, &target)
+            .by(admin)
+            .body(&body)
+            .answer()
+            .await;
+        assert!(answer.status < 300, "{target}: {}", answer.json());
+        last = serde_json::from_slice(&answer.body).unwrap_or_default();
+    }
+    last["token"].as_str().unwrap().to_owned()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn without_a_login_every_route_answers_401_before_it_reads_anything() {
+    let world = World::new().await;
+    let http = world.server.http();
+    let is_public = |path: &str| {
+        ["/login", "/openapi.json", "/actions", "/call/"]
+            .iter()
+            .any(|public| path.starts_with(public))
+    };
+    let mut count = 0;
+    for route in bonsaidb_gateway::ROUTES
+        .iter()
+        .filter(|route| !is_public(route.path))
+    {
+        let method = format!("{:?}", route.method)
+            .to_uppercase()
+            .parse()
+            .unwrap();
+        let mut refusals = Vec::new();
+        for (database, other) in [("home", "notes"), ("none", "other")] {
+            let segments = route.path.split('/').map(|segment| match segment {
+                "{database}" => database,
+                _ if segment.starts_with('{') => other,
+                _ => segment,
+            });
+            let target = format!(
+                "/api{}?where=((&limit=x&%ff",
+                segments.collect::<Vec<_>>().join("/")
+            );
+            let answer = Ask {
+                body: "{".repeat(1_000),
+                ..ask(&http, &method, &target)
+            }
+            .answer()
+            .await;
+            assert_eq!(answer.status, 401, "{method} {target}: {}", answer.json());
+            refusals.push(
+                answer
+                    .json()
+                    .to_string()
+                    .replace(database, "")
+                    .replace(other, ""),
+            );
+        }
+        assert_eq!(refusals[0], refusals[1]);
+        count += 1;
+    }
+    assert!(count > 35, "{count}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_ticket_ends_with_its_login_and_buys_no_other() {
+    let world = World::new().await;
+    let http = world.server.http();
+    let token = world.log_in(&http).await;
+    let ticket = async || {
+        let answer = ask(&http, &Method::POST, "/api/login/ticket")
+            .by(&token)
+            .answer()
+            .await;
+        answer.json()["ticket"].as_str().unwrap().to_owned()
+    };
+    let (first, second) = (ticket().await, ticket().await);
+    assert_eq!(
+        ask(
+            &http,
+            &Method::POST,
+            &format!("/api/login/ticket?ticket={first}")
+        )
+        .answer()
+        .await
+        .status,
+        401
+    );
+    ask(&http, &Method::DELETE, "/api/login")
+        .by(&token)
+        .answer()
+        .await;
+    assert_eq!(
+        ask(&http, &Method::GET, &format!("{NOTES}?ticket={second}"))
+            .answer()
+            .await
+            .status,
+        401
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_token_ends_when_it_expires_or_gets_another_secret() {
+    let world = World::new().await;
+    let http = world.server.http();
+    let login = world.log_in(&http).await;
+    let status = async |token: &str| {
+        ask(&http, &Method::GET, NOTES)
+            .by(token)
+            .answer()
+            .await
+            .status
+    };
+    let create = async |body| {
+        ask(&http, &Method::POST, "/api/tokens")
+            .by(&login)
+            .body(&body)
+            .answer()
+            .await
+            .json()["token"]
+            .as_str()
+            .unwrap()
+            .to_owned()
+    };
+    let (lasting, expiring) = (
+        create(json!({"user": "ada"})).await,
+        create(json!({"user": "ada", "expires_in": 2})).await,
+    );
+    assert_eq!(
+        (status(&lasting).await, status(&expiring).await),
+        (200, 200)
+    );
+
+    let (id, secret) = AuthenticationToken::from_text(&lasting).unwrap();
+    let admin = AsyncStorageConnection::admin(&*world.server).await;
+    let mut stored = AuthenticationToken::get_async(&id, &admin)
+        .await
+        .unwrap()
+        .unwrap();
+    assert!(!stored.contents.token.contains(secret.as_str()));
+    assert_eq!(
+        status(&AuthenticationToken::to_text(id, &stored.contents.token)).await,
+        401
+    );
+    stored.contents.token = "another secret".into();
+    stored.update_async(&admin).await.unwrap();
+    assert_eq!(
+        (
+            status(&lasting).await,
+            status(&format!("bdb_{id}_another secret")).await
+        ),
+        (401, 200)
+    );
+
+    tokio::time::sleep(Duration::from_secs(3)).await;
+    assert_eq!(status(&expiring).await, 401);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn behind_a_proxy_and_below_a_router_only_the_guesser_waits() {
+    use tower_service::Service;
+
+    let world = World::new().await;
+    let mut http = world.server.http().behind_proxy();
+    let credentials = |name: &str, password| json!({"username": name, "password": password});
+    for number in 0..10 {
+        let forged = format!("9.9.9.{number}, 10.0.0.1:4711");
+        let guess = ask(&http, &Method::POST, "/api/login").with("x-forwarded-for", &forged);
+        assert_eq!(
+            guess
+                .body(&credentials(&number.to_string(), "guessed"))
+                .answer()
+                .await
+                .status,
+            401
+        );
+    }
+    for (peer, status) in [("10.0.0.1:1", 429), ("10.0.0.2:1", 200)] {
+        let peer = axum::extract::ConnectInfo(peer.parse::<SocketAddr>().unwrap());
+        let request = Request::post("/api/login")
+            .extension(peer)
+            .body(Full::<Bytes>::from(
+                credentials("ada", "secret").to_string(),
+            ));
+        assert_eq!(http.call(request.unwrap()).await.unwrap().status(), status);
+    }
+    let login = ask(&http, &Method::POST, "/api/login?cookie").with("x-forwarded-for", "10.0.0.2");
+    let login = login.body(&credentials("ada", "secret")).answer().await;
+    assert!(
+        login.header("set-cookie").starts_with("__Host-")
+            && login.header("set-cookie").ends_with("; Secure")
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_wildcard_does_not_reach_the_accounts_and_a_conflict_shows_no_hash() {
+    let world = World::new().await;
+    let http = world.server.http();
+    let admin = world.log_in(&http).await;
+    let reader = user_with(&http, &admin, "reader", "*", &["Database.Document"]).await;
+    let added = ask(&http, &Method::POST, NOTES)
+        .by(&reader)
+        .body(&json!({"text": "4711"}))
+        .answer()
+        .await;
+    assert_eq!(added.status, 201);
+    for target in [
+        "/api/db/_admin/docs/bonsaidb.authentication-tokens",
+        "/api/db/_admin/docs/khonsulabs.user/1",
+        "/api/tokens",
+    ] {
+        assert_eq!(
+            ask(&http, &Method::GET, target)
+                .by(&reader)
+                .answer()
+                .await
+                .status,
+            403,
+            "{target}"
+        );
+    }
+    let inserter = user_with(
+        &http,
+        &admin,
+        "inserter",
+        "bonsaidb.home",
+        &["Database.Document.Insert"],
+    )
+    .await;
+    for (token, sees_hash) in [(&reader, true), (&inserter, false)] {
+        let insert = ask(&http, &Method::PUT, &format!("{NOTES}/1"))
+            .by(token)
+            .with("if-none-match", "*");
+        let conflict = insert.body(&json!({"text": ""})).answer().await.json();
+        assert_eq!(
+            (
+                conflict["type"].as_str(),
+                conflict["revision"] == added.json()["rev"]
+            ),
+            (Some("urn:bonsaidb:document-conflict"), sees_hash)
+        );
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_list_fails_when_its_permission_is_revoked() {
+    let world = World::new().await;
+    let http = world.server.http();
+    let admin = world.log_in(&http).await;
+    let inserts = vec![json!({"insert": "notes", "doc": {"text": "x".repeat(10_000)}}); 300];
+    assert_eq!(
+        ask(&http, &Method::POST, "/api/db/home/transaction")
+            .by(&admin)
+            .body(&json!(inserts))
+            .answer()
+            .await
+            .status,
+        200
+    );
+    let reader = user_with(
+        &http,
+        &admin,
+        "reader",
+        "bonsaidb.home",
+        &["Database.Document"],
+    )
+    .await;
+    let lines = ask(&http, &Method::GET, NOTES)
+        .by(&reader)
+        .with("accept", "application/x-ndjson")
+        .response()
+        .await;
+    assert_eq!(lines.status(), 200);
+    assert_eq!(
+        ask(&http, &Method::DELETE, "/api/groups/reader")
+            .by(&admin)
+            .answer()
+            .await
+            .status,
+        204
+    );
+    assert!(lines.into_body().collect().await.is_err());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_shortened_path_deletes_no_database() {
+    let world = World::new().await;
+    let http = world.server.http();
+    let admin = world.log_in(&http).await;
+    let status =
+        async |method, target: &str| ask(&http, &method, target).by(&admin).answer().await.status;
+    let key = "/api/db/home/kv/-?name=..";
+    assert_eq!(
+        ask(&http, &Method::PUT, key)
+            .by(&admin)
+            .body(&json!(1))
+            .answer()
+            .await
+            .status,
+        204
+    );
+    assert_eq!(status(Method::GET, "/api/db/home/kv/%2E%2E").await, 200);
+    for target in ["/api/db/home", "/api/db/home?confirm=other"] {
+        assert_eq!(status(Method::DELETE, target).await, 400);
+    }
+    assert_eq!(status(Method::DELETE, key).await, 204);
+    assert_eq!(
+        status(Method::DELETE, "/api/db/home?confirm=home").await,
+        204
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn one_listener_does_not_use_up_the_live_answers_of_others() {
+    let world = World::new().await;
+    let http = world.server.http();
+    let admin = world.log_in(&http).await;
+    let home = world.server.database::<Note>("home").await.unwrap();
+    Note {
+        text: "x".repeat(14 << 20),
+    }
+    .push_into_async(&home)
+    .await
+    .unwrap();
+    let reader = user_with(
+        &http,
+        &admin,
+        "reader",
+        "bonsaidb.home",
+        &["Database.Document.Get"],
+    )
+    .await;
+    let listen = async |token: &str, zeros| {
+        let target = format!("{NOTES}/{}1", "0".repeat(zeros));
+        ask(&http, &Method::GET, &target)
+            .by(token)
+            .with("accept", "text/event-stream")
+            .response()
+            .await
+    };
+    let mut open = Vec::new();
+    for zeros in 0..5 {
+        open.push(listen(&reader, zeros).await);
+    }
+    assert_eq!(
+        open.iter()
+            .map(|answer| answer.status().as_u16())
+            .collect::<Vec<_>>(),
+        [200, 200, 200, 200, 503]
+    );
+    assert_eq!(listen(&admin, 0).await.status(), 200);
+}
+
+/// The client comes from loopback, and the listener tells the server that it comes from `peer`.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_websocket_takes_passwords_only_where_http_does() {
+    let world = World::new().await;
+    for (proxies, is_taken) in [("", false), ("10.1.2.3", true)] {
+        let http = world
+            .server
+            .http()
+            .trusted_proxies(proxies.parse().unwrap());
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let url = format!("ws://{}", listener.local_addr().unwrap());
+        tokio::spawn(async move {
+            let peer = Peer {
+                address: "10.1.2.3:1".parse().unwrap(),
+                secure: false,
+                protocol: StandardTcpProtocols::Http1,
+            };
+            let _ = http
+                .handle_connection(listener.accept().await.unwrap().0, &peer)
+                .await;
+        });
+        let client = bonsaidb_client::AsyncClient::new(url.parse().unwrap()).unwrap();
+        match client
+            .authenticate_with_password("ada", "secret".into())
+            .await
+        {
+            Ok(_) => assert!(is_taken),
+            Err(error) => assert!(
+                !is_taken && error.to_string().contains("encrypted connection"),
+                "{error}"
+            ),
+        }
     }
 }

@@ -220,6 +220,17 @@ impl Store {
         self.shared.exists(&format!("{name}/{DATA_FILE}"))
     }
 
+    /// Returns whether a database has a file that is not encrypted. Reads its first bytes, without opening the database.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`database_exists`](Self::database_exists).
+    #[cfg(feature = "encryption")]
+    pub fn is_plain_database(&self, name: &str) -> Result<bool, Error> {
+        Ok(self.database_exists(name)?
+            && !crate::encryption::has_encrypted_file(&*self.shared.folder, name)?)
+    }
+
     /// Returns the names of all databases, sorted. Takes a look at every folder.
     ///
     /// # Errors

@@ -52,3 +52,12 @@ pub fn decode<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, Error> {
         Err(error) => Err(Error::other("protocol", error)),
     }
 }
+
+/// Decodes the first fields of a value, and ignores the rest.
+///
+/// # Errors
+///
+/// [`Error::Other`] if the bytes do not begin with such a value.
+pub fn decode_prefix<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, Error> {
+    postcard::from_bytes(bytes).map_err(|error| Error::other("protocol", error))
+}

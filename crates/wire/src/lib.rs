@@ -21,7 +21,7 @@ pub mod tls;
 #[cfg(all(feature = "websockets", not(target_family = "wasm")))] // browsers have their own
 pub mod websocket;
 
-pub use body::{Request, WriteNumber, decode, encode};
+pub use body::{Request, WriteNumber, decode, decode_prefix, encode};
 pub use connection::{
     Connection, Event, Identity, Limits, Refused, Side, Unsent, Violation, WINDOW_BYTES,
 };

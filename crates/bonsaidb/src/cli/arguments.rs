@@ -88,6 +88,12 @@ impl<Cli: CommandLine> Command<Cli> {
         token_id: Option<u64>,
         mut cli: Cli,
     ) -> anyhow::Result<()> {
+        #[cfg(feature = "keystorage-s3")]
+        bonsaidb_local::BackupPlace::support_s3(|bucket, prefix| {
+            bonsaidb_local::BackupPlace::new(
+                bonsaidb_keystorage_s3::S3BackupLocation::new(bucket).path(prefix),
+            )
+        });
         if pinned_certificate.is_some() && server_url.is_none() {
             return Err(no_certificate_needed().into());
         }

@@ -236,7 +236,11 @@ impl Target {
     pub async fn execute<B: Backend>(&self, command: cli::Command<B>) -> anyhow::Result<()> {
         let copy = |name, location| {
             let Location::Path { path } = location;
-            let path = std::path::absolute(path)?;
+            let path = if bonsaidb_local::BackupPlace::is_url(&path) {
+                path
+            } else {
+                std::path::absolute(path)?
+            };
             let body = serde_json::json!({ "path": path }).to_string();
             anyhow::Ok(Request::new(Method::Post, [name]).with_body(body))
         };

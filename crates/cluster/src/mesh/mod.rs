@@ -9,6 +9,7 @@ mod stream;
 mod tests;
 mod tls;
 
+use std::collections::VecDeque;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::io;
 use std::net::{Ipv6Addr, SocketAddr, UdpSocket};
@@ -20,7 +21,8 @@ use quinn::{Connection, ConnectionError, Endpoint, EndpointConfig, VarInt};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::net::lookup_host;
-use tokio::sync::Semaphore;
+
+use tokio::task::AbortHandle;
 use tokio::time::{sleep, timeout};
 
 use self::coalescing::Coalescing;
@@ -35,6 +37,8 @@ const CONNECT: Duration = Duration::from_secs(2);
 const STRANGER: Duration = Duration::from_secs(60);
 /// How many of those may be connected. Each has one stream, which buffers up to 1.25 MB.
 const STRANGERS_MAX: usize = 64;
+/// How many handshakes may be under way. When one more comes, the oldest ends.
+const HANDSHAKES_MAX: usize = 256;
 /// How soon one that has become a member gets its streams.
 const RECOGNIZED: Duration = Duration::from_millis(20);
 /// How many streams a member may open.
@@ -73,7 +77,7 @@ pub(crate) struct Mesh {
     removed: Mutex<BTreeSet<[u8; 32]>>,
     /// Whether another node has said that this one was removed.
     is_removed: Arc<AtomicBool>,
-    strangers: Semaphore,
+    strangers: Mutex<VecDeque<Connection>>,
     /// Each is locked by the one who connects.
     connections: Mutex<HashMap<NodeId, Arc<tokio::sync::Mutex<Option<Connection>>>>>,
 }
@@ -91,7 +95,7 @@ impl Mesh {
             members: Mutex::default(),
             removed: Mutex::default(),
             is_removed: Arc::default(),
-            strangers: Semaphore::new(STRANGERS_MAX),
+            strangers: Mutex::default(),
             connections: Mutex::default(),
         })
     }
@@ -197,10 +201,21 @@ impl Mesh {
         take: impl Fn([u8; 32], Purpose, Stream) + Send + Sync + 'static,
     ) {
         let take = Arc::new(take);
+        let mut handshakes = VecDeque::<AbortHandle>::new();
         while let Some(incoming) = self.endpoint.accept().await {
+            if handshakes.len() >= HANDSHAKES_MAX {
+                handshakes.retain(|handshake| !handshake.is_finished());
+            }
+            if handshakes.len() >= HANDSHAKES_MAX
+                && let Some(oldest) = handshakes.pop_front()
+            {
+                oldest.abort();
+            }
+            let handshake = tokio::spawn(incoming.into_future());
+            handshakes.push_back(handshake.abort_handle());
             let (mesh, take) = (Arc::clone(&self), Arc::clone(&take));
             tokio::spawn(async move {
-                let served = mesh.serve_connection(incoming, take).await;
+                let served = async { mesh.serve_connection(handshake.await??, take).await }.await;
                 if let Err(error) = served {
                     tracing::debug!(%error, "a connection of another node has ended");
                 }
@@ -223,15 +238,15 @@ impl Mesh {
 
     async fn serve_connection(
         self: &Arc<Self>,
-        incoming: quinn::Incoming,
+        connection: Connection,
         take: Arc<impl Fn([u8; 32], Purpose, Stream) + Send + Sync + 'static>,
     ) -> io::Result<()> {
-        let connection = incoming.await?;
         let certificate =
             tls::certificate_of(&connection).ok_or(io::ErrorKind::PermissionDenied)?;
         if self.is_member(certificate) {
             connection.set_max_concurrent_bi_streams(STREAMS);
         } else {
+            self.add_stranger(connection.clone());
             tokio::spawn(Arc::clone(self).watch_stranger(connection.clone(), certificate));
         }
         loop {
@@ -253,11 +268,33 @@ impl Mesh {
         }
     }
 
+    /// Gives a stranger a place. If all are taken, the oldest connection of the address that has the most is closed.
+    fn add_stranger(&self, connection: Connection) {
+        let mut strangers = lock(&self.strangers);
+        if strangers.len() >= STRANGERS_MAX {
+            let addresses = strangers
+                .iter()
+                .map(|one| one.remote_address().ip())
+                .collect::<Vec<_>>();
+            let count = |place: &usize| {
+                addresses
+                    .iter()
+                    .filter(|address| **address == addresses[*place])
+                    .count()
+            };
+            if let Some(oldest) = (0..addresses.len())
+                .rev()
+                .max_by_key(count)
+                .and_then(|place| strangers.remove(place))
+            {
+                oldest.close(NOT_A_MEMBER, b"too many strangers are connected");
+            }
+        }
+        strangers.push_back(connection);
+    }
+
     /// Gives a stranger time to become a member: it may have an invitation.
     async fn watch_stranger(self: Arc<Self>, connection: Connection, certificate: [u8; 32]) {
-        let Ok(_place) = self.strangers.try_acquire() else {
-            return connection.close(NOT_A_MEMBER, b"too many strangers are connected");
-        };
         let admitted = async {
             while !self.is_member(certificate) {
                 sleep(RECOGNIZED).await;
@@ -267,6 +304,7 @@ impl Mesh {
             () = admitted => connection.set_max_concurrent_bi_streams(STREAMS),
             _ = timeout(STRANGER, connection.closed()) => connection.close(NOT_A_MEMBER, b"not a member"),
         }
+        lock(&self.strangers).retain(|other| other.stable_id() != connection.stable_id());
     }
 
     /// Ends all connections.

@@ -31,15 +31,14 @@ async fn a_stranger_has_one_stream_until_it_is_a_member() {
 }
 
 #[tokio::test]
-async fn one_stranger_too_many_is_disconnected() {
-    let ((host, known), (stranger, _)) = (node(), node());
-    host.strangers.forget_permits(STRANGERS_MAX - 1);
+async fn the_oldest_stranger_makes_room_for_a_new_one() {
+    let ((_host, known), (stranger, _)) = (node(), node());
     stranger.set_members([(1, known)].into());
-    let both = [
-        stranger.connect(1).await.unwrap(),
-        stranger.connect(1).await.unwrap(),
-    ];
-    select_all(both.iter().map(|one| one.closed().boxed())).await;
-    assert!(both.iter().any(|one| one.close_reason().is_none()));
-    assert_eq!(host.strangers.available_permits(), 0);
+    let mut connections = Vec::new();
+    for _ in 0..=STRANGERS_MAX {
+        connections.push(stranger.connect(1).await.unwrap());
+    }
+    let (_, closed, _) = select_all(connections.iter().map(|one| one.closed().boxed())).await;
+    assert!(closed < STRANGERS_MAX / 2, "{closed}");
+    assert!(connections[STRANGERS_MAX].close_reason().is_none());
 }

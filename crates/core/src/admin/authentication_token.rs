@@ -1,21 +1,67 @@
 //! Tokens that programs prove an identity with.
 
-use serde::{Deserialize, Serialize};
+use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
+use transmog::Format;
+use transmog_pot::Pot;
+
+use super::verifier;
+use crate::Error;
 use crate::connection::{IdentityId, SensitiveString};
 use crate::key::time::TimestampAsNanoseconds;
-use crate::schema::Collection;
+use crate::schema::{Collection, SerializedCollection};
 
 /// A token that proves an identity, for programs instead of people.
 #[derive(Clone, Debug, Serialize, Deserialize, Collection)]
-#[collection(name = "authentication-tokens", authority = "bonsaidb", core = crate)]
+#[collection(name = "authentication-tokens", authority = "bonsaidb", serialization = None, core = crate)]
 pub struct AuthenticationToken {
-    /// Who is proven to be there.
+    /// The identity that the token proves.
     pub identity: IdentityId,
-    /// The secret text, which both sides know and neither sends.
+    /// The secret, in a token that was just created. A stored token has a verifier here, which cannot be used to log in.
     pub token: SensitiveString,
     /// When the token was made.
     pub created_at: TimestampAsNanoseconds,
+}
+
+impl AuthenticationToken {
+    /// Returns when the token expires, as the time since 1970, or `None` if it is valid until it is deleted.
+    #[must_use]
+    pub fn expiry(&self) -> Option<Duration> {
+        verifier::expiry(&self.token).map(Duration::from_secs)
+    }
+
+    /// Returns whether [`token`](Self::token) is the secret, and not its verifier.
+    #[must_use]
+    pub fn has_secret(&self) -> bool {
+        !verifier::is_verifier(&self.token)
+    }
+
+    /// Returns the verifier of the secret: the text that is stored.
+    #[must_use]
+    pub fn verifier(&self) -> String {
+        verifier::text(&self.token)
+    }
+}
+
+impl SerializedCollection for AuthenticationToken {
+    type Contents = Self;
+    type Format = Pot;
+
+    fn format() -> Pot {
+        Pot::default()
+    }
+
+    /// Replaces the secret with its verifier.
+    fn serialize(token: &Self) -> Result<Vec<u8>, Error> {
+        let stored = Self {
+            token: SensitiveString(token.verifier()),
+            ..token.clone()
+        };
+        Self::format()
+            .serialize(&stored)
+            .map_err(|error| Error::other("serialization", error))
+    }
 }
 
 #[cfg(feature = "token-authentication")]
@@ -23,7 +69,7 @@ pub(crate) use challenge::request_hash;
 
 #[cfg(feature = "token-authentication")]
 mod challenge {
-    use super::{AuthenticationToken, SensitiveString, TimestampAsNanoseconds};
+    use super::{AuthenticationToken, Duration, SensitiveString, TimestampAsNanoseconds, verifier};
     use crate::Error;
     use crate::connection::{
         AsyncConnection, Connection, IdentityReference, TokenChallengeAlgorithm,
@@ -49,23 +95,24 @@ mod challenge {
             hash: &[u8],
         ) -> Result<(), Error> {
             let TokenChallengeAlgorithm::Blake3 = algorithm;
-            let expected =
-                Self::compute_challenge_response_blake3(&self.token, nonce, server_timestamp);
-            is_equal(expected, hash)
+            let response = <[u8; 32]>::try_from(hash).map_err(|_| Error::InvalidCredentials)?;
+            let stored_key = verifier::stored_key(&self.token);
+            let client_key = masked(response, &stored_key, nonce, server_timestamp);
+            is_equal(stored_key.into(), &verifier::hash(&client_key))
         }
 
-        /// Returns the answer to a challenge.
+        /// Returns the response to a challenge: the client key of the secret, masked as in SCRAM (RFC 5802, section 3).
         pub fn compute_challenge_response_blake3(
             token: &SensitiveString,
             nonce: &[u8],
             timestamp: TimestampAsNanoseconds,
         ) -> blake3::Hash {
-            let context = format!("bonsaidb {timestamp} token-challenge");
-            blake3::keyed_hash(&blake3::derive_key(&context, token.as_bytes()), nonce)
+            let client_key = verifier::client_key(token);
+            masked(client_key, &verifier::hash(&client_key), nonce, timestamp).into()
         }
 
-        /// Fails unless the client that has made `request_time_check` knows the token. Whether the time is near is not
-        /// looked at.
+        /// Fails unless `request_time_check` was made with `token`, which is a secret or its verifier. The time is not compared
+        /// with the clock.
         ///
         /// # Errors
         ///
@@ -100,17 +147,45 @@ mod challenge {
     }
 
     impl AuthenticationToken {
-        /// Makes a token for a user or a role.
+        /// Makes a token for a user or a role. The returned document has the secret, which cannot be read again.
         ///
         /// # Errors
         ///
         /// [`Error::InvalidCredentials`] if there is no such identity, [`Error::PermissionDenied`].
+        pub fn create<C: Connection>(
+            identity: &IdentityReference<'_>,
+            database: &C,
+        ) -> Result<CollectionDocument<Self>, Error> {
+            Self::create_expiring(identity, None, database)
+        }
+
+        /// The async twin of [`create`](Self::create).
+        ///
+        /// # Errors
+        ///
+        /// Those of [`create`](Self::create).
         pub async fn create_async<C: AsyncConnection>(
             identity: IdentityReference<'_>,
             database: &C,
         ) -> Result<CollectionDocument<Self>, Error> {
+            Self::create_expiring_async(&identity, None, database).await
+        }
+    }
+
+    #[bonsaidb_macros::twin(methods)]
+    impl AuthenticationToken {
+        /// Makes a token that expires after `lifetime`, rounded up to a second. Its sessions end then, too.
+        ///
+        /// # Errors
+        ///
+        /// Those of [`create`](Self::create).
+        pub async fn create_expiring_async<C: AsyncConnection>(
+            identity: &IdentityReference<'_>,
+            lifetime: Option<Duration>,
+            database: &C,
+        ) -> Result<CollectionDocument<Self>, Error> {
             let identity = identity.resolve_async(database).await?;
-            let token = Self::random(identity.ok_or(Error::InvalidCredentials)?)?;
+            let token = Self::random(identity.ok_or(Error::InvalidCredentials)?, lifetime)?;
             loop {
                 match token
                     .clone()
@@ -122,38 +197,40 @@ mod challenge {
                 }
             }
         }
-
-        /// Makes a token for a user or a role.
-        ///
-        /// # Errors
-        ///
-        /// [`Error::InvalidCredentials`] if there is no such identity, [`Error::PermissionDenied`].
-        pub fn create<C: Connection>(
-            identity: &IdentityReference<'_>,
-            database: &C,
-        ) -> Result<CollectionDocument<Self>, Error> {
-            let identity = identity.resolve(database)?;
-            let token = Self::random(identity.ok_or(Error::InvalidCredentials)?)?;
-            loop {
-                match token.clone().insert_into(&random_id()?, database) {
-                    Err(error) if is_taken(&error.error) => {}
-                    inserted => return Ok(inserted?),
-                }
-            }
-        }
     }
 
     impl AuthenticationToken {
-        fn random(identity: crate::connection::IdentityId) -> Result<Self, Error> {
+        fn random(
+            identity: crate::connection::IdentityId,
+            lifetime: Option<Duration>,
+        ) -> Result<Self, Error> {
             let mut random = [0; 32];
             getrandom::fill(&mut random).map_err(no_random)?;
             let character = |byte: u8| char::from(CHARACTERS[usize::from(byte % 64)]);
+            let mut secret = random.map(character).iter().collect::<String>();
+            if let Some(lifetime) = lifetime {
+                let now = crate::keyvalue::Timestamp::now();
+                let end = Duration::new(now.seconds, now.nanos).saturating_add(lifetime);
+                secret += &verifier::expiry_suffix(end.as_secs().saturating_add(1));
+            }
             Ok(Self {
                 identity,
-                token: SensitiveString(random.map(character).iter().collect()),
+                token: SensitiveString(secret),
                 created_at: TimestampAsNanoseconds::now(),
             })
         }
+    }
+
+    /// Masks or unmasks a client key with a pad that only fits one challenge.
+    fn masked(
+        key: [u8; 32],
+        stored_key: &[u8; 32],
+        nonce: &[u8],
+        timestamp: TimestampAsNanoseconds,
+    ) -> [u8; 32] {
+        let context = format!("bonsaidb {timestamp} token-challenge");
+        let pad = blake3::keyed_hash(&blake3::derive_key(&context, stored_key), nonce);
+        std::array::from_fn(|at| key[at] ^ pad.as_bytes()[at])
     }
 
     fn random_id() -> Result<u64, Error> {
@@ -171,7 +248,7 @@ mod challenge {
     /// Proves that a request was made at some time by the one who knows the token.
     pub fn request_hash(now: TimestampAsNanoseconds, token: &SensitiveString) -> blake3::Hash {
         let context = format!("bonsaidb {now} token-authentication");
-        let key = blake3::derive_key(&context, token.as_bytes());
+        let key = blake3::derive_key(&context, &verifier::stored_key(token));
         blake3::keyed_hash(&key, &now.representation().to_be_bytes())
     }
 
@@ -188,6 +265,47 @@ mod challenge {
     #[cfg(test)]
     mod tests {
         use super::*;
+
+        #[test]
+        fn a_verifier_checks_the_secret_and_cannot_replace_it() {
+            let hour = Duration::from_secs(3_600);
+            let created =
+                AuthenticationToken::random(crate::connection::IdentityId::User(1), Some(hour))
+                    .unwrap();
+            let bytes = <AuthenticationToken as SerializedCollection>::serialize(&created).unwrap();
+            let stored =
+                <AuthenticationToken as SerializedCollection>::deserialize(&bytes).unwrap();
+            assert!(created.has_secret() && !stored.has_secret());
+            assert!(!String::from_utf8_lossy(&bytes).contains(&created.token[..32]));
+            assert!(stored.expiry().is_some() && stored.expiry() == created.expiry());
+            assert_eq!(
+                <AuthenticationToken as SerializedCollection>::serialize(&stored).unwrap(),
+                bytes
+            );
+
+            let time = created.created_at;
+            let is_accepted =
+                |token: &AuthenticationToken, secret: &SensitiveString, nonce: &[u8]| {
+                    let response =
+                        AuthenticationToken::compute_challenge_response_blake3(secret, nonce, time);
+                    token
+                        .validate_challenge(
+                            TokenChallengeAlgorithm::Blake3,
+                            time,
+                            b"nonce",
+                            response.as_bytes(),
+                        )
+                        .is_ok()
+                };
+            assert!(
+                is_accepted(&stored, &created.token, b"nonce")
+                    && is_accepted(&created, &created.token, b"nonce")
+            );
+            assert!(!is_accepted(&stored, &created.token, b"another nonce"));
+            assert!(!is_accepted(&stored, &stored.token, b"nonce"));
+            let without_expiry = SensitiveString(created.token[..32].to_owned());
+            assert!(!is_accepted(&stored, &without_expiry, b"nonce"));
+        }
 
         #[test]
         fn a_text_stands_for_id_and_secret() {

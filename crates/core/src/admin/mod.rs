@@ -37,6 +37,7 @@ mod grant;
 pub mod group;
 pub mod role;
 pub mod user;
+mod verifier;
 
 pub use authentication_token::AuthenticationToken;
 pub use database::Database;

@@ -100,8 +100,8 @@ pub enum Error {
     /// Two documents emit the same key in a unique view.
     #[error(
         "document {} has the same key as document {} in the unique view `{view}`: change one of them",
-        shown::Id(&conflicting_document.id),
-        shown::Id(&existing_document.id)
+        shown::IdOf(conflicting_document),
+        shown::IdOf(existing_document)
     )]
     UniqueKeyViolation {
         /// The unique view.

@@ -75,3 +75,16 @@ pub fn unreadable(collection: &CollectionName, id: &DocumentId) -> String {
     let document = Document(collection, id);
     format!("{document} does not hold what the program expects")
 }
+
+/// The id in a header, which is blank for a session that may not get the document.
+pub(crate) struct IdOf<'a>(pub &'a crate::document::Header);
+
+impl std::fmt::Display for IdOf<'_> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        if self.0.id.is_empty() && self.0.revision.sha256 == [0; 32] {
+            f.write_str("(hidden)")
+        } else {
+            Id(&self.0.id).fmt(f)
+        }
+    }
+}

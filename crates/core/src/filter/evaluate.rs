@@ -184,10 +184,10 @@ impl Filter {
                 value.compares(*comparison, &Scalar::of(other.as_ref()), budget)
             }
             (Test::In(literals), _) => any(literals, |literal| value.equals(literal, budget)),
-            (Test::StartsWith(prefix), Some(Node::Text(text))) => Ok(text.starts_with(prefix)),
-            (Test::Contains(Literal::Text(part)), Some(Node::Text(text))) => {
+            (Test::StartsWith(prefix), Some(Node::Text(whole))) => Ok(whole.starts_with(prefix)),
+            (Test::Contains(Literal::Text(part)), Some(Node::Text(whole))) => {
                 budget.spend(part.len())?;
-                Ok(text.contains(part.as_str()))
+                Ok(whole.contains(part.as_str()))
             }
             (Test::Contains(literal), Some(Node::Array(items))) => any(items, |item| {
                 Scalar::of(Some(&budget.open(*item)?)).equals(literal, budget)

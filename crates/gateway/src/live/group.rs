@@ -17,6 +17,7 @@ use tokio::time::sleep;
 
 use super::source::Source;
 use super::{INTERVAL, Live, Question};
+use super::{SHARE_BYTES, Share, too_many};
 use crate::message::{Body, Method, Request};
 use crate::problem::Problem;
 use crate::server_sent::event;
@@ -61,6 +62,7 @@ pub struct Group {
     pub live: Live,
     pub question: Question,
     pub source: Source,
+    pub share: Arc<Share>,
     pub latest: Arc<watch::Sender<Latest>>,
 }
 
@@ -93,7 +95,7 @@ impl Group {
     /// Answers the question for those who have its permissions.
     async fn evaluate(&self) -> Result<Vec<u8>, Problem> {
         let live = &self.live.0;
-        let _turn = live.turns.acquire().await;
+        let _turns = (self.share.turns.acquire().await, live.turns.acquire().await);
         live.evaluations.fetch_add(1, Ordering::Relaxed);
         let storage = match self.question.permissions.clone() {
             None => Some(live.storage.clone()),
@@ -102,7 +104,7 @@ impl Group {
         let storage = storage.ok_or(Error::InvalidCredentials)?;
         let mut request = Request::new(Method::Get, []);
         request.target = self.question.target.to_string();
-        let response = (live.answer)(storage, request).await;
+        let response = (live.answer)(storage, request, self.share.owner.as_ref()).await;
         let Body::Whole(body) = response.body else {
             return Err(Problem::invalid("this answer has no end"));
         };
@@ -113,15 +115,23 @@ impl Group {
         Err(problem.map_err(|error| Error::other("live", error))?)
     }
 
-    fn publish(&self, answer: Answer) {
-        let bytes = &self.live.0.bytes;
+    fn publish(&self, mut answer: Answer) {
         self.latest.send_if_modified(|latest| {
+            let former = latest.as_ref().map_or(0, |former| former.event.len());
+            let of_others = self.share.bytes.load(Ordering::Relaxed) - former;
+            if of_others > 0
+                && of_others + answer.event.len() > SHARE_BYTES
+                && answer.event.len() > former
+            {
+                answer = Answer::new(Err(too_many()));
+            }
             let is_new = latest.as_ref().is_none_or(|latest| latest.id != answer.id);
             if is_new {
-                bytes.fetch_add(answer.event.len(), Ordering::Relaxed);
-                let former = latest.replace(Arc::new(answer));
-                let former = former.map_or(0, |former| former.event.len());
-                bytes.fetch_sub(former, Ordering::Relaxed);
+                for bytes in [&self.live.0.bytes, &self.share.bytes] {
+                    bytes.fetch_add(answer.event.len(), Ordering::Relaxed);
+                    bytes.fetch_sub(former, Ordering::Relaxed);
+                }
+                *latest = Some(Arc::new(answer));
             }
             is_new
         });
@@ -135,5 +145,6 @@ impl Drop for Group {
         let latest = self.latest.borrow();
         let bytes = latest.as_ref().map_or(0, |latest| latest.event.len());
         self.live.0.bytes.fetch_sub(bytes, Ordering::Relaxed);
+        self.share.bytes.fetch_sub(bytes, Ordering::Relaxed);
     }
 }

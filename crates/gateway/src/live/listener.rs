@@ -10,6 +10,7 @@ use bonsaidb_local::AsyncStorage;
 use tokio::sync::watch;
 use tokio::time::sleep;
 
+use super::Owner;
 use super::group::{Answer, Latest};
 use super::source::Source;
 use super::{Live, Question};
@@ -17,6 +18,8 @@ use crate::asked::Asked;
 use crate::message::{Parts, Response};
 use crate::problem::Problem;
 use crate::server_sent::{COMMENT, QUIET};
+
+const PIECE_BYTES: usize = 64 << 10;
 
 /// Answers a request now, and again whenever the answer changes. `pattern` is the path of its route.
 pub async fn listen(asked: Asked<'_>, pattern: &str) -> Result<Response, Problem> {
@@ -36,6 +39,7 @@ pub async fn listen(asked: Asked<'_>, pattern: &str) -> Result<Response, Problem
         latest: watch::channel(None).1,
         last_id: asked.request.header("last-event-id").map(str::to_owned),
         is_over: false,
+        sending: None,
     };
     let (mut answer, is_new) = listener.join().await?;
     if answer.problem.is_some() && !is_new {
@@ -46,6 +50,10 @@ pub async fn listen(asked: Asked<'_>, pattern: &str) -> Result<Response, Problem
         Some(problem) => Err(problem.clone()),
         None => Ok(Response::in_events(listener)),
     }
+}
+
+fn owner(storage: &AsyncStorage) -> Owner {
+    storage.session()?.identity().cloned()
 }
 
 /// What a handle may do now.
@@ -64,12 +72,16 @@ struct Listener {
     /// The answer that the client has.
     last_id: Option<String>,
     is_over: bool,
+    /// The answer that is being sent, and how much of it was. Listeners share it, so a slow one holds no copy.
+    sending: Option<(Arc<Answer>, usize)>,
 }
 
 impl Listener {
     /// Joins the group of its question, and waits for an answer. Returns it, and whether it was begun after this call.
     async fn join(&mut self) -> Result<(Arc<Answer>, bool), Problem> {
-        let (latest, is_new) = self.live.join(&self.question, &self.source)?;
+        let (latest, is_new) =
+            self.live
+                .join(&self.question, &self.source, owner(&self.storage))?;
         self.latest = latest;
         let closed = || Problem::new(503, "closed", "the storage is closed");
         let answer = self.latest.wait_for(Option::is_some).await;
@@ -87,13 +99,29 @@ impl Listener {
         // It does not come back by itself, unlike a document that was deleted.
         let is_refusal = |problem: &Problem| matches!(problem.status, 401 | 403);
         self.is_over = answer.problem.as_ref().is_some_and(is_refusal);
-        Some(answer.event.clone())
+        self.sending = Some((answer, 0));
+        self.next_piece()
+    }
+
+    fn next_piece(&mut self) -> Option<Vec<u8>> {
+        let (answer, sent) = self.sending.take()?;
+        let end = answer.event.len().min(sent + PIECE_BYTES);
+        let piece = answer.event[sent..end].to_vec();
+        self.sending = (end < answer.event.len()).then_some((answer, end));
+        Some(piece)
     }
 }
 
 #[async_trait]
 impl Parts for Listener {
+    fn is_endless(&self) -> bool {
+        true
+    }
+
     async fn next(&mut self) -> Result<Option<Vec<u8>>, Error> {
+        if let Some(piece) = self.next_piece() {
+            return Ok(Some(piece));
+        }
         while !self.is_over {
             let permissions = permissions(&self.storage);
             if permissions != self.question.permissions {

@@ -11,10 +11,12 @@ mod source;
 use std::collections::HashMap;
 use std::fmt::{self, Debug};
 use std::pin::Pin;
+use std::sync::Weak;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use bonsaidb_core::connection::Identity;
 use bonsaidb_core::permissions::Permissions;
 use bonsaidb_local::AsyncStorage;
 use tokio::sync::{Semaphore, watch};
@@ -33,6 +35,10 @@ const INTERVAL: Duration = Duration::from_millis(100);
 const GROUPS_MAX: usize = 10_000;
 /// How much memory answers may take when another question comes.
 const BYTES_MAX: usize = 256 << 20;
+/// The share of one identity, and of all clients without a login, in the memory and in the answers made at once.
+const SHARE_BYTES: usize = BYTES_MAX / 4;
+const SHARE_EVALUATIONS: usize = EVALUATIONS_MAX / 2;
+const SHARE_GROUPS: usize = GROUPS_MAX / 2;
 /// How many answers are made at once. Other requests need threads, too.
 const EVALUATIONS_MAX: usize = 32;
 
@@ -43,11 +49,14 @@ pub struct Live(Arc<Shared>);
 /// An answer in the making.
 pub type Answering = Pin<Box<dyn Future<Output = Response> + Send>>;
 
+type Answerer = dyn Fn(AsyncStorage, Request, Option<&Identity>) -> Answering + Send + Sync;
+
 struct Shared {
     /// It may do everything.
     storage: AsyncStorage,
-    answer: Box<dyn Fn(AsyncStorage, Request) -> Answering + Send + Sync>,
+    answer: Box<Answerer>,
     groups: Mutex<Groups>,
+    shares: Mutex<HashMap<Owner, Weak<Share>>>,
     followers: Followers,
     /// What the newest answers take.
     bytes: AtomicUsize,
@@ -56,6 +65,24 @@ struct Shared {
 }
 
 type Groups = HashMap<Question, Arc<watch::Sender<Latest>>>;
+
+/// The identity that has begun a group.
+type Owner = Option<Identity>;
+
+/// What the groups of one owner take. Each of them holds a reference.
+pub struct Share {
+    owner: Owner,
+    bytes: AtomicUsize,
+    turns: Semaphore,
+}
+
+fn too_many() -> Problem {
+    Problem::new(
+        503,
+        "too-many-live-answers",
+        "too many different live answers are listened to: try again later",
+    )
+}
 
 /// What is asked, and what it is answered with.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -67,16 +94,18 @@ struct Question {
 
 impl Live {
     /// Has changes heard of by a `storage` that may do everything. `answer` is called with one that may do what the clients
-    /// may, and has [`answer`](crate::answer) do the rest, with what the server gives to all of them.
+    /// may, and has [`answer`](crate::answer) do the rest, with what the server gives to all of them. It also gets the
+    /// identity that asked first, which the work is charged to.
     #[must_use]
     pub fn new(
         storage: AsyncStorage,
-        answer: impl Fn(AsyncStorage, Request) -> Answering + Send + Sync + 'static,
+        answer: impl Fn(AsyncStorage, Request, Option<&Identity>) -> Answering + Send + Sync + 'static,
     ) -> Self {
         Self(Arc::new(Shared {
             storage,
             answer: Box::new(answer),
             groups: Mutex::default(),
+            shares: Mutex::default(),
             followers: Followers::default(),
             bytes: AtomicUsize::new(0),
             turns: Semaphore::new(EVALUATIONS_MAX),
@@ -106,6 +135,7 @@ impl Live {
         &self,
         question: &Question,
         source: &Source,
+        owner: Owner,
     ) -> Result<(watch::Receiver<Latest>, bool), Problem> {
         let mut groups = self.lock();
         if let Some(latest) = groups.get(question) {
@@ -119,9 +149,12 @@ impl Live {
                 return Ok((listener, false));
             }
         }
-        if groups.len() >= GROUPS_MAX || self.0.bytes.load(Ordering::Relaxed) > BYTES_MAX {
-            let detail = "too many different live answers are listened to: try again later";
-            return Err(Problem::new(503, "too-many-live-answers", detail));
+        let share = self.share(owner);
+        if groups.len() >= GROUPS_MAX
+            || Arc::strong_count(&share) > SHARE_GROUPS
+            || self.0.bytes.load(Ordering::Relaxed) > BYTES_MAX
+        {
+            return Err(too_many());
         }
         let (latest, listener) = watch::channel(None);
         let latest = Arc::new(latest);
@@ -131,10 +164,28 @@ impl Live {
             live: self.clone(),
             question: question.clone(),
             source: source.clone(),
+            share,
             latest,
         };
         tokio::spawn(group.run());
         Ok((listener, true))
+    }
+
+    fn share(&self, owner: Owner) -> Arc<Share> {
+        let mut shares = self.0.shares.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(share) = shares.get(&owner).and_then(Weak::upgrade) {
+            return share;
+        }
+        if shares.len().is_power_of_two() {
+            shares.retain(|_, share| share.strong_count() > 0);
+        }
+        let share = Arc::new(Share {
+            owner: owner.clone(),
+            bytes: AtomicUsize::new(0),
+            turns: Semaphore::new(SHARE_EVALUATIONS),
+        });
+        shares.insert(owner, Arc::downgrade(&share));
+        share
     }
 
     /// Ends a group if no listener is left. None can join it meanwhile.

@@ -124,7 +124,7 @@ impl World {
         let configuration = configuration.with_schema::<Shop>().unwrap();
         let storage = AsyncStorage::open(configuration).await.unwrap();
         let world = Self {
-            live: Live::new(storage.clone(), |storage, request| {
+            live: Live::new(storage.clone(), |storage, request, _| {
                 let access = Access {
                     hidden: &["hidden"],
                     ..Access::default()

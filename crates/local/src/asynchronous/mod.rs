@@ -1,6 +1,7 @@
 //! Storages and databases for async programs. Most operations run on one of Tokio's blocking
 //! threads, by [`cross`]; [`dispatch`](crate::dispatch) says which do not.
 
+mod cpu_time;
 mod operations;
 mod pages;
 mod transactions;
@@ -14,6 +15,7 @@ use bonsaidb_core::connection::SensitiveString;
 use bonsaidb_core::connection::{HasSchema, HasSession, Session};
 use bonsaidb_core::permissions::Permissions;
 use bonsaidb_core::schema::{Schema, Schematic};
+pub use cpu_time::{CpuMeter, with_cpu_meter};
 pub use pages::AsyncPages;
 use tokio::runtime::Handle;
 
@@ -48,7 +50,7 @@ fn spawn_blocking(
         let caller = tracing::Span::current();
         move || caller.in_scope(work)
     };
-    runtime.spawn_blocking(work)
+    runtime.spawn_blocking(cpu_time::metered(work))
 }
 
 /// A [`Storage`] for async programs.

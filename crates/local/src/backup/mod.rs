@@ -10,6 +10,7 @@ mod list;
 mod loading;
 mod location;
 mod missing;
+mod place;
 mod published;
 mod restore;
 mod restore_plain;
@@ -26,6 +27,7 @@ use std::time::SystemTime;
 pub use file_name::FileName;
 pub(crate) use folder::resolved;
 pub use location::{AnyBackupLocation, BackupLocation};
+pub use place::BackupPlace;
 pub use restore::RestoreOptions;
 #[cfg(feature = "backup-series")]
 pub use series::{BackupSeries, SeriesBackup, UnreadableBackup};

@@ -85,6 +85,8 @@ impl RestoreOptions {
 pub(super) struct Stored<T> {
     pub schema: SchemaName,
     pub name: String,
+    /// Whether it was encrypted. Then the restored one is, whatever the configuration says.
+    pub is_encrypted: bool,
     /// What is known of what is in it.
     pub contents: T,
 }
@@ -101,6 +103,7 @@ pub(super) fn restore_all<T>(
         schema,
         name,
         shards,
+        is_encrypted,
         parts,
     } in select(storage, databases, options)?
     {
@@ -130,11 +133,24 @@ pub(super) fn restore_all<T>(
             Ok::<_, Error>(())
         };
         let is_new = name != ADMIN_DATABASE_NAME
-            && storage.create_filled(&name, &schema, shards, |part, database| {
+            && storage.create_filled(&name, &schema, shards, is_encrypted, |part, database| {
                 fill(database, Some(part))
             })?;
         if !is_new {
-            fill(&storage.opened(&name, &schema)?, None)?;
+            let database = storage.opened(&name, &schema)?;
+            if is_encrypted && name != ADMIN_DATABASE_NAME {
+                for part in Part::all(database.shards()) {
+                    let store = &storage.unrestricted().named(&part.name(&name))?.data.store;
+                    if !store.is_encrypted() {
+                        store.encrypt()?;
+                    }
+                }
+            }
+            fill(&database, None)?;
+        }
+        #[cfg(feature = "token-authentication")]
+        if name == ADMIN_DATABASE_NAME {
+            storage.convert_tokens()?;
         }
         tell(&mut reporter, &name, copied, true);
     }

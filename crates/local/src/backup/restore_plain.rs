@@ -38,6 +38,7 @@ pub(super) fn restore(
         .cloned()
         .filter_map(|(schema, name)| {
             Some(Stored {
+                is_encrypted: false,
                 schema: present_schema(storage, &schema)?,
                 contents: (schema, name.clone()),
                 name,

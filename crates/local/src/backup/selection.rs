@@ -19,6 +19,7 @@ pub(super) struct Selected<T> {
     pub schema: SchemaName,
     pub name: String,
     pub shards: u16,
+    pub is_encrypted: bool,
     pub parts: Vec<(Part, T)>,
 }
 
@@ -67,6 +68,11 @@ pub(super) fn select<T>(
         if !names.insert(name.to_lowercase()) {
             return Err(core::Error::DatabaseNameAlreadyTaken(name.clone()).into());
         }
+        // A storage in memory has no disk to protect.
+        database.is_encrypted &= !storage.is_memory_only();
+        if database.is_encrypted && name != core::admin::ADMIN_DATABASE_NAME {
+            crate::protection::check(&core::document::KeyId::Master)?;
+        }
         storage.check_database_name(name)?;
         let schematic = storage.schematic(&database.schema)?;
         check(storage, &schematic, name)?;
@@ -84,6 +90,7 @@ fn group<T>(stored: Vec<Stored<T>>) -> Vec<Selected<T>> {
     for Stored {
         schema,
         name,
+        is_encrypted,
         contents,
     } in stored
     {
@@ -102,6 +109,7 @@ fn group<T>(stored: Vec<Stored<T>>) -> Vec<Selected<T>> {
                 schema,
                 name: name.to_owned(),
                 shards,
+                is_encrypted,
                 parts: vec![(part, contents)],
             }),
         }

@@ -6,6 +6,7 @@ use std::time::SystemTime;
 
 use clap::Subcommand;
 
+use crate::BackupPlace;
 use crate::{BackupSeries, Error, RestoreOptions, Storage};
 
 /// Commands for a [series of backups](BackupSeries) in a folder.
@@ -13,7 +14,7 @@ use crate::{BackupSeries, Error, RestoreOptions, Storage};
 pub enum BackupsCommand {
     /// Add a backup of what has changed since the last one
     Add {
-        /// The folder of the backups, which is made if it is not there
+        /// The folder of the backups, which is made if it is not there, or `s3://BUCKET/PREFIX`
         folder: PathBuf,
         /// Remove all but the last ones
         #[arg(long, value_name = "NUMBER")]
@@ -21,17 +22,17 @@ pub enum BackupsCommand {
     },
     /// List the backups
     List {
-        /// The folder of the backups
+        /// The folder of the backups, or `s3://BUCKET/PREFIX`
         folder: PathBuf,
     },
     /// Read all backups, and name what cannot be restored
     Verify {
-        /// The folder of the backups
+        /// The folder of the backups, or `s3://BUCKET/PREFIX`
         folder: PathBuf,
     },
     /// Bring back the databases of a backup
     Restore {
-        /// The folder of the backups
+        /// The folder of the backups, or `s3://BUCKET/PREFIX`
         folder: PathBuf,
         /// The number of the backup, as listed; the last one without
         #[arg(long, value_name = "NUMBER")]
@@ -65,9 +66,12 @@ impl BackupsCommand {
     /// Those of [`BackupSeries`], and [`Error::Backup`] if some of the backups cannot be read.
     pub fn execute(self, storage: &Storage) -> Result<(), Error> {
         match self {
-            Self::Add { folder, keep } => add(&BackupSeries::new(storage, folder), keep),
+            Self::Add { folder, keep } => add(
+                &BackupSeries::new(storage, BackupPlace::open(&folder)?),
+                keep,
+            ),
             Self::List { folder } => {
-                let backups = BackupSeries::new(storage, existing(folder)?).list()?;
+                let backups = BackupSeries::new(storage, existing(&folder)?).list()?;
                 if backups.is_empty() {
                     return Err(Error::NoBackup);
                 }
@@ -84,7 +88,7 @@ impl BackupsCommand {
                 Ok(())
             }
             Self::Verify { folder } => {
-                let series = BackupSeries::new(storage, existing(folder)?);
+                let series = BackupSeries::new(storage, existing(&folder)?);
                 let count = series.list()?.len();
                 if count == 0 {
                     return Err(Error::NoBackup);
@@ -109,7 +113,7 @@ impl BackupsCommand {
                 until,
                 name,
             } => {
-                let series = BackupSeries::new(storage, existing(folder)?);
+                let series = BackupSeries::new(storage, existing(&folder)?);
                 if let (Some(database), Some(until), Some(name)) = (&only, until, &name) {
                     return series.restore_until(database, until, name);
                 }
@@ -123,7 +127,7 @@ impl BackupsCommand {
                 if !with.is_empty() {
                     let others = with
                         .into_iter()
-                        .map(|folder| Ok(BackupSeries::new(storage, existing(folder)?)));
+                        .map(|folder| Ok(BackupSeries::new(storage, existing(&folder)?)));
                     return series
                         .restore_together(&others.collect::<Result<Vec<_>, Error>>()?, &options);
                 }
@@ -150,7 +154,7 @@ impl BackupsCommand {
 }
 
 /// Adds a backup, and removes old ones. What is damaged in the storage is told of at the end.
-fn add(series: &BackupSeries<PathBuf>, keep: Option<NonZeroUsize>) -> Result<(), Error> {
+fn add(series: &BackupSeries<BackupPlace>, keep: Option<NonZeroUsize>) -> Result<(), Error> {
     let added = series.add();
     let is_there = matches!(added, Ok(_) | Err(Error::IncompleteBackup { .. }));
     if let Some(count) = keep.filter(|_| is_there) {
@@ -163,9 +167,9 @@ fn add(series: &BackupSeries<PathBuf>, keep: Option<NonZeroUsize>) -> Result<(),
 }
 
 /// Fails if there is no such folder, which would be made.
-fn existing(folder: PathBuf) -> Result<PathBuf, Error> {
-    if folder.is_dir() {
-        return Ok(folder);
+fn existing(folder: &std::path::Path) -> Result<BackupPlace, Error> {
+    if folder.is_dir() || BackupPlace::is_url(folder) {
+        return BackupPlace::open(folder);
     }
     Err(failed(format!("there is no folder {}", folder.display())))
 }

@@ -6,14 +6,15 @@ use clap::Subcommand;
 
 #[cfg(feature = "async")]
 use crate::AsyncStorage;
+use crate::BackupPlace;
 use crate::{Error, Storage};
 
 /// Where a backup is.
 #[derive(Subcommand, Debug)]
 pub enum Location {
-    /// In a folder
+    /// In a folder or a bucket
     Path {
-        /// The folder
+        /// The folder, or `s3://BUCKET/PREFIX`
         path: PathBuf,
     },
 }
@@ -26,7 +27,7 @@ impl Location {
     /// Those of [`Storage::backup`].
     pub fn backup(&self, storage: &Storage) -> Result<(), Error> {
         match self {
-            Self::Path { path } => storage.backup(path),
+            Self::Path { path } => storage.backup(&BackupPlace::open(path)?),
         }
     }
 
@@ -37,7 +38,7 @@ impl Location {
     /// Those of [`Storage::restore`].
     pub fn restore(&self, storage: &Storage) -> Result<(), Error> {
         match self {
-            Self::Path { path } => storage.restore(path),
+            Self::Path { path } => storage.restore(&BackupPlace::open(path)?),
         }
     }
 
@@ -49,7 +50,7 @@ impl Location {
     #[cfg(feature = "async")]
     pub async fn backup_async(&self, storage: &AsyncStorage) -> Result<(), Error> {
         match self {
-            Self::Path { path } => storage.backup(path.clone()).await,
+            Self::Path { path } => storage.backup(BackupPlace::open(path)?).await,
         }
     }
 
@@ -61,7 +62,7 @@ impl Location {
     #[cfg(feature = "async")]
     pub async fn restore_async(&self, storage: &AsyncStorage) -> Result<(), Error> {
         match self {
-            Self::Path { path } => storage.restore(path.clone()).await,
+            Self::Path { path } => storage.restore(BackupPlace::open(path)?).await,
         }
     }
 }

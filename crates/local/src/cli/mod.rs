@@ -29,6 +29,7 @@ mod location;
 #[cfg(feature = "password-hashing")]
 mod password;
 pub mod schema;
+mod time;
 
 use clap::Subcommand;
 
@@ -36,6 +37,8 @@ pub use self::backups::BackupsCommand;
 pub use self::location::Location;
 #[cfg(feature = "password-hashing")]
 pub use self::password::{ReadPasswordError, read_password_from_stdin};
+#[doc(hidden)] // for the commands of servers
+pub use self::time::parse_time;
 #[cfg(feature = "async")]
 use crate::AsyncStorage;
 use crate::config::StorageConfiguration;

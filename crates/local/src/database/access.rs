@@ -23,6 +23,7 @@ use bonsaidb_store::{Pending, Snapshot};
 use crate::Error;
 use crate::database::Data;
 use crate::documents::{self, Collection, Documents, List};
+use crate::pages::Budget;
 use crate::pages::Room;
 use crate::transactions;
 use crate::views::{Query, Reads, ViewIndex, ViewSnapshot};
@@ -107,7 +108,9 @@ impl Access<'_> {
         ids: &[DocumentId],
         collection: &CollectionName,
     ) -> Result<Vec<OwnedDocument>, Error> {
-        self.read(collection, |documents| documents.get_multiple(ids))
+        self.read(collection, |documents| {
+            documents.get_multiple(ids, Budget::of_answer(self.session))
+        })
     }
 
     pub fn list_from_collection(
@@ -245,9 +248,11 @@ impl Access<'_> {
         &self,
         query: ViewQuery,
     ) -> Result<Vec<MappedSerializedValue>, Error> {
-        self.data
-            .view(&query.view)?
-            .reduce_grouped(self.data, &query)
+        self.data.view(&query.view)?.reduce_grouped(
+            self.data,
+            &query,
+            Budget::of_answer(self.session),
+        )
     }
 
     pub fn delete_selected(&self, query: ViewQuery) -> Result<u64, Error> {

@@ -101,11 +101,6 @@ impl Database {
         excess.map_or(Ok(()), Err)
     }
 
-    /// Removes from an error what the session may not see.
-    pub(crate) fn redact(&self, error: Error) -> Error {
-        views::redact(error, self.session(), &self.data.name)
-    }
-
     /// Reduces the mappings of a query that has a limit or a position.
     fn reduce_partial(&self, query: ViewQuery) -> Result<Vec<u8>, Error> {
         let (view, order) = (self.data.schematic.view_by_name(&query.view)?, query.order);

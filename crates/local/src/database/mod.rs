@@ -6,6 +6,7 @@ mod data;
 pub(crate) mod described;
 mod pages;
 mod pubsub;
+mod redact;
 mod relays;
 mod replica;
 mod schema;

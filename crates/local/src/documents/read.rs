@@ -12,7 +12,7 @@ use bonsaidb_store::{self as store, Between, Direction, Read};
 use crate::Error;
 use crate::documents::packed::{self, REVISION_BYTES};
 use crate::documents::{ABSENT, Collection};
-use crate::pages::Repeated;
+use crate::pages::Budget;
 use crate::pages::Room;
 
 /// The documents of a collection in one snapshot, or in a plan.
@@ -93,13 +93,18 @@ impl<R: Read> Documents<'_, R> {
     }
 
     /// Present documents in the order of their ids; an id given twice is answered twice.
-    pub fn get_multiple(&self, ids: &[DocumentId]) -> Result<Vec<OwnedDocument>, Error> {
+    pub fn get_multiple(
+        &self,
+        ids: &[DocumentId],
+        mut budget: Budget,
+    ) -> Result<Vec<OwnedDocument>, Error> {
         let mut ids = ids.to_vec();
         ids.sort_unstable();
-        let (mut documents, mut repeated) = (Vec::new(), Repeated::default());
+        let (mut documents, mut repeated) = (Vec::new(), Budget::REPEATED);
         for same in ids.chunk_by(DocumentId::eq) {
             if let Some(document) = self.get(&same[0])? {
-                repeated.add(document.contents.len().saturating_mul(same.len() - 1))?;
+                budget.spend(document.contents.len())?;
+                repeated.spend(document.contents.len().saturating_mul(same.len() - 1))?;
                 documents.extend(std::iter::repeat_n(document, same.len()));
             }
         }

@@ -16,7 +16,7 @@ use super::memory::{Changes, Key};
 use super::store::{KeyValueStore, now};
 use crate::Error;
 use crate::database::Data;
-use crate::pages::Repeated;
+use crate::pages::Budget;
 
 /// Keys that no other thread can use, with their entries.
 pub(crate) struct Claims<'a> {
@@ -133,7 +133,7 @@ pub(super) fn evaluate(
         }
     }
     let mut outputs = Vec::with_capacity(transaction.operations.len());
-    let (mut seen, mut repeated) = (HashSet::new(), Repeated::default());
+    let (mut seen, mut repeated) = (HashSet::new(), Budget::REPEATED);
     for operation in &transaction.operations {
         let key = row_key(operation)?;
         let before = match (&operation.command, changes.get(&*key)) {
@@ -141,8 +141,8 @@ pub(super) fn evaluate(
             (Command::Increment { .. } | Command::Decrement { .. }, Some(entry)) => entry.clone(),
             _ => current(&changes, &key),
         };
-        if !seen.insert(key.to_vec()) {
-            repeated.add(before.as_ref().map_or(0, Entry::bytes))?;
+        if !seen.insert(key.clone()) {
+            repeated.spend(before.as_ref().map_or(0, Entry::bytes))?;
         }
         let (output, change) =
             command::execute(before.as_ref(), operation.command.clone(), || now)?;

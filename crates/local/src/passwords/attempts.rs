@@ -1,38 +1,51 @@
-//! Failed logins: who guesses gets answers ever more slowly.
+//! The limiter of password logins, for all transports: failures are counted for each account, each address, and each pair of both.
 //!
-//! Only so many attempts of an account may be under way at once, so that many at once are no way around it. Names that no
-//! user has are counted as others are.
+//! 1. Attempts queue only behind those of the same pair, so a guesser cannot lock out an owner at another address.
+//! 2. The failures of an account delay only the addresses that have failed on it. That slows guessers with many addresses.
+//! 3. An address that has failed too often, on whatever accounts, is refused for a while.
+//!
+//! Names that no user has are counted like others. Logins without an address form one pair for each account.
 
 use std::collections::HashMap;
+use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
 use crate::Error;
 use crate::sync::Latch;
 
-/// After how many that have failed the next ones wait.
+/// After how many failures of an account or a pair the next attempts are delayed.
 const FREE: u32 = 5;
-/// How many attempts of an account may be under way at once: programs log in with many connections, too.
+/// After how many failures an address is refused for a while.
+const FREE_FOR_ADDRESS: u32 = 10;
+/// How many attempts of a pair may be under way at once: programs log in with many connections, too.
 const AT_ONCE_MAX: u32 = 64;
-/// How long the next one waits. Each one after it waits twice as long, up to the greatest delay.
+/// The first delay. It doubles with each failure, up to the greatest one.
 const FIRST_DELAY: Duration = Duration::from_millis(250);
 const DELAY_MAX: Duration = Duration::from_secs(30);
-/// Attempts that would have to wait longer, because others of the account wait, are refused.
+/// Attempts that would have to wait longer in the queue of their pair are refused. An address is refused for no longer.
 const WAIT_MAX: Duration = Duration::from_secs(60);
-/// After this time without an attempt, an account is forgotten.
+/// After this time without an attempt, failures are forgotten.
 const FORGOTTEN_AFTER: Duration = Duration::from_secs(15 * 60);
-/// How many accounts are remembered.
-const ACCOUNTS_MAX: usize = 10_000;
+/// How many counters are kept.
+const COUNTERS_MAX: usize = 30_000;
 
-/// Whom a login is for.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+/// The account of a login.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Account {
     User(u64),
     /// The hash of a name that no user has.
     Unknown(u64),
 }
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+enum Key {
+    Account(Account),
+    Address(IpAddr),
+    Pair(Account, Option<IpAddr>),
+}
+
 #[derive(Debug, Default)]
-pub(crate) struct Attempts(Latch<HashMap<Account, Failures>>);
+pub(crate) struct Attempts(Latch<HashMap<Key, Failures>>);
 
 #[derive(Debug)]
 struct Failures {
@@ -44,127 +57,218 @@ struct Failures {
 }
 
 impl Attempts {
-    /// Takes note of an attempt, and returns when it may be answered.
-    pub fn begin(&self, account: &Account, now: Instant) -> Result<Instant, Error> {
-        let mut accounts = self.0.lock();
-        if accounts.len() >= ACCOUNTS_MAX && !accounts.contains_key(account) {
-            accounts.retain(|_, failures| now < failures.last + FORGOTTEN_AFTER);
-            if accounts.len() >= ACCOUNTS_MAX
-                && let Some(fewest) = accounts.iter().min_by_key(|(_, failures)| failures.count)
-            {
-                let fewest = fewest.0.clone();
-                accounts.remove(&fewest);
+    /// Registers an attempt, and returns when it may be answered.
+    pub fn begin(
+        &self,
+        account: Account,
+        address: Option<IpAddr>,
+        now: Instant,
+    ) -> Result<Instant, Error> {
+        let mut counters = self.0.lock();
+        if counters.len() + 3 > COUNTERS_MAX {
+            evict(&mut counters, now);
+        }
+        if let Some(address) = address {
+            let failures = counter(&mut counters, Key::Address(address), now);
+            let refusal = failures
+                .count
+                .checked_sub(FREE_FOR_ADDRESS)
+                .map(|excess| doubled(Duration::from_secs(1), excess).min(WAIT_MAX));
+            if refusal.is_some_and(|refusal| now < failures.last + refusal) {
+                return Err(Error::TooManyLogins);
             }
         }
-        let new = Failures {
-            count: 0,
-            begun: 0,
-            last: now,
+        let of_account = counter(&mut counters, Key::Account(account), now).count;
+        let pair = counter(&mut counters, Key::Pair(account, address), now);
+        let count = if pair.count == 0 {
+            0
+        } else {
+            pair.count.max(of_account)
         };
-        let failures = accounts.entry(account.clone()).or_insert(new);
-        if now > failures.last + FORGOTTEN_AFTER {
-            failures.count = 0;
-        }
-        let due = (failures.last + delay(failures.count)).max(now);
-        if due > now + WAIT_MAX || failures.begun >= AT_ONCE_MAX {
+        let delay = count.checked_sub(FREE).map_or(Duration::ZERO, |excess| {
+            doubled(FIRST_DELAY, excess).min(DELAY_MAX)
+        });
+        let due = (pair.last + delay).max(now);
+        if due > now + WAIT_MAX || pair.begun >= AT_ONCE_MAX {
             return Err(Error::TooManyLogins);
         }
-        failures.begun += 1;
-        failures.last = due;
+        pair.begun += 1;
+        pair.last = due;
         Ok(due)
     }
 
-    /// Takes note of how an attempt has ended.
-    pub fn end(&self, account: &Account, has_succeeded: bool) {
-        if let Some(failures) = self.0.lock().get_mut(account) {
-            failures.begun = failures.begun.saturating_sub(1);
-            failures.count = if has_succeeded {
+    /// Registers the outcome of an attempt. A success clears its pair alone: a guesser may own an account, too.
+    pub fn end(
+        &self,
+        account: Account,
+        address: Option<IpAddr>,
+        has_succeeded: bool,
+        now: Instant,
+    ) {
+        let mut counters = self.0.lock();
+        if let Some(pair) = counters.get_mut(&Key::Pair(account, address)) {
+            pair.begun = pair.begun.saturating_sub(1);
+            pair.count = if has_succeeded {
                 0
             } else {
-                failures.count.saturating_add(1)
+                pair.count.saturating_add(1)
             };
+        }
+        if let Some(address) = address.filter(|_| !has_succeeded) {
+            for key in [Key::Account(account), Key::Address(address)] {
+                let failures = counter(&mut counters, key, now);
+                (failures.count, failures.last) = (failures.count.saturating_add(1), now);
+            }
         }
     }
 
     /// Forgets the failures of an account: it has another password.
-    pub fn forget(&self, account: &Account) {
-        if let Some(failures) = self.0.lock().get_mut(account) {
-            failures.count = 0;
+    pub fn forget(&self, account: Account) {
+        for (key, failures) in self.0.lock().iter_mut() {
+            if matches!(key, Key::Account(one) | Key::Pair(one, _) if *one == account) {
+                failures.count = 0;
+            }
         }
     }
 }
 
-/// How long an attempt waits after so many that have failed.
-fn delay(failures: u32) -> Duration {
-    match failures.checked_sub(FREE) {
-        None => Duration::ZERO,
-        Some(doublings) => FIRST_DELAY
-            .saturating_mul(1_u32.checked_shl(doublings).unwrap_or(u32::MAX))
-            .min(DELAY_MAX),
+fn counter(counters: &mut HashMap<Key, Failures>, key: Key, now: Instant) -> &mut Failures {
+    let failures = counters.entry(key).or_insert(Failures {
+        count: 0,
+        begun: 0,
+        last: now,
+    });
+    if now > failures.last + FORGOTTEN_AFTER {
+        failures.count = 0;
     }
+    failures
+}
+
+/// Removes the half of the counters that matters least, so that a scan is rare.
+fn evict(counters: &mut HashMap<Key, Failures>, now: Instant) {
+    let weight = |failures: &Failures| {
+        (
+            now < failures.last + FORGOTTEN_AFTER,
+            failures.count,
+            failures.last,
+        )
+    };
+    let mut keys = counters
+        .iter()
+        .map(|(key, failures)| (weight(failures), *key))
+        .collect::<Vec<_>>();
+    keys.sort_unstable_by_key(|(weight, _)| *weight);
+    for (_, key) in &keys[..keys.len() / 2] {
+        counters.remove(key);
+    }
+}
+
+fn doubled(first: Duration, times: u32) -> Duration {
+    first.saturating_mul(1_u32.checked_shl(times).unwrap_or(u32::MAX))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    const ADA: Account = Account::User(1);
+
+    fn address(last: u8) -> IpAddr {
+        IpAddr::from([10, 0, 0, last])
+    }
+
+    /// Fails once, and returns the delay, or `None` for a refusal.
+    fn fail(
+        attempts: &Attempts,
+        account: Account,
+        address: Option<IpAddr>,
+        now: Instant,
+    ) -> Option<Duration> {
+        let due = attempts.begin(account, address, now).ok()?;
+        attempts.end(account, address, false, now);
+        Some(due - now)
+    }
+
     #[test]
     fn attempts_wait_longer_and_longer_until_one_succeeds() {
         let (attempts, now) = (Attempts::default(), Instant::now());
-        let wait = |account: &Account, now| {
-            let due = attempts.begin(account, now).ok()?;
-            attempts.end(account, false);
-            Some(due - now)
-        };
-        let (ada, other) = (Account::User(1), Account::Unknown(1));
+        let wait = |account, now| fail(&attempts, account, None, now);
         for _ in 0..FREE {
-            assert_eq!(wait(&ada, now), Some(Duration::ZERO));
+            assert_eq!(wait(ADA, now), Some(Duration::ZERO));
         }
         let ms = Duration::from_millis;
-        assert_eq!(wait(&ada, now), Some(ms(250)));
-        assert_eq!(wait(&ada, now), Some(ms(750)));
-        assert_eq!(wait(&other, now), Some(Duration::ZERO));
+        assert_eq!(wait(ADA, now), Some(ms(250)));
+        assert_eq!(wait(ADA, now), Some(ms(750)));
+        assert_eq!(wait(Account::Unknown(1), now), Some(Duration::ZERO));
         let mut later = now + ms(60_000);
         for _ in 0..60 {
-            later += wait(&ada, later).unwrap();
+            later += wait(ADA, later).unwrap();
         }
-        assert_eq!(wait(&ada, later), Some(DELAY_MAX));
-        assert_eq!(wait(&ada, later), Some(2 * DELAY_MAX));
-        assert_eq!(wait(&ada, later), None, "refused");
-        attempts.forget(&ada);
-        assert_eq!(wait(&ada, later + WAIT_MAX), Some(Duration::ZERO));
+        assert_eq!(wait(ADA, later), Some(DELAY_MAX));
+        assert_eq!(wait(ADA, later), Some(2 * DELAY_MAX));
+        assert_eq!(wait(ADA, later), None, "refused");
+        attempts.forget(ADA);
+        assert_eq!(wait(ADA, later + WAIT_MAX), Some(Duration::ZERO));
         for _ in 0..20 {
-            wait(&ada, later);
+            wait(ADA, later);
         }
-        let much_later = later + 2 * WAIT_MAX + FORGOTTEN_AFTER;
-        assert_eq!(wait(&ada, much_later), Some(Duration::ZERO));
+        assert_eq!(
+            wait(ADA, later + 2 * WAIT_MAX + FORGOTTEN_AFTER),
+            Some(Duration::ZERO)
+        );
+    }
+
+    #[test]
+    fn guessers_slow_each_other_and_not_the_owner() {
+        let (attempts, now) = (Attempts::default(), Instant::now());
+        for last in 1..=50 {
+            assert_eq!(
+                fail(&attempts, ADA, Some(address(last)), now),
+                Some(Duration::ZERO)
+            );
+        }
+        assert_eq!(fail(&attempts, ADA, Some(address(1)), now), Some(DELAY_MAX));
+        assert_eq!(attempts.begin(ADA, Some(address(99)), now).unwrap(), now);
+    }
+
+    #[test]
+    fn an_address_that_tries_many_names_is_refused_for_a_while() {
+        let (attempts, now, guesser) = (Attempts::default(), Instant::now(), Some(address(1)));
+        for name in 0..FREE_FOR_ADDRESS {
+            assert!(fail(&attempts, Account::Unknown(name.into()), guesser, now).is_some());
+        }
+        assert_eq!(fail(&attempts, ADA, guesser, now), None);
+        assert!(fail(&attempts, ADA, Some(address(2)), now).is_some());
+        assert!(fail(&attempts, ADA, guesser, now + Duration::from_secs(1)).is_some());
+        assert_eq!(
+            fail(&attempts, ADA, guesser, now + Duration::from_secs(2)),
+            None
+        );
     }
 
     #[test]
     fn many_logins_of_one_account_at_once_are_no_failures() {
         let (attempts, now) = (Attempts::default(), Instant::now());
-        let ada = Account::User(1);
         for _ in 0..AT_ONCE_MAX {
-            assert_eq!(attempts.begin(&ada, now).unwrap(), now);
+            assert_eq!(attempts.begin(ADA, None, now).unwrap(), now);
         }
-        assert!(attempts.begin(&ada, now).is_err());
+        assert!(attempts.begin(ADA, None, now).is_err());
         for _ in 0..AT_ONCE_MAX {
-            attempts.end(&ada, true);
+            attempts.end(ADA, None, true, now);
         }
-        assert_eq!(attempts.begin(&ada, now).unwrap(), now);
+        assert_eq!(attempts.begin(ADA, None, now).unwrap(), now);
     }
 
     #[test]
-    fn the_number_of_accounts_is_limited() {
+    fn the_number_of_counters_is_limited() {
         let (attempts, now) = (Attempts::default(), Instant::now());
         for _ in 0..=FREE {
-            attempts.begin(&Account::User(0), now).unwrap();
-            attempts.end(&Account::User(0), false);
+            fail(&attempts, ADA, None, now);
         }
-        for id in 0..ACCOUNTS_MAX as u64 + 100 {
-            attempts.begin(&Account::Unknown(id), now).unwrap();
+        for id in 0..COUNTERS_MAX as u64 {
+            attempts.begin(Account::Unknown(id), None, now).unwrap();
         }
-        assert!(attempts.0.lock().len() <= ACCOUNTS_MAX);
-        assert!(attempts.begin(&Account::User(0), now).unwrap() > now);
+        assert!(attempts.0.lock().len() <= COUNTERS_MAX);
+        assert!(attempts.begin(ADA, None, now).unwrap() > now);
     }
 }

@@ -10,9 +10,13 @@ use bonsaidb_core::permissions::bonsai::{
 };
 use bonsaidb_core::schema::{NamedCollection, NamedReference, SerializedCollection};
 
+use super::grants;
 use super::sessions::SessionHandle;
 use super::{Proof, delete_with_references};
 use crate::{Error, Storage};
+
+/// How long a chain of assumed identities may be. Each link is checked whenever accounts change.
+const ASSUMED_MAX: usize = 16;
 
 /// A user, group or role that was named.
 type Reference<'a> = NamedReference<'a, u64>;
@@ -63,6 +67,15 @@ impl Storage {
         session.map(SessionHandle::proof).unwrap_or_default()
     }
 
+    /// Returns whether the session of this handle has lost its user, token, password, or the right by which it was assumed.
+    #[doc(hidden)] // likewise
+    #[must_use]
+    pub fn is_revoked(&self) -> bool {
+        self.session
+            .as_ref()
+            .is_some_and(|session| session.acting().is_revoked())
+    }
+
     /// Assumes an identity again that was proven before.
     ///
     /// # Errors
@@ -84,14 +97,14 @@ impl Storage {
     fn session_by(
         &self,
         identity: &IdentityReference<'_>,
-        proof: Proof,
+        mut proof: Proof,
     ) -> Result<Self, core::Error> {
         let admin = self.internal_admin();
         let identity = match identity {
             IdentityReference::User(named) => {
                 let user = User::load(named, &admin)?;
                 let id = user.as_ref().map_or(0, |user| user.header.id);
-                self.check_on(user_resource_name(id), named, ServerAction::AssumeIdentity)?;
+                self.check_on(&user_resource_name(id), named, ServerAction::AssumeIdentity)?;
                 let user = user.ok_or(core::Error::InvalidCredentials)?;
                 let username = user.contents.username;
                 Identity::User { id, username }
@@ -99,13 +112,26 @@ impl Storage {
             IdentityReference::Role(named) => {
                 let role = Role::load(named, &admin)?;
                 let id = role.as_ref().map_or(0, |role| role.header.id);
-                self.check_on(role_resource_name(id), named, ServerAction::AssumeIdentity)?;
+                self.check_on(&role_resource_name(id), named, ServerAction::AssumeIdentity)?;
                 let role = role.ok_or(core::Error::InvalidCredentials)?;
                 let name = role.contents.name;
                 Identity::Role { id, name }
             }
             _ => return Err(core::Error::InvalidCredentials),
         };
+        if let Some(assumer) = self.session().and_then(|session| session.identity()) {
+            let assumer = grants::id_of(assumer)?;
+            // Otherwise the program has given this handle the permission, which no change of a group revokes.
+            if grants::may_assume(&self.shared, assumer, grants::id_of(&identity)?)? {
+                proof.assumed_by.push(assumer);
+            }
+        }
+        if proof.assumed_by.len() > ASSUMED_MAX {
+            return Err(core::Error::other(
+                "limit",
+                format!("at most {ASSUMED_MAX} identities can assume each other in a row"),
+            ));
+        }
         Ok(self.begin_session(SessionAuthentication::Identity(identity.into()), proof)?)
     }
 
@@ -124,7 +150,7 @@ impl Storage {
         match needs {
             Needs::User(action, user) if self.session().is_some() => {
                 let id = user.id::<User, _>(&self.internal_admin())?;
-                self.check_on(user_resource_name(id.unwrap_or(0)), user, action)
+                self.check_on(&user_resource_name(id.unwrap_or(0)), user, action)
             }
             needs => needs.check(self.session(), ""),
         }
@@ -133,11 +159,11 @@ impl Storage {
     /// Checks an action on a user or role. A refusal names it as the caller did, so it does not tell whether it exists.
     pub(super) fn check_on(
         &self,
-        resource: ResourceName<'_>,
+        resource: &ResourceName<'_>,
         named: &Reference<'_>,
         action: ServerAction,
     ) -> Result<(), core::Error> {
-        self.check(&resource, action)
+        self.check(resource, action)
             .map_err(|error| match (error, named) {
                 (core::Error::PermissionDenied(mut denied), NamedReference::Name(name)) => {
                     denied.resource = ResourceName::from(&resource.as_ref()[..2])

@@ -31,12 +31,13 @@ impl Storage {
         name: &str,
         schema: &SchemaName,
         shards: u16,
+        is_encrypted: bool,
         mut fill: impl FnMut(Part, &Database) -> Result<(), Error>,
     ) -> Result<bool, Error> {
         self.check_database_name(name)?;
         let mut parts = Vec::new();
         for part in Part::all(shards) {
-            let Some(filled) = Filled::begin(self, &part.name(name), schema)? else {
+            let Some(filled) = Filled::begin(self, &part.name(name), schema, is_encrypted)? else {
                 return Ok(false);
             };
             fill(
@@ -90,7 +91,12 @@ impl Storage {
 }
 
 impl<'a> Filled<'a> {
-    fn begin(storage: &'a Storage, name: &str, schema: &SchemaName) -> Result<Option<Self>, Error> {
+    fn begin(
+        storage: &'a Storage,
+        name: &str,
+        schema: &SchemaName,
+        is_encrypted: bool,
+    ) -> Result<Option<Self>, Error> {
         let shared = &storage.shared;
         let schematic = Arc::new(shared.schema(schema)?.without_views());
         let place = shared.place(name);
@@ -99,7 +105,7 @@ impl<'a> Filled<'a> {
             return Ok(None);
         }
         shared.make_way(&place, name)?;
-        let is_encrypted = shared.protection.is_for(&schematic);
+        let is_encrypted = is_encrypted || shared.protection.is_for(&schematic);
         shared
             .store
             .database_or_create(name, is_encrypted, |store| {

@@ -5,9 +5,13 @@ use std::sync::Arc;
 
 use bonsaidb_core as core;
 use bonsaidb_core::admin::{PermissionGroup, Role, User};
+use bonsaidb_core::connection::IdentityId;
 use bonsaidb_core::connection::{Identity, SessionAuthentication};
 use bonsaidb_core::document::CollectionDocument;
 use bonsaidb_core::permissions::Permissions;
+use bonsaidb_core::permissions::bonsai::{
+    BonsaiAction, ServerAction, role_resource_name, user_resource_name,
+};
 use bonsaidb_core::schema::SerializedCollection;
 
 use super::shared::Shared;
@@ -22,6 +26,11 @@ pub(super) struct Grants {
 }
 
 impl Grants {
+    /// Whether the identity is gone, or its proof does not count.
+    pub const fn are_revoked(&self) -> bool {
+        self.groups.is_none()
+    }
+
     /// What the identity may do: nothing at all when it is not there any more.
     pub fn permissions(&self, besides: &Permissions) -> Permissions {
         let Some(groups) = &self.groups else {
@@ -48,11 +57,11 @@ impl PartialEq for Grants {
     }
 }
 
-/// Reads what an identity is granted.
+/// Reads what the identity of a session is granted: nothing, if its proof does not count any more.
 pub(super) fn grants_of(
     storage: &Arc<Shared>,
     authentication: &SessionAuthentication,
-    proof: Proof,
+    proof: &Proof,
 ) -> Result<Grants, Error> {
     let SessionAuthentication::Identity(identity) = authentication else {
         let groups = Some(Vec::new());
@@ -62,23 +71,64 @@ pub(super) fn grants_of(
     if !proof.counts(&admin)? {
         return Ok(Grants::default());
     }
-    let (groups, roles) = match &**identity {
-        Identity::User { id, .. } => match User::get(id, &admin)? {
-            Some(user) => (user.contents.groups, user.contents.roles),
-            None => return Ok(Grants::default()),
-        },
-        Identity::Role { id, .. } => match Role::get(id, &admin)? {
-            Some(role) => (role.contents.groups, Vec::new()),
-            None => return Ok(Grants::default()),
-        },
-        _ => return Err(core::Error::InvalidCredentials.into()),
+    let identity = id_of(identity)?;
+    let targets = proof.assumed_by.iter().skip(1).chain([&identity]);
+    for (assumer, target) in proof.assumed_by.iter().zip(targets) {
+        if !may_assume(storage, *assumer, *target)? {
+            return Ok(Grants::default());
+        }
+    }
+    read(&admin, identity)
+}
+
+pub(super) fn id_of(identity: &Identity) -> Result<IdentityId, core::Error> {
+    match identity {
+        Identity::User { id, .. } => Ok(IdentityId::User(*id)),
+        Identity::Role { id, .. } => Ok(IdentityId::Role(*id)),
+        _ => Err(core::Error::InvalidCredentials),
+    }
+}
+
+/// Whether the stored groups allow one identity to assume another.
+pub(super) fn may_assume(
+    storage: &Arc<Shared>,
+    assumer: IdentityId,
+    target: IdentityId,
+) -> Result<bool, Error> {
+    let resource = match target {
+        IdentityId::User(id) => user_resource_name(id),
+        IdentityId::Role(id) => role_resource_name(id),
+        _ => return Ok(false),
     };
-    let roles = Role::get_multiple(&roles, &admin)?;
+    let permissions = read(&Storage::of(storage).internal_admin(), assumer)?
+        .permissions(&storage.authenticated_permissions);
+    Ok(permissions.allowed_to(
+        resource,
+        &BonsaiAction::Server(ServerAction::AssumeIdentity),
+    ))
+}
+
+fn read(admin: &crate::Database, identity: IdentityId) -> Result<Grants, Error> {
+    let memberships = match identity {
+        IdentityId::User(id) => {
+            User::get(&id, admin)?.map(|user| (user.contents.groups, user.contents.roles))
+        }
+        IdentityId::Role(id) => {
+            Role::get(&id, admin)?.map(|role| (role.contents.groups, Vec::new()))
+        }
+        _ => None,
+    };
+    let Some((groups, roles)) = memberships else {
+        return Ok(Grants::default());
+    };
+    let roles = Role::get_multiple(&roles, admin)?;
     let groups = roles
         .into_iter()
         .flat_map(|role| role.contents.groups)
         .chain(groups);
-    let groups = groups.collect::<BTreeSet<_>>();
-    let groups = Some(PermissionGroup::get_multiple(&groups, &admin)?);
+    let groups = Some(PermissionGroup::get_multiple(
+        &groups.collect::<BTreeSet<_>>(),
+        admin,
+    )?);
     Ok(Grants { groups })
 }

@@ -1,11 +1,14 @@
 //! Changing the keys that a storage is encrypted with.
 
 use bonsaidb_core as core;
+use bonsaidb_core::admin;
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_core::connection::{HasSession, StorageConnection};
 use bonsaidb_core::document::KeyId;
 use bonsaidb_core::permissions::bonsai::{EncryptionKeyAction, encryption_key_resource_name};
+use bonsaidb_core::schema::SerializedCollection;
 
+use crate::protection::Protection;
 use crate::vault::{self, Vault};
 use crate::{Error, Storage};
 
@@ -50,6 +53,48 @@ impl Storage {
             data.key_value.remove_journal()?;
         }
         Ok(())
+    }
+
+    /// Encrypts the databases that are to be encrypted and are not yet. One that fails is logged, and tried again when it is used.
+    #[doc(hidden)] // for nodes of a cluster, which cannot write while they open
+    pub fn encrypt_databases(&self) {
+        let shared = &self.shared;
+        let is_asked_for = shared.protection == Protection::Everywhere
+            || shared.schemas().iter().any(|schematic| {
+                schematic.name != shared.admin().schematic.name
+                    && shared.protection.is_for(schematic)
+            });
+        if !is_asked_for {
+            return;
+        }
+        let encrypt = |listed: &admin::Database| {
+            let schematic = shared.schema(&listed.schema);
+            let is_wanted = schematic
+                .as_ref()
+                .map_or(shared.protection == Protection::Everywhere, |schematic| {
+                    shared.protection.is_for(schematic)
+                });
+            if !is_wanted || !shared.store.is_plain_database(&listed.name)? {
+                return Ok(());
+            }
+            match schematic {
+                Ok(_) => drop(self.unrestricted().named(&listed.name)?),
+                Err(_) => shared.stored(&listed.name, || Ok(true))?.encrypt()?,
+            }
+            Ok::<_, Error>(())
+        };
+        match admin::Database::all(&self.internal_admin()).query() {
+            Ok(databases) => {
+                for database in databases {
+                    if let Err(error) = encrypt(&database.contents) {
+                        tracing::error!(db.namespace = database.contents.name, %error, "the database is not encrypted");
+                    }
+                }
+            }
+            Err(error) => {
+                tracing::error!(%error, "the databases cannot be listed, so some may not be encrypted");
+            }
+        }
     }
 
     /// Whether a database is encrypted as soon as it is opened, if it is not yet.

@@ -92,6 +92,9 @@ use crate::{Database, Error};
 pub struct Storage {
     shared: Opaque<Arc<Shared>>,
     session: Option<Opaque<SessionHandle>>,
+    /// The address that failed logins are counted for.
+    #[cfg(feature = "password-hashing")]
+    client_address: Option<std::net::IpAddr>,
 }
 
 /// What every kind of storage handle can do without waiting.
@@ -143,6 +146,8 @@ impl Storage {
         let storage = Self {
             shared: Opaque::new(Shared::open(configuration, may_lack_list)?),
             session: None,
+            #[cfg(feature = "password-hashing")]
+            client_address: None,
         };
         if !storage.is_read_only() {
             let store = &storage.shared.store;
@@ -159,6 +164,14 @@ impl Storage {
             for name in store.journaled() {
                 // Opening a database commits its journal. What goes wrong is reported when it is asked for.
                 let _ = storage.named(&name);
+            }
+            #[cfg(feature = "token-authentication")]
+            if !is_node && let Err(error) = storage.convert_tokens() {
+                tracing::warn!(%error, "tokens of an earlier version are still stored with their secrets");
+            }
+            #[cfg(feature = "encryption")]
+            if !is_node {
+                storage.encrypt_databases();
             }
         }
         Ok(storage)
@@ -220,6 +233,8 @@ impl Storage {
         Self {
             shared: self.shared.clone(),
             session: Some(Opaque::new(session)),
+            #[cfg(feature = "password-hashing")]
+            client_address: self.client_address,
         }
     }
 
@@ -232,6 +247,8 @@ impl Storage {
         Self {
             shared: Opaque::new(Arc::clone(shared)),
             session: None,
+            #[cfg(feature = "password-hashing")]
+            client_address: None,
         }
     }
 

@@ -1,7 +1,10 @@
 //! What a session was proven with. When that does not count any more, the session may do nothing.
 
+use std::time::{Duration, UNIX_EPOCH};
+
 use bonsaidb_core::Error;
 use bonsaidb_core::admin::{AuthenticationToken, User};
+use bonsaidb_core::connection::IdentityId;
 use bonsaidb_core::document::Revision;
 use bonsaidb_core::schema::SerializedCollection;
 use serde::{Deserialize, Serialize};
@@ -9,11 +12,20 @@ use serde::{Deserialize, Serialize};
 use crate::Database;
 
 /// The token or the password that a session depends on, if any. It tells neither, so servers may store it.
-#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Proof {
     /// The id of a token.
     token: Option<u64>,
+    /// The fingerprint of its verifier.
+    #[serde(default)]
+    verifier: u128,
+    /// When it expires, since 1970.
+    #[serde(default)]
+    pub(super) expiry: Option<Duration>,
     password: Option<Password>,
+    /// The identities that have led to this session: each has assumed the next one, and has to stay allowed to.
+    #[serde(default)]
+    pub(super) assumed_by: Vec<IdentityId>,
 }
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -27,10 +39,12 @@ struct Password {
 
 impl Proof {
     #[cfg(feature = "token-authentication")]
-    pub(super) const fn of_token(id: u64) -> Self {
+    pub(super) fn of_token(id: u64, token: &AuthenticationToken) -> Self {
         Self {
             token: Some(id),
-            password: None,
+            verifier: fingerprint(&token.verifier()),
+            expiry: token.expiry(),
+            ..Self::default()
         }
     }
 
@@ -44,8 +58,8 @@ impl Proof {
             next: next.map_or(hash, fingerprint),
         };
         Self {
-            token: None,
             password: Some(password),
+            ..Self::default()
         }
     }
 
@@ -55,10 +69,13 @@ impl Proof {
         self.password.is_some_and(|password| password.user == id)
     }
 
-    /// Whether the token is still there, and the password still the same.
+    /// Whether the token and the password are unchanged, and the token has not expired.
     pub(super) fn counts(&self, admin: &Database) -> Result<bool, Error> {
         if let Some(id) = self.token {
-            return Ok(AuthenticationToken::get(&id, admin)?.is_some());
+            let token = AuthenticationToken::get(&id, admin)?;
+            return Ok(token
+                .is_some_and(|token| fingerprint(&token.contents.verifier()) == self.verifier)
+                && !has_passed(self.expiry));
         }
         let Some(Password { user, hash, next }) = self.password else {
             return Ok(true);
@@ -66,6 +83,11 @@ impl Proof {
         let user = User::get(&user, admin)?;
         Ok(user.is_some_and(|user| [hash, next].contains(&password_of(&user.contents))))
     }
+}
+
+/// Whether there is an expiry, and the clock has reached it.
+pub(super) fn has_passed(expiry: Option<Duration>) -> bool {
+    expiry.is_some_and(|expiry| UNIX_EPOCH.elapsed().is_ok_and(|now| now >= expiry))
 }
 
 fn password_of(user: &User) -> u128 {

@@ -6,10 +6,10 @@
 
 use std::collections::HashMap;
 use std::io;
-#[cfg(feature = "token-authentication")]
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, Weak};
+use std::time::{Duration, Instant};
 
 use bonsaidb_core::circulate::Relay;
 use bonsaidb_core::connection::{Session, SessionAuthentication, SessionId};
@@ -18,6 +18,7 @@ use bonsaidb_core::permissions::Permissions;
 
 use super::Proof;
 use super::grants::{Grants, grants_of};
+use super::proof::has_passed;
 use super::shared::Shared;
 use crate::Error;
 use crate::database::Data;
@@ -29,6 +30,8 @@ use crate::sync::lock;
 pub(super) struct Sessions {
     live: Arc<Mutex<Live>>,
     listeners: Arc<Mutex<Vec<Weak<Listener>>>>,
+    /// Whether a check of expiries is scheduled. It changes under the lock of the listeners.
+    is_checking_expiries: Arc<AtomicBool>,
 }
 
 type Live = HashMap<SessionId, Weak<Kept>>;
@@ -98,6 +101,8 @@ struct Version {
 struct Source {
     storage: Weak<Shared>,
     proof: Arc<Mutex<Proof>>,
+    /// When the token of the proof expires, since 1970.
+    expiry: Option<Duration>,
     /// What is allowed beside that which the identity is granted.
     besides: Permissions,
     /// The number of commits of the administration database when the grants were last looked at.
@@ -151,6 +156,29 @@ impl Sessions {
 }
 
 impl Sessions {
+    /// Ends the subscriptions of expired tokens each second, for as long as a subscriber has a token that will expire.
+    fn check_expiries(self, jobs: &Arc<Jobs>) {
+        let again = Arc::downgrade(jobs);
+        jobs.spawn_at(Instant::now() + Duration::from_secs(1), move || {
+            let listeners = lock(&self.listeners);
+            let expiring = listeners
+                .iter()
+                .filter_map(Weak::upgrade)
+                .filter(|listener| listener.acting.expiry().is_some());
+            let (expired, waiting) =
+                expiring.partition::<Vec<_>, _>(|listener| has_passed(listener.acting.expiry()));
+            self.is_checking_expiries
+                .store(!waiting.is_empty(), Ordering::Relaxed);
+            drop(listeners);
+            for listener in expired {
+                listener.check();
+            }
+            if let Some(jobs) = again.upgrade().filter(|_| !waiting.is_empty()) {
+                self.check_expiries(&jobs);
+            }
+        });
+    }
+
     /// Takes note that users, groups or roles may have changed.
     pub fn changed(&self, jobs: &Jobs) {
         let listeners = lock(&self.listeners);
@@ -189,8 +217,8 @@ impl SessionHandle {
         permissions: &Permissions,
     ) -> Result<Self, Error> {
         let looked_at = storage.admin_commits();
-        let proof = *lock(&kept.proof);
-        let grants = grants_of(storage, &kept.authentication, proof)?;
+        let proof = lock(&kept.proof).clone();
+        let grants = grants_of(storage, &kept.authentication, &proof)?;
         let besides = if matches!(kept.authentication, SessionAuthentication::Identity(_)) {
             &storage.authenticated_permissions
         } else {
@@ -205,6 +233,7 @@ impl SessionHandle {
         let source = Source {
             storage: Arc::downgrade(storage),
             proof: Arc::clone(&kept.proof),
+            expiry: proof.expiry,
             besides,
             looked_at: AtomicU64::new(looked_at),
             grants: Mutex::new(grants),
@@ -226,7 +255,8 @@ impl SessionHandle {
 
     pub fn proof(&self) -> Proof {
         let kept = self.kept.as_ref();
-        kept.map(|kept| *lock(&kept.proof)).unwrap_or_default()
+        kept.map(|kept| lock(&kept.proof).clone())
+            .unwrap_or_default()
     }
 
     #[cfg(feature = "password-hashing")]
@@ -261,6 +291,11 @@ impl SessionHandle {
                 listeners.retain(|listener| listener.strong_count() > 0);
             }
             listeners.push(Arc::downgrade(&listener));
+            if self.acting.expiry().is_some()
+                && !sessions.is_checking_expiries.swap(true, Ordering::Relaxed)
+            {
+                sessions.clone().check_expiries(&data.jobs);
+            }
         }
         let mut subscribers = lock(&self.subscribers);
         if subscribers.len().is_power_of_two() {
@@ -285,14 +320,18 @@ impl Acting {
             return &self.first.session;
         };
         // Without a storage, there is nothing to be allowed.
-        let Some(storage) = source.storage.upgrade() else {
+        let Some(storage) = source
+            .storage
+            .upgrade()
+            .filter(|_| !has_passed(source.expiry))
+        else {
             return &source.nothing;
         };
         let commits = storage.admin_commits();
         if source.looked_at.load(Ordering::Acquire) != commits {
             let mut known = lock(&source.grants);
-            let proof = *lock(&source.proof);
-            let Ok(grants) = grants_of(&storage, &self.first.session.authentication, proof) else {
+            let proof = lock(&source.proof).clone();
+            let Ok(grants) = grants_of(&storage, &self.first.session.authentication, &proof) else {
                 return &source.nothing;
             };
             if grants != *known {
@@ -306,6 +345,17 @@ impl Acting {
             source.looked_at.store(commits, Ordering::Release);
         }
         &self.newest().session
+    }
+
+    fn expiry(&self) -> Option<Duration> {
+        self.source.as_ref()?.expiry
+    }
+
+    pub fn is_revoked(&self) -> bool {
+        self.session(); // It reads the grants again, if they may have changed.
+        self.source
+            .as_ref()
+            .is_some_and(|source| has_passed(source.expiry) || lock(&source.grants).are_revoked())
     }
 
     fn newest(&self) -> &Version {

@@ -5,10 +5,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use bonsaidb_core as core;
 use bonsaidb_core::IncompleteView;
-use bonsaidb_core::connection::Session;
+
 use bonsaidb_core::document::{DocumentId, Header};
-use bonsaidb_core::operations::Needs;
-use bonsaidb_core::permissions::bonsai::DocumentAction;
+
 use bonsaidb_store::{Direction, Read};
 
 use crate::Error;
@@ -120,26 +119,4 @@ impl ViewIndex {
         }
         Ok(())
     }
-}
-
-/// Removes the documents that `session` may not get from an error of `database`.
-pub(crate) fn redact(
-    mut error: core::Error,
-    session: Option<&Session>,
-    database: &str,
-) -> core::Error {
-    if let core::Error::IncompleteView(incomplete) = &mut error {
-        let IncompleteView {
-            view, documents, ..
-        } = &mut **incomplete;
-        documents.retain(|(id, _)| {
-            let get = Needs::Documents(
-                DocumentAction::Get,
-                &view.collection,
-                std::slice::from_ref(id),
-            );
-            get.check(session, database).is_ok()
-        });
-    }
-    error
 }

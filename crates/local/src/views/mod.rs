@@ -49,7 +49,6 @@ pub(crate) use stored::{StoredView, behind, stored_views};
 pub(crate) use summary::MARK as SUMMARY_MARK;
 pub(crate) use verify::Difference;
 
-pub(crate) use incomplete::redact;
 pub(crate) use mapping::{Emissions, map};
 
 pub(crate) use fold::fold;

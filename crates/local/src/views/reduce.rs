@@ -13,6 +13,7 @@ use bonsaidb_store as store;
 
 use crate::Error;
 use crate::database::Data;
+use crate::pages::Budget;
 use crate::user_code;
 use crate::views::ReadOptions;
 use crate::views::summary::{Reader, Touched, Upkeep};
@@ -50,9 +51,10 @@ impl ViewIndex {
         self: &Arc<Self>,
         data: &Arc<Data>,
         query: &ViewQuery,
+        budget: Budget,
     ) -> Result<Vec<MappedSerializedValue>, Error> {
         self.answer(data, query.into(), &|reader| {
-            reader.reduce_grouped(query.key.as_ref(), query.order, query.limit)
+            reader.reduce_grouped(query.key.as_ref(), query.order, query.limit, budget)
         })
     }
 

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::thread;
 use std::time::Duration;
 
+use bonsaidb_local::cli::parse_time;
 use bonsaidb_local::{self as local, BackupSeries, Storage};
 use clap::Args;
 use tokio::sync::oneshot;
@@ -18,7 +19,7 @@ const LOOK_EVERY: Duration = Duration::from_secs(600);
 /// Which backups a server makes.
 #[derive(Args, Clone, Debug)]
 pub struct Backups {
-    /// The folder for backups, which are made while the server goes on; `backups restore` brings them back
+    /// The folder or `s3://BUCKET/PREFIX` for backups, which are made while the server goes on; `backups restore` brings them back
     #[arg(long = "backups", env = "BONSAIDB_BACKUPS", value_name = "FOLDER")]
     folder: Option<PathBuf>,
     /// How often there is a backup, such as 1d, 6h or 30m
@@ -40,6 +41,7 @@ impl Backups {
         let Some(folder) = &self.folder else {
             return Ok(());
         };
+        let place = local::BackupPlace::open(folder)?;
         server.shared.tasks.add_backups_to(folder.clone());
         loop {
             // One node of a cluster makes them, as long as each has all databases.
@@ -56,7 +58,7 @@ impl Backups {
                 }
             }
             let storage = Storage::from(server);
-            let series = BackupSeries::new(&storage, folder.clone());
+            let series = BackupSeries::new(&storage, place.clone());
             let (sender, done) = oneshot::channel();
             let (every, keep) = (self.every, self.keep.get());
             // Not one of the runtime's threads, which would keep the process until it is done.
@@ -85,7 +87,7 @@ impl Backups {
 /// Makes a backup if the last one is old enough. Returns when the next one is due.
 fn back_up_if_due(
     storage: &Storage,
-    series: &BackupSeries<PathBuf>,
+    series: &BackupSeries<local::BackupPlace>,
     every: Duration,
     keep: usize,
 ) -> Result<Duration, local::Error> {
@@ -113,34 +115,4 @@ fn back_up_if_due(
         tracing::error!("{unreadable}");
     }
     Ok(every)
-}
-
-/// Reads a time such as `30m`.
-pub(super) fn parse_time(text: &str) -> Result<Duration, String> {
-    let wrong = || "write a number and s, m, h or d, as in 30m".to_owned();
-    let unit = text.chars().last().ok_or_else(wrong)?;
-    let seconds = match unit {
-        's' => 1,
-        'm' => 60,
-        'h' => 60 * 60,
-        'd' => 24 * 60 * 60,
-        _ => return Err(wrong()),
-    };
-    let count = text[..text.len() - unit.len_utf8()].parse::<u32>();
-    let count = count.ok().filter(|count| *count > 0).ok_or_else(wrong)?;
-    Ok(Duration::from_secs(u64::from(count) * seconds))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn times_have_a_unit() {
-        assert_eq!(parse_time("30m"), Ok(Duration::from_secs(1_800)));
-        assert_eq!(parse_time("1d"), Ok(Duration::from_secs(86_400)));
-        for wrong in ["", "d", "0h", "-1h", "1", "5ä", "1.5h"] {
-            assert!(parse_time(wrong).is_err(), "{wrong}");
-        }
-    }
 }

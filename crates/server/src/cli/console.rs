@@ -1,13 +1,20 @@
 //! Where a server has its console, and who gets there first.
 
+use std::fs;
+use std::io::{self, IsTerminal, Write};
 use std::net::SocketAddr;
+use std::path::Path;
 use std::str::FromStr;
 
 use async_trait::async_trait;
+use bonsaidb_local::StorageNonBlocking;
 use tokio::io::{AsyncRead, AsyncWrite};
 
 use super::serve::{Serve, named, parse_address, usual_port};
 use crate::{Backend, CustomServer, Error, Http, Peer, TcpService};
+
+/// The file with the link for the first administrator, in the folder of the storage. No database can have this name.
+const LINK_FILE: &str = "first_administrator.txt";
 
 /// Where the console is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,8 +52,8 @@ impl<B: Backend> Serve<B> {
     pub(super) fn http(&self, server: &CustomServer<B>) -> Http<B> {
         let origins = self.allow_origin.iter();
         let mut http = origins.fold(server.http(), Http::allow_origin);
-        if self.behind_proxy {
-            http = http.behind_proxy();
+        if let Some(proxies) = &self.behind_proxy {
+            http = http.trusted_proxies(proxies.clone());
         }
         if self.domain().is_some() {
             http = http.for_domain();
@@ -74,12 +81,28 @@ impl<B: Backend> Serve<B> {
                 }
             },
         };
-        // Not by the log: that may be read by others.
-        match server.shared.web.await_first().await? {
-            Some(secret) => eprintln!(
-                "\nOpen this link to become the first administrator. It works once, for 30 minutes:\n\n    {host}/admin/#first={secret}\n"
+        let file = (!server.as_blocking().is_memory_only()).then(|| server.path().join(LINK_FILE));
+        if let Some(file) = &file {
+            // The link of an earlier start does not work any more.
+            let _ = fs::remove_file(file);
+        }
+        let Some(secret) = server.shared.web.await_first().await? else {
+            eprintln!("The console is at {host}/admin/");
+            return Ok(());
+        };
+        let link = format!("{host}/admin/#first={secret}");
+        // Standard error that is no terminal is a log, which others may read.
+        match file.filter(|_| !io::stderr().is_terminal()) {
+            Some(file) => {
+                write_private(&file, &link)?;
+                eprintln!(
+                    "To become the first administrator, open the link in the file {}. It works once, for 30 minutes.",
+                    file.display()
+                );
+            }
+            None => eprintln!(
+                "\nOpen this link to become the first administrator. It works once, for 30 minutes:\n\n    {link}\n"
             ),
-            None => eprintln!("The console is at {host}/admin/"),
         }
         Ok(())
     }
@@ -99,6 +122,14 @@ impl<B: Backend> Serve<B> {
             .await
             .map_err(|error| named(error, &address.to_string()))
     }
+}
+
+/// Writes a line to a new file that only its owner can read.
+fn write_private(path: &Path, line: &str) -> io::Result<()> {
+    let mut options = fs::File::options();
+    #[cfg(unix)]
+    std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
+    writeln!(options.write(true).create_new(true).open(path)?, "{line}")
 }
 
 /// A service of the program, which takes connections before the server answers by HTTP.

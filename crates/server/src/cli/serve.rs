@@ -59,9 +59,9 @@ pub struct Serve<B: Backend = NoBackend> {
         default_value = "text"
     )]
     pub log: Log,
-    /// Run behind a reverse proxy that terminates TLS
-    #[arg(long, env = "BONSAIDB_BEHIND_PROXY")]
-    pub behind_proxy: bool,
+    /// Trust reverse proxies that terminate TLS: those on this machine, or these addresses, such as 10.0.0.0/8,192.168.1.5
+    #[arg(long, env = "BONSAIDB_BEHIND_PROXY", value_name = "ADDRESSES", num_args = 0..=1, default_missing_value = "loopback")]
+    pub behind_proxy: Option<crate::TrustedProxies>,
     /// Pages of this site may use the API, such as `https://notes.example.org`
     #[arg(
         long,

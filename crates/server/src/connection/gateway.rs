@@ -5,6 +5,8 @@ use std::time::Duration;
 use bonsaidb_core::Error;
 use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_gateway::{Access, Body, Method, Parts, Response, answer};
+use bonsaidb_gateway::{Problem, authorize};
+use bonsaidb_wire::decode_prefix;
 use bonsaidb_wire::handles::{AskGateway, Exchanged, ReadGateway};
 use bonsaidb_wire::{Operation, Request, decode, encode};
 
@@ -17,6 +19,7 @@ use crate::{Backend, Transport};
 
 /// How long a part of a body is that there is at once.
 const PART_BYTES: usize = 64 << 10;
+const HEADERS_MAX: usize = 1_024;
 /// How long the next part may take of a server that is to end.
 const LAST_PART: Duration = Duration::from_secs(1);
 
@@ -39,7 +42,7 @@ impl<B: Backend> Connection<B> {
             }
             ReadGateway::TAG => {
                 let ReadGateway { request: asked } = decode(request.arguments)?;
-                let is_reading = decode::<bonsaidb_gateway::Request>(&asked)?.method == Method::Get;
+                let is_reading = decode_prefix::<Method>(&asked)? == Method::Get;
                 if !is_reading {
                     return Err(Error::other("gateway", "this request does not read"));
                 }
@@ -52,7 +55,6 @@ impl<B: Backend> Connection<B> {
     }
 
     async fn respond(&self, session: u64, request: &[u8]) -> Result<Response, Error> {
-        let request = decode(request)?;
         let storage = self.storage_for(session);
         let apis = Calls {
             server: &self.server,
@@ -68,8 +70,25 @@ impl<B: Backend> Connection<B> {
             watched: Some(&self.server),
             ..Access::default()
         };
+        let (method, target, headers) = decode_prefix::<(Method, &str, usize)>(request)?;
+        if let Err(problem) = authorize(&storage, access, method, target) {
+            return Ok(problem.into());
+        }
+        if headers > HEADERS_MAX {
+            return Ok(Problem::new(
+                431,
+                "headers-too-long",
+                format!("a request has up to {HEADERS_MAX} headers"),
+            )
+            .into());
+        }
+        let is_call = target.starts_with("/call/");
         let _turn = self.turn().await;
-        Ok(answer(&storage, access, request).await)
+        let response = answer(&storage, access, decode(request)?).await;
+        if is_call && response.status < 400 {
+            self.prove_anonymous()?;
+        }
+        Ok(response)
     }
 
     /// Whether the client has come by a socket that is a file, which has no port. Programs say themselves where WebSockets come from.
@@ -82,12 +101,13 @@ impl<B: Backend> Connection<B> {
         self.send_part(id, encode(&head)?).await?;
         match response.body {
             Body::Whole(body) => {
+                let _unsent = self.quota().hold(body.len());
                 for part in body.chunks(PART_BYTES) {
                     self.send_part(id, part.to_vec()).await?;
                 }
             }
             Body::Parts(mut parts) => {
-                while let Some(part) = self.next_part(&mut *parts).await? {
+                while let Some(part) = self.next_part(id, &mut *parts).await? {
                     self.send_part(id, part).await?;
                 }
             }
@@ -96,7 +116,13 @@ impl<B: Backend> Connection<B> {
     }
 
     /// Returns the next part of a body. One that has no end keeps no server that is to end.
-    async fn next_part(&self, parts: &mut dyn Parts) -> Result<Option<Vec<u8>>, Error> {
+    async fn next_part(&self, id: u32, parts: &mut dyn Parts) -> Result<Option<Vec<u8>>, Error> {
+        self.await_credit(id).await;
+        let _turn = if parts.is_endless() {
+            None
+        } else {
+            Some(self.turn().await)
+        };
         let over = async {
             self.server.shared.shutdown.begun().await;
             sleep(LAST_PART).await;

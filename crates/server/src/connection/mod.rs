@@ -4,6 +4,7 @@ mod about;
 mod envelope;
 #[cfg(feature = "gateway")]
 mod gateway;
+mod limits;
 mod pages;
 mod replies;
 mod requests;
@@ -11,6 +12,7 @@ mod requests;
 use std::collections::{HashMap, VecDeque};
 use std::future::Future;
 use std::net::SocketAddr;
+use std::sync::atomic::AtomicBool;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::task::{Context, Waker};
@@ -20,10 +22,13 @@ use bonsaidb_local::Subscriber;
 use bonsaidb_wire::handles::Secret;
 use bonsaidb_wire::{Connection as Driven, Driver, Event, Identity, Limits, Side};
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
+use tokio::sync::{Notify, Semaphore};
 use tokio::task::AbortHandle;
+use tokio::time::Instant;
 
+use crate::login_turns::counted_address;
 use crate::metrics::Way;
+use crate::quota::{Meter, Principal, Quota, RequestRoom, Seat, Unsent};
 use crate::{Backend, ConnectedClient, CustomServer, Transport};
 
 /// Codes of a goodbye.
@@ -49,6 +54,14 @@ struct Connection<B: Backend> {
     unwanted: Arc<Notify>,
     /// For requests that take a while.
     turns: Semaphore,
+    /// Whether others cannot read the connection, so that it may carry passwords.
+    is_private: bool,
+    /// See [`limits`].
+    is_proven: AtomicBool,
+    unproven_meter: Arc<Meter>,
+    address_quota: Arc<Quota>,
+    address_seat: OnceLock<Seat>,
+    identity_seat: OnceLock<Seat>,
 }
 
 struct State {
@@ -56,8 +69,9 @@ struct State {
     waiting: Option<VecDeque<(u32, Vec<u8>)>>,
     running: HashMap<u32, AbortHandle>,
     subscribers: HashMap<u32, Subscriber>,
-    /// The place in memory of long requests.
-    long: HashMap<u32, OwnedSemaphorePermit>,
+    /// The memory of long requests, and until when each has to be whole.
+    long: HashMap<u32, (RequestRoom, Option<Instant>)>,
+    unsent: Option<Unsent>,
     /// The secrets of sessions, by their numbers.
     secrets: HashMap<u64, Secret>,
     last_session: u64,
@@ -72,6 +86,17 @@ impl<B: Backend> CustomServer<B> {
         address: SocketAddr,
         transport: Transport,
     ) {
+        self.serve_client(stream, address, transport, true).await;
+    }
+
+    /// The same. Passwords are refused unless the connection `is_private`.
+    pub(crate) async fn serve_client<S: AsyncRead + AsyncWrite>(
+        &self,
+        stream: S,
+        address: SocketAddr,
+        transport: Transport,
+        is_private: bool,
+    ) {
         static LAST: AtomicU64 = AtomicU64::new(0);
         let shutdown = &self.shared.shutdown;
         let _counted = shutdown.count();
@@ -83,7 +108,7 @@ impl<B: Backend> CustomServer<B> {
             request_credit: self.shared.request_credit(),
             ..Limits::new(Side::Server)
         };
-        let client = ConnectedClient::new(address, transport, self.for_anonymous());
+        let client = ConnectedClient::new(address, transport, &self.for_anonymous());
         let connection = Arc::new(Connection {
             number: LAST.fetch_add(1, Ordering::Relaxed) + 1,
             server: self.for_connection(),
@@ -95,17 +120,28 @@ impl<B: Backend> CustomServer<B> {
                 running: HashMap::new(),
                 subscribers: HashMap::new(),
                 long: HashMap::new(),
+                unsent: None,
                 secrets: HashMap::new(),
                 last_session: 0,
             }),
             room: Notify::new(),
             unwanted: Arc::default(),
             turns: Semaphore::new(self.shared.requests_per_client),
+            is_private,
+            is_proven: AtomicBool::new(false),
+            unproven_meter: Arc::default(),
+            address_quota: self
+                .shared
+                .quotas
+                .of(Principal::Address(counted_address(address))),
+            address_seat: OnceLock::new(),
+            identity_seat: OnceLock::new(),
         });
         self.shared
             .clients()
             .insert(connection.number, connection.client.clone());
-        self.shared.await_hello(&connection.unwanted);
+        self.shared
+            .add_unproven(counted_address(address), &connection.unwanted);
         let end = connection.carry(stream).await;
         tracing::debug!(%address, end, "a connection has ended");
         connection.end().await;
@@ -121,9 +157,11 @@ impl<B: Backend> Connection<B> {
         let shutdown = &self.server.shared.shutdown;
         let carried = self.driver.run(stream, |event| self.take(event));
         tokio::pin!(carried);
+        let carried = self.limited(carried);
+        tokio::pin!(carried);
         tokio::select! {
             end = &mut carried => return end,
-            () = self.unwanted.notified() => return "there are others in its place".to_owned(),
+            () = self.unwanted.notified() => return "it was replaced, or has exceeded a limit".to_owned(),
             () = shutdown.begun() => {}
         }
         self.driver
@@ -139,7 +177,7 @@ impl<B: Backend> Connection<B> {
         match event {
             Event::Ready(identity) => {
                 let _ = self.identity.set(identity); // There is one hello.
-                self.server.shared.has_hello(&self.unwanted);
+
                 // What is left of its last connection must not run beside what it asks again.
                 let last = self
                     .server
@@ -155,6 +193,9 @@ impl<B: Backend> Connection<B> {
             Event::Request(id, body) => {
                 let is_full = self.driver.with_quietly(Driven::is_full);
                 let mut state = self.lock();
+                if let Some((_, deadline)) = state.long.get_mut(&id) {
+                    *deadline = None;
+                }
                 if is_full && state.waiting.is_none() {
                     state.waiting = Some(VecDeque::new());
                 }
@@ -216,7 +257,11 @@ impl<B: Backend> Connection<B> {
 
     /// Asks whether the client is wanted, and then takes its requests.
     async fn accept(self: &Arc<Self>) {
-        if let Err(refusal) = self.server.admit(&self.client).await {
+        let mut admitted = self.server.admit(&self.client).await;
+        if admitted.is_ok() && self.client.has_anonymous_rights() {
+            admitted = self.prove_anonymous().map_err(|error| error.to_string());
+        }
+        if let Err(refusal) = admitted {
             self.driver
                 .with(|connection| connection.bye(NOT_WANTED, &refusal));
             tokio::time::sleep(REFUSED).await;
@@ -246,21 +291,13 @@ impl<B: Backend> Connection<B> {
 
     /// Waits until there is room in memory for a long request, and lets it come.
     async fn admit(&self, id: u32, length: u32) {
-        let shared = &self.server.shared;
-        // Those who have not logged in have a place of their own, so that others find room.
-        let place = if self.client.sessions().is_empty() {
-            &shared.memory_for_strangers
-        } else {
-            &shared.memory
-        };
-        let kibibytes = length.div_ceil(1_024);
-        let Ok(room) = Arc::clone(place).acquire_many_owned(kibibytes).await else {
-            return;
-        };
+        let room = self.quota().room_for_request(length as usize).await;
         // Under the lock, so that a cancellation finds the room.
         let mut state = self.lock();
         if self.driver.with(|connection| connection.admit(id, length)) {
-            state.long.insert(id, room);
+            state
+                .long
+                .insert(id, (room, Some(limits::deadline(length))));
         }
     }
 
@@ -270,6 +307,7 @@ impl<B: Backend> Connection<B> {
         let (running, subscribers, secrets) = {
             let mut state = self.lock();
             state.long.clear();
+            state.unsent = None;
             let running = std::mem::take(&mut state.running);
             let subscribers = std::mem::take(&mut state.subscribers);
             (running, subscribers, std::mem::take(&mut state.secrets))
@@ -282,7 +320,7 @@ impl<B: Backend> Connection<B> {
             .resuming
             .disconnected(self.number, secrets.into_values());
         shared.clients().remove(&self.number);
-        shared.has_hello(&self.unwanted); // It will not come any more.
+        shared.remove_unproven(&self.unwanted);
         if let Some(identity) = self.identity.get() {
             let mut present = shared.by_identity();
             if present

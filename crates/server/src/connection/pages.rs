@@ -90,6 +90,7 @@ impl<B: Backend> Connection<B> {
         mut pages: AsyncPages<T>,
     ) -> Result<Vec<u8>, Error> {
         loop {
+            self.await_credit(id).await;
             let turn = self.turn().await;
             let page = pages.next(PAGE_BYTES).await?;
             drop(turn); // The client may take its time.

@@ -13,6 +13,9 @@ use super::Connection;
 use crate::Backend;
 use crate::outcomes::Outcome;
 
+/// An answer of this length is counted for the quota at once, before the next request begins.
+const LONG_BYTES: usize = 64 << 10;
+
 /// How a request is answered.
 pub(super) enum Reply {
     Whole(Vec<u8>),
@@ -82,6 +85,9 @@ impl<B: Backend> Connection<B> {
 
     /// Sends an answer. If it `is_kept`, messages follow.
     fn send(&self, id: u32, answer: Outcome, is_kept: bool) {
+        let is_long = answer
+            .as_ref()
+            .is_ok_and(|answer| answer.len() >= LONG_BYTES);
         self.driver.with(|connection| {
             let limit = connection.answer_bytes();
             let answer = answer.and_then(|answer| match answer.len() {
@@ -94,9 +100,14 @@ impl<B: Backend> Connection<B> {
             });
             match answer {
                 Ok(answer) => connection.answer(id, answer, is_kept),
-                Err(fault) => connection.fault(id, encode(&fault).unwrap_or_default()),
+                Err(fault) => {
+                    connection.fault(id, encode(&self.shortened(fault)).unwrap_or_default());
+                }
             }
         });
+        if is_long || !self.is_proven() {
+            self.count_buffers();
+        }
     }
 
     /// Sends messages as the client takes them, until there are no more.
@@ -111,14 +122,32 @@ impl<B: Backend> Connection<B> {
 
     /// Sends a message when the client takes it.
     pub(super) async fn push(&self, id: u32, mut message: Vec<u8>) -> Result<(), Gone> {
+        let is_long = message.len() >= LONG_BYTES;
+        loop {
+            match self.driver.with(|connection| connection.push(id, message)) {
+                Ok(()) => break,
+                Err(Unsent::Gone) => return Err(Gone),
+                Err(Unsent::Full(back)) => message = back,
+            }
+            self.await_credit(id).await;
+        }
+        if is_long {
+            self.count_buffers();
+        }
+        Ok(())
+    }
+
+    /// Waits until the client takes another message for a request, so that none is built to lie in memory.
+    pub(super) async fn await_credit(&self, id: u32) {
         loop {
             let room = self.room.notified();
             tokio::pin!(room);
             room.as_mut().enable();
-            match self.driver.with(|connection| connection.push(id, message)) {
-                Ok(()) => return Ok(()),
-                Err(Unsent::Gone) => return Err(Gone),
-                Err(Unsent::Full(back)) => message = back,
+            if !self
+                .driver
+                .with_quietly(|connection| connection.lacks_credit(id))
+            {
+                return;
             }
             room.await;
         }

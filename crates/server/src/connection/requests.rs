@@ -4,10 +4,12 @@
 //! sessions and subscribers mean something on their own connection alone.
 
 use std::iter::once;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 
 use bonsaidb_core::arc_bytes::serde::Bytes;
+use bonsaidb_core::connection::Authentication;
 use bonsaidb_core::connection::{AsyncStorageConnection, HasSession};
 use bonsaidb_core::operations::Needs;
 use bonsaidb_core::pubsub::{AsyncPubSub, AsyncSubscriber};
@@ -25,10 +27,11 @@ use tokio::task::spawn_blocking;
 
 use super::envelope::Opened;
 use super::replies::{Messages, Reply};
-use super::{Connection, about};
+use super::{Connection, about, limits};
 use crate::Backend;
 use crate::api::Format;
 use crate::certificates::HOSTED;
+use crate::login_turns::{counted_address, for_address};
 use crate::metrics::{SlowRequest, Way};
 
 /// How long the name of a database may be, as that of its folder.
@@ -67,7 +70,9 @@ impl<B: Backend> Connection<B> {
         let operation = tables::name(request.tag).unwrap_or("unknown");
         let way = Way::of(*self.client.transport(), self.client.address());
         let begun = self.server.shared.metrics.begin(way, operation);
-        let reply = self.reply_to(id, opened).await;
+        let meter = self.meter();
+        let reply = meter.run(pin!(self.reply_to(id, opened))).await;
+        meter.end(reply.is_ok());
         self.server.tell_of_writing((&reply).into()).await;
         if let Some(time) = begun.end(&reply)
             && !about::may_wait(request.tag)
@@ -97,8 +102,10 @@ impl<B: Backend> Connection<B> {
     async fn reply_to(self: &Arc<Self>, id: u32, opened: &Opened<'_>) -> Result<Reply, Fault> {
         let request = &opened.request;
         let told = |error: Error| Fault::from(&error);
+        self.quota().await_room().await;
         if request.tag == CallApi::TAG {
             let answer = self.call_api(request).await?;
+            self.prove_anonymous().map_err(told)?;
             return encode(&answer).map(Reply::Whole).map_err(told);
         }
         #[cfg(feature = "gateway")]
@@ -107,7 +114,11 @@ impl<B: Backend> Connection<B> {
         }
         if request.tag == low_level::GetFromCollection::TAG {
             // Mostly it is done at once. When the disk is slow, each takes a thread.
-            let _turn = self.turns.acquire().await;
+            let _turns = (
+                self.turns.acquire().await,
+                self.quota().reads.acquire().await,
+            );
+            self.quota().await_room().await;
             return self.serve(id, opened).await.map_err(told);
         }
         if is_light(request.tag) || request.subscriber != 0 {
@@ -124,8 +135,7 @@ impl<B: Backend> Connection<B> {
 
     /// Waits until this client, and all together, may have another thread at work.
     pub(super) async fn turn(&self) -> impl Sized + Send + use<'_, B> {
-        let workers = &self.server.shared.workers;
-        (self.turns.acquire().await, workers.acquire().await)
+        (self.turns.acquire().await, self.quota().turn().await)
     }
 
     /// What the session of a request may do. One that has ended may do what a client may without a login.
@@ -159,6 +169,7 @@ impl<B: Backend> Connection<B> {
             return self.serve_storage(&storage, request).await;
         };
         check_length(name)?;
+        limits::authorize(&storage, name, request)?;
         let served = self.serve_named(id, opened, &storage, name).await;
         // Only those who may use a database learn whether it exists.
         if let Err(Error::DatabaseNotFound(_) | Error::PermissionDenied(_)) = served {
@@ -185,6 +196,7 @@ impl<B: Backend> Connection<B> {
             database = database.as_blocking().with_call(call).into_async();
         }
         if tag == CreateSubscriber::TAG {
+            limits::check_handles(self.lock().subscribers.len(), "subscribers")?;
             let subscriber = database.create_subscriber().await?;
             let receiver = AsyncSubscriber::receiver(&subscriber).clone();
             self.lock().subscribers.insert(id, subscriber);
@@ -225,6 +237,9 @@ impl<B: Backend> Connection<B> {
         request: &Request<'_>,
     ) -> Result<Reply, Error> {
         let (tag, arguments) = (request.tag, request.arguments);
+        if tag == storage::SetUserPassword::TAG {
+            self.check_privacy()?;
+        }
         if tag == storage::ListDatabases::TAG {
             let mut databases = storage.list_databases().await?;
             databases.retain(|database| database.name != HOSTED);
@@ -237,6 +252,12 @@ impl<B: Backend> Connection<B> {
         if let Some(answer) = storage::serve(storage, tag, arguments).await {
             return answer.map(Reply::Whole);
         }
+        if matches!(
+            tag,
+            AssumeIdentity::TAG | Authenticate::TAG | ResumeSession::TAG
+        ) {
+            limits::check_handles(self.lock().secrets.len(), "sessions")?;
+        }
         let begun = match tag {
             AssumeIdentity::TAG => {
                 let AssumeIdentity { identity } = decode(arguments)?;
@@ -245,13 +266,23 @@ impl<B: Backend> Connection<B> {
             }
             Authenticate::TAG => {
                 let Authenticate { authentication } = decode(arguments)?;
-                let (turns, address) = (&self.server.shared.login_turns, self.client.address());
-                let login = turns.authenticate(Some(address.ip()), storage, authentication);
+                if matches!(authentication, Authentication::Password { .. }) {
+                    self.check_privacy()?;
+                }
+                let address = counted_address(*self.client.address());
+                let login =
+                    self.server
+                        .shared
+                        .login_turns
+                        .authenticate(address, storage, authentication);
                 let storage = login.await?;
                 self.begin_session(storage, None).await
             }
             ResumeSession::TAG => {
                 let ResumeSession { secret } = decode(arguments)?;
+                if let Some(resumed) = self.resumed_before(&secret) {
+                    return encode(&resumed).map(Reply::Whole);
+                }
                 let resumed = self.resume(&secret).await?;
                 self.begin_session(resumed, Some(secret)).await
             }
@@ -274,6 +305,37 @@ impl<B: Backend> Connection<B> {
                 .await;
         }
         encode(&new).map(Reply::Whole)
+    }
+
+    fn check_privacy(&self) -> Result<(), Error> {
+        if self.is_private {
+            return Ok(());
+        }
+        Err(Error::other(
+            "server",
+            "passwords need an encrypted connection: use `wss://` or `bonsaidb://`, or serve with `--behind-proxy` and the address of a proxy that terminates TLS",
+        ))
+    }
+
+    /// Returns the session that a secret has on this connection already.
+    fn resumed_before(&self, secret: &Secret) -> Option<NewSession> {
+        let number = *self
+            .lock()
+            .secrets
+            .iter()
+            .find(|(_, other)| *other == secret && *secret != Secret::default())?
+            .0;
+        let storage = self
+            .client
+            .sessions()
+            .get(&number)
+            .filter(|storage| !storage.as_blocking().is_revoked())
+            .cloned()?;
+        Some(NewSession {
+            number,
+            secret: *secret,
+            session: storage.session()?.clone(),
+        })
     }
 
     /// Returns what acts for the session of a secret, unless its token or its password does not count any more.
@@ -304,6 +366,8 @@ impl<B: Backend> Connection<B> {
         secret: Option<Secret>,
     ) -> Result<NewSession, Error> {
         let session = storage.session().cloned().unwrap_or_default();
+        self.prove_by_login(&session)?;
+        let storage = for_address(&storage, counted_address(*self.client.address()));
         let secret = if let Some(secret) = secret {
             secret
         } else {
@@ -315,6 +379,7 @@ impl<B: Backend> Connection<B> {
                 .await?
         };
         let mut state = self.lock();
+        limits::check_handles(state.secrets.len(), "sessions")?;
         state.last_session += 1;
         let number = state.last_session;
         state.secrets.insert(number, secret);

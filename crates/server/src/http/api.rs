@@ -1,14 +1,16 @@
 //! The API with JSON: from a request to the gateway and back.
 
+use std::sync::Arc;
 use std::time::Duration;
 
+use bonsaidb_core::connection::{HasSession, Session};
 use bonsaidb_gateway::{self as gateway, Access, Method, Problem, answer};
 use hyper::header::{self, HeaderValue};
 use hyper::{Request, Response, StatusCode};
 use tokio::time::timeout;
 
 use super::body::{self, HttpBody, Incoming};
-use super::lasting::with_session;
+use super::lasting::{with_quota, with_session};
 use super::logins::Asking;
 use super::origin::Site;
 use super::visitor::Visitor;
@@ -16,6 +18,7 @@ use super::{Http, problem_response};
 use crate::Backend;
 use crate::calls::Calls;
 use crate::certificates::HOSTED;
+use crate::quota::{Meter, Principal};
 
 /// How long an answer may take until it begins.
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -24,6 +27,7 @@ impl<B: Backend> Http<B> {
     pub(super) async fn answer_api<Body: Incoming>(
         &self,
         visitor: &Visitor<B>,
+        meter: &Arc<Meter>,
         host: &str,
         request: Request<Body>,
     ) -> Response<HttpBody> {
@@ -32,7 +36,9 @@ impl<B: Backend> Http<B> {
         let mut response = if request.method() == hyper::Method::OPTIONS {
             site.answer_preflight()
         } else {
-            let answered = self.ask_gateway(visitor, (host, &site), request).await;
+            let answered = self
+                .ask_gateway(visitor, meter, (host, &site), request)
+                .await;
             answered.unwrap_or_else(problem_response)
         };
         ask_for_login(&mut response);
@@ -51,6 +57,7 @@ impl<B: Backend> Http<B> {
     async fn ask_gateway<Body: Incoming>(
         &self,
         visitor: &Visitor<B>,
+        meter: &Arc<Meter>,
         (host, site): (&str, &Site),
         request: Request<Body>,
     ) -> Result<Response<HttpBody>, Problem> {
@@ -69,9 +76,13 @@ impl<B: Backend> Http<B> {
             .filter_map(|(name, value)| Some((name.to_string(), value.to_str().ok()?.to_owned())));
         let headers = headers.collect();
         let shared = &self.server.shared;
-        let memory = match asking.known {
-            Some(_) => &shared.memory,
-            None => &shared.memory_for_strangers,
+        let identity = asking.storage().session().and_then(Session::identity);
+        let quota = if identity.is_some() {
+            Some(meter.assign(shared.quotas.of(Principal::of(identity))))
+        } else if visitor.client.has_anonymous_rights() || target.starts_with("/call/") {
+            Some(meter.assign(shared.quotas.of(Principal::Address(asking.address))))
+        } else {
+            None
         };
 
         let apis = Calls {
@@ -89,7 +100,7 @@ impl<B: Backend> Http<B> {
             ..Access::default()
         };
         gateway::authorize(asking.storage(), access, method, &target)?;
-        let (body, room_of_request) = body::read(request, memory).await?;
+        let (body, room_of_request) = body::read(request, quota.map(|quota| &**quota)).await?;
         let request = gateway::Request {
             method,
             target,
@@ -98,11 +109,9 @@ impl<B: Backend> Http<B> {
         };
         let answered = async {
             // Logins wait for each other already.
-            let has_turn = !request.target.starts_with("/login");
-            let _turn = if has_turn {
-                shared.workers.acquire().await.ok()
-            } else {
-                None
+            let _turn = match quota {
+                Some(quota) if !request.target.starts_with("/login") => Some(quota.turn().await),
+                _ => None,
             };
             answer(asking.storage(), access, request).await
         };
@@ -111,16 +120,8 @@ impl<B: Backend> Http<B> {
             Problem::new(504, "request-timeout", detail)
         })?;
         drop(room_of_request);
-        // A write has happened, so its answer is not refused.
-        let room = body::take_room(body::length(&answered), memory).or_else(|problem| {
-            if method == Method::Get {
-                Err(problem)
-            } else {
-                Ok(None)
-            }
-        })?;
-        let answered = with_session(answered, asking.known.as_ref(), shared);
-        Ok(body::response(answered, room, Some(&shared.shutdown)))
+        let answered = with_quota(with_session(answered, asking.known.as_ref(), shared), meter)?;
+        Ok(body::response(answered, quota, Some(&shared.shutdown)))
     }
 }
 

@@ -15,16 +15,15 @@ use http_body_util::{BodyExt, StreamBody};
 use hyper::body::{Body, Buf, Bytes, Frame, SizeHint};
 use hyper::header::{HeaderName, HeaderValue};
 use hyper::{Request, Response, StatusCode};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+
 use tokio::time::timeout;
 
 use crate::listen::Progress;
+use crate::quota::{Quota, RequestRoom, Unsent};
 use crate::shutdown::Shutdown;
 
 /// How long the body of a request may take to come.
 const PATIENCE: Duration = Duration::from_secs(30);
-/// How much room a response takes at most: half of what strangers have.
-const LONGEST_KIB: u32 = 32 << 10;
 
 /// What a request may have as its body.
 pub trait Incoming:
@@ -40,26 +39,33 @@ impl<T> Incoming for T where
 /// How much of a body needs no room of its own, so that short ones never wait for long ones.
 const SHORT: usize = 64 << 10;
 
-/// Reads the body of a request. One that is long takes room in memory as it comes. Returns that as well.
+/// Reads the body of a request. One that is long takes room in memory. Returns that as well.
+/// Without a quota, the client may do nothing but log in, and the body has to be short.
 pub(super) async fn read(
     request: Request<impl Incoming>,
-    memory: &Arc<Semaphore>,
-) -> Result<(Vec<u8>, Option<OwnedSemaphorePermit>), Problem> {
+    quota: Option<&Quota>,
+) -> Result<(Vec<u8>, RequestRoom), Problem> {
+    let limit = if quota.is_some() {
+        BODY_BYTES_MAX
+    } else {
+        SHORT
+    };
     let mut body = pin!(request.into_body());
     let too_long = || {
-        let detail = format!(
-            "the body of a request has up to {} MiB",
-            BODY_BYTES_MAX >> 20
-        );
+        let detail = format!("the body of this request has up to {} KiB", limit >> 10);
         Problem::new(413, "body-too-long", detail)
     };
-    if body.size_hint().lower() > BODY_BYTES_MAX as u64 {
+    if body.size_hint().lower() > limit as u64 {
         return Err(too_long());
     }
     let read = async {
         let mut read = Vec::new();
-        let mut room: Option<OwnedSemaphorePermit> = None;
-        let mut length_with_room = SHORT;
+        let mut room = None;
+        // All at once: bodies that each hold a part of what they need could wait for each other.
+        let announced = body
+            .size_hint()
+            .exact()
+            .and_then(|length| usize::try_from(length).ok());
         while let Some(frame) = body.frame().await {
             let frame = frame.map_err(|error| {
                 let detail = format!("the body: {}", error.into());
@@ -69,19 +75,11 @@ pub(super) async fn read(
                 continue;
             };
             let length = read.len() + part.remaining();
-            if length > BODY_BYTES_MAX {
+            if length > limit {
                 return Err(too_long());
             }
-            if length > length_with_room {
-                let more = length - length_with_room + SHORT;
-                let kibibytes = u32::try_from(more >> 10).unwrap_or(u32::MAX);
-                if let Ok(more) = Arc::clone(memory).acquire_many_owned(kibibytes).await {
-                    match &mut room {
-                        Some(room) => room.merge(more),
-                        None => room = Some(more),
-                    }
-                }
-                length_with_room += (kibibytes as usize) << 10;
+            if let Some(quota) = quota.filter(|_| length > SHORT && room.is_none()) {
+                room = Some(quota.room_for_request(announced.unwrap_or(limit)).await);
             }
             while part.has_remaining() {
                 let length = part.chunk().len();
@@ -89,7 +87,7 @@ pub(super) async fn read(
                 part.advance(length);
             }
         }
-        Ok((read, room))
+        Ok((read, room.unwrap_or_default()))
     };
     timeout(PATIENCE, read).await.unwrap_or_else(|_| {
         let detail = "the body takes too long to come";
@@ -130,7 +128,7 @@ impl HttpBody {
     }
 
     /// A body that keeps its room in memory until it was taken.
-    fn with_room(left: Bytes, room: Option<OwnedSemaphorePermit>) -> Self {
+    fn with_room(left: Bytes, room: Option<Unsent>) -> Self {
         UnsyncBoxBody::new(Whole { left, _room: room }).into()
     }
 
@@ -176,7 +174,7 @@ impl Debug for HttpBody {
 /// A body that is there as a whole, and is handed out bit by bit: what is left is still ours when a client is slow.
 struct Whole {
     left: Bytes,
-    _room: Option<OwnedSemaphorePermit>,
+    _room: Option<Unsent>,
 }
 
 impl Body for Whole {
@@ -201,42 +199,17 @@ impl Body for Whole {
     }
 }
 
-/// How much there is to be sent at once.
-pub(super) fn length(response: &gateway::Response) -> usize {
-    match &response.body {
-        gateway::Body::Whole(body) => body.len(),
-        gateway::Body::Parts(_) => 0,
-    }
-}
-
-/// Takes room in memory for a response, which stays there until the client has taken it. It does not wait: the response is in memory
-/// already.
-pub(super) fn take_room(
-    length: usize,
-    memory: &Arc<Semaphore>,
-) -> Result<Option<OwnedSemaphorePermit>, Problem> {
-    if length <= SHORT {
-        return Ok(None);
-    }
-    // One that is longer than everything gets all.
-    let kibibytes = u32::try_from(length >> 10)
-        .unwrap_or(u32::MAX)
-        .min(LONGEST_KIB);
-    let detail = "too many long answers wait for their clients: try again";
-    Arc::clone(memory)
-        .try_acquire_many_owned(kibibytes)
-        .map(Some)
-        .map_err(|_| Problem::new(503, "overloaded", detail))
-}
-
 /// A response of the gateway for HTTP. One in parts ends with the server.
 pub(super) fn response(
     response: gateway::Response,
-    room: Option<OwnedSemaphorePermit>,
+    quota: Option<&Arc<Quota>>,
     shutdown: Option<&Arc<Shutdown>>,
 ) -> Response<HttpBody> {
     let body = match response.body {
-        gateway::Body::Whole(body) => HttpBody::with_room(body.into(), room),
+        gateway::Body::Whole(body) => {
+            let unsent = quota.and_then(|quota| quota.hold(body.len()));
+            HttpBody::with_room(body.into(), unsent)
+        }
         gateway::Body::Parts(parts) => in_parts(parts, shutdown.cloned()),
     };
     let mut answer = Response::new(body);

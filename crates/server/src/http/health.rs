@@ -42,10 +42,10 @@ pub(super) async fn ready<B: Backend>(server: &CustomServer<B>) -> Response<Http
         ),
     };
     // All workers may be stuck while the storage is well.
-    let worker = tokio::time::timeout(WORKER_WAIT, server.shared.workers.acquire()).await;
-    let (lines, is_ready) = match worker {
-        Ok(_) => (lines, is_ready),
-        Err(_) => (lines + "requests: are not being served\n", false),
+    let (lines, is_ready) = if server.shared.quotas.are_served(WORKER_WAIT).await {
+        (lines, is_ready)
+    } else {
+        (lines + "requests: are not being served\n", false)
     };
     let mut response = text(lines);
     if !is_ready {

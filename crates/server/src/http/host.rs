@@ -20,12 +20,12 @@ impl<B: Backend> Http<B> {
     ) -> Result<String, Problem> {
         let headers = request.headers();
         let by_proxy = headers.get("x-forwarded-host");
-        let host = by_proxy.filter(|_| self.settings.is_behind_proxy);
+        let host = by_proxy.filter(|_| self.is_by_proxy(visitor));
         let host = host.or_else(|| headers.get(header::HOST));
         let host = host.and_then(|host| host.to_str().ok());
         let host = host.or_else(|| Some(request.uri().authority()?.as_str()));
         let host = host.unwrap_or_default().to_ascii_lowercase();
-        let is_others = visitor.is_of_router || self.settings.is_behind_proxy;
+        let is_others = visitor.is_of_router || self.is_by_proxy(visitor);
         if is_others || self.is_ours(&host) {
             return Ok(host);
         }

@@ -1,4 +1,4 @@
-//! Answers without an end: they end with the session that asked.
+//! Answers in parts: they end with the session that asked, and count for its quota.
 
 use std::sync::Arc;
 
@@ -8,6 +8,7 @@ use bonsaidb_gateway::{Body, Parts, Response};
 
 use super::sessions::Known;
 use crate::Backend;
+use crate::quota::{Meter, Seat, Unsent};
 use crate::server::Shared;
 
 /// A body whose parts are sent as long as the session goes on.
@@ -23,7 +24,15 @@ impl<B: Backend> Parts for Lasting<B> {
         let part = self.parts.next().await?;
         // It may have taken hours to come.
         let goes_on = self.shared.web.is_known(&self.known).await?;
+        // A list that ends early must not look complete.
+        if part.is_some() && !goes_on && !self.parts.is_endless() {
+            return Err(Error::InvalidCredentials);
+        }
         Ok(part.filter(|_| goes_on))
+    }
+
+    fn is_endless(&self) -> bool {
+        self.parts.is_endless()
     }
 }
 
@@ -44,4 +53,42 @@ pub(super) fn with_session<B: Backend>(
         parts,
     }));
     Response { body, ..response }
+}
+
+/// A body whose parts are made within the quota of its request.
+struct Limited {
+    meter: Arc<Meter>,
+    seat: Seat,
+    /// The last part. The next one is asked for when that is sent.
+    unsent: Option<Unsent>,
+    parts: Box<dyn Parts>,
+}
+
+#[async_trait]
+impl Parts for Limited {
+    async fn next(&mut self) -> Result<Option<Vec<u8>>, Error> {
+        self.unsent = None;
+        let quota = &self.seat.0;
+        let _turn = if self.parts.is_endless() {
+            None
+        } else {
+            Some(quota.turn().await)
+        };
+        let part = self.meter.run(self.parts.next().as_mut()).await?;
+        self.unsent = quota.hold(part.as_ref().map_or(0, Vec::len));
+        Ok(part)
+    }
+}
+
+pub(super) fn with_quota(response: Response, meter: &Arc<Meter>) -> Result<Response, Error> {
+    let body = match (meter.quota(), response.body) {
+        (Some(quota), Body::Parts(parts)) => Body::Parts(Box::new(Limited {
+            meter: Arc::clone(meter),
+            seat: quota.seat()?,
+            unsent: None,
+            parts,
+        })),
+        (_, body) => body,
+    };
+    Ok(Response { body, ..response })
 }

@@ -2,7 +2,6 @@
 
 use std::fmt::{self, Debug};
 use std::net::IpAddr;
-use std::time::Instant;
 
 use async_trait::async_trait;
 use bonsaidb_core::Error;
@@ -19,14 +18,16 @@ use super::origin::Site;
 use super::sessions::Known;
 use super::visitor::Visitor;
 use crate::Backend;
+use crate::login_turns::counted_address;
 
 /// What a request was proven with, and what it can be answered with.
 pub(super) struct Asking<'a, B: Backend> {
     pub http: &'a Http<B>,
     pub visitor: &'a Visitor<B>,
     /// The address of the client, as far as it is known.
-    address: Option<IpAddr>,
+    pub address: Option<IpAddr>,
     cookie: Cookie,
+    is_by_ticket: bool,
     /// None for strangers.
     pub known: Option<Known>,
 }
@@ -40,7 +41,7 @@ impl<'a, B: Backend> Asking<'a, B> {
         (host, site): (&str, &Site),
         ticket: Option<&str>,
     ) -> Result<Self, Problem> {
-        let cookie = Cookie::of(host, visitor.is_secure);
+        let cookie = Cookie::of(host, visitor.is_secure || http.is_by_proxy(visitor));
         let bearer = headers.get(header::AUTHORIZATION);
         let of_cookie = cookie.find(headers).filter(|_| *site == Site::Own);
         let has_credentials = bearer.is_some() || ticket.is_some() || of_cookie.is_some();
@@ -72,8 +73,9 @@ impl<'a, B: Backend> Asking<'a, B> {
         Ok(Self {
             http,
             visitor,
-            address: http.address(visitor, headers),
+            address: counted_address(http.address(visitor, headers)),
             cookie,
+            is_by_ticket: bearer.is_none() && ticket.is_some(),
             known,
         })
     }
@@ -93,12 +95,9 @@ impl<'a, B: Backend> Asking<'a, B> {
         http.check_privacy(self.visitor)?;
         let stranger = self.visitor.client.anonymous();
         let web = &http.server.shared.web;
-        if let Some(address) = self.address
-            && let Some(left) = web.attempts.wait(address, Instant::now())
-        {
-            let seconds = left.as_secs() + 1;
-            let detail = format!("too many logins have failed from here: wait {seconds} seconds");
-            return Err(Problem::new(429, "too-many-failures", detail));
+        if self.address.is_none() && self.visitor.is_of_router {
+            static UNKNOWN: std::sync::Once = std::sync::Once::new();
+            UNKNOWN.call_once(|| tracing::warn!("the router does not tell the addresses of clients, so a guesser can delay the owner of an account: serve it with `into_make_service_with_connect_info::<SocketAddr>()`"));
         }
         let password = Authentication::password(username, password)?;
         let turns = &http.server.shared.login_turns;
@@ -109,11 +108,11 @@ impl<'a, B: Backend> Asking<'a, B> {
 
         let (token, known) = begun.map_err(|error| match error {
             Error::InvalidCredentials => {
-                if let Some(address) = self.address {
-                    web.attempts.fail(address, Instant::now());
-                }
                 tracing::warn!(address = ?self.address, "a login has failed");
                 refused("the name or the password is wrong")
+            }
+            Error::Other { origin, error } if origin == "login" => {
+                Problem::new(429, "too-many-failures", error)
             }
             error => error.into(),
         })?;
@@ -149,32 +148,12 @@ fn refused(detail: &str) -> Problem {
 }
 
 impl<B: Backend> Http<B> {
-    /// The address of a client: that of the connection, or what a proxy says last.
-    pub(super) fn address(&self, visitor: &Visitor<B>, headers: &HeaderMap) -> Option<IpAddr> {
-        if self.settings.is_behind_proxy {
-            let forwarded = headers.get_all("x-forwarded-for").into_iter().next_back()?;
-            return forwarded
-                .to_str()
-                .ok()?
-                .rsplit(',')
-                .next()?
-                .trim()
-                .parse()
-                .ok();
-        }
-        (!visitor.is_of_router).then(|| visitor.address.ip())
-    }
-
     /// Fails where others could read what proves a session.
     fn check_privacy(&self, visitor: &Visitor<B>) -> Result<(), Problem> {
-        let is_private = visitor.is_secure
-            || visitor.is_of_router
-            || visitor.address.ip().to_canonical().is_loopback()
-            || self.settings.is_behind_proxy;
-        if is_private {
+        if self.is_private(visitor) {
             return Ok(());
         }
-        let detail = "passwords and tokens are taken by HTTPS only: use `serve DOMAIN`, `--https`, or `--behind-proxy` if a proxy of yours speaks HTTPS";
+        let detail = "passwords and tokens are taken by HTTPS only: use `serve DOMAIN`, `--https`, or `--behind-proxy ADDRESS` if a proxy of yours terminates TLS";
         Err(Problem::new(403, "not-encrypted", detail))
     }
 }
@@ -229,9 +208,18 @@ impl<B: Backend> Logins for Asking<'_, B> {
     }
 
     fn ticket(&self) -> Result<String, Problem> {
-        let known = self.known.clone();
-        let known = known.ok_or_else(|| refused("log in before"))?;
-        Ok(self.http.server.shared.web.give_ticket(known)?)
+        // A chain of tickets would turn one that has leaked from an address into a login.
+        let known = self.known.clone().filter(|_| !self.is_by_ticket);
+        let known =
+            known.ok_or_else(|| refused("log in before: a ticket does not get another one"))?;
+        let ticket = self.http.server.shared.web.give_ticket(known)?;
+        ticket.ok_or_else(|| {
+            Problem::new(
+                429,
+                "too-many-tickets",
+                "too many tickets are unused: wait 30 seconds",
+            )
+        })
     }
 }
 

@@ -1,5 +1,6 @@
 //! Counting requests by HTTP, and the metrics of the server, at `/metrics`.
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::SystemTime;
 
@@ -13,7 +14,9 @@ use super::logins::Asking;
 use super::origin::Site;
 use super::visitor::Visitor;
 use super::{Http, api, asks_for_websocket, problem_response};
+use crate::login_turns::counted_address;
 use crate::metrics::{CONTENT_TYPE, Outcome, SlowRequest, Way};
+use crate::quota::{Meter, Principal};
 use crate::{Backend, CustomServer};
 
 /// Custom APIs take as long as their programs want.
@@ -30,7 +33,12 @@ impl<B: Backend> Http<B> {
         let is_check = matches!(request.uri().path(), "/livez" | "/readyz");
         let metrics = Arc::clone(&self.server.shared.metrics);
         let begun = metrics.begin(Way::Http, about.operation);
-        let response = self.find_answer(visitor, request).await;
+        let address = counted_address(self.address(visitor, request.headers()));
+        let meter = Arc::<Meter>::default();
+        let response = meter
+            .run(pin!(self.find_answer(visitor, &meter, request)))
+            .await;
+        meter.end(response.status().as_u16() < 400);
         // What a check finds does not say how it went.
         let outcome = match response.status().as_u16() {
             503 if is_check => Outcome::Ok,
@@ -48,6 +56,14 @@ impl<B: Backend> Http<B> {
                 collection: about.collection,
                 time,
             });
+        }
+        // The request has got no quota if its client may do nothing. The next one of its connection comes after this answer.
+        if meter.quota().is_none() && !self.settings.is_for_metrics {
+            let quota = self.server.shared.quotas.of(Principal::Address(address));
+            quota.charge_without_rights(&meter);
+            if let Some(budget) = quota.offenders_pause() {
+                budget.wait().await;
+            }
         }
         response
     }

@@ -1,7 +1,7 @@
 //! What a server answers by HTTP: an API with JSON below `/api`, the console below `/admin`, metrics, and clients that ask for a WebSocket.
 
 mod api;
-mod attempts;
+
 mod body;
 mod console;
 mod cookie;
@@ -12,6 +12,7 @@ mod logins;
 mod metrics;
 mod origin;
 mod patient;
+mod proxies;
 mod sessions;
 mod settings;
 mod stream;
@@ -20,7 +21,7 @@ mod visitor;
 use std::convert::Infallible;
 use std::fmt::{self, Debug};
 use std::future::{Future, ready};
-use std::net::SocketAddr;
+
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -35,12 +36,14 @@ use tower_service::Service;
 pub use self::body::HttpBody;
 use self::body::Incoming;
 use self::origin::Site;
+pub use self::proxies::TrustedProxies;
 pub(crate) use self::sessions::WebSessions;
 use self::settings::Settings;
 #[cfg(feature = "cli")]
 pub(crate) use self::settings::parse_origin;
 use self::visitor::Visitor;
 use crate::listen::HalfOpen;
+use crate::quota::Meter;
 use crate::{Backend, CustomServer, HttpService, NoBackend, Peer};
 
 /// Answers by HTTP for a server. It takes the connections of [`listen_for_tcp_on`](CustomServer::listen_for_tcp_on), and is a
@@ -51,6 +54,8 @@ use crate::{Backend, CustomServer, HttpService, NoBackend, Peer};
 /// ```
 ///
 /// There, the API is at `/db/api`. The router decides who may reach it, and has to speak TLS or stand behind something that does.
+/// Serve it with `into_make_service_with_connect_info::<SocketAddr>()`, or put the peer's `SocketAddr` into the extensions of each
+/// request. Otherwise the limits on logins cannot tell clients apart.
 #[must_use]
 pub struct Http<B: Backend = NoBackend> {
     server: CustomServer<B>,
@@ -74,6 +79,7 @@ impl<B: Backend> Http<B> {
     async fn find_answer<Body: Incoming>(
         &self,
         visitor: &Visitor<B>,
+        meter: &Arc<Meter>,
         request: Request<Body>,
     ) -> Response<HttpBody> {
         match request.uri().path() {
@@ -98,7 +104,7 @@ impl<B: Backend> Http<B> {
         };
         let path = request.uri().path();
         let mut response = match path.split('/').nth(1) {
-            Some("api") if path.len() > 4 => self.answer_api(visitor, &host, request).await,
+            Some("api") if path.len() > 4 => self.answer_api(visitor, meter, &host, request).await,
             Some("metrics") if path == "/metrics" => {
                 self.answer_metrics(visitor, &host, request.headers()).await
             }
@@ -140,12 +146,11 @@ impl<B: Backend> Http<B> {
                 return problem_response(Problem::new(403, "origin-not-allowed", detail));
             }
         }
-        // The clients of a proxy do not share their turns for logins.
-        let address = match self.address(visitor, headers) {
-            Some(ip) => SocketAddr::new(ip, visitor.address.port()),
-            None => visitor.address,
-        };
-        self.server.upgrade_websocket(address, request)
+        self.server.upgrade(
+            self.address(visitor, headers),
+            self.is_private(visitor),
+            request,
+        )
     }
 }
 
@@ -193,7 +198,7 @@ impl<B: Backend, Body: Incoming> Service<Request<Body>> for Http<B> {
         }
         let http = self.clone();
         Box::pin(async move {
-            let visitor = Visitor::of_router(&http.server);
+            let visitor = Visitor::of_router(&http.server, request.extensions());
             Ok(http.respond(&visitor, request).await)
         })
     }

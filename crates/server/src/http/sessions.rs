@@ -8,16 +8,16 @@ use std::sync::{Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 use bonsaidb_core::Error;
-use bonsaidb_core::admin::{AuthenticationToken, Role, User};
+use bonsaidb_core::admin::{AuthenticationToken, User};
 use bonsaidb_core::connection::{
-    AsyncConnection, AsyncStorageConnection, HasSession, Identity, IdentityId, IdentityReference,
-    ReadLevel, SensitiveString,
+    AsyncConnection, AsyncStorageConnection, HasSession, Identity, IdentityReference, ReadLevel,
+    SensitiveString,
 };
 use bonsaidb_core::schema::{NamedReference, SerializedCollection};
 use bonsaidb_local::{AsyncDatabase, AsyncStorage};
 use data_encoding::BASE64URL_NOPAD;
 
-use super::attempts::Attempts;
+use crate::quota::Principal;
 use crate::resuming::fingerprint;
 use crate::sync::lock;
 use crate::web_session::WebSession;
@@ -27,6 +27,8 @@ const KNOWN_MAX: usize = 10_000;
 /// How long a ticket is good for, and how many there may be.
 const TICKET_LASTS: Duration = Duration::from_secs(30);
 const TICKETS_MAX: usize = 10_000;
+/// How many of them one identity may have.
+const TICKETS_EACH: usize = 256;
 /// How long the first administrator has time.
 const FIRST_LASTS: Duration = Duration::from_secs(30 * 60);
 /// What the tokens of sessions begin with.
@@ -41,14 +43,12 @@ pub(crate) struct WebSessions {
     /// That of sessions.
     hosted: AsyncDatabase,
     state: Mutex<State>,
-    /// Logins that have failed.
-    pub(super) attempts: Attempts,
 }
 
 #[derive(Debug, Default)]
 struct State {
     known: HashMap<u128, Known>,
-    tickets: HashMap<u128, (Known, Instant)>,
+    tickets: HashMap<u128, (Known, Principal, Instant)>,
     /// What the secret of the first administrator is known by, and since when.
     first: Option<(u128, Instant)>,
 }
@@ -75,7 +75,6 @@ impl WebSessions {
             storage,
             hosted,
             state: Mutex::default(),
-            attempts: Attempts::default(),
         }
     }
 
@@ -101,7 +100,7 @@ impl WebSessions {
         let goes_on = if self.storage.as_blocking().is_node() {
             self.is_known(&known).await? // Another node may have ended it.
         } else {
-            self.goes_on(&known.proof).await?
+            self.goes_on(&known).await?
         };
         if !goes_on {
             self.lock().known.remove(&secret);
@@ -176,22 +175,15 @@ impl WebSessions {
         {
             return Ok(false);
         }
-        self.goes_on(&known.proof).await
+        self.goes_on(known).await
     }
 
-    async fn goes_on(&self, proof: &Proof) -> Result<bool, Error> {
-        match proof {
+    async fn goes_on(&self, known: &Known) -> Result<bool, Error> {
+        match &known.proof {
             Proof::Token(id) => {
+                // In a cluster, the read waits until this node has the accounts of now.
                 let token = AuthenticationToken::get_async(id, &self.admin).await?;
-                Ok(match token.map(|token| token.contents.identity) {
-                    Some(IdentityId::User(id)) => {
-                        User::get_async(&id, &self.admin).await?.is_some()
-                    }
-                    Some(IdentityId::Role(id)) => {
-                        Role::get_async(&id, &self.admin).await?.is_some()
-                    }
-                    _ => false,
-                })
+                Ok(token.is_some() && !known.storage.as_blocking().is_revoked())
             }
             Proof::Session(session) => {
                 let user = User::get_async(&session.user, &self.admin).await?;
@@ -269,28 +261,39 @@ impl WebSessions {
         Ok(())
     }
 
-    /// Returns a text that stands for a session once.
-    pub(super) fn give_ticket(&self, known: Known) -> Result<String, Error> {
+    /// Returns a text that stands for a session once, unless there are too many.
+    pub(super) fn give_ticket(&self, known: Known) -> Result<Option<String>, Error> {
         let text = random()?;
+        let owner = Principal::of(
+            known
+                .storage
+                .session()
+                .and_then(|session| session.identity()),
+        );
         let mut state = self.lock();
-        if state.tickets.len() >= TICKETS_MAX {
-            state
-                .tickets
-                .retain(|_, (_, made)| made.elapsed() < TICKET_LASTS);
+        state
+            .tickets
+            .retain(|_, (_, _, made)| made.elapsed() < TICKET_LASTS);
+        let own = state
+            .tickets
+            .values()
+            .filter(|(_, other, _)| *other == owner)
+            .count();
+        if own >= TICKETS_EACH || state.tickets.len() >= TICKETS_MAX {
+            return Ok(None);
         }
-        if state.tickets.len() < TICKETS_MAX {
-            let ticket = fingerprint(text.as_bytes());
-            state.tickets.insert(ticket, (known, Instant::now()));
-        }
-        Ok(text)
+        state
+            .tickets
+            .insert(fingerprint(text.as_bytes()), (known, owner, Instant::now()));
+        Ok(Some(text))
     }
 
     /// Returns the session that a ticket stands for, which is of no use afterwards.
     pub(super) async fn take_ticket(&self, text: &str) -> Result<Option<Known>, Error> {
         let ticket = self.lock().tickets.remove(&fingerprint(text.as_bytes()));
         match ticket {
-            Some((known, made)) if made.elapsed() < TICKET_LASTS => {
-                Ok(self.goes_on(&known.proof).await?.then_some(known))
+            Some((known, _, made)) if made.elapsed() < TICKET_LASTS => {
+                Ok(self.is_known(&known).await?.then_some(known))
             }
             _ => Ok(None),
         }

@@ -3,16 +3,17 @@
 use std::sync::Arc;
 
 use super::Http;
+use super::TrustedProxies;
 use crate::Backend;
 
 /// What a program decides.
 #[derive(Clone, Debug, Default)]
-#[allow(clippy::struct_excessive_bools)] // Each is another decision.
+
 pub(super) struct Settings {
     pub has_console: bool,
     /// Whether there are metrics, for everyone, and nothing else.
     pub is_for_metrics: bool,
-    pub is_behind_proxy: bool,
+    pub proxies: TrustedProxies,
     /// Whether browsers are to come by HTTPS alone from now on.
     pub has_domain: bool,
     /// Those of other sites whose pages may ask, such as `https://example.com`.
@@ -30,10 +31,15 @@ impl<B: Backend> Http<B> {
         self.with(|settings| settings.has_console = true)
     }
 
-    /// Says that all requests come by a proxy of this operator, which speaks TLS with clients and passes on the names of its hosts only.
-    /// Without it, passwords and tokens are taken by TLS and on this machine alone.
+    /// Trusts reverse proxies on this machine. See [`trusted_proxies`](Self::trusted_proxies).
     pub fn behind_proxy(self) -> Self {
-        self.with(|settings| settings.is_behind_proxy = true)
+        self.trusted_proxies(TrustedProxies::LOOPBACK)
+    }
+
+    /// Trusts these reverse proxies to terminate TLS, to pass on only requests for your host names, and to name the client in
+    /// `X-Forwarded-For`. From other peers, passwords and tokens are taken only by TLS or on this machine.
+    pub fn trusted_proxies(self, proxies: TrustedProxies) -> Self {
+        self.with(|settings| settings.proxies = proxies)
     }
 
     /// Lets pages of another site ask, such as `https://example.com`. They need a token or a ticket; cookies are for the console.

@@ -2,6 +2,7 @@
 
 use std::net::{Ipv4Addr, SocketAddr};
 
+use axum::extract::ConnectInfo;
 use bonsaidb_gateway::Problem;
 use tokio::sync::OnceCell;
 
@@ -26,16 +27,23 @@ impl<B: Backend> Visitor<B> {
             address,
             is_secure,
             is_of_router: false,
-            client: ConnectedClient::new(address, Transport::WebSocket, server.for_anonymous()),
+            client: ConnectedClient::new(address, Transport::WebSocket, &server.for_anonymous()),
             admitted: OnceCell::new(),
         }
     }
 
-    pub fn of_router(server: &CustomServer<B>) -> Self {
-        let nowhere = SocketAddr::from((Ipv4Addr::UNSPECIFIED, 0));
+    /// The router tells the peer by an extension of the request: axum's `ConnectInfo<SocketAddr>`, or a `SocketAddr`.
+    pub fn of_router(server: &CustomServer<B>, extensions: &hyper::http::Extensions) -> Self {
+        let peer = extensions
+            .get::<ConnectInfo<SocketAddr>>()
+            .map(|peer| &peer.0)
+            .or_else(|| extensions.get());
+        let peer = peer
+            .copied()
+            .unwrap_or_else(|| (Ipv4Addr::UNSPECIFIED, 0).into());
         Self {
             is_of_router: true,
-            ..Self::new(server, nowhere, false)
+            ..Self::new(server, peer, false)
         }
     }
 

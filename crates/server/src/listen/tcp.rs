@@ -185,7 +185,8 @@ impl<B: Backend> CustomServer<B> {
         #[cfg(feature = "websockets")]
         if let Err(stream) = served {
             progress.set_served(false);
-            self.accept_websocket(stream, peer.address, progress).await;
+            self.accept_websocket(stream, peer.address, peer.secure, progress)
+                .await;
         }
         #[cfg(not(feature = "websockets"))]
         drop(served);

@@ -29,6 +29,16 @@ impl<B: Backend> CustomServer<B> {
     pub fn upgrade_websocket<Body, Answer: Default>(
         &self,
         peer: SocketAddr,
+        request: Request<Body>,
+    ) -> Response<Answer> {
+        self.upgrade(peer, true, request)
+    }
+
+    /// The same. Passwords are refused unless the connection `is_private`.
+    pub(crate) fn upgrade<Body, Answer: Default>(
+        &self,
+        peer: SocketAddr,
+        is_private: bool,
         mut request: Request<Body>,
     ) -> Response<Answer> {
         let mut response = Response::new(Answer::default());
@@ -49,11 +59,13 @@ impl<B: Backend> CustomServer<B> {
                         // Web servers leave it to the system, which holds back short messages for 40 ms.
                         let _ = stream.set_nodelay(true);
                         let read = parts.read_buf.to_vec();
-                        server.serve_upgraded(stream, read, peer).await;
+                        server.serve_upgraded(stream, read, peer, is_private).await;
                     }
                     Err(other) => {
                         let stream = TokioIo::new(other);
-                        server.serve_upgraded(stream, Vec::new(), peer).await;
+                        server
+                            .serve_upgraded(stream, Vec::new(), peer, is_private)
+                            .await;
                     }
                 },
                 Err(error) => tracing::debug!(%peer, %error, "no WebSocket with a client"),
@@ -70,14 +82,15 @@ impl<B: Backend> CustomServer<B> {
     }
 
     /// Serves a client that speaks WebSocket now, and of whom `read` was read already.
-    async fn serve_upgraded<S>(&self, stream: S, read: Vec<u8>, peer: SocketAddr)
+    async fn serve_upgraded<S>(&self, stream: S, read: Vec<u8>, peer: SocketAddr, is_private: bool)
     where
         S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
         let limits = Some(configuration());
         let messages = WebSocketStream::from_partially_read(stream, read, Role::Server, limits);
         let messages = messages.await;
-        self.handle_websocket::<_, Message, _>(messages, peer).await;
+        self.serve_websocket::<_, Message, _>(messages, peer, is_private)
+            .await;
     }
 }
 

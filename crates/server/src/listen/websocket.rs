@@ -23,15 +23,31 @@ const PROTOCOL: &str = "Sec-WebSocket-Protocol";
 
 impl<B: Backend> CustomServer<B> {
     /// Serves one established WebSocket, whose messages may be those of `tungstenite` or any others that are a
-    /// [`Message`].
+    /// [`Message`]. It may carry passwords, so the program has to provide TLS.
     pub async fn handle_websocket<S, M, E>(&self, connection: S, peer: SocketAddr)
     where
         S: Stream<Item = Result<M, E>> + Sink<M> + Send + 'static,
         M: Message,
         E: Debug + Send,
     {
+        self.serve_websocket::<S, M, E>(connection, peer, true)
+            .await;
+    }
+
+    /// The same. Passwords are refused unless the connection `is_private`.
+    pub(super) async fn serve_websocket<S, M, E>(
+        &self,
+        connection: S,
+        peer: SocketAddr,
+        is_private: bool,
+    ) where
+        S: Stream<Item = Result<M, E>> + Sink<M> + Send + 'static,
+        M: Message,
+        E: Debug + Send,
+    {
         let stream = MessageStream::<S, M>::new(connection);
-        self.serve(stream, peer, Transport::WebSocket).await;
+        self.serve_client(stream, peer, Transport::WebSocket, is_private)
+            .await;
     }
 
     /// Has a client that speaks HTTP upgrade to a WebSocket, and serves it.
@@ -39,6 +55,7 @@ impl<B: Backend> CustomServer<B> {
         &self,
         stream: S,
         address: SocketAddr,
+        is_secure: bool,
         progress: Progress,
     ) where
         S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
@@ -56,7 +73,8 @@ impl<B: Backend> CustomServer<B> {
         match timeout(HANDSHAKE, accepted).await {
             Ok(Ok(messages)) => {
                 progress.set_served(true);
-                self.handle_websocket::<_, tungstenite::Message, _>(messages, address)
+                let is_private = is_secure || address.ip().to_canonical().is_loopback();
+                self.serve_websocket::<_, tungstenite::Message, _>(messages, address, is_private)
                     .await;
             }
             Ok(Err(error)) => tracing::debug!(%address, %error, "no WebSocket with a client"),

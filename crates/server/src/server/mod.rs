@@ -6,6 +6,7 @@ mod storage;
 
 use std::collections::{HashMap, VecDeque};
 use std::fmt::{self, Debug};
+use std::net::IpAddr;
 use std::ops::Deref;
 use std::sync::{Arc, Mutex, MutexGuard, Weak};
 use std::time::Duration;
@@ -21,7 +22,7 @@ use bonsaidb_wire::Identity;
 use bonsaidb_wire::encode;
 use bonsaidb_wire::handles::ApiMessage;
 use signals::{Signal, Signals};
-use tokio::sync::{Notify, Semaphore};
+use tokio::sync::Notify;
 
 #[cfg(feature = "acme")]
 use crate::acme::Acme;
@@ -36,6 +37,7 @@ use crate::live;
 use crate::login_turns::LoginTurns;
 use crate::metrics::Metrics;
 use crate::outcomes::Outcomes;
+use crate::quota::{Quotas, REQUEST_BYTES};
 use crate::resuming::Resuming;
 use crate::shutdown::Shutdown;
 use crate::sync::lock;
@@ -44,12 +46,8 @@ use crate::{
     Backend, BackendError, ConnectedClient, Error, NoBackend, ServerConfiguration, ServerDatabase,
 };
 
-/// How much memory the requests may take that come in, of all clients together; and those of clients that have not logged
-/// in.
-const REQUEST_BYTES: usize = 256 << 20;
-const STRANGERS_BYTES: usize = 64 << 20;
-/// How many connections there may be whose clients have not said hello.
-const WITHOUT_HELLO_MAX: usize = 1_024;
+/// How many connections there may be whose clients have not said hello, or may do nothing before they log in.
+const UNPROVEN_MAX: usize = 1_024;
 /// For how long clients may finish after an interrupt.
 const PATIENCE: Duration = Duration::from_secs(30);
 /// What a client may send at least before the server takes something.
@@ -116,8 +114,8 @@ pub(crate) struct Shared<B: Backend> {
     #[cfg(feature = "cluster")]
     pub hosted: bonsaidb_local::AsyncDatabase,
     clients: Mutex<HashMap<u64, ConnectedClient<B>>>,
-    /// What ends connections whose clients have not said hello, the oldest first.
-    without_hello: Mutex<VecDeque<Arc<Notify>>>,
+    /// The addresses of these connections, and what ends them, the oldest first.
+    unproven: Mutex<VecDeque<(Option<IpAddr>, Arc<Notify>)>>,
     /// What ends the connection of a client when it has another one.
     by_identity: Mutex<HashMap<Identity, Arc<Notify>>>,
     pub resuming: Resuming,
@@ -133,11 +131,7 @@ pub(crate) struct Shared<B: Backend> {
     pub tasks: Tasks,
     pub shutdown: Arc<Shutdown>,
     pub requests_per_client: usize,
-    /// For requests that take a while.
-    pub workers: Semaphore,
-    /// In KiB.
-    pub memory: Arc<Semaphore>,
-    pub memory_for_strangers: Arc<Semaphore>,
+    pub quotas: Quotas,
 }
 
 impl<B: Backend> Shared<B> {
@@ -165,22 +159,31 @@ impl<B: Backend> Shared<B> {
         lock(&self.by_identity)
     }
 
-    /// Takes note of a connection without hello. When there are too many, the oldest ends.
-    pub fn await_hello(&self, connection: &Arc<Notify>) {
-        let mut waiting = lock(&self.without_hello);
-        if waiting.len() >= WITHOUT_HELLO_MAX
-            && let Some(oldest) = waiting.pop_front()
-        {
-            oldest.notify_one();
+    /// Adds a connection that has no rights yet. When there are too many, the oldest one of the address with the most ends.
+    pub fn add_unproven(&self, address: Option<IpAddr>, connection: &Arc<Notify>) {
+        let mut unproven = lock(&self.unproven);
+        if unproven.len() >= UNPROVEN_MAX {
+            let mut counts = HashMap::<_, usize>::new();
+            for (address, _) in &*unproven {
+                *counts.entry(*address).or_default() += 1;
+            }
+            let oldest = (0..unproven.len())
+                .rev()
+                .max_by_key(|place| counts[&unproven[*place].0]);
+            if let Some((_, oldest)) = oldest.and_then(|place| unproven.remove(place)) {
+                oldest.notify_one();
+            }
         }
-        waiting.push_back(Arc::clone(connection));
+        unproven.push_back((address, Arc::clone(connection)));
     }
 
-    /// Takes note that a connection does not wait for a hello any more.
-    pub fn has_hello(&self, connection: &Arc<Notify>) {
-        let mut waiting = lock(&self.without_hello);
-        if let Some(place) = waiting.iter().rposition(|one| Arc::ptr_eq(one, connection)) {
-            waiting.remove(place);
+    pub fn remove_unproven(&self, connection: &Arc<Notify>) {
+        let mut unproven = lock(&self.unproven);
+        if let Some(place) = unproven
+            .iter()
+            .rposition(|(_, one)| Arc::ptr_eq(one, connection))
+        {
+            unproven.remove(place);
         }
     }
 
@@ -267,7 +270,7 @@ impl<B: Backend> CustomServer<B> {
             hosted,
             clients: Mutex::default(),
             by_identity: Mutex::default(),
-            without_hello: Mutex::default(),
+            unproven: Mutex::default(),
             resuming,
             login_turns: LoginTurns::default(),
             #[cfg(feature = "http")]
@@ -281,9 +284,10 @@ impl<B: Backend> CustomServer<B> {
             tasks: Tasks::default(),
             shutdown: Arc::clone(&shutdown),
             requests_per_client: configuration.client_simultaneous_request_limit.max(1),
-            workers: Semaphore::new(configuration.request_workers.max(1)),
-            memory: Arc::new(Semaphore::new(REQUEST_BYTES >> 10)),
-            memory_for_strangers: Arc::new(Semaphore::new(STRANGERS_BYTES >> 10)),
+            quotas: Quotas::new(
+                configuration.request_workers.max(1),
+                std::thread::available_parallelism().map_or(1, usize::from),
+            ),
         };
         let server = Self {
             shared: Opaque::new(Arc::new_cyclic(make)),
@@ -292,8 +296,23 @@ impl<B: Backend> CustomServer<B> {
         };
         #[cfg(feature = "cluster")]
         server.follow_cluster()?;
+        if node.is_some() {
+            server.upgrade_storage();
+        }
         server.backend().initialize(&server).await?;
         Ok(server)
+    }
+
+    /// Does in the background what a single storage does while it opens, and a node cannot: it needs a leader to write.
+    fn upgrade_storage(&self) {
+        let storage = self.shared.storage.to_blocking();
+        tokio::task::spawn_blocking(move || {
+            if let Err(error) = storage.convert_tokens() {
+                tracing::warn!(%error, "tokens of an earlier version may still be stored with their secrets");
+            }
+            #[cfg(feature = "encryption")]
+            storage.encrypt_databases();
+        });
     }
 
     /// Takes a step towards serving. A node of a cluster repeats it until it reaches a leader.

@@ -94,15 +94,17 @@ pub fn find_encrypted(
     let names = folder.list("");
     let names = names.map_err(|source| io_error(folder, "list", "", source))?;
     for name in names.iter().filter(|name| wanted(name)) {
-        let path = format!("{name}/{DATA_FILE}");
-        let io = |source| io_error(folder, "read", &path, source);
-        if !folder.exists(&path).map_err(io)? {
-            continue;
-        }
-        let file = folder.open(&path, OpenMode::Read).map_err(io)?;
-        if is_encrypted(&*file).map_err(io)? {
-            return Ok(Some(folder.locate(&path)));
+        if has_encrypted_file(folder, name)? {
+            return Ok(Some(folder.locate(&format!("{name}/{DATA_FILE}"))));
         }
     }
     Ok(None)
+}
+
+#[cfg(feature = "encryption")]
+pub(crate) fn has_encrypted_file(folder: &dyn Folder, database: &str) -> Result<bool, Error> {
+    let path = format!("{database}/{DATA_FILE}");
+    let io = |source| io_error(folder, "read", &path, source);
+    Ok(folder.exists(&path).map_err(io)?
+        && is_encrypted(&*folder.open(&path, OpenMode::Read).map_err(io)?).map_err(io)?)
 }

@@ -199,10 +199,21 @@ impl Connection {
     fn renew_credit(&mut self) {
         let used = self.limits.request_credit as usize - self.request_credit;
         let is_low = self.request_credit <= used || self.request_credit < FRAME_BYTES_MAX;
-        if is_low && used > 0 && self.pending_bytes <= PENDING_BYTES_MAX {
+        if is_low && used > 0 && self.pending_bytes <= self.pending_limit {
             self.request_credit += used;
             self.give(0, used);
         }
+    }
+
+    /// Sets how many bytes of requests may wait for their answers before the client gets no more credit, at a server: 16 MiB at most.
+    /// Returns whether that has left credit to be sent.
+    pub fn limit_pending(&mut self, bytes: usize) -> bool {
+        let (before, credit) = (self.pending_limit, self.request_credit);
+        self.pending_limit = bytes.min(PENDING_BYTES_MAX);
+        if self.pending_limit > before && self.pending_bytes > before {
+            self.renew_credit();
+        }
+        self.request_credit > credit
     }
 
     /// Takes note that a request waits for its answer no longer.

@@ -183,6 +183,8 @@ pub struct Connection {
     /// How many bytes of requests wait for their answers, at a server. Large ones do not count: they were admitted.
     pending_bytes: usize,
     events: VecDeque<Event>,
+    /// While `pending_bytes` exceeds it, the client gets no credit.
+    pending_limit: usize,
     silence: Silence,
     is_closing: bool,
 }
@@ -250,6 +252,7 @@ impl Connection {
                 Side::Server => limits.request_credit as usize,
             },
             pending_bytes: 0,
+            pending_limit: incoming::PENDING_BYTES_MAX,
             events: VecDeque::new(),
             silence: Silence::new(limits, now),
             is_closing: false,

@@ -33,6 +33,21 @@ impl Connection {
         self.was_full
     }
 
+    /// Returns how many bytes of bodies wait to be sent.
+    #[must_use]
+    pub const fn unsent_bytes(&self) -> usize {
+        self.outgoing_bytes
+    }
+
+    /// Returns whether a [message](Self::push) would have to wait, at a server. Then [`Event::Room`](super::Event::Room) says when
+    /// there is credit.
+    pub fn lacks_credit(&mut self, id: u32) -> bool {
+        self.open.get_mut(&id).is_some_and(|open| {
+            open.is_waiting |= open.credit <= 0;
+            open.credit <= 0
+        })
+    }
+
     /// Takes note that so many bytes do not wait to be sent any more.
     pub(super) fn note_gone(&mut self, bytes: usize) {
         self.outgoing_bytes -= bytes;

@@ -3,7 +3,12 @@
 use std::fmt::Write;
 
 use super::BonsaiAction;
+#[cfg(feature = "async")]
+use crate::connection::AsyncStorageConnection;
+use crate::connection::{Database, StorageConnection};
+use crate::key::{Key, KeyDescription, KeyEncoding, KeyKind};
 use crate::permissions::{Action, ActionName, Identifier, ResourceName};
+use crate::schema::SchemaSummary;
 
 /// Reads the name of an action. Those that do not begin with `Server` or `Database` are of programs, and can be any.
 ///
@@ -55,20 +60,28 @@ pub fn parse_resource_name(text: &str) -> Result<ResourceName<'static>, String> 
     };
     let (top, below) = segments[1..].split_at(segments.len().min(2) - 1);
     for segment in top {
-        name = name.and(identifier(segment));
+        name = name.and(text_identifier(segment));
     }
-    let parts = match below {
-        // Of a user, a role, the vault; topics and keys of a database.
-        [first, ..]
-            if is_number(first) || ["*", "key", "pubsub", "keyvalue"].contains(&&**first) =>
-        {
-            below.to_vec()
+    let parts: Vec<_> = match below {
+        [kind, names @ ..] if kind == "keyvalue" => below[..1]
+            .iter()
+            .chain(names)
+            .map(|name| text_identifier(name))
+            .collect(),
+        [kind, topic @ ..] if kind == "pubsub" && !topic.is_empty() => {
+            vec![identifier(kind), topic_identifier(&topic.join("."))?]
         }
-        [_, ..] => in_collection(below),
+        // Of a user, a role, the vault.
+        [first, ..] if is_number(first) || ["*", "key", "pubsub"].contains(&&**first) => {
+            below.iter().map(|part| identifier(part)).collect()
+        }
+        [_, ..] => in_collection(below)
+            .iter()
+            .map(|part| identifier(part))
+            .collect(),
         [] => Vec::new(),
     };
-    let parts = parts.iter().map(|part| identifier(part));
-    Ok(parts.fold(name, ResourceName::and))
+    Ok(parts.into_iter().fold(name, ResourceName::and))
 }
 
 /// The name of a collection is one segment, with its authority, and so is all that stands behind `document` or `view`.
@@ -106,6 +119,97 @@ fn segments(text: &str) -> Vec<String> {
 
 fn is_number(text: &str) -> bool {
     text.parse::<u64>().is_ok()
+}
+
+/// Reads a segment that names text, also if it has only digits.
+fn text_identifier(text: &str) -> Identifier<'static> {
+    match identifier(text) {
+        Identifier::Integer(_) => Identifier::from(text.to_owned()),
+        other => other,
+    }
+}
+
+/// Reads a topic. One that is text is named by the bytes that `publish` makes of it.
+fn topic_identifier(text: &str) -> Result<Identifier<'static>, String> {
+    match text_identifier(text) {
+        Identifier::String(topic) => pot::to_vec(&topic)
+            .map(Identifier::from)
+            .map_err(|error| error.to_string()),
+        other => Ok(other),
+    }
+}
+
+#[bonsaidb_macros::twin(methods, optional)]
+impl ResourceName<'static> {
+    /// Encodes the number in `bonsaidb.DATABASE.COLLECTION.document.42` as the primary key of that collection.
+    ///
+    /// [`parse_resource_name`] knows no schema, and takes it for a `u64`. The name stays as it is if the connection cannot list the
+    /// schema, or the key is no integer and no string.
+    #[must_use]
+    pub async fn with_typed_id_async<C: AsyncStorageConnection>(self, storage: &C) -> Self {
+        if numbered_document(&self).is_none() {
+            return self;
+        }
+        let databases = storage.list_databases().await.unwrap_or_default();
+        let schemas = storage.list_available_schemas().await.unwrap_or_default();
+        typed_id(&self, &databases, &schemas).unwrap_or(self)
+    }
+}
+
+/// The database, the collection and the number in the name of a document.
+fn numbered_document<'a>(
+    name: &'a ResourceName<'static>,
+) -> Option<(&'a Identifier<'static>, &'a Identifier<'static>, u64)> {
+    match name.as_ref() {
+        [_, database, collection, kind, Identifier::Integer(number)]
+            if *kind == Identifier::from("document") =>
+        {
+            Some((database, collection, *number))
+        }
+        _ => None,
+    }
+}
+
+fn typed_id(
+    name: &ResourceName<'static>,
+    databases: &[Database],
+    schemas: &[SchemaSummary],
+) -> Option<ResourceName<'static>> {
+    fn encoded<K: TryFrom<u64> + KeyEncoding<K> + for<'k> Key<'k>>(number: u64) -> Option<Vec<u8>> {
+        Some(K::try_from(number).ok()?.as_ord_bytes().ok()?.into_owned())
+    }
+
+    let (database, collection, number) = numbered_document(name)?;
+    let is_used = |schema: &&SchemaSummary| {
+        *database == Identifier::Any
+            || databases
+                .iter()
+                .any(|one| one.schema == schema.name && *database == Identifier::from(&one.name))
+    };
+    let mut collections = schemas
+        .iter()
+        .filter(is_used)
+        .flat_map(SchemaSummary::collections);
+    let found = collections.find(|one| *collection == Identifier::from(one.name.to_string()))?;
+    let KeyDescription::Basic(kind) = &found.primary_key else {
+        return None;
+    };
+    let id = match kind {
+        KeyKind::String => number.to_string().into_bytes(),
+        KeyKind::U8 => encoded::<u8>(number)?,
+        KeyKind::U16 => encoded::<u16>(number)?,
+        KeyKind::U32 => encoded::<u32>(number)?,
+        KeyKind::U128 => encoded::<u128>(number)?,
+        KeyKind::Usize => encoded::<usize>(number)?,
+        KeyKind::I8 => encoded::<i8>(number)?,
+        KeyKind::I16 => encoded::<i16>(number)?,
+        KeyKind::I32 => encoded::<i32>(number)?,
+        KeyKind::I64 => encoded::<i64>(number)?,
+        KeyKind::I128 => encoded::<i128>(number)?,
+        KeyKind::Isize => encoded::<isize>(number)?,
+        _ => return None,
+    };
+    Some(ResourceName::from(&name.as_ref()[..4]).to_owned().and(id))
 }
 
 /// Reads a segment: a number, bytes such as `$0a`, `*` for any, or text.
@@ -234,5 +338,19 @@ mod tests {
             "there are Server, Database"
         );
         assert!(parse_action_name("").is_err());
+    }
+
+    #[test]
+    fn keys_and_topics_are_read_as_requests_name_them() {
+        let key = parse_resource_name("bonsaidb.2024.keyvalue.sessions.7").unwrap();
+        assert_eq!(
+            key,
+            keyvalue_key_resource_name("2024", Some("sessions"), "7")
+        );
+        let topic = parse_resource_name("bonsaidb.shop.pubsub.weather.today").unwrap();
+        assert_eq!(
+            topic,
+            pubsub_topic_resource_name("shop", &pot::to_vec(&"weather.today").unwrap())
+        );
     }
 }

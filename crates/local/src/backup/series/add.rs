@@ -174,6 +174,7 @@ impl Adding<'_> {
             collections,
             runs,
             has_revisions: true,
+            is_encrypted: Some(source.data().store.is_encrypted()),
             counters: source.counters(),
             transaction,
             history,

@@ -57,6 +57,9 @@ pub(super) struct StoredDatabase {
     /// Whether the value of a document in these begins with its revision number, varint.
     #[serde(default)]
     pub has_revisions: bool,
+    /// Whether its file was encrypted. Earlier formats do not say.
+    #[serde(default)]
+    pub is_encrypted: Option<bool>,
     /// The id counters of the collections.
     #[serde(default)]
     pub counters: Vec<IdCounters>,
@@ -91,7 +94,10 @@ impl Manifest {
         let name = archive.manifest(number)?;
         let manifest = serde_json::from_slice::<Self>(&archive.load(name)?);
         // It is what was written.
-        let manifest = manifest.map_err(|_| failed(name, Damage::Later))?;
+        let mut manifest = manifest.map_err(|_| failed(name, Damage::Later))?;
+        for database in &mut manifest.databases {
+            database.is_encrypted.get_or_insert(manifest.key.is_some());
+        }
         if manifest.number != number {
             return Err(failed(name, Damage::Changed)); // References were exchanged.
         }

@@ -32,7 +32,7 @@ use keys::Keys;
 use manifest::Manifest;
 pub use verify::UnreadableBackup;
 
-use super::{AnyBackupLocation, BackupLocation, RestoreOptions};
+use super::{AnyBackupLocation, RestoreOptions};
 use crate::{Error, Storage};
 
 /// Backups of a storage in one place, each of which adds what has changed since the last one.
@@ -124,7 +124,7 @@ impl From<Manifest> for SeriesBackup {
     }
 }
 
-impl<L: BackupLocation> BackupSeries<L> {
+impl<L: AnyBackupLocation> BackupSeries<L> {
     /// Returns the series in a place, such as the path of a folder, for a storage. There need not be any backups yet.
     pub fn new(storage: &Storage, location: L) -> Self {
         Self {
@@ -265,7 +265,9 @@ impl<L: BackupLocation> BackupSeries<L> {
     ///
     /// [`Error::Backup`] if the location cannot list or remove something.
     pub fn keep_last(&self, count: usize) -> Result<Vec<UnreadableBackup>, Error> {
-        let _turn = self.storage.backup_turn(self.location.identity())?;
+        let _turn = self
+            .storage
+            .backup_turn(self.location.erased().identity())?;
         self.read(|archive| {
             claim::expect_descendant(&self.storage, archive, &archive.backups()?)?;
             keep::keep_last(archive, count)

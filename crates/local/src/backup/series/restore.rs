@@ -15,7 +15,7 @@ use super::run::Merged;
 use super::run::split_document;
 use crate::backup::missing::Missing;
 use crate::backup::restore::{Filling, Stored, restore_all};
-use crate::backup::{BackupLocation, BackupSeries, RestoreOptions};
+use crate::backup::{AnyBackupLocation, BackupSeries, RestoreOptions};
 use crate::changeset::{KEYS, State, split_key};
 use crate::keyvalue::{Entry, split_row_key};
 use crate::shards::{self, refusals};
@@ -38,7 +38,7 @@ pub(super) fn restore(
     missing.check()
 }
 
-impl<L: BackupLocation> BackupSeries<L> {
+impl<L: AnyBackupLocation> BackupSeries<L> {
     /// Restores the last backups of this series and of `others`, which other nodes of a cluster have made. Each database and each shard
     /// comes from the newest one that has it. What had been deleted when the newest of all was made is left out.
     ///
@@ -81,6 +81,7 @@ impl<L: BackupLocation> BackupSeries<L> {
         }
         let databases = newest.into_iter().map(|(name, contents)| Stored {
             schema: contents.1.schema.clone(),
+            is_encrypted: contents.1.is_encrypted == Some(true),
             name,
             contents,
         });
@@ -170,6 +171,7 @@ fn restore_databases(
 ) -> Result<(), Error> {
     let databases = databases.into_iter().map(|database| Stored {
         schema: database.schema.clone(),
+        is_encrypted: database.is_encrypted == Some(true),
         name: database.name.clone(),
         contents: database,
     });

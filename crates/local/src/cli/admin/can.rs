@@ -35,7 +35,10 @@ impl Can {
         self,
         storage: &SC,
     ) -> Result<(), Error> {
-        let (action, resource) = (&self.action, &self.resource);
+        let (action, resource) = (
+            &self.action,
+            &self.resource.with_typed_id_async(storage).await,
+        );
         let admin = storage.admin().await;
         let user = User::load_async(&self.username, &admin).await?;
         let user = user.ok_or(core::Error::UserNotFound)?.contents;

@@ -79,7 +79,11 @@ impl GroupCommand {
                 let statement = if allow_all {
                     Statement::for_any().allowing_all()
                 } else {
-                    allowing(&actions, resources)
+                    let mut typed = Vec::new();
+                    for resource in resources {
+                        typed.push(resource.with_typed_id_async(storage).await);
+                    }
+                    allowing(&actions, typed)
                 };
                 let allowed = statement.to_string();
                 let group = PermissionGroup::named(&name).with_group_ids([statement]);
@@ -94,7 +98,9 @@ impl GroupCommand {
             } => {
                 let group = PermissionGroup::load_async(&name, &admin).await?;
                 let mut group = group.ok_or_else(|| missing("group", &name))?;
-                let statement = Statement::for_resource(resource).allowing(&action);
+                let statement =
+                    Statement::for_resource(resource.with_typed_id_async(storage).await)
+                        .allowing(&action);
                 let allowed = statement.to_string();
                 group.contents.statements.push(statement);
                 group.update_async(&admin).await?;

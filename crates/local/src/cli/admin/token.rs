@@ -2,35 +2,17 @@
 
 use std::time::SystemTime;
 
-use bonsaidb_core as core;
 use bonsaidb_core::admin::{AuthenticationToken, Role, User};
 use bonsaidb_core::connection::{
-    AsyncConnection, AsyncStorageConnection, Connection, IdentityId, IdentityReference,
-    StorageConnection,
+    AsyncStorageConnection, IdentityId, IdentityReference, StorageConnection,
 };
-use bonsaidb_core::document::CollectionDocument;
+
 use bonsaidb_core::schema::SerializedCollection;
 use bonsaidb_macros::twin;
 use clap::Subcommand;
 
 use super::missing;
 use crate::Error;
-
-async fn create_async<C: AsyncConnection>(
-    identity: IdentityReference<'_>,
-    admin: &C,
-) -> Result<CollectionDocument<AuthenticationToken>, core::Error> {
-    AuthenticationToken::create_async(identity, admin).await
-}
-
-/// The same, which takes the identity as the other one does.
-#[allow(clippy::needless_pass_by_value)]
-fn create<C: Connection>(
-    identity: IdentityReference<'_>,
-    admin: &C,
-) -> Result<CollectionDocument<AuthenticationToken>, core::Error> {
-    AuthenticationToken::create(&identity, admin)
-}
 
 /// Commands for tokens.
 #[derive(Subcommand, Debug)]
@@ -45,6 +27,9 @@ pub enum TokenCommand {
         /// A role that they act for instead
         #[arg(long, conflicts_with = "username")]
         role: Option<String>,
+        /// How long the token is valid, such as 90d or 12h; until it is deleted without
+        #[arg(long, value_name = "TIME", value_parser = crate::cli::parse_time)]
+        expires_in: Option<std::time::Duration>,
     },
     /// Delete a token, which nothing can log in with any more
     Delete {
@@ -83,10 +68,26 @@ impl TokenCommand {
                     let created = SystemTime::try_from(token.contents.created_at);
                     let age = created.ok().and_then(|at| at.elapsed().ok());
                     let days = age.unwrap_or_default().as_secs() / (24 * 60 * 60);
-                    println!("{}  {owner}  {days} days old", token.header.id);
+                    let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
+                    let expiry = match token
+                        .contents
+                        .expiry()
+                        .map(|expiry| expiry.checked_sub(now))
+                    {
+                        None => String::new(),
+                        Some(None) => "  expired".to_owned(),
+                        Some(Some(left)) => {
+                            format!("  expires in {} hours", left.as_secs().div_ceil(60 * 60))
+                        }
+                    };
+                    println!("{}  {owner}  {days} days old{expiry}", token.header.id);
                 }
             }
-            Self::Create { username, role } => {
+            Self::Create {
+                username,
+                role,
+                expires_in,
+            } => {
                 let identity = match (&username, &role) {
                     (_, Some(role)) => IdentityReference::role(role.as_str())?,
                     (username, None) => {
@@ -101,7 +102,9 @@ impl TokenCommand {
                     };
                     return Err(missing(kind, name));
                 }
-                let token = create_async(identity, &admin).await?;
+                let token =
+                    AuthenticationToken::create_expiring_async(&identity, expires_in, &admin)
+                        .await?;
                 let text = AuthenticationToken::to_text(token.header.id, &token.contents.token);
                 println!("{}", text.as_str());
             }

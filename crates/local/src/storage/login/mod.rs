@@ -92,8 +92,8 @@ impl Storage {
             }
             #[cfg(feature = "token-authentication")]
             Authentication::TokenChallengeResponse(response) => {
-                let (identity, token) = self.answer(&response)?;
-                Ok(Login::Proven(identity, Proof::of_token(token)))
+                let (identity, proof) = self.answer(&response)?;
+                Ok(Login::Proven(identity, proof))
             }
             #[allow(unreachable_patterns)] // what the core crate has and this one was built without
             _ => Err(core::Error::InvalidCredentials.into()),

@@ -41,13 +41,19 @@ pub(crate) struct PasswordLogin {
 struct Attempt {
     passwords: Arc<Passwords>,
     account: Account,
+    address: Option<std::net::IpAddr>,
     has_succeeded: bool,
 }
 
 impl Drop for Attempt {
     fn drop(&mut self) {
         let attempts = &self.passwords.attempts;
-        attempts.end(&self.account, self.has_succeeded);
+        attempts.end(
+            self.account,
+            self.address,
+            self.has_succeeded,
+            Instant::now(),
+        );
     }
 }
 
@@ -69,7 +75,7 @@ impl Storage {
         let id = found.as_ref().map_or(0, |user| user.header.id);
         let method = AuthenticationMethod::PasswordHash;
         self.check_on(
-            user_resource_name(id),
+            &user_resource_name(id),
             user,
             ServerAction::Authenticate(method),
         )?;
@@ -81,10 +87,13 @@ impl Storage {
             None => Account::Unknown(HASHER.hash_one(format!("{user:?}"))),
         };
         let passwords = &self.shared.passwords;
-        let due = passwords.attempts.begin(&account, Instant::now())?;
+        let due = passwords
+            .attempts
+            .begin(account, self.client_address, Instant::now())?;
         let attempt = Attempt {
             passwords: Arc::clone(passwords),
             account,
+            address: self.client_address,
             has_succeeded: false,
         };
         let own = found
@@ -203,6 +212,15 @@ impl Storage {
         Ok(Some(user.push_into(&admin)?.header.id))
     }
 
+    /// Returns the same handle for a client at `address`, by which failed logins are counted. Sessions that it begins keep the address.
+    #[doc(hidden)] // for servers
+    pub fn for_address(&self, address: Option<std::net::IpAddr>) -> Self {
+        Self {
+            client_address: address,
+            ..self.clone()
+        }
+    }
+
     /// Prepares for the first password, which takes seconds otherwise.
     #[doc(hidden)] // for servers that invite the first administrator
     pub fn prepare_passwords(&self) {
@@ -225,7 +243,7 @@ impl Storage {
             session.set_proof(Proof::of_password(id, &user.contents, Some(hash.as_str())));
         }
         self.modify_user(id, |user| user.argon_hash = Some(hash.clone()))?;
-        self.shared.passwords.attempts.forget(&Account::User(id));
+        self.shared.passwords.attempts.forget(Account::User(id));
         Ok(())
     }
 }

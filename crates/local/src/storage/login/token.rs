@@ -1,5 +1,6 @@
 //! Proving the identity of a token: by answering a challenge, once.
 
+use crate::storage::proof::{Proof, has_passed};
 use crate::{Error, Storage};
 use bonsaidb_core as core;
 use bonsaidb_core::admin::AuthenticationToken;
@@ -30,7 +31,7 @@ impl Storage {
             .is_ok_and(|off| off <= CLOCK_TOLERANCE);
         let token = AuthenticationToken::get(&id, &self.internal_admin())?;
         let token = token
-            .filter(|_| is_near)
+            .filter(|token| is_near && !has_passed(token.contents.expiry()))
             .ok_or(core::Error::InvalidCredentials)?;
         let token = token.contents.token;
         AuthenticationToken::check_request_time(time, time_hash, algorithm, &token)?;
@@ -44,8 +45,8 @@ impl Storage {
         })
     }
 
-    /// Checks the answer to the challenge of this handle's session, which has no other chance. Returns the id of the token, too.
-    pub(super) fn answer(&self, response: &[u8]) -> Result<(SessionAuthentication, u64), Error> {
+    /// Checks the answer to the challenge of this handle's session, which has no other chance.
+    pub(super) fn answer(&self, response: &[u8]) -> Result<(SessionAuthentication, Proof), Error> {
         let denied = || core::Error::InvalidCredentials;
         let session = self.session.as_ref().ok_or_else(denied)?;
         let SessionAuthentication::TokenChallenge {
@@ -79,6 +80,30 @@ impl Storage {
             }
             _ => return Err(denied().into()),
         };
-        Ok((SessionAuthentication::Identity(Arc::new(identity)), *id))
+        Ok((
+            SessionAuthentication::Identity(Arc::new(identity)),
+            Proof::of_token(*id, &token),
+        ))
+    }
+
+    /// Replaces the secrets of stored tokens with their verifiers. Earlier versions and their backups have such tokens.
+    ///
+    /// # Errors
+    ///
+    /// Those of reading and writing the administration database.
+    #[doc(hidden)] // for nodes of a cluster, which cannot write while they open
+    pub fn convert_tokens(&self) -> Result<(), core::Error> {
+        let admin = self.internal_admin();
+        let mut tokens = AuthenticationToken::all(&admin).query()?;
+        tokens.retain(|token| token.contents.has_secret());
+        for token in &mut tokens {
+            token.update(&admin)?;
+        }
+        // Free pages and the log still have the secrets.
+        if tokens.is_empty() {
+            Ok(())
+        } else {
+            core::connection::Connection::compact(&admin)
+        }
     }
 }

@@ -12,6 +12,7 @@ use bonsaidb_core::schema::view::map::MappedSerializedValue;
 
 use crate::Error;
 use crate::documents::direction;
+use crate::pages::Budget;
 use crate::views::entry::EntryRange;
 use crate::views::entry::after;
 use crate::views::summary::are_alike;
@@ -69,6 +70,7 @@ impl Reader<'_> {
         key: Option<&SerializedQueryKey>,
         order: Sort,
         limit: Option<u32>,
+        mut budget: Budget,
     ) -> Result<Vec<MappedSerializedValue>, Error> {
         let mut ranges = EntryRange::all_of(key);
         if let Some(limit) = limit {
@@ -77,6 +79,7 @@ impl Reader<'_> {
         let mut mappings = Vec::new();
         for range in ranges {
             self.grouped(&range, &mut |key, value| {
+                budget.spend(size_of::<MappedSerializedValue>() + key.len() + value.len())?;
                 mappings.push(MappedSerializedValue {
                     key: view_key(key)?,
                     value: value.into(),

@@ -3,13 +3,13 @@
 use std::path::Path;
 use std::time::Duration;
 
+use bonsaidb_local::cli::parse_time;
 use bonsaidb_local::replication::is_part_of;
 use clap::{Args, Subcommand};
 
 use super::socket::{Asked, ask};
 use super::{Waiting, parse_node, print, refuse, report, status};
 use crate::Error;
-use crate::cli::backups::parse_time;
 use crate::cluster::{Hours, Labels, NodeError, NodeId, Plan, Replicas, Status, Wish};
 
 /// With fewer replicas, the loss of one node stops a database.

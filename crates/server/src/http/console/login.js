@@ -35,6 +35,7 @@ async function ask() {
   return dialog("Log in", (done) =>
     form({}, async (values) => {
       await post("/login?cookie", { username: values.get("username"), password: values.get("password") });
+      if (!(await whoAmI()).user) throw new Error("The password is right, but the browser did not keep the cookie. Open this page by HTTPS, and allow its cookies.");
       await showAccount();
       done(true);
     }, name(), password("current-password"), h("button", { class: "primary" }, "Log in")),
@@ -68,7 +69,7 @@ function changePassword(user) {
 
 const explainFirst = () => () =>
   h("div", {},
-    h("p", {}, "The server prints a link when it starts. Open that to become the first administrator. It works once, for 30 minutes: start the server again for a new one."),
+    h("p", {}, "The server prints a link when it starts, or names a file that has it. Open that to become the first administrator. It works once, for 30 minutes: start the server again for a new one."),
     h("p", {}, "Or make a user at the command line, and reload this page:"),
     h("pre", {}, "admin user create ada --password\nadmin group create administrators --allow-all\nadmin user add-group ada administrators"),
     button("Reload", () => location.reload(), { class: "primary" }));

@@ -209,7 +209,12 @@ pub(super) fn compare(
         let reduced = reader.reduce(query.as_ref()).unwrap();
         assert_eq!(reduced, whole, "{context}: {query:?}");
         let by_key = reader
-            .reduce_grouped(query.as_ref(), Sort::Ascending, None)
+            .reduce_grouped(
+                query.as_ref(),
+                Sort::Ascending,
+                None,
+                crate::pages::Budget::UNLIMITED,
+            )
             .unwrap();
         let by_key = by_key
             .into_iter()

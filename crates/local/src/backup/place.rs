@@ -1,0 +1,90 @@
+//! The place of a backup as a command line names it: a folder, or a URL such as `s3://bucket/prefix`.
+
+use std::fmt::{self, Debug};
+use std::path::Path;
+use std::sync::{Arc, OnceLock};
+
+use super::location::{AnyBackupLocation, BackupLocation, Objects};
+use crate::Error;
+
+/// The S3 client is in a crate above this one.
+static S3: OnceLock<fn(&str, &str) -> BackupPlace> = OnceLock::new();
+
+/// A backup location of any type.
+#[derive(Clone)]
+pub struct BackupPlace(Arc<dyn AnyBackupLocation>);
+
+impl BackupPlace {
+    /// Wraps a location.
+    pub fn new(location: impl BackupLocation + 'static) -> Self {
+        Self(Arc::new(location))
+    }
+
+    /// Has `s3://` open what `open` makes of a bucket and a prefix, in this process.
+    pub fn support_s3(open: fn(&str, &str) -> Self) {
+        S3.get_or_init(|| open);
+    }
+
+    /// Returns whether `path` is a URL, and no folder.
+    #[must_use]
+    pub fn is_url(path: &Path) -> bool {
+        split(path).is_some()
+    }
+
+    /// Returns the place that `path` names. Nothing is read or created yet.
+    ///
+    /// # Errors
+    ///
+    /// [`bonsaidb_core::Error::Other`] for a URL that this program cannot use.
+    pub fn open(path: &Path) -> Result<Self, Error> {
+        let reason = match (split(path), S3.get()) {
+            (None, _) => return Ok(Self::new(path.to_owned())),
+            (Some(("s3", rest)), Some(open)) => match rest.split_once('/').unwrap_or((rest, "")) {
+                ("", _) => "it names no bucket",
+                (bucket, prefix) => return Ok(open(bucket, prefix)),
+            },
+            (Some(("s3", _)), None) => "this program was built without the feature `keystorage-s3`",
+            (Some(_), _) => "name a folder, or `s3://BUCKET/PREFIX`",
+        };
+        Err(bonsaidb_core::Error::other(
+            "backup",
+            format!("backups cannot be at `{}`: {reason}", path.display()),
+        )
+        .into())
+    }
+}
+
+fn split(path: &Path) -> Option<(&str, &str)> {
+    path.to_str()?.split_once("://")
+}
+
+impl AnyBackupLocation for BackupPlace {
+    fn erased(&self) -> Box<dyn Objects + '_> {
+        self.0.erased()
+    }
+}
+
+impl Debug for BackupPlace {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("BackupPlace")
+            .field(&self.erased().identity())
+            .finish()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_url_is_never_taken_for_a_folder() {
+        assert!(BackupPlace::open(Path::new("backups/s3")).is_ok());
+        for (url, reason) in [
+            ("s3://bucket/daily", "`keystorage-s3`"),
+            ("gs://bucket", "name a folder"),
+        ] {
+            let error = BackupPlace::open(Path::new(url)).unwrap_err().to_string();
+            assert!(error.contains(reason), "{error}");
+        }
+    }
+}

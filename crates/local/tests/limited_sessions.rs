@@ -1,0 +1,102 @@
+//! What a session with few permissions learns from errors, and how much it can ask for.
+
+use bonsaidb_core::Error;
+use bonsaidb_core::connection::StorageConnection;
+use bonsaidb_core::keyvalue::{KeyTransaction, KeyValue};
+use bonsaidb_core::permissions::Statement;
+use bonsaidb_core::permissions::bonsai::{parse_action_name, parse_resource_name};
+use bonsaidb_core::schema::{Collection, SerializedCollection};
+use bonsaidb_core::transaction::Transaction;
+use bonsaidb_local::config::{Builder, StorageConfiguration};
+use bonsaidb_local::{Database, Storage};
+use serde::{Deserialize, Serialize};
+
+#[derive(Clone, Debug, Serialize, Deserialize, Collection)]
+#[collection(name = "cards", primary_key = String)]
+#[index(number, unique)]
+struct Card {
+    number: u32,
+    text: String,
+}
+
+/// Returns a database with the card `42`, for a session that may do `action` on `resource`.
+fn limited(action: &str, resource: &str) -> Database {
+    let storage = Storage::open(
+        StorageConfiguration::default()
+            .memory_only()
+            .with_schema::<Card>()
+            .unwrap(),
+    )
+    .unwrap();
+    let bank = storage.create_database::<Card>("bank", false).unwrap();
+    Card {
+        number: 1,
+        text: "x".repeat(100_000),
+    }
+    .insert_into("42", &bank)
+    .unwrap();
+    let resource = parse_resource_name(resource)
+        .unwrap()
+        .with_typed_id(&storage);
+    let statement = Statement::for_resource(resource).allowing(&parse_action_name(action).unwrap());
+    storage
+        .with_effective_permissions(statement.into())
+        .unwrap()
+        .database::<Card>("bank")
+        .unwrap()
+}
+
+#[test]
+fn a_unique_key_violation_does_not_name_a_document_that_may_not_be_read() {
+    let bank = limited("Database.Document.Insert", "bonsaidb.bank");
+    let error = Card {
+        number: 1,
+        text: String::new(),
+    }
+    .insert_into("mine", &bank)
+    .unwrap_err()
+    .error;
+    let Error::UniqueKeyViolation {
+        existing_document, ..
+    } = &error
+    else {
+        panic!("{error}")
+    };
+    assert!(existing_document.id.is_empty() && existing_document.revision.sha256 == [0; 32]);
+    assert!(
+        error.to_string().contains("as document (hidden)"),
+        "{error}"
+    );
+}
+
+#[test]
+fn a_number_names_a_document_whose_id_is_text() {
+    let bank = limited("Database.Document.Get", "bonsaidb.bank.cards.document.42");
+    assert!(Card::get("42", &bank).unwrap().is_some());
+    assert!(matches!(
+        Card::get("43", &bank),
+        Err(Error::PermissionDenied(_))
+    ));
+}
+
+#[test]
+fn naming_a_document_again_and_again_is_refused() {
+    let bank = limited("Database.Document.Get", "bonsaidb.bank");
+    let ids = vec!["42".to_owned(); 1_000];
+    assert_eq!(Card::get_multiple(&ids[..100], &bank).unwrap().len(), 100);
+    assert!(
+        Card::get_multiple(&ids, &bank)
+            .unwrap_err()
+            .to_string()
+            .contains("too often")
+    );
+}
+
+#[test]
+fn an_empty_write_needs_a_permission() {
+    let bank = limited("Server.Connect", "*");
+    assert!(matches!(
+        bank.apply_transaction_with_keys(Transaction::new(), KeyTransaction::new()),
+        Err(Error::PermissionDenied(_))
+    ));
+}

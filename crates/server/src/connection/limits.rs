@@ -1,0 +1,216 @@
+//! The quota of a connection, and the limits that are checked before a request is decoded.
+//!
+//! A connection is *unproven* until it may do something: by the default permissions, a login, or a custom API that has answered it.
+//! Until then all its work counts for its address, its buffers are small, and it ends when there are too many such connections.
+
+use std::future::Future;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use bonsaidb_core::Error;
+use bonsaidb_core::connection::{HasSession, Session};
+use bonsaidb_core::operations::Needs;
+use bonsaidb_core::permissions::bonsai::{
+    BonsaiAction, DatabaseAction, DocumentAction, KeyValueAction, PubSubAction,
+    database_resource_name,
+};
+use bonsaidb_local::AsyncStorage;
+use bonsaidb_wire::tables::{key_value, low_level, pubsub};
+use bonsaidb_wire::{Fault, Operation, Request};
+use tokio::time::Instant;
+
+use super::Connection;
+use crate::Backend;
+use crate::quota::{Meter, Principal, Quota, Unsent, paced};
+
+/// How many bytes of requests an unproven connection may have waiting, and how many of answers it may leave unread.
+const UNPROVEN_PENDING_BYTES: usize = 64 << 10;
+const UNPROVEN_UNSENT_BYTES: usize = 256 << 10;
+/// How long the arguments of a request may be that writes nothing.
+const READ_BYTES_MAX: usize = 8 << 20;
+/// How much of an error is sent as text, in characters; and to an unproven connection at all, in bytes.
+const FAULT_MAX: usize = 2_000;
+/// How many sessions and how many subscribers a connection may have.
+const HANDLES_MAX: usize = 4_096;
+
+impl<B: Backend> Connection<B> {
+    /// The quota of the first login, or else that of the address.
+    pub(super) fn quota(&self) -> &Arc<Quota> {
+        self.identity_seat
+            .get()
+            .map_or(&self.address_quota, |seat| &seat.0)
+    }
+
+    pub(super) fn is_proven(&self) -> bool {
+        self.is_proven.load(Ordering::Relaxed)
+    }
+
+    /// Has the connection count as one that may do something without a login.
+    pub(super) fn prove_anonymous(&self) -> Result<(), Error> {
+        if !self.is_proven() {
+            let _ = self.address_seat.set(self.address_quota.seat()?);
+            self.prove();
+        }
+        Ok(())
+    }
+
+    pub(super) fn prove_by_login(&self, session: &Session) -> Result<(), Error> {
+        if session.identity().is_some() && self.identity_seat.get().is_none() {
+            let quota = self
+                .server
+                .shared
+                .quotas
+                .of(Principal::of(session.identity()));
+            let _ = self.identity_seat.set(quota.seat()?);
+            self.prove();
+        }
+        Ok(())
+    }
+
+    fn prove(&self) {
+        self.is_proven.store(true, Ordering::Relaxed);
+        self.server.shared.remove_unproven(&self.unwanted);
+    }
+
+    /// Returns the meter for a new request.
+    pub(super) fn meter(&self) -> Arc<Meter> {
+        if self.is_proven() {
+            Meter::of(self.quota())
+        } else {
+            Arc::clone(&self.unproven_meter)
+        }
+    }
+
+    /// Runs the task that reads and writes. That of an offender is paused, so that it gets no further requests in.
+    pub(super) fn limited<'a, F: Future>(
+        &'a self,
+        mut carried: Pin<&'a mut F>,
+    ) -> impl Future<Output = F::Output> + 'a {
+        let pause = || {
+            if self.is_proven() {
+                None
+            } else {
+                self.address_quota.offenders_pause()
+            }
+        };
+        paced(pause, move |context| {
+            let polled = if self.is_proven() {
+                carried.as_mut().poll(context)
+            } else {
+                let polled = self.unproven_meter.poll(carried.as_mut(), context);
+                self.address_quota
+                    .charge_without_rights(&self.unproven_meter);
+                polled
+            };
+            let limit = if self.is_proven() {
+                self.quota().pending_bytes_each()
+            } else {
+                UNPROVEN_PENDING_BYTES
+            };
+            if self
+                .driver
+                .with_quietly(|connection| connection.limit_pending(limit))
+            {
+                context.waker().wake_by_ref();
+            }
+            self.count_buffers();
+            polled
+        })
+    }
+
+    /// Counts the unsent answers for the quota, and ends a connection that keeps memory without using it.
+    pub(super) fn count_buffers(&self) {
+        let mut state = self.lock();
+        let unsent = self
+            .driver
+            .with_quietly(|connection| connection.unsent_bytes());
+        Unsent::update(&mut state.unsent, self.quota(), unsent);
+        let is_late = state
+            .long
+            .values()
+            .any(|(_, deadline)| deadline.is_some_and(|deadline| deadline < Instant::now()));
+        if is_late || (unsent > UNPROVEN_UNSENT_BYTES && !self.is_proven()) {
+            self.unwanted.notify_one();
+        }
+    }
+
+    /// Shortens an error that repeats long input.
+    pub(super) fn shortened(&self, mut fault: Fault) -> Fault {
+        if let Some((end, _)) = fault.text.char_indices().nth(FAULT_MAX) {
+            fault.text.replace_range(end.., "…");
+            if !self.is_proven() {
+                fault.detail = Vec::new();
+            }
+        }
+        fault
+    }
+}
+
+/// When a long request that is admitted now has to be whole: after 30 seconds, and one more for each 256 KiB.
+pub(super) fn deadline(length: u32) -> Instant {
+    Instant::now() + Duration::from_secs(30 + u64::from(length >> 18))
+}
+
+/// Fails if a connection has as many sessions or subscribers as it may.
+pub(super) fn check_handles(count: usize, what: &str) -> Result<(), Error> {
+    if count >= HANDLES_MAX {
+        return Err(Error::other(
+            "limit",
+            format!("a connection may have {HANDLES_MAX} {what}"),
+        ));
+    }
+    Ok(())
+}
+
+/// Checks a request for a database before its arguments are decoded, which can take 32 times their length.
+pub(super) fn authorize(
+    storage: &AsyncStorage,
+    database: &str,
+    request: &Request<'_>,
+) -> Result<(), Error> {
+    use DatabaseAction::{Document, KeyValue, PubSub};
+    use DocumentAction::{Delete, Insert, Overwrite, Update};
+
+    let Some(session) = storage.session() else {
+        return Ok(());
+    };
+    let length = request.arguments.len();
+    if session.identity().is_none() || length > UNPROVEN_PENDING_BYTES {
+        Needs::Anything.check(Some(session), database)?;
+    }
+    if length <= READ_BYTES_MAX {
+        return Ok(());
+    }
+    let keys = KeyValue(KeyValueAction::ExecuteOperation);
+    let actions: &[DatabaseAction] = match request.tag {
+        low_level::ApplyTransaction::TAG => &[
+            Document(Insert),
+            Document(Update),
+            Document(Overwrite),
+            Document(Delete),
+        ],
+        key_value::ApplyTransactionWithKeys::TAG => &[
+            Document(Insert),
+            Document(Update),
+            Document(Overwrite),
+            Document(Delete),
+            keys,
+        ],
+        key_value::ExecuteKeyOperation::TAG | key_value::ExecuteKeyTransaction::TAG => &[keys],
+        pubsub::PublishBytes::TAG | pubsub::PublishBytesToAll::TAG => {
+            &[PubSub(PubSubAction::Publish)]
+        }
+        _ => {
+            return Err(Error::other(
+                "limit",
+                "a request that writes nothing has up to 8 MiB: ask for less at once",
+            ));
+        }
+    };
+    session.check_any_within(
+        &database_resource_name(database),
+        actions.iter().copied().map(BonsaiAction::Database),
+    )
+}

@@ -1,0 +1,255 @@
+//! Shares of processor time: token buckets that pause expensive and failing work while others are being served.
+//!
+//! A request is charged for the time of its polls and of its blocking work. The first millisecond of one that succeeds is free, so
+//! ordinary requests are never paused by their own cost. `docs/decisions/0050-quotas.md` has the reasons.
+
+use std::future::{Future, poll_fn};
+use std::pin::Pin;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, OnceLock};
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
+
+use bonsaidb_local::{CpuMeter, with_cpu_meter};
+use tokio::time::{Instant, sleep_until};
+
+use super::Quota;
+use crate::sync::lock;
+
+/// The time of a successful request that is not charged.
+const FREE: Duration = Duration::from_millis(1);
+/// About what a request costs outside of its polls: system calls, TLS, HTTP.
+const OVERHEAD: Duration = Duration::from_micros(100);
+/// At this many short requests of others, for each second and core, the server counts as fully contended.
+const CONTENDED_RATE: f64 = 80.;
+/// How often that rate is sampled.
+const SAMPLE: Duration = Duration::from_millis(100);
+/// The inverse of the share of all cores, with little and with full contention. Without any, an identity has no limit.
+const IDENTITY_COST: [f64; 2] = [1., 6.];
+/// The same for all offenders together, who always have one.
+const OFFENDER_COST: [f64; 2] = [4., 16.];
+/// The debt that causes no pause, and the greatest one.
+const BURST: Duration = Duration::from_millis(250);
+const DEBT_MAX: Duration = Duration::from_secs(5);
+/// An address without rights may use this much in each period. Beyond it, it is an offender.
+const ALLOWANCE: Duration = Duration::from_millis(5);
+const ALLOWANCE_PERIOD: Duration = Duration::from_secs(10);
+
+/// A token bucket, kept as the time at which its debt is paid.
+#[derive(Debug)]
+pub(crate) struct Budget {
+    state: Mutex<State>,
+    /// Spares polls the lock.
+    may_be_spent: AtomicBool,
+    /// Paused work goes on in order, and only the first has a timer.
+    queue: tokio::sync::Mutex<()>,
+}
+
+#[derive(Debug)]
+struct State {
+    paid_at: Instant,
+    /// When the requests of others were last counted, and their number.
+    sample: (Instant, u64),
+    /// From 0 to 1.
+    contention: f64,
+}
+
+impl Budget {
+    pub(super) fn new(served: u64) -> Self {
+        let now = Instant::now();
+        let state = State {
+            paid_at: now,
+            sample: (now, served),
+            contention: 0.,
+        };
+        Self {
+            state: Mutex::new(state),
+            may_be_spent: AtomicBool::new(false),
+            queue: tokio::sync::Mutex::default(),
+        }
+    }
+
+    /// Adds `time`, multiplied by what `cost` makes of the contention. `served` counts the short requests of others.
+    fn charge(&self, time: Duration, served: u64, cores: f64, cost: impl FnOnce(f64) -> f64) {
+        let (mut state, now) = (lock(&self.state), Instant::now());
+        let (since, before) = state.sample;
+        if now >= since + SAMPLE {
+            let count = u32::try_from(served.saturating_sub(before)).unwrap_or(u32::MAX);
+            state.contention =
+                (f64::from(count) / (now - since).as_secs_f64() / CONTENDED_RATE / cores).min(1.);
+            state.sample = (now, served);
+        }
+        let debt = time.min(DEBT_MAX).mul_f64(cost(state.contention) / cores);
+        state.paid_at = (state.paid_at.max(now) + debt).min(now + DEBT_MAX);
+        if state.paid_at > now + BURST {
+            self.may_be_spent.store(true, Ordering::Relaxed);
+        }
+    }
+
+    /// Returns when work may go on, unless that is now.
+    fn paused_until(&self) -> Option<Instant> {
+        let (state, now) = (lock(&self.state), Instant::now());
+        let left = state
+            .paid_at
+            .saturating_duration_since(now)
+            .saturating_sub(BURST);
+        self.may_be_spent.store(!left.is_zero(), Ordering::Relaxed);
+        (!left.is_zero()).then(|| now + left)
+    }
+
+    pub async fn wait(&self) {
+        let _first = self.queue.lock().await;
+        while let Some(until) = self.paused_until() {
+            sleep_until(until).await;
+        }
+    }
+
+    fn if_spent(&self) -> Option<&Self> {
+        self.may_be_spent.load(Ordering::Relaxed).then_some(self)
+    }
+}
+
+fn between([least, most]: [f64; 2], contention: f64) -> f64 {
+    least + (most - least) * contention
+}
+
+impl Quota {
+    pub(super) fn has_debt(&self) -> bool {
+        lock(&self.budget.state)
+            .paid_at
+            .max(*lock(&self.allowance_full_at))
+            > Instant::now()
+    }
+
+    pub(super) fn charge(&self, time: Duration) {
+        let pools = &self.pools;
+        let of_others = pools
+            .served
+            .load(Ordering::Relaxed)
+            .saturating_sub(self.served.load(Ordering::Relaxed));
+        self.budget
+            .charge(time, of_others, pools.cores, |contention| {
+                if contention > 0. {
+                    between(IDENTITY_COST, contention)
+                } else {
+                    0.
+                }
+            });
+    }
+
+    /// Charges an address whose client may do nothing, for what `meter` has counted without a quota.
+    pub fn charge_without_rights(&self, meter: &Meter) {
+        let time = Duration::from_nanos(meter.nanoseconds.swap(0, Ordering::Relaxed)) + OVERHEAD;
+        let (mut full_at, now) = (lock(&self.allowance_full_at), Instant::now());
+        let debt = ALLOWANCE_PERIOD.mul_f64(time.div_duration_f64(ALLOWANCE).min(2.));
+        *full_at = ((*full_at).max(now) + debt).min(now + 2 * ALLOWANCE_PERIOD);
+        if *full_at > now + ALLOWANCE_PERIOD {
+            let pools = &self.pools;
+            let served = pools.served.load(Ordering::Relaxed);
+            pools
+                .offenders
+                .charge(time, served, pools.cores, |contention| {
+                    between(OFFENDER_COST, contention)
+                });
+        }
+    }
+
+    /// The budget that this address has to wait for, if it is an offender.
+    pub fn offenders_pause(&self) -> Option<&Budget> {
+        self.pools
+            .offenders
+            .if_spent()
+            .filter(|_| *lock(&self.allowance_full_at) > Instant::now() + ALLOWANCE_PERIOD)
+    }
+}
+
+/// The processor time of one request. It is charged to a quota once one is assigned.
+#[derive(Debug, Default)]
+pub(crate) struct Meter {
+    quota: OnceLock<Arc<Quota>>,
+    nanoseconds: AtomicU64,
+}
+
+impl Meter {
+    pub fn of(quota: &Arc<Quota>) -> Arc<Self> {
+        let meter = Self::default();
+        meter.assign(Arc::clone(quota));
+        Arc::new(meter)
+    }
+
+    pub fn assign(&self, quota: Arc<Quota>) -> &Arc<Quota> {
+        self.quota.get_or_init(|| quota)
+    }
+
+    pub fn quota(&self) -> Option<&Arc<Quota>> {
+        self.quota.get()
+    }
+
+    /// Polls `work`, and counts the time.
+    pub fn poll<F: Future + ?Sized>(
+        self: &Arc<Self>,
+        work: Pin<&mut F>,
+        context: &mut Context<'_>,
+    ) -> Poll<F::Output> {
+        let begun = Instant::now();
+        let polled = with_cpu_meter(Arc::clone(self) as _, || work.poll(context));
+        self.add(begun.elapsed());
+        polled
+    }
+
+    /// Runs `work`, and pauses it whenever the quota is spent.
+    pub fn run<'a, F: Future + ?Sized>(
+        self: &'a Arc<Self>,
+        mut work: Pin<&'a mut F>,
+    ) -> impl Future<Output = F::Output> + 'a {
+        paced(
+            || self.quota()?.budget.if_spent(),
+            move |context| self.poll(work.as_mut(), context),
+        )
+    }
+
+    /// Ends the request. One that has failed pays for all its time.
+    pub fn end(&self, has_succeeded: bool) {
+        let Some(quota) = self.quota() else { return };
+        let time = Duration::from_nanos(self.nanoseconds.load(Ordering::Relaxed));
+        quota.pools.ended.fetch_add(1, Ordering::Relaxed);
+        if !has_succeeded {
+            quota.charge(time.min(FREE) + OVERHEAD);
+        } else if time < FREE {
+            quota.served.fetch_add(1, Ordering::Relaxed);
+            quota.pools.served.fetch_add(1, Ordering::Relaxed);
+        }
+    }
+}
+
+impl CpuMeter for Meter {
+    fn add(&self, time: Duration) {
+        let before = self
+            .nanoseconds
+            .fetch_add(time.as_nanos().try_into().unwrap_or(0), Ordering::Relaxed);
+        let charged = (Duration::from_nanos(before) + time)
+            .saturating_sub(FREE)
+            .min(time);
+        if let Some(quota) = self.quota().filter(|_| !charged.is_zero()) {
+            quota.charge(charged);
+        }
+    }
+}
+
+/// Calls `poll` until it is ready. Before each call, it waits for the budget that `pause` returns.
+pub(crate) fn paced<'a, T>(
+    pause: impl Fn() -> Option<&'a Budget>,
+    mut poll: impl FnMut(&mut Context<'_>) -> Poll<T>,
+) -> impl Future<Output = T> {
+    let mut paused = None;
+    poll_fn(move |context| {
+        if paused.is_none() {
+            paused = pause().map(|budget| Box::pin(budget.wait()));
+        }
+        if let Some(waiting) = &mut paused {
+            ready!(waiting.as_mut().poll(context));
+            paused = None;
+        }
+        poll(context)
+    })
+}

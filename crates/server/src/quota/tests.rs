@@ -1,0 +1,86 @@
+//! Quotas under a clock that stands still.
+
+use std::pin::pin;
+
+use bonsaidb_local::CpuMeter;
+use tokio::time::{advance, timeout};
+
+use super::*;
+
+const MS: Duration = Duration::from_millis(1);
+
+async fn is_ready<T>(future: impl Future<Output = T>) -> bool {
+    timeout(50 * MS, future).await.is_ok()
+}
+
+/// Returns the share of ten seconds that requests of 10 ms get, while another user makes `short` requests beside each.
+async fn share_beside(short: usize) -> f64 {
+    let quotas = Quotas::new(16, 1);
+    let [heavy, light] = [1, 2].map(|id| quotas.of(Principal::User(id)));
+    let (begun, mut used) = (Instant::now(), Duration::ZERO);
+    while begun.elapsed() < 10_000 * MS {
+        let meter = Meter::of(&heavy);
+        meter.run(pin!(async {})).await;
+        advance(10 * MS).await;
+        meter.add(10 * MS);
+        meter.end(true);
+        used += 10 * MS;
+        for _ in 0..short {
+            Meter::of(&light).end(true);
+        }
+    }
+    used.div_duration_f64(begun.elapsed())
+}
+
+#[tokio::test(start_paused = true)]
+async fn expensive_requests_are_paused_only_while_others_are_served() {
+    assert!(share_beside(0).await > 0.99);
+    let contended = share_beside(20).await;
+    assert!((0.15..0.25).contains(&contended), "{contended}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn offenders_wait_together_and_other_addresses_do_not() {
+    let quotas = Quotas::new(16, 1);
+    let address = |last| quotas.of(Principal::Address(Some([10, 0, 0, last].into())));
+    for last in 0..20 {
+        let meter = Meter::default();
+        meter.add(10 * MS);
+        address(last).charge_without_rights(&meter);
+    }
+    assert!(address(0).offenders_pause().is_some());
+    address(99).charge_without_rights(&Meter::default());
+    assert!(address(99).offenders_pause().is_none());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_user_who_holds_all_workers_and_memory_holds_up_only_itself() {
+    let quotas = Quotas::new(2, 1);
+    let [greedy, other] = [1, 2].map(|id| quotas.of(Principal::User(id)));
+    let turns = [greedy.turn().await, greedy.turn().await];
+    assert!(!is_ready(greedy.turn()).await && is_ready(other.turn()).await);
+    #[cfg(feature = "http")]
+    assert!(!quotas.are_served(MS).await);
+    drop(turns);
+
+    let unsent = greedy.hold(UNSENT_BYTES_EACH);
+    assert!(!is_ready(greedy.turn()).await && is_ready(other.turn()).await);
+    drop(unsent);
+    assert!(is_ready(greedy.turn()).await);
+
+    let _rooms = [
+        greedy.room_for_request(64 << 20).await,
+        greedy.room_for_request(64 << 20).await,
+    ];
+    assert!(
+        !is_ready(greedy.room_for_request(1)).await
+            && is_ready(other.room_for_request(64 << 20)).await
+    );
+
+    let seats = (0..CONNECTIONS_MAX)
+        .map(|_| greedy.seat().unwrap())
+        .collect::<Vec<_>>();
+    assert!(greedy.seat().is_err() && other.seat().is_ok());
+    drop(seats);
+    assert!(greedy.seat().is_ok());
+}

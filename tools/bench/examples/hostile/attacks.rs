@@ -1,0 +1,244 @@
+//! The ways to misbehave. Each connection repeats one, as fast as the server lets it, and connects again when it is closed.
+
+use std::future::pending;
+use std::net::Ipv4Addr;
+use std::time::Duration;
+
+use bonsaidb::core::connection::Authentication;
+use bonsaidb::core::document::DocumentId;
+use bonsaidb::core::keyvalue::{Command, KeyOperation, KeyTransaction};
+use bonsaidb::core::schema::Collection;
+use bonsaidb::core::transaction::Transaction;
+use bonsaidb_gateway::{Method, Request};
+use bonsaidb_wire::handles::{AskGateway, Authenticate, ResumeSession};
+use bonsaidb_wire::tables::key_value::{ApplyTransactionWithKeys, ExecuteKeyTransaction};
+use bonsaidb_wire::tables::low_level::{GetFromCollection, GetMultipleFromCollection};
+use bonsaidb_wire::{Operation, encode};
+use tokio::time::sleep;
+
+use self::Attack::{
+    AllGroups, AllKeys, AnnounceLongRequest, EmptyCommit, GuessByHttp, GuessBySocket, Listen,
+    LongBody, LongFilter, LongName, MalformedFilter, ManyParameters, ManyParametersBySocket,
+    RepeatDocument, RepeatKey, Resume, Tickets, UnreadDocuments, UnreadList, UnreadRefusals,
+};
+use crate::Result;
+use crate::clients::{Http, Socket};
+use crate::server::{Note, Ready};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Attack {
+    MalformedFilter,
+    ManyParameters,
+    ManyParametersBySocket,
+    LongBody,
+    LongName,
+    GuessByHttp,
+    GuessBySocket,
+    AnnounceLongRequest,
+    EmptyCommit,
+    UnreadRefusals,
+    LongFilter,
+    AllKeys,
+    AllGroups,
+    RepeatDocument,
+    RepeatKey,
+    Resume,
+    Tickets,
+    Listen,
+    UnreadDocuments,
+    UnreadList,
+}
+
+pub const STRANGERS: &[Attack] = &[
+    MalformedFilter,
+    ManyParameters,
+    ManyParametersBySocket,
+    LongBody,
+    LongName,
+    GuessByHttp,
+    GuessBySocket,
+    AnnounceLongRequest,
+    EmptyCommit,
+    UnreadRefusals,
+];
+pub const READER: &[Attack] = &[
+    LongFilter,
+    AllKeys,
+    AllGroups,
+    RepeatDocument,
+    RepeatKey,
+    Resume,
+    Tickets,
+    Listen,
+    UnreadDocuments,
+    UnreadList,
+];
+
+impl Attack {
+    pub const fn leaves_answers_unread(self) -> bool {
+        matches!(self, UnreadDocuments | UnreadList)
+    }
+
+    /// How many connections the reader uses for it.
+    pub const fn connections(self) -> usize {
+        if matches!(self, Listen | UnreadDocuments | UnreadList) {
+            32
+        } else {
+            4
+        }
+    }
+
+    pub async fn repeat(self, number: usize, from: Ipv4Addr, ready: Ready) {
+        loop {
+            let _ = match self.by_http(number) {
+                Some(request) => self.run_by_http(request, from, &ready).await,
+                None => self.run_by_socket(from, &ready).await,
+            };
+            tokio::task::yield_now().await;
+        }
+    }
+
+    /// The method, the target and the body.
+    fn by_http(self, number: usize) -> Option<(&'static str, String, Vec<u8>)> {
+        let get = |target: String| Some(("GET", target, Vec::new()));
+        match self {
+            MalformedFilter => get("/db/_admin/docs/khonsulabs.user?where=(".to_owned()),
+            ManyParameters => get(format!("/db/notes/events?{}", "topics=a&".repeat(6_000))),
+            LongBody => Some((
+                "POST",
+                "/db/notes/docs/notes".to_owned(),
+                vec![b'['; 2 << 20],
+            )),
+            GuessByHttp => Some((
+                "POST",
+                "/login".to_owned(),
+                br#"{"username": "user", "password": "guessed"}"#.to_vec(),
+            )),
+            LongFilter => get(format!(
+                "/db/notes/docs/notes?where={}number==-1",
+                "text==%22y%22%7C%7C".repeat(500)
+            )),
+            AllKeys => get("/db/notes/kv?values&limit=1000".to_owned()),
+            AllGroups => get("/db/notes/views/notes/by-number?group".to_owned()),
+            Tickets => Some(("POST", "/login/ticket".to_owned(), Vec::new())),
+            Listen => get(format!("/db/notes/docs/notes/{}1", "0".repeat(number))),
+            UnreadList => get("/db/notes/docs/notes".to_owned()),
+            _ => None,
+        }
+    }
+
+    async fn run_by_http(
+        self,
+        (method, target, body): (&str, String, Vec<u8>),
+        from: Ipv4Addr,
+        ready: &Ready,
+    ) -> Result<()> {
+        let mut http = Http::connect(
+            from,
+            ready.port,
+            READER.contains(&self).then_some(&*ready.reader),
+        )
+        .await?;
+        if matches!(self, Listen | UnreadList) {
+            http.headers += if self == Listen {
+                "accept: text/event-stream\r\n"
+            } else {
+                "accept: application/x-ndjson\r\n"
+            };
+            http.send(method, &target, &body).await?;
+            return pending().await;
+        }
+        loop {
+            let status = http.ask(method, &target, &body).await?;
+            assert!(
+                !READER.contains(&self) || matches!(status, 200 | 429 | 504),
+                "{self:?} has got {status}"
+            );
+        }
+    }
+
+    async fn run_by_socket(self, from: Ipv4Addr, ready: &Ready) -> Result<()> {
+        fn encoded<O: Operation>(operation: &O) -> Result<(u32, Vec<u8>)> {
+            Ok((O::TAG, encode(operation)?))
+        }
+
+        let mut socket = Socket::connect(from, ready.port).await?;
+        let secret = if READER.contains(&self) {
+            socket.log_in(&ready.reader).await?.secret
+        } else {
+            Default::default()
+        };
+        let collection = Note::collection_name();
+        let (tag, arguments) = match self {
+            AnnounceLongRequest => return announce(socket).await,
+            ManyParametersBySocket => {
+                let request = Request {
+                    target: format!("/db/notes/events?{}", "topics=a&".repeat(80_000)),
+                    ..Request::new(Method::Get, [])
+                };
+                encoded(&AskGateway {
+                    request: encode(&request)?.into(),
+                })?
+            }
+            LongName => (
+                GetFromCollection::TAG,
+                [
+                    &[1, 1, 1, b'a', 0x80, 0x80, 0x80, 8][..],
+                    &vec![b'a'; 16 << 20],
+                ]
+                .concat(),
+            ),
+            GuessBySocket => encoded(&Authenticate {
+                authentication: Authentication::password("user", "guessed".into())?,
+            })?,
+            EmptyCommit => encoded(&ApplyTransactionWithKeys {
+                transaction: Transaction::new(),
+                keys: KeyTransaction::new(),
+            })?,
+            RepeatDocument => encoded(&GetMultipleFromCollection {
+                ids: vec![DocumentId::from_u64(2); 2_000],
+                collection,
+            })?,
+            RepeatKey => {
+                let mut transaction = KeyTransaction::new();
+                transaction.operations = vec![
+                    KeyOperation {
+                        namespace: None,
+                        key: "0".to_owned(),
+                        command: Command::Get { delete: false }
+                    };
+                    2_000
+                ];
+                encoded(&ExecuteKeyTransaction { transaction })?
+            }
+            Resume => encoded(&ResumeSession { secret })?,
+            _ => encoded(&GetFromCollection {
+                id: DocumentId::from_u64(1),
+                collection,
+            })?,
+        };
+        let database =
+            (!matches!(self, ManyParametersBySocket | GuessBySocket | Resume)).then_some("notes");
+        loop {
+            let request = socket.request(database, tag, &arguments, self == EmptyCommit)?;
+            if !matches!(self, UnreadRefusals | UnreadDocuments) {
+                socket.ask(request).await?;
+            } else if socket.enqueue(request).is_err() {
+                socket.flush().await?;
+                sleep(Duration::from_secs(10)).await;
+                return Ok(());
+            }
+        }
+    }
+}
+
+/// Begins a request of 64 MiB, and keeps the connection alive by pings.
+async fn announce(mut socket: Socket) -> Result<()> {
+    socket
+        .send_bytes(vec![4, 0, 0, 1, 1, 0, 0, 0, 0, 0, 0, 4])
+        .await?;
+    loop {
+        sleep(Duration::from_secs(1)).await;
+        socket.send_bytes(vec![0, 0, 0, 8, 0, 0, 0, 0]).await?;
+    }
+}

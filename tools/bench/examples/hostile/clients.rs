@@ -1,0 +1,208 @@
+//! Minimal clients that choose their source address, and send whatever they are given.
+
+use std::net::Ipv4Addr;
+use std::time::Duration;
+
+use bonsaidb::core::admin::AuthenticationToken;
+use bonsaidb::core::connection::{Authentication, SessionAuthentication};
+use bonsaidb::core::networking::CURRENT_PROTOCOL_VERSION;
+use bonsaidb_wire::handles::{Authenticate, NewSession};
+use bonsaidb_wire::{
+    Connection, Event, Limits, Operation, Request, Side, WriteNumber, decode, encode,
+};
+use futures_util::{SinkExt, StreamExt};
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::net::{TcpSocket, TcpStream};
+use tokio_tungstenite::WebSocketStream;
+use tokio_tungstenite::tungstenite::Message;
+use tokio_tungstenite::tungstenite::client::IntoClientRequest;
+
+use crate::Result;
+
+async fn connect(from: Ipv4Addr, port: u16) -> Result<TcpStream> {
+    let socket = TcpSocket::new_v4()?;
+    socket.bind((from, 0).into())?;
+    let stream = socket.connect((Ipv4Addr::LOCALHOST, port).into()).await?;
+    stream.set_nodelay(true)?;
+    Ok(stream)
+}
+
+pub struct Http {
+    stream: BufReader<TcpStream>,
+    /// Whole lines that each request has.
+    pub headers: String,
+}
+
+impl Http {
+    pub async fn connect(from: Ipv4Addr, port: u16, token: Option<&str>) -> Result<Self> {
+        let headers = token
+            .map(|token| format!("authorization: Bearer {token}\r\n"))
+            .unwrap_or_default();
+        Ok(Self {
+            stream: BufReader::new(connect(from, port).await?),
+            headers,
+        })
+    }
+
+    pub async fn send(&mut self, method: &str, target: &str, body: &[u8]) -> Result<()> {
+        let head = format!(
+            "{method} /api{target} HTTP/1.1\r\nhost: localhost\r\n{}content-length: {}\r\n\r\n",
+            self.headers,
+            body.len()
+        );
+        Ok(self
+            .stream
+            .write_all(&[head.as_bytes(), body].concat())
+            .await?)
+    }
+
+    /// Returns the status.
+    pub async fn ask(&mut self, method: &str, target: &str, body: &[u8]) -> Result<u16> {
+        self.send(method, target, body).await?;
+        let mut head = String::new();
+        while self.stream.read_line(&mut head).await? > 2 {}
+        let length = head
+            .lines()
+            .find_map(|line| line.strip_prefix("content-length: ")?.parse().ok());
+        self.stream
+            .read_exact(&mut vec![0; length.unwrap_or(0)])
+            .await?;
+        Ok(head.get(9..12).ok_or("the connection has ended")?.parse()?)
+    }
+}
+
+pub struct Socket {
+    stream: WebSocketStream<TcpStream>,
+    protocol: Connection,
+    session: u64,
+    writes: u64,
+}
+
+impl Socket {
+    pub async fn connect(from: Ipv4Addr, port: u16) -> Result<Self> {
+        let stream = connect(from, port).await?;
+        let identity = u128::from(from.to_bits()) << 16 | u128::from(stream.local_addr()?.port());
+        let mut request = "ws://localhost/".into_client_request()?;
+        request
+            .headers_mut()
+            .insert("sec-websocket-protocol", CURRENT_PROTOCOL_VERSION.parse()?);
+        let (stream, _) = tokio_tungstenite::client_async(request, stream).await?;
+        let protocol = Connection::new(
+            Side::Client,
+            identity.to_le_bytes(),
+            Limits::new(Side::Client),
+            Duration::ZERO,
+        );
+        let mut socket = Self {
+            stream,
+            protocol,
+            session: 0,
+            writes: 0,
+        };
+        socket.event().await?;
+        Ok(socket)
+    }
+
+    pub async fn send_bytes(&mut self, bytes: Vec<u8>) -> Result<()> {
+        Ok(self.stream.send(Message::binary(bytes)).await?)
+    }
+
+    /// Sends all that there is credit for.
+    pub async fn flush(&mut self) -> Result<()> {
+        loop {
+            let mut bytes = Vec::new();
+            self.protocol.transmit(&mut bytes);
+            if bytes.is_empty() {
+                return Ok(());
+            }
+            self.send_bytes(bytes).await?;
+        }
+    }
+
+    pub async fn event(&mut self) -> Result<Event> {
+        loop {
+            if let Some(event) = self.protocol.event() {
+                return Ok(event);
+            }
+            self.flush().await?;
+            let message = self
+                .stream
+                .next()
+                .await
+                .ok_or("the connection has ended")??;
+            self.protocol
+                .receive(&message.into_data(), Duration::ZERO)
+                .map_err(|violation| violation.0)?;
+        }
+    }
+
+    /// Encodes a request of this connection's session.
+    pub fn request(
+        &mut self,
+        database: Option<&str>,
+        tag: u32,
+        arguments: &[u8],
+        is_write: bool,
+    ) -> Result<Vec<u8>> {
+        self.writes += 1;
+        let write = is_write.then_some(WriteNumber {
+            slot: 0,
+            number: self.writes,
+        });
+        Ok(encode(&Request {
+            session: self.session,
+            milliseconds: 60_000,
+            write,
+            database,
+            subscriber: 0,
+            tag,
+            arguments,
+        })?)
+    }
+
+    pub fn enqueue(&mut self, request: Vec<u8>) -> Result<()> {
+        self.protocol
+            .request(request, false)
+            .map(drop)
+            .map_err(|_| "the request is not taken".into())
+    }
+
+    /// Returns the answer, or `None` for a fault.
+    pub async fn ask(&mut self, request: Vec<u8>) -> Result<Option<Vec<u8>>> {
+        self.enqueue(request)?;
+        match self.event().await? {
+            Event::Answer(_, answer) => Ok(Some(answer)),
+            _ => Ok(None),
+        }
+    }
+
+    pub async fn log_in(&mut self, token: &str) -> Result<NewSession> {
+        let (id, secret) = AuthenticationToken::from_text(token).ok_or("no token")?;
+        let mut authentication = Authentication::token(id, &secret)?;
+        loop {
+            let request = self.request(
+                None,
+                Authenticate::TAG,
+                &encode(&Authenticate { authentication })?,
+                false,
+            )?;
+            let begun: NewSession =
+                decode(&self.ask(request).await?.ok_or("the login has failed")?)?;
+            self.session = begun.number;
+            let SessionAuthentication::TokenChallenge {
+                nonce,
+                server_timestamp,
+                ..
+            } = &begun.session.authentication
+            else {
+                return Ok(begun);
+            };
+            let response = AuthenticationToken::compute_challenge_response_blake3(
+                &secret,
+                nonce,
+                *server_timestamp,
+            );
+            authentication = Authentication::TokenChallengeResponse(response.as_bytes()[..].into());
+        }
+    }
+}
