@@ -39,6 +39,9 @@
 //! | delete, truncate | get and delete documents | get, list headers, update and delete documents |
 //! | ask for statistics | query the view `by-path` | reduce the view `by-file` |
 //!
+//! Permissions hold for all files of a database alike. A session that may append to one file can read and change every file, and one that may
+//! insert blocks can keep others from appending. For files that belong to single users, put a custom API in front, or use a database for each.
+//!
 //! Blocks with the same bytes are stored as often as they are written.
 
 // The derive names this crate by its own name, also inside of it.

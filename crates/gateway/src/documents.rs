@@ -67,9 +67,14 @@ pub async fn put(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
     let (name, contents) = (collection.name.clone(), document.contents);
     let conditions = ["if-match", "if-none-match"].map(|name| asked.request.header(name));
     let operation = match conditions {
-        [Some(_), None] => {
-            Operation::update(name, found.header(expected(asked.request)).await?, contents)
-        }
+        [Some(_), None] => Operation::update(
+            name,
+            found
+                .header(expected(asked.request))
+                .await
+                .map_err(lost_race)?,
+            contents,
+        ),
         [None, Some("*")] => Operation::insert(name, Some(id.clone()), contents),
         [None, None] => Operation::overwrite(name, id.clone(), contents),
         _ => {
@@ -116,7 +121,8 @@ pub async fn delete(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem
 
 /// A precondition has failed also where another writer came between its check and the change.
 fn lost_race(problem: Problem) -> Problem {
-    let status = if problem.revision.is_some() {
+    let status = if problem.revision.is_some() || problem.kind == "urn:bonsaidb:document-not-found"
+    {
         412
     } else {
         problem.status
@@ -172,7 +178,14 @@ impl Found {
         let mut tries = 0;
         loop {
             tries += 1;
-            let document = self.stored().await?;
+            let if_expected = |problem| {
+                if revision.is_some() {
+                    lost_race(problem)
+                } else {
+                    problem
+                }
+            };
+            let document = self.stored().await.map_err(if_expected)?;
             self.check(revision, &document.header)?;
             let operation = change(document)?;
             let outcome = changed(&self.database, &self.collection, operation, 200, &[]).await;
@@ -185,7 +198,7 @@ impl Found {
                         return Err(problem);
                     }
                 }
-                outcome => return outcome,
+                outcome => return outcome.map_err(if_expected),
             }
         }
     }

@@ -9,10 +9,15 @@ use std::pin::Pin;
 use async_trait::async_trait;
 use bonsaidb_core::Error;
 use bonsaidb_core::circulate::Message;
+use bonsaidb_core::connection::HasSession;
 use bonsaidb_core::connection::{AsyncConnection, TransactionsAfter};
 use bonsaidb_core::json::Json;
+use bonsaidb_core::permissions::bonsai::{
+    BonsaiAction, DatabaseAction, TransactionAction, database_resource_name,
+};
 use bonsaidb_core::pubsub::{AsyncPubSub, AsyncSubscriber};
 use bonsaidb_core::transaction::Executed;
+use bonsaidb_local::DatabaseNonBlocking;
 use bonsaidb_local::inspect::Contents;
 use bonsaidb_local::{AsyncDatabase, Subscriber};
 use serde_json::{Value, json};
@@ -63,6 +68,7 @@ pub async fn follow(asked: Asked<'_>, query: &mut Query) -> Result<Response, Pro
     let has_events = asked.request.wants_events();
     let followed = Followed {
         subscriber,
+        topics,
         changes,
         lost: 0,
         has_events,
@@ -176,6 +182,7 @@ type Item = (Option<u64>, Value);
 /// What a client follows.
 struct Followed {
     subscriber: Subscriber,
+    topics: Vec<String>,
     changes: Changes,
     /// How many messages the client knows to be lost.
     lost: u64,
@@ -207,7 +214,10 @@ impl Parts for Followed {
                     Err(problem) => return self.end(&problem).map(Some),
                 },
                 // Proxies cut a connection that is silent. Readers of lines skip an empty one.
-                () = sleep(QUIET) => return Ok(Some(if self.has_events { self.place() } else { b"\n".to_vec() })),
+                () = sleep(QUIET) => return match self.check_permissions().await {
+                    Ok(()) => Ok(Some(if self.has_events { self.place() } else { b"\n".to_vec() })),
+                    Err(error) => self.end(&error.into()).map(Some),
+                },
             };
             if !items.is_empty() {
                 return Ok(Some(self.write(&items)));
@@ -218,6 +228,22 @@ impl Parts for Followed {
 }
 
 impl Followed {
+    /// Fails if a quiet feed may not be followed any more. A busy one is checked with each item.
+    async fn check_permissions(&mut self) -> Result<(), Error> {
+        for topic in &self.topics {
+            AsyncSubscriber::subscribe_to(&self.subscriber, topic).await?;
+        }
+        if !self.changes.collections.is_empty() {
+            let database = &self.changes.database;
+            let action = DatabaseAction::Transaction(TransactionAction::ListExecuted);
+            database.check_permission(
+                database_resource_name(database.name()),
+                &BonsaiAction::Database(action),
+            )?;
+        }
+        Ok(())
+    }
+
     /// Tells a client where it is, so that it can go on from there if the connection ends before anything has changed.
     fn place(&self) -> Vec<u8> {
         if self.changes.collections.is_empty() {

@@ -13,11 +13,14 @@ use bonsaidb_local::inspect::Contents;
 use serde_json::json;
 
 use crate::asked::Asked;
+use crate::at_work::at_work;
 use crate::message::Response;
 use crate::problem::Problem;
 use crate::query::Query;
 
 const PAGE: u32 = 1_000;
+/// From this many bytes of values on, a page ends early.
+const PAGE_BYTES: usize = 4 << 20;
 
 fn to_json(value: &Value) -> serde_json::Value {
     match value {
@@ -102,10 +105,26 @@ pub async fn list(asked: Asked<'_>, query: &mut Query) -> Result<Response, Probl
     if with_values {
         let database = database.to_blocking();
         let read = move || entries(&database, namespace.as_deref(), keys);
-        let entries = tokio::task::spawn_blocking(read).await;
-        let entries = entries.map_err(|error| Error::other("key-value", error))??;
-        let page = json!({ "items": entries, "after": after });
-        return Ok(Response::json(200, &page)?);
+        let (entries, stopped_at) = tokio::task::spawn_blocking(read)
+            .await
+            .map_err(|error| Error::other("key-value", error))??;
+        let mut body = br#"{"items":["#.to_vec();
+        for (key, value, expiration) in entries {
+            // One at a time: a tree of JSON takes many times the bytes of its value.
+            at_work(length(&value), || {
+                let mut entry = json!({ "key": key, "value": to_json(&value) });
+                if let Some(expiration) = expiration {
+                    entry["ttl"] =
+                        json!(expiration.seconds.saturating_sub(Timestamp::now().seconds));
+                }
+                body.extend_from_slice(format!("{entry},").as_bytes());
+            });
+        }
+        body.pop_if(|last| *last == b',');
+        body.extend_from_slice(
+            format!(r#"],"after":{}}}"#, json!(stopped_at.or(after))).as_bytes(),
+        );
+        return Ok(Response::new(200, body));
     }
     Ok(Response::json(
         200,
@@ -113,31 +132,40 @@ pub async fn list(asked: Asked<'_>, query: &mut Query) -> Result<Response, Probl
     )?)
 }
 
-/// What is stored of those keys that are still there.
+/// A key, its value, and when it expires.
+type Entry = (String, Value, Option<Timestamp>);
+
+/// Reads those keys that are still there, up to [`PAGE_BYTES`]. Returns the last one, too, if others are left.
 fn entries(
     database: &Database,
     namespace: Option<&str>,
     keys: Vec<String>,
-) -> Result<Vec<serde_json::Value>, Error> {
-    let mut entries = Vec::with_capacity(keys.len());
+) -> Result<(Vec<Entry>, Option<String>), Error> {
+    let (mut entries, mut bytes) = (Vec::<Entry>::new(), 0);
     for key in keys {
+        if bytes >= PAGE_BYTES {
+            let last = entries.last().map(|(key, ..)| key.clone());
+            return Ok((entries, last));
+        }
         let expiration = database.key_expiration(namespace, &key)?;
         let get = KeyOperation {
             namespace: namespace.map(str::to_owned),
             key: key.clone(),
             command: Command::Get { delete: false },
         };
-        let Output::Value(Some(value)) = database.execute_key_operation(get)? else {
-            continue;
-        };
-        let mut entry = json!({ "key": key, "value": to_json(&value) });
-        if let Some(expiration) = expiration {
-            let seconds = expiration.seconds.saturating_sub(Timestamp::now().seconds);
-            entry["ttl"] = json!(seconds);
+        if let Output::Value(Some(value)) = database.execute_key_operation(get)? {
+            bytes += length(&value);
+            entries.push((key, value, expiration));
         }
-        entries.push(entry);
     }
-    Ok(entries)
+    Ok((entries, None))
+}
+
+fn length(value: &Value) -> usize {
+    match value {
+        Value::Bytes(bytes) => bytes.len(),
+        Value::Numeric(_) => 8,
+    }
 }
 
 /// Gets the value of a key.

@@ -268,6 +268,14 @@ async fn carry_out(
     match (query.take("name"), names.last_mut()) {
         (Some(name), Some(last)) if last == "-" => *last = name,
         (Some(_), _) => return Err(Problem::invalid("with `name`, the path ends in `/-`")),
+        // A client makes this of a path that ends in `/.`.
+        (None, Some(last)) if last.is_empty() => {
+            return Err(Problem::new(
+                404,
+                "no-such-path",
+                "the path ends in `/`: an empty name is written `/-?name=`",
+            ));
+        }
         (None, _) => {}
     }
     let asked = Asked {

@@ -27,7 +27,8 @@ pub fn take_filter(query: &mut Query, collection: &Collection) -> Result<Option<
     let filter = text
         .parse::<Filter>()
         .map_err(|error| Problem::invalid(error.to_string()))?;
-    collection.check_filter(&filter)?;
+    at_work(text.len() * 64, || collection.check_filter(&filter))
+        .map_err(|error| Problem::invalid(Problem::from(error).detail))?;
     Ok(Some(filter))
 }
 
@@ -87,25 +88,22 @@ impl<I> Matching<I> {
 
 #[async_trait]
 impl<I: Items> Items for Matching<I> {
+    /// Returns after each slice, also without a match, so that a stream gives up its worker.
     async fn next(&mut self) -> Result<Option<Vec<Item>>, Error> {
-        loop {
-            let is_late = self.until.is_some_and(|until| Instant::now() >= until);
-            if self.left == 0 || (is_late && self.tested_to.is_some()) {
-                return Ok(None);
-            }
-            if self.untested.len() == 0 {
-                let Some(items) = self.items.next().await? else {
-                    self.tested_to = None;
-                    return Ok(None);
-                };
-                self.untested = items.into_iter();
-            }
-            let found = at_work(usize::MAX, || self.test_some())?;
-            if !found.is_empty() {
-                return Ok(Some(found));
-            }
-            tokio::task::yield_now().await;
+        let is_late = self.until.is_some_and(|until| Instant::now() >= until);
+        if self.left == 0 || (is_late && self.tested_to.is_some()) {
+            return Ok(None);
         }
+        if self.untested.len() == 0 {
+            let Some(items) = self.items.next().await? else {
+                self.tested_to = None;
+                return Ok(None);
+            };
+            self.untested = items.into_iter();
+        }
+        let found = at_work(usize::MAX, || self.test_some())?;
+        tokio::task::yield_now().await;
+        Ok(Some(found))
     }
 
     fn stopped_at(&self) -> Option<&[u8]> {

@@ -51,6 +51,9 @@ impl Request {
             target.push('/');
             target.extend(utf8_percent_encode(name, ENCODED));
         }
+        if target.ends_with('/') {
+            target += "-?name=";
+        }
         Self {
             method,
             target,

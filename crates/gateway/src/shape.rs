@@ -118,7 +118,7 @@ mod tests {
         let expected = json!([{ "name": "a", "size": 1.5, "actions": "all", "doc": { "b": 1 } }]);
         assert_eq!(example(&shape), expected);
         let actions = json!({ "anyOf": [
-            { "const": "all" },
+            {"type": "string", "enum": ["all"]},
             { "type": "array", "items": { "type": "string" } },
             { "type": "null" },
         ] });

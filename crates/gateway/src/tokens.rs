@@ -67,7 +67,7 @@ struct Owner {
     role: Option<String>,
     /// In seconds.
     #[serde(default, deserialize_with = "given")]
-    expires_in: Option<u32>,
+    expires_in: Option<std::num::NonZeroU32>,
 }
 
 /// Creates a token. Its text is not shown again.
@@ -88,7 +88,7 @@ pub async fn create(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem
     };
     let lifetime = owner
         .expires_in
-        .map(|seconds| std::time::Duration::from_secs(seconds.into()));
+        .map(|seconds| std::time::Duration::from_secs(seconds.get().into()));
     let token = AuthenticationToken::create_expiring_async(&identity?, lifetime, &admin).await?;
     let id = token.header.id;
     let text = AuthenticationToken::to_text(id, &token.contents.token);
@@ -99,7 +99,9 @@ pub async fn create(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem
 /// Deletes a token, which nothing can log in with any more.
 pub async fn delete(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
     let admin = asked.storage.admin().await;
-    let text = asked.name(0);
+    // The whole text of a token names it, too. Its secret is not repeated.
+    let text = AuthenticationToken::from_text(asked.name(0))
+        .map_or_else(|| asked.name(0).to_owned(), |(id, _)| id.to_string());
     let token = match text.parse::<u64>() {
         Ok(id) => AuthenticationToken::get_async(&id, &admin).await?,
         Err(_) => None,

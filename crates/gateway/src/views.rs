@@ -19,6 +19,10 @@ use crate::message::Response;
 use crate::problem::Problem;
 use crate::query::Query;
 
+/// How many groups are written before other tasks run, and how long all may be.
+const GROUPS_AT_ONCE: usize = 1_000;
+const GROUPS_BYTES_MAX: usize = 64 << 20;
+
 /// Queries a view.
 pub async fn query(asked: Asked<'_>, query: &mut Query) -> Result<Response, Problem> {
     let database = asked.database().await?;
@@ -50,8 +54,28 @@ pub async fn query(asked: Asked<'_>, query: &mut Query) -> Result<Response, Prob
             return Ok(Response::json(200, &view.value_json(&value))?);
         }
         let groups = database.reduce_selected_grouped(selected).await?;
-        let groups = groups.iter().map(|group| json!({ "key": view.key_json(&group.key), "value": view.value_json(&group.value) }));
-        return Ok(Response::json(200, &groups.collect::<Vec<_>>())?);
+        let mut body = vec![b'['];
+        for some in groups.chunks(GROUPS_AT_ONCE) {
+            for group in some {
+                body.extend_from_slice(
+                    format!(
+                        r#"{{"key":{},"value":{}}},"#,
+                        view.key_json(&group.key),
+                        view.value_json(&group.value)
+                    )
+                    .as_bytes(),
+                );
+            }
+            if body.len() > GROUPS_BYTES_MAX {
+                return Err(Problem::invalid(
+                    "the groups have more than 64 MiB: give a `limit`, or a range of keys",
+                ));
+            }
+            tokio::task::yield_now().await;
+        }
+        body.pop_if(|last| *last == b',');
+        body.push(b']');
+        return Ok(Response::new(200, body));
     }
     let with_documents = query.take_flag("docs")?;
     let mut part = Part::take(asked.request, query)?;

@@ -156,7 +156,9 @@ async fn a_database_may_go_and_come_back() {
     let mut key = world.stream("/db/shop/kv/a").await;
     assert_eq!(key.data().await, 1);
 
-    world.write(Method::Delete, "/db/shop", &Value::Null).await;
+    world
+        .write(Method::Delete, "/db/shop?confirm=shop", &Value::Null)
+        .await;
     for stream in [&mut total, &mut key] {
         let problem = stream.next().await.unwrap();
         assert_eq!(problem.data["type"], "urn:bonsaidb:database-not-found");

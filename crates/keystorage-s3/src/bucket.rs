@@ -42,6 +42,21 @@ impl Bucket {
             value(Key::Bucket).unwrap_or_default(),
             endpoint.as_deref().unwrap_or("Amazon S3")
         );
+        // The client would panic on the first request, or name no remedy.
+        let allows_http = value(Key::Client(ClientConfigKey::AllowHttp)).is_some_and(|allowed| {
+            !["false", "0", "off", "no", "n"].contains(&&*allowed.to_lowercase())
+        });
+        if let Some(endpoint) = &endpoint {
+            let scheme = endpoint
+                .parse::<http::Uri>()
+                .ok()
+                .and_then(|uri| uri.scheme_str().map(str::to_owned));
+            if !(scheme.as_deref() == Some("https")
+                || (scheme.as_deref() == Some("http") && allows_http))
+            {
+                return Err(Error::Failed { place: name, source: "the endpoint has to begin with https://, or with http:// if AWS_ALLOW_HTTP is true".into() });
+            }
+        }
         let is_signed = value(Key::SkipSignature).as_deref() != Some("true");
         let mut client = client.with_retry(RetryConfig {
             max_retries: REPETITIONS_MAX,

@@ -65,8 +65,8 @@ pub enum Error {
     /// Bytes in the key-value store were to be changed as a number.
     #[error("the key holds bytes, which cannot be counted up or down: set it by `set_numeric_key`")]
     NotANumber,
-    /// Too many logins wait for an answer: of one account, after wrong passwords, or of all.
-    #[error("too many logins wait for an answer; try again in a minute")]
+    /// Too many logins have failed from one address, or wait for an answer: of one account, or of all.
+    #[error("too many logins have failed or are waiting; try again in a minute")]
     TooManyLogins,
     /// A view's function failed.
     #[error("{0}")]

@@ -6,7 +6,7 @@ use bonsaidb_core::keyvalue::{KeyTransaction, KeyValue};
 use bonsaidb_core::permissions::Statement;
 use bonsaidb_core::permissions::bonsai::{parse_action_name, parse_resource_name};
 use bonsaidb_core::schema::{Collection, SerializedCollection};
-use bonsaidb_core::transaction::Transaction;
+use bonsaidb_core::transaction::{Operation, Transaction, WriteToken};
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use bonsaidb_local::{Database, Storage};
 use serde::{Deserialize, Serialize};
@@ -97,6 +97,37 @@ fn an_empty_write_needs_a_permission() {
     let bank = limited("Server.Connect", "*");
     assert!(matches!(
         bank.apply_transaction_with_keys(Transaction::new(), KeyTransaction::new()),
+        Err(Error::PermissionDenied(_))
+    ));
+}
+
+#[test]
+fn a_reader_commits_nothing() {
+    let bank = limited("Database.Document.Get", "bonsaidb.bank");
+    let check = Transaction::from(Operation::check_document_id_exists(
+        Card::collection_name(),
+        bonsaidb_core::document::DocumentId::new("42").unwrap(),
+    ));
+    let token = WriteToken {
+        client: [1; 16],
+        slot: 0,
+        number: 1,
+    };
+    bank.apply_transaction_once(token, check.clone()).unwrap();
+    // If the first one had been remembered, this would be refused: it is another transaction with the same token.
+    let mut twice = check.clone();
+    twice.operations.extend(check.operations);
+    assert_eq!(bank.apply_transaction_once(token, twice).unwrap().len(), 2);
+}
+
+#[test]
+fn a_topic_is_named_by_its_text() {
+    use bonsaidb_core::pubsub::PubSub;
+
+    let bank = limited("Database.PubSub.Publish", "bonsaidb.bank.pubsub.rates");
+    bank.publish(&"rates", &1).unwrap();
+    assert!(matches!(
+        bank.publish(&"other", &1),
         Err(Error::PermissionDenied(_))
     ));
 }

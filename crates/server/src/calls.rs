@@ -39,8 +39,10 @@ impl<B: Backend> CustomServer<B> {
             None => Principal::Address(counted_address(*client.address())),
             identity => Principal::of(identity),
         };
-        let meter = Meter::of(&self.shared.quotas.of(principal));
+        let quota = self.shared.quotas.of(principal);
+        let (meter, room) = (Meter::of(&quota), quota.handlers.admit(request.len()).await);
         let answer = tokio::spawn(async move {
+            let _room = room;
             let session = HandlerSession {
                 server: &server.unrestricted(),
                 as_client: server.acting_as(storage),

@@ -48,6 +48,11 @@ impl LoginTurns {
     }
 
     fn of(&self, address: IpAddr) -> Arc<Semaphore> {
+        // One site can have 65,536 networks of version 6, which would fill the queue of the storage.
+        let address = match address {
+            IpAddr::V6(address) => Ipv6Addr::from(u128::from(address) >> 80 << 80).into(),
+            IpAddr::V4(_) => address,
+        };
         let mut all = lock(&self.0);
         if let Some(turns) = all.get(&address).and_then(Weak::upgrade) {
             return turns;

@@ -709,7 +709,7 @@ async fn without_a_login_every_route_answers_401_before_it_reads_anything() {
             .parse()
             .unwrap();
         let mut refusals = Vec::new();
-        for (database, other) in [("home", "notes"), ("none", "other")] {
+        for (database, other) in [("home", "notes"), ("nowhere", "unknown")] {
             let segments = route.path.split('/').map(|segment| match segment {
                 "{database}" => database,
                 _ if segment.starts_with('{') => other,
@@ -875,7 +875,7 @@ async fn a_wildcard_does_not_reach_the_accounts_and_a_conflict_shows_no_hash() {
     let world = World::new().await;
     let http = world.server.http();
     let admin = world.log_in(&http).await;
-    let reader = user_with(&http, &admin, "reader", "*", &["Database.Document"]).await;
+    let reader = user_with(&http, &admin, "reader", "*", &["Database"]).await;
     let added = ask(&http, &Method::POST, NOTES)
         .by(&reader)
         .body(&json!({"text": "4711"}))
@@ -886,6 +886,7 @@ async fn a_wildcard_does_not_reach_the_accounts_and_a_conflict_shows_no_hash() {
         "/api/db/_admin/docs/bonsaidb.authentication-tokens",
         "/api/db/_admin/docs/khonsulabs.user/1",
         "/api/tokens",
+        "/api/db/_admin/views/khonsulabs.user/by-name",
     ] {
         assert_eq!(
             ask(&http, &Method::GET, target)

@@ -66,6 +66,18 @@ macro_rules! table {
                 }
             }
 
+            /// Checks what the operation with this tag needs of a session, if the table has it and its arguments decode.
+            pub fn check(tag: u32, arguments: &[u8], session: Option<&bonsaidb_core::connection::Session>, database: &str) -> Option<Result<(), Error>> {
+                match tag {
+                    $($operation::TAG => {
+                        let $operation { $($argument),* } = decode(arguments).ok()?;
+                        $(#[allow(unused_variables)] let $argument: $seen = &$argument;)*
+                        Some(Needs::check($($needs)*, session, database))
+                    })*
+                    _ => None,
+                }
+            }
+
             /// Has `target` carry out the operation with this tag, if the table has it, and encodes the answer.
             #[deny(unreachable_patterns)] // two operations with one tag
             pub async fn serve<T: $trait>(

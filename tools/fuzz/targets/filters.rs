@@ -14,6 +14,9 @@ fuzz_target!(|input: &str| {
     let begun = Instant::now();
     let (filter, document) = input.split_once('\n').unwrap_or((input, ""));
     if let Ok(filter) = filter.parse::<Filter>() {
+        for path in filter.paths() {
+            let _ = bonsaidb_core::json::check_path::<bonsaidb_core::admin::PermissionGroup>(&path);
+        }
         for document in [DOCUMENT, document.as_bytes()].map(Json::parse).into_iter().flatten() {
             let _ = filter.matches(document, &mut Budget::for_document(document));
         }

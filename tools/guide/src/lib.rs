@@ -49,6 +49,7 @@ chapters! {
     CustomApis "custom-apis.md"
     Encryption "../operations/encryption.md"
     Files "files.md"
+    Filters "filters.md"
     FromMongodb "from-mongodb.md"
     FromPublished "from-0.5.md"
     FromSqlite "from-sqlite.md"

@@ -55,7 +55,7 @@ pub enum SessionAuthentication {
 }
 
 impl Session {
-    /// Returns true if `action` on the resource is allowed. The documents of `_admin` and `_hosted`, which hold credentials, need a
+    /// Returns true if `action` on the resource is allowed. The contents of `_admin` and `_hosted`, which hold credentials, need a
     /// statement that names their database or allows all actions.
     pub fn allowed_to<'a, R: AsRef<[Identifier<'a>]>, P: Action>(
         &self,
@@ -120,7 +120,7 @@ impl Session {
     }
 }
 
-/// Returns whether this reads or changes documents of a database that holds credentials.
+/// Returns whether this reads or changes the contents of a database that holds credentials.
 fn is_on_secrets(resource: &[Identifier<'_>], action: &impl Action) -> bool {
     let [root, database, ..] = resource else {
         return false;
@@ -132,10 +132,7 @@ fn is_on_secrets(resource: &[Identifier<'_>], action: &impl Action) -> bool {
         && {
             let name = action.name();
             let segments = name.0.iter().map(|segment| &**segment).collect::<Vec<_>>();
-            matches!(
-                segments[..],
-                ["Database", "Document", ..] | ["Database", "View", "DeleteDocs"]
-            )
+            matches!(segments[..], ["Database", kind, ..] if kind != "Compact")
         }
 }
 

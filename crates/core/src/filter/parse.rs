@@ -8,6 +8,10 @@ use super::{Comparison, DEPTH_MAX, Filter, Literal, Number, Segment, Test};
 /// How long the text of a filter may be.
 const TEXT_BYTES_MAX: usize = 16 << 10;
 
+/// How long a path may be, together with those of the `any` around it. Each segment counts [`SEGMENT_BYTES`] beside its name.
+const PATH_BYTES_MAX: usize = 2_048;
+const SEGMENT_BYTES: usize = 64;
+
 /// Each operator, and what it is with its sides exchanged.
 const COMPARISONS: [(&str, Comparison, Comparison); 6] = [
     ("==", Comparison::Equal, Comparison::Equal),
@@ -60,6 +64,7 @@ impl FromStr for Filter {
             tokens: tokens(text)?,
             next: 0,
             depth: 0,
+            outer_bytes: 0,
         };
         let filter = parser.or()?;
         match parser.peek(0) {
@@ -74,6 +79,8 @@ struct Parser<'a> {
     tokens: Vec<(usize, Token<'a>)>,
     next: usize,
     depth: usize,
+    /// The length of the paths of the `any` that are open.
+    outer_bytes: usize,
 }
 
 type Parsed<T> = Result<T, ParseError>;
@@ -165,7 +172,11 @@ impl<'a> Parser<'a> {
         } else if self.take(&Token::Name("in")) {
             Test::In(self.list()?)
         } else if self.symbol(".") {
-            self.method()?
+            let bytes = path_bytes(&path) + SEGMENT_BYTES;
+            self.outer_bytes += bytes;
+            let test = self.method()?;
+            self.outer_bytes -= bytes;
+            test
         } else if has_root {
             return Ok(Filter::Not(Box::new(Filter::Field(path, Test::IsMissing))));
         } else {
@@ -199,6 +210,9 @@ impl<'a> Parser<'a> {
         };
         self.next += 1;
         loop {
+            if self.outer_bytes + path_bytes(&path) > PATH_BYTES_MAX {
+                return Err(self.expected("a shorter path"));
+            }
             let (segment, tokens) = match (self.peek(0), self.peek(1), self.peek(2)) {
                 (Token::Symbol("."), Token::Name(_), Token::Symbol("(")) => return Ok(path),
                 (Token::Symbol("."), Token::Name(name), _) => {
@@ -260,6 +274,19 @@ impl<'a> Parser<'a> {
         self.literal()
             .ok_or_else(|| self.expected("a value (text needs quotes, another field `@.`)"))
     }
+}
+
+fn path_bytes(path: &[Segment]) -> usize {
+    let name = |segment: &Segment| {
+        if let Segment::Name(name) = segment {
+            name.len()
+        } else {
+            0
+        }
+    };
+    path.iter()
+        .map(|segment| SEGMENT_BYTES + name(segment))
+        .sum()
 }
 
 fn segment(key: &Literal) -> Option<Segment> {

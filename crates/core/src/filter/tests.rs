@@ -117,3 +117,19 @@ proptest! {
         prop_assert_eq!(float.partial_cmp(&integer), Some(0.cmp(&off)));
     }
 }
+
+#[test]
+fn a_path_has_a_greatest_length_with_those_around_it() {
+    let path = |segments| vec!["a"; segments].join(".");
+    assert!(path(20).parse::<Filter>().is_ok());
+    for long in [
+        path(40),
+        format!("{0}.any({0})", path(20)),
+        "a".repeat(3_000),
+    ] {
+        assert_eq!(
+            long.parse::<Filter>().unwrap_err().expected,
+            "a shorter path"
+        );
+    }
+}

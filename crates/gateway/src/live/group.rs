@@ -119,10 +119,7 @@ impl Group {
         self.latest.send_if_modified(|latest| {
             let former = latest.as_ref().map_or(0, |former| former.event.len());
             let of_others = self.share.bytes.load(Ordering::Relaxed) - former;
-            if of_others > 0
-                && of_others + answer.event.len() > SHARE_BYTES
-                && answer.event.len() > former
-            {
+            if of_others + answer.event.len() > SHARE_BYTES && answer.event.len() > former {
                 answer = Answer::new(Err(too_many()));
             }
             let is_new = latest.as_ref().is_none_or(|latest| latest.id != answer.id);

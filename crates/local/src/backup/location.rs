@@ -283,7 +283,7 @@ impl<L: BackupLocation + ?Sized> Objects for Erased<'_, L> {
 
     fn stored(&self, at: Container<'_>) -> Result<Vec<String>, Error> {
         let listed = self.0.list_stored(at.schema, at.database, at.name);
-        let asked = || format!("`{}` of database `{}`", at.name, at.database);
+        let asked = || format!("listing `{}/{}`", at.database, at.name);
         listed.map_err(|error| failed(&asked(), error))
     }
 

@@ -55,7 +55,10 @@ impl BackupPlace {
 }
 
 fn split(path: &Path) -> Option<(&str, &str)> {
-    path.to_str()?.split_once("://")
+    // With a slash too few, it is still no folder.
+    let text = path.to_str()?;
+    text.split_once("://")
+        .or_else(|| text.starts_with("s3:").then_some(("", text)))
 }
 
 impl AnyBackupLocation for BackupPlace {
@@ -82,6 +85,7 @@ mod tests {
         for (url, reason) in [
             ("s3://bucket/daily", "`keystorage-s3`"),
             ("gs://bucket", "name a folder"),
+            ("s3:/bucket", "name a folder"),
         ] {
             let error = BackupPlace::open(Path::new(url)).unwrap_err().to_string();
             assert!(error.contains(reason), "{error}");

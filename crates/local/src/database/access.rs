@@ -85,10 +85,7 @@ impl Access<'_> {
         transaction: &Transaction,
         keys: &KeyTransaction,
     ) -> Result<Option<AppliedWithKeys>, Error> {
-        // A write that changes nothing need not be remembered.
-        let token = Some(token)
-            .filter(|_| !(transaction.operations.is_empty() && keys.operations.is_empty()));
-        documents::apply_with_keys(self.data, transaction, keys, token, None)
+        documents::apply_with_keys(self.data, transaction, keys, Some(token), None)
     }
 
     pub fn list_keys_in(&self, range: KeyRange) -> Result<Vec<String>, Error> {

@@ -39,7 +39,7 @@ pub(crate) fn submit(
     token: Option<&WriteToken>,
 ) -> Result<Pending<Vec<OperationResult>, Error>, Error> {
     let operations = &transaction.operations;
-    let Some(token) = token else {
+    let Some(token) = token.filter(|_| may_change(operations)) else {
         return submit_operations(data, operations, None);
     };
     let mut once = Once::new(data.outcomes, token, operations, None);
@@ -47,6 +47,13 @@ pub(crate) fn submit(
         let applied = find_applied(data, &mut once, error)?;
         Ok(applied.map(|applied| applied.map(|applied| applied.documents)))
     })
+}
+
+/// Whether operations do more than check. Others can be repeated, and remembering their results would let a reader commit.
+fn may_change(operations: &[Operation]) -> bool {
+    !operations
+        .iter()
+        .all(|operation| matches!(operation.command, core::transaction::Command::Check { .. }))
 }
 
 /// Looks for what a transaction has come to that cannot be planned now: a schema that came after the first time may
@@ -97,6 +104,13 @@ pub(crate) fn apply_with_keys(
     restored: Option<&Restored>,
 ) -> Result<Option<AppliedWithKeys>, Error> {
     let operations = &transaction.operations;
+    let is_read = |operation: &core::keyvalue::KeyOperation| {
+        matches!(
+            operation.command,
+            core::keyvalue::Command::Get { delete: false }
+        )
+    };
+    let token = token.filter(|_| may_change(operations) || !keys.operations.iter().all(is_read));
     if data.store.is_replicated() {
         return apply_with_planned_keys(data, operations, keys, token, restored);
     }

@@ -122,7 +122,12 @@ impl Storage {
         if let Some(assumer) = self.session().and_then(|session| session.identity()) {
             let assumer = grants::id_of(assumer)?;
             // Otherwise the program has given this handle the permission, which no change of a group revokes.
-            if grants::may_assume(&self.shared, assumer, grants::id_of(&identity)?)? {
+            if self
+                .session
+                .as_ref()
+                .is_some_and(|session| session.acting().has_only_grants())
+                || grants::may_assume(&self.shared, assumer, grants::id_of(&identity)?)?
+            {
                 proof.assumed_by.push(assumer);
             }
         }

@@ -74,8 +74,11 @@ struct Listener {
 }
 
 impl Listener {
-    /// Ends the subscriptions that the session may not have any more.
+    /// Ends the subscriptions that the session may not have any more, and the subscriber itself if the session is revoked.
     fn check(&self) {
+        if self.acting.is_revoked() {
+            return self.relay.disconnect(self.subscriber);
+        }
         let session = self.acting.session();
         self.relay.retain_topics(self.subscriber, |topic| {
             let topic = [topic.to_vec()];
@@ -103,6 +106,8 @@ struct Source {
     proof: Arc<Mutex<Proof>>,
     /// When the token of the proof expires, since 1970.
     expiry: Option<Duration>,
+    /// Whether the program has added permissions of its own.
+    has_given_permissions: bool,
     /// What is allowed beside that which the identity is granted.
     besides: Permissions,
     /// The number of commits of the administration database when the grants were last looked at.
@@ -234,6 +239,7 @@ impl SessionHandle {
             storage: Arc::downgrade(storage),
             proof: Arc::clone(&kept.proof),
             expiry: proof.expiry,
+            has_given_permissions: *permissions != Permissions::default(),
             besides,
             looked_at: AtomicU64::new(looked_at),
             grants: Mutex::new(grants),
@@ -349,6 +355,13 @@ impl Acting {
 
     fn expiry(&self) -> Option<Duration> {
         self.source.as_ref()?.expiry
+    }
+
+    /// Whether all its permissions come from stored groups and from the configuration.
+    pub fn has_only_grants(&self) -> bool {
+        self.source
+            .as_ref()
+            .is_some_and(|source| !source.has_given_permissions)
     }
 
     pub fn is_revoked(&self) -> bool {

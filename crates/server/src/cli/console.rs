@@ -53,6 +53,7 @@ impl<B: Backend> Serve<B> {
         let origins = self.allow_origin.iter();
         let mut http = origins.fold(server.http(), Http::allow_origin);
         if let Some(proxies) = &self.behind_proxy {
+            tracing::info!(?proxies, "trusting proxies");
             http = http.trusted_proxies(proxies.clone());
         }
         if self.domain().is_some() {
@@ -66,6 +67,11 @@ impl<B: Backend> Serve<B> {
 
     /// Tells where the console is, and has a new storage await its first administrator.
     pub(super) async fn invite(&self, server: &CustomServer<B>) -> Result<(), Error> {
+        let file = (!server.as_blocking().is_memory_only()).then(|| server.path().join(LINK_FILE));
+        if let Some(file) = &file {
+            // The link of an earlier start does not work any more.
+            let _ = fs::remove_file(file);
+        }
         let host = match (self.console(), self.domain()) {
             (Console::Off, _) => return Ok(()),
             (Console::At(address), _) => format!("http://{address}"),
@@ -81,11 +87,7 @@ impl<B: Backend> Serve<B> {
                 }
             },
         };
-        let file = (!server.as_blocking().is_memory_only()).then(|| server.path().join(LINK_FILE));
-        if let Some(file) = &file {
-            // The link of an earlier start does not work any more.
-            let _ = fs::remove_file(file);
-        }
+
         let Some(secret) = server.shared.web.await_first().await? else {
             eprintln!("The console is at {host}/admin/");
             return Ok(());

@@ -32,6 +32,7 @@ pub(super) const PORT: u16 = 5645;
 pub struct Serve<B: Backend = NoBackend> {
     /// The domain of this machine, such as db.example.com. Then there is HTTPS on port 443, with a certificate by ACME, and port 80 redirects to it
     #[cfg(feature = "acme")]
+    #[arg(value_parser = parse_domain)]
     pub domain: Option<String>,
     /// Where to listen by QUIC; port 5645 of every address unless set
     #[arg(short, long, env = "BONSAIDB_LISTEN_ON", value_name = "HOST:PORT", value_parser = parse_address)]
@@ -80,6 +81,16 @@ pub struct Serve<B: Backend = NoBackend> {
     pub backups: Backups,
     #[arg(skip)]
     backend: PhantomData<B>,
+}
+
+#[cfg(feature = "acme")]
+fn parse_domain(text: &str) -> Result<String, String> {
+    if text.contains('/') || text.parse::<std::net::IpAddr>().is_ok() {
+        return Err(
+            "this is no domain. The addresses of --behind-proxy are separated by commas".to_owned(),
+        );
+    }
+    Ok(text.to_owned())
 }
 
 /// Reads an address whose host may have a name.

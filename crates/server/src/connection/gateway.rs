@@ -83,6 +83,12 @@ impl<B: Backend> Connection<B> {
             .into());
         }
         let is_call = target.starts_with("/call/");
+        if target.starts_with("/users")
+            && request.windows(8).any(|part| part == b"password")
+            && method != Method::Get
+        {
+            self.check_privacy()?;
+        }
         let _turn = self.turn().await;
         let response = answer(&storage, access, decode(request)?).await;
         if is_call && response.status < 400 {
@@ -117,7 +123,7 @@ impl<B: Backend> Connection<B> {
 
     /// Returns the next part of a body. One that has no end keeps no server that is to end.
     async fn next_part(&self, id: u32, parts: &mut dyn Parts) -> Result<Option<Vec<u8>>, Error> {
-        self.await_credit(id).await;
+        self.await_credit(id, super::replies::STALLED_MAX).await?;
         let _turn = if parts.is_endless() {
             None
         } else {
@@ -128,14 +134,16 @@ impl<B: Backend> Connection<B> {
             sleep(LAST_PART).await;
         };
         tokio::select! {
-            part = parts.next() => part,
+            part = async { self.quota().with_room(parts.next().as_mut()).await } => part,
             () = over => Err(Error::other("server", "the server shuts down")),
         }
     }
 
     async fn send_part(&self, id: u32, part: Vec<u8>) -> Result<(), Error> {
-        let gone = |_| Error::other("server", "the client does not want the rest");
-        self.push(id, part).await.map_err(gone)
+        if part.is_empty() {
+            return Ok(());
+        }
+        Ok(self.push(id, part).await?)
     }
 }
 

@@ -10,13 +10,19 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bonsaidb_core::Error;
+use bonsaidb_core::connection::Selection;
 use bonsaidb_core::connection::{HasSession, Session};
 use bonsaidb_core::operations::Needs;
+use bonsaidb_core::operations::Resource;
+use bonsaidb_core::permissions::bonsai::ViewAction;
 use bonsaidb_core::permissions::bonsai::{
     BonsaiAction, DatabaseAction, DocumentAction, KeyValueAction, PubSubAction,
     database_resource_name,
 };
 use bonsaidb_local::AsyncStorage;
+use bonsaidb_wire::decode;
+use bonsaidb_wire::handles::{CreateSubscriber, ReadInPages};
+use bonsaidb_wire::tables::database;
 use bonsaidb_wire::tables::{key_value, low_level, pubsub};
 use bonsaidb_wire::{Fault, Operation, Request};
 use tokio::time::Instant;
@@ -89,7 +95,7 @@ impl<B: Backend> Connection<B> {
         mut carried: Pin<&'a mut F>,
     ) -> impl Future<Output = F::Output> + 'a {
         let pause = || {
-            if self.is_proven() {
+            if self.is_proven() || self.client.has_anonymous_rights() {
                 None
             } else {
                 self.address_quota.offenders_pause()
@@ -131,9 +137,22 @@ impl<B: Backend> Connection<B> {
             .long
             .values()
             .any(|(_, deadline)| deadline.is_some_and(|deadline| deadline < Instant::now()));
-        if is_late || (unsent > UNPROVEN_UNSENT_BYTES && !self.is_proven()) {
+        drop(state);
+        if is_late || (unsent > UNPROVEN_UNSENT_BYTES && (!self.is_proven() || self.is_revoked())) {
             self.unwanted.notify_one();
         }
+    }
+
+    /// Whether the connection has logins, all of them are revoked, and it may do nothing without one.
+    pub(super) fn is_revoked(&self) -> bool {
+        let sessions = self.client.sessions();
+        let mut logins = sessions
+            .values()
+            .filter(|storage| storage.session().and_then(Session::identity).is_some())
+            .peekable();
+        !self.client.has_anonymous_rights()
+            && logins.peek().is_some()
+            && logins.all(|storage| storage.as_blocking().is_revoked())
     }
 
     /// Shortens an error that repeats long input.
@@ -164,7 +183,7 @@ pub(super) fn check_handles(count: usize, what: &str) -> Result<(), Error> {
     Ok(())
 }
 
-/// Checks a request for a database before its arguments are decoded, which can take 32 times their length.
+/// Checks a long request for a database before its arguments are decoded, which can take 32 times their length.
 pub(super) fn authorize(
     storage: &AsyncStorage,
     database: &str,
@@ -177,7 +196,7 @@ pub(super) fn authorize(
         return Ok(());
     };
     let length = request.arguments.len();
-    if session.identity().is_none() || length > UNPROVEN_PENDING_BYTES {
+    if length > UNPROVEN_PENDING_BYTES {
         Needs::Anything.check(Some(session), database)?;
     }
     if length <= READ_BYTES_MAX {
@@ -213,4 +232,47 @@ pub(super) fn authorize(
         &database_resource_name(database),
         actions.iter().copied().map(BonsaiAction::Database),
     )
+}
+
+/// Fails for a session that may do nothing in a database. The error depends on the request alone, and not on what exists.
+pub(super) fn check_any_right(
+    storage: &AsyncStorage,
+    name: &str,
+    request: &Request<'_>,
+) -> Result<(), Error> {
+    let session = storage.session();
+    Needs::Anything.check(session, name).map_err(|refusal| {
+        let exact = match request.tag {
+            CreateSubscriber::TAG => Some(
+                Needs::action(
+                    DatabaseAction::PubSub(PubSubAction::CreateSuscriber),
+                    Resource::Database,
+                )
+                .check(session, name),
+            ),
+            ReadInPages::TAG => decode(request.arguments)
+                .ok()
+                .map(|ReadInPages { selection }| match &selection {
+                    Selection::Documents { collection, .. } => Needs::action(
+                        DatabaseAction::Document(DocumentAction::List),
+                        Resource::Collection(collection),
+                    )
+                    .check(session, name),
+                    Selection::Mappings { query, .. } => Needs::action(
+                        DatabaseAction::View(ViewAction::Query),
+                        Resource::View(&query.view),
+                    )
+                    .check(session, name),
+                }),
+            tag => [
+                low_level::check,
+                database::check,
+                key_value::check,
+                pubsub::check,
+            ]
+            .iter()
+            .find_map(|check| check(tag, request.arguments, session, name)),
+        };
+        exact.and_then(Result::err).unwrap_or(refusal)
+    })
 }

@@ -90,7 +90,7 @@ impl<B: Backend> Connection<B> {
         mut pages: AsyncPages<T>,
     ) -> Result<Vec<u8>, Error> {
         loop {
-            self.await_credit(id).await;
+            self.await_credit(id, super::replies::STALLED_MAX).await?;
             let turn = self.turn().await;
             let page = pages.next(PAGE_BYTES).await?;
             drop(turn); // The client may take its time.
@@ -98,8 +98,7 @@ impl<B: Backend> Connection<B> {
             if pages.has_ended() {
                 return Ok(page);
             }
-            let gone = |_| Error::other("server", "the client does not want the rest");
-            self.push(id, page).await.map_err(gone)?;
+            self.push(id, page).await?;
         }
     }
 }

@@ -1,6 +1,8 @@
 //! From a reply to what is sent: a whole answer, one in pages, or messages without end.
 
+use std::pin::pin;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::{HasSession, Session};
@@ -8,6 +10,7 @@ use bonsaidb_core::pubsub::Receiver;
 use bonsaidb_wire::handles::{Authenticate, Delivery};
 use bonsaidb_wire::{Fault, Operation, Unsent, encode};
 use tokio::sync::mpsc;
+use tokio::time::Instant;
 
 use super::Connection;
 use crate::Backend;
@@ -15,6 +18,13 @@ use crate::outcomes::Outcome;
 
 /// An answer of this length is counted for the quota at once, before the next request begins.
 const LONG_BYTES: usize = 64 << 10;
+
+/// How long a part that is built may wait for credit.
+const UNREAD_MAX: Duration = Duration::from_secs(60);
+/// How long a stream may wait for credit while it keeps only its snapshot.
+pub(super) const STALLED_MAX: Duration = Duration::from_secs(60 * 60);
+/// How often a stream that waits checks its login.
+const RECHECK: Duration = Duration::from_secs(2);
 
 /// How a request is answered.
 pub(super) enum Reply {
@@ -46,7 +56,6 @@ impl Messages {
 
 impl<B: Backend> Connection<B> {
     pub(super) async fn answer(self: Arc<Self>, id: u32, body: Vec<u8>) {
-        let _room = self.lock().long.remove(&id);
         let reply = self.reply(id, body).await;
         match reply {
             Ok(Reply::Whole(answer)) => self.send(id, Ok(answer), false),
@@ -59,6 +68,7 @@ impl<B: Backend> Connection<B> {
     }
 
     async fn reply(self: &Arc<Self>, id: u32, body: Vec<u8>) -> Result<Reply, Fault> {
+        let room = self.lock().long.remove(&id);
         let told = |error: Error| Fault::from(&error);
         let opened = self.open(&body).map_err(told)?;
         // A login is for its connection alone, and does not wait for its turn when that has ended.
@@ -70,7 +80,9 @@ impl<B: Backend> Connection<B> {
         let is_logged_in = storage.session().and_then(Session::identity).is_some();
         // It goes on although the client is gone, which may ask for the outcome over another connection.
         let connection = Arc::clone(self);
+        let rooms = (room, self.quota().writes.admit(body.len()).await);
         let work = async move {
+            let _rooms = rooms;
             let opened = connection.open(&body).map_err(told)?;
             match connection.carry_out(id, &opened).await? {
                 Reply::Whole(answer) => Ok(answer),
@@ -112,7 +124,13 @@ impl<B: Backend> Connection<B> {
 
     /// Sends messages as the client takes them, until there are no more.
     async fn forward(&self, id: u32, mut messages: Messages) {
-        while let Some(message) = messages.next().await {
+        loop {
+            if self.await_credit(id, Duration::MAX).await.is_err() {
+                break;
+            }
+            let Some(message) = self.quota().with_room(pin!(messages.next())).await else {
+                break;
+            };
             if self.push(id, message).await.is_err() {
                 return;
             }
@@ -129,7 +147,7 @@ impl<B: Backend> Connection<B> {
                 Err(Unsent::Gone) => return Err(Gone),
                 Err(Unsent::Full(back)) => message = back,
             }
-            self.await_credit(id).await;
+            self.await_credit(id, UNREAD_MAX).await?;
         }
         if is_long {
             self.count_buffers();
@@ -137,8 +155,10 @@ impl<B: Backend> Connection<B> {
         Ok(())
     }
 
-    /// Waits until the client takes another message for a request, so that none is built to lie in memory.
-    pub(super) async fn await_credit(&self, id: u32) {
+    /// Waits until the client takes another message for a request, so that none is built to lie in memory. Fails after `timeout`,
+    /// or when the logins of the connection are revoked.
+    pub(super) async fn await_credit(&self, id: u32, timeout: Duration) -> Result<(), Gone> {
+        let mut since = None;
         loop {
             let room = self.room.notified();
             tokio::pin!(room);
@@ -147,12 +167,24 @@ impl<B: Backend> Connection<B> {
                 .driver
                 .with_quietly(|connection| connection.lacks_credit(id))
             {
-                return;
+                return Ok(());
             }
-            room.await;
+            if since.get_or_insert_with(Instant::now).elapsed() >= timeout || self.is_revoked() {
+                return Err(Gone);
+            }
+            let _ = tokio::time::timeout(RECHECK, room).await;
         }
     }
 }
 
-/// The client does not want more.
+/// The client does not take more.
 pub(super) struct Gone;
+
+impl From<Gone> for Error {
+    fn from(_: Gone) -> Self {
+        Self::other(
+            "server",
+            "the stream has ended: it was not read for too long, or its login was revoked",
+        )
+    }
+}

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant, SystemTime};
 use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_core::connection::Authentication;
 use bonsaidb_core::connection::{AsyncStorageConnection, HasSession};
-use bonsaidb_core::operations::Needs;
+
 use bonsaidb_core::pubsub::{AsyncPubSub, AsyncSubscriber};
 use bonsaidb_core::transaction::WriteToken;
 use bonsaidb_core::{Error, networking};
@@ -71,8 +71,9 @@ impl<B: Backend> Connection<B> {
         let way = Way::of(*self.client.transport(), self.client.address());
         let begun = self.server.shared.metrics.begin(way, operation);
         let meter = self.meter();
+        let running = meter.begin();
         let reply = meter.run(pin!(self.reply_to(id, opened))).await;
-        meter.end(reply.is_ok());
+        running.end(reply.is_ok());
         self.server.tell_of_writing((&reply).into()).await;
         if let Some(time) = begun.end(&reply)
             && !about::may_wait(request.tag)
@@ -102,7 +103,9 @@ impl<B: Backend> Connection<B> {
     async fn reply_to(self: &Arc<Self>, id: u32, opened: &Opened<'_>) -> Result<Reply, Fault> {
         let request = &opened.request;
         let told = |error: Error| Fault::from(&error);
-        self.quota().await_room().await;
+        if self.is_proven() {
+            self.quota().await_room().await;
+        }
         if request.tag == CallApi::TAG {
             let answer = self.call_api(request).await?;
             self.prove_anonymous().map_err(told)?;
@@ -173,7 +176,7 @@ impl<B: Backend> Connection<B> {
         let served = self.serve_named(id, opened, &storage, name).await;
         // Only those who may use a database learn whether it exists.
         if let Err(Error::DatabaseNotFound(_) | Error::PermissionDenied(_)) = served {
-            Needs::Anything.check(storage.session(), name)?;
+            limits::check_any_right(&storage, name, request)?;
         }
         served
     }
@@ -307,7 +310,7 @@ impl<B: Backend> Connection<B> {
         encode(&new).map(Reply::Whole)
     }
 
-    fn check_privacy(&self) -> Result<(), Error> {
+    pub(super) fn check_privacy(&self) -> Result<(), Error> {
         if self.is_private {
             return Ok(());
         }

@@ -1,5 +1,6 @@
 //! The API with JSON: from a request to the gateway and back.
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -19,6 +20,7 @@ use crate::Backend;
 use crate::calls::Calls;
 use crate::certificates::HOSTED;
 use crate::quota::{Meter, Principal};
+use crate::server::Shared;
 
 /// How long an answer may take until it begins.
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -43,6 +45,12 @@ impl<B: Backend> Http<B> {
         };
         ask_for_login(&mut response);
         site.allow(&mut response);
+        if response.status() == StatusCode::TOO_MANY_REQUESTS {
+            response
+                .headers_mut()
+                .entry(header::RETRY_AFTER)
+                .or_insert(HeaderValue::from_static("60"));
+        }
         let is_wrong_method = response.status() == StatusCode::METHOD_NOT_ALLOWED;
         let headers = response.headers_mut();
         if is_wrong_method && let Ok(methods) = gateway::methods(path(&uri)).parse() {
@@ -79,7 +87,7 @@ impl<B: Backend> Http<B> {
         let identity = asking.storage().session().and_then(Session::identity);
         let quota = if identity.is_some() {
             Some(meter.assign(shared.quotas.of(Principal::of(identity))))
-        } else if visitor.client.has_anonymous_rights() || target.starts_with("/call/") {
+        } else if visitor.client.has_anonymous_rights() || names_api(&target, shared) {
             Some(meter.assign(shared.quotas.of(Principal::Address(asking.address))))
         } else {
             None
@@ -100,29 +108,58 @@ impl<B: Backend> Http<B> {
             ..Access::default()
         };
         gateway::authorize(asking.storage(), access, method, &target)?;
-        let (body, room_of_request) = body::read(request, quota.map(|quota| &**quota)).await?;
-        let request = gateway::Request {
-            method,
-            target,
-            headers,
-            body,
-        };
         let answered = async {
-            // Logins wait for each other already.
-            let _turn = match quota {
-                Some(quota) if !request.target.starts_with("/login") => Some(quota.turn().await),
-                _ => None,
+            let (body, _room) = body::read(request, quota.map(|quota| &**quota)).await?;
+            let request = gateway::Request {
+                method,
+                target,
+                headers,
+                body,
             };
-            answer(asking.storage(), access, request).await
+            let answered = async {
+                // Logins wait for each other already.
+                let _turn = match quota {
+                    Some(quota) if !request.target.starts_with("/login") => {
+                        Some(quota.turn().await)
+                    }
+                    _ => None,
+                };
+                answer(asking.storage(), access, request).await
+            };
+            timeout(PATIENCE, answered).await.map_err(|_| {
+                let detail = "the answer takes too long. What was asked for may still be done";
+                Problem::new(504, "request-timeout", detail)
+            })
         };
-        let answered = timeout(PATIENCE, answered).await.map_err(|_| {
-            let detail = "the answer takes too long. What was asked for may still be done";
-            Problem::new(504, "request-timeout", detail)
-        })?;
-        drop(room_of_request);
+        let answered = pin!(answered);
+        let answered = if quota.is_some() {
+            Some(answered.await)
+        } else {
+            shared.as_unproven(asking.address, answered).await
+        };
+        let answered = answered.ok_or_else(|| {
+            Problem::new(
+                503,
+                "overloaded",
+                "too many requests without a login are open: try again",
+            )
+        })??;
         let answered = with_quota(with_session(answered, asking.known.as_ref(), shared), meter)?;
         Ok(body::response(answered, quota, Some(&shared.shutdown)))
     }
+}
+
+/// Whether a target calls a custom API of this server, which decides itself who may.
+fn names_api<B: Backend>(target: &str, shared: &Shared<B>) -> bool {
+    let name = target
+        .strip_prefix("/call/")
+        .and_then(|rest| rest.split('?').next());
+    name.is_some_and(|name| {
+        shared
+            .handlers
+            .find(&percent_encoding::percent_decode_str(name).decode_utf8_lossy())
+            .is_some()
+    })
 }
 
 /// Says how to log in where that is missing.

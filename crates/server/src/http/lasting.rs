@@ -74,7 +74,9 @@ impl Parts for Limited {
         } else {
             Some(quota.turn().await)
         };
-        let part = self.meter.run(self.parts.next().as_mut()).await?;
+        let mut next = self.parts.next();
+        let next = std::pin::pin!(quota.with_room(next.as_mut()));
+        let part = self.meter.run(next).await?;
         self.unsent = quota.hold(part.as_ref().map_or(0, Vec::len));
         Ok(part)
     }

@@ -35,10 +35,11 @@ impl<B: Backend> Http<B> {
         let begun = metrics.begin(Way::Http, about.operation);
         let address = counted_address(self.address(visitor, request.headers()));
         let meter = Arc::<Meter>::default();
-        let response = meter
+        let running = meter.begin();
+        let mut response = meter
             .run(pin!(self.find_answer(visitor, &meter, request)))
             .await;
-        meter.end(response.status().as_u16() < 400);
+        running.end(response.status().as_u16() < 400);
         // What a check finds does not say how it went.
         let outcome = match response.status().as_u16() {
             503 if is_check => Outcome::Ok,
@@ -61,8 +62,17 @@ impl<B: Backend> Http<B> {
         if meter.quota().is_none() && !self.settings.is_for_metrics {
             let quota = self.server.shared.quotas.of(Principal::Address(address));
             quota.charge_without_rights(&meter);
-            if let Some(budget) = quota.offenders_pause() {
-                budget.wait().await;
+            if let Some(budget) = quota.offenders_pause()
+                && self
+                    .server
+                    .shared
+                    .as_unproven(address, budget.wait())
+                    .await
+                    .is_none()
+            {
+                response
+                    .headers_mut()
+                    .insert(header::CONNECTION, HeaderValue::from_static("close"));
             }
         }
         response

@@ -168,6 +168,37 @@ impl Quota {
 pub(crate) struct Meter {
     quota: OnceLock<Arc<Quota>>,
     nanoseconds: AtomicU64,
+    /// Set when the request was cancelled. Its blocking work may go on, and has a reference to this.
+    is_cancelled: AtomicBool,
+}
+
+/// A request that has begun. Dropping it cancels it.
+pub(crate) struct Running<'a>(&'a Meter);
+
+impl Running<'_> {
+    pub fn end(self, has_succeeded: bool) {
+        self.0.end(has_succeeded);
+        std::mem::forget(self);
+    }
+}
+
+impl Drop for Running<'_> {
+    fn drop(&mut self) {
+        if let Some(quota) = self.0.quota()
+            && !self.0.is_cancelled.swap(true, Ordering::Relaxed)
+        {
+            quota.cancelled.fetch_add(1, Ordering::Relaxed);
+            self.0.end(false);
+        }
+    }
+}
+
+impl Drop for Meter {
+    fn drop(&mut self) {
+        if let Some(quota) = self.quota.get().filter(|_| *self.is_cancelled.get_mut()) {
+            quota.cancelled.fetch_sub(1, Ordering::Relaxed);
+        }
+    }
 }
 
 impl Meter {
@@ -183,6 +214,10 @@ impl Meter {
 
     pub fn quota(&self) -> Option<&Arc<Quota>> {
         self.quota.get()
+    }
+
+    pub const fn begin(&self) -> Running<'_> {
+        Running(self)
     }
 
     /// Polls `work`, and counts the time.
@@ -209,7 +244,7 @@ impl Meter {
     }
 
     /// Ends the request. One that has failed pays for all its time.
-    pub fn end(&self, has_succeeded: bool) {
+    pub(super) fn end(&self, has_succeeded: bool) {
         let Some(quota) = self.quota() else { return };
         let time = Duration::from_nanos(self.nanoseconds.load(Ordering::Relaxed));
         quota.pools.ended.fetch_add(1, Ordering::Relaxed);

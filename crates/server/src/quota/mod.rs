@@ -9,9 +9,12 @@ mod cpu;
 mod tests;
 
 use std::collections::HashMap;
+use std::future::poll_fn;
 use std::net::IpAddr;
+use std::pin::Pin;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
+use std::task::Poll;
 use std::time::Duration;
 
 use bonsaidb_core::Error;
@@ -36,6 +39,12 @@ const UNSENT_UNIT: usize = 64 << 10;
 const PENDING_BYTES: usize = 64 << 20;
 /// How many single documents an identity may read from the disk at once.
 const READS_MAX: usize = 32;
+/// How many cancelled requests of an identity may still keep a thread at work, before its next ones wait.
+const CANCELLED_MAX: usize = 16;
+/// The memory for writes that go on without their client; and the same for handlers of custom APIs.
+const DETACHED_BYTES: usize = 64 << 20;
+/// What each of those counts for beside its request.
+const TASK_BYTES: usize = 16 << 10;
 /// How many connections and open HTTP streams an identity may have.
 const CONNECTIONS_MAX: usize = 16_384;
 
@@ -92,6 +101,9 @@ pub(crate) struct Quota {
     /// Its own share and the pool, in KiB.
     requests: [Arc<Semaphore>; 2],
     pub reads: Semaphore,
+    pub writes: Detached,
+    pub handlers: Detached,
+    cancelled: AtomicUsize,
     unsent_bytes: AtomicUsize,
     /// Held by the first request that waits for unsent answers.
     room_queue: tokio::sync::Mutex<()>,
@@ -100,6 +112,22 @@ pub(crate) struct Quota {
     budget: Budget,
     /// When the allowance of an address without rights is full again.
     allowance_full_at: Mutex<Instant>,
+}
+
+/// Memory for work that a client cannot cancel once it has begun, in KiB.
+#[derive(Debug)]
+pub(crate) struct Detached(Arc<Semaphore>);
+
+impl Detached {
+    fn new() -> Self {
+        Self(Arc::new(Semaphore::new(DETACHED_BYTES >> 10)))
+    }
+
+    /// Waits for room for a request of this length. The work has to own the result.
+    pub async fn admit(&self, bytes: usize) -> Option<OwnedSemaphorePermit> {
+        let kibibytes = u32::try_from((bytes + TASK_BYTES).min(DETACHED_BYTES / 2) >> 10).ok()?;
+        Arc::clone(&self.0).acquire_many_owned(kibibytes).await.ok()
+    }
 }
 
 /// The right to keep a thread at work.
@@ -176,6 +204,9 @@ impl Quota {
                 Arc::clone(pool),
             ],
             reads: Semaphore::new(READS_MAX),
+            writes: Detached::new(),
+            handlers: Detached::new(),
+            cancelled: AtomicUsize::new(0),
             unsent_bytes: AtomicUsize::new(0),
             room_queue: tokio::sync::Mutex::default(),
             connections: AtomicUsize::new(0),
@@ -203,9 +234,10 @@ impl Quota {
 
     fn has_room(&self) -> bool {
         let own = self.unsent_bytes.load(Ordering::Relaxed);
-        own == 0
-            || (own < UNSENT_BYTES_EACH
-                && self.pools.unsent_bytes.load(Ordering::Relaxed) < UNSENT_BYTES)
+        self.cancelled.load(Ordering::Relaxed) < CANCELLED_MAX
+            && (own == 0
+                || (own < UNSENT_BYTES_EACH
+                    && self.pools.unsent_bytes.load(Ordering::Relaxed) < UNSENT_BYTES))
     }
 
     /// Waits until the clients have taken enough of their answers.
@@ -218,6 +250,23 @@ impl Quota {
                 }
             };
             Box::pin(waiting).await;
+        }
+    }
+
+    /// Polls `next` only while there is room for the message that it builds. One event can wake all streams of an identity at once.
+    pub async fn with_room<F: Future + ?Sized>(&self, mut next: Pin<&mut F>) -> F::Output {
+        loop {
+            self.await_room().await;
+            let polled = poll_fn(|context| {
+                if self.has_room() {
+                    next.as_mut().poll(context).map(Some)
+                } else {
+                    Poll::Ready(None)
+                }
+            });
+            if let Some(done) = polled.await {
+                return done;
+            }
         }
     }
 

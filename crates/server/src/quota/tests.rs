@@ -84,3 +84,31 @@ async fn a_user_who_holds_all_workers_and_memory_holds_up_only_itself() {
     drop(seats);
     assert!(greedy.seat().is_ok());
 }
+
+#[tokio::test(start_paused = true)]
+async fn cancelled_requests_count_until_their_blocking_work_ends() {
+    let quota = Quotas::new(16, 1).of(Principal::User(1));
+    let meters = (0..CANCELLED_MAX)
+        .map(|_| Meter::of(&quota))
+        .collect::<Vec<_>>();
+    for meter in &meters {
+        drop(meter.begin());
+    }
+    assert!(!is_ready(quota.turn()).await);
+    drop(meters);
+    assert!(is_ready(quota.turn()).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stream_builds_no_message_without_room() {
+    let quota = Quotas::new(16, 1).of(Principal::User(1));
+    let (sender, receiver) = tokio::sync::oneshot::channel();
+    let receiver = pin!(receiver);
+    let mut next = pin!(quota.with_room(receiver));
+    assert!(!is_ready(&mut next).await);
+    let unsent = quota.hold(UNSENT_BYTES_EACH);
+    sender.send(()).unwrap();
+    assert!(!is_ready(&mut next).await);
+    drop(unsent);
+    assert!(is_ready(next).await);
+}

@@ -177,6 +177,29 @@ impl<B: Backend> Shared<B> {
         unproven.push_back((address, Arc::clone(connection)));
     }
 
+    /// Runs a part of a request without rights, which counts as such a connection. Returns `None` if it had to make room.
+    #[cfg(feature = "http")]
+    pub async fn as_unproven<T>(
+        &self,
+        address: Option<IpAddr>,
+        work: impl Future<Output = T>,
+    ) -> Option<T> {
+        struct Place<'a, B: Backend>(&'a Shared<B>, Arc<Notify>);
+
+        impl<B: Backend> Drop for Place<'_, B> {
+            fn drop(&mut self) {
+                self.0.remove_unproven(&self.1);
+            }
+        }
+
+        let place = Place(self, Arc::default());
+        self.add_unproven(address, &place.1);
+        tokio::select! {
+            done = work => Some(done),
+            () = place.1.notified() => None,
+        }
+    }
+
     pub fn remove_unproven(&self, connection: &Arc<Notify>) {
         let mut unproven = lock(&self.unproven);
         if let Some(place) = unproven

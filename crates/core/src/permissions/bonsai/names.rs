@@ -9,6 +9,7 @@ use crate::connection::{Database, StorageConnection};
 use crate::key::{Key, KeyDescription, KeyEncoding, KeyKind};
 use crate::permissions::{Action, ActionName, Identifier, ResourceName};
 use crate::schema::SchemaSummary;
+use crate::serialization::serialize_short;
 
 /// Reads the name of an action. Those that do not begin with `Server` or `Database` are of programs, and can be any.
 ///
@@ -38,7 +39,7 @@ pub fn parse_action_name(text: &str) -> Result<ActionName, String> {
 
 fn is_nearly_ours(text: &str) -> bool {
     let first = text.split('.').next().unwrap_or_default();
-    ["Server", "Database"]
+    ["Server", "Database", "*", "all"]
         .iter()
         .any(|ours| ours.eq_ignore_ascii_case(first))
 }
@@ -63,11 +64,24 @@ pub fn parse_resource_name(text: &str) -> Result<ResourceName<'static>, String> 
         name = name.and(text_identifier(segment));
     }
     let parts: Vec<_> = match below {
-        [kind, names @ ..] if kind == "keyvalue" => below[..1]
-            .iter()
-            .chain(names)
-            .map(|name| text_identifier(name))
-            .collect(),
+        // A key may have dots.
+        [kind, namespace, key @ ..] if kind == "keyvalue" && !key.is_empty() => vec![
+            identifier(kind),
+            text_identifier(namespace),
+            text_identifier(&key.join(".")),
+        ],
+        [kind, ..] if kind == "keyvalue" => {
+            below.iter().map(|name| text_identifier(name)).collect()
+        }
+        [name]
+            if ["user", "role", "authentication-token"].contains(&&*top[0])
+                && matches!(identifier(name), Identifier::String(_)) =>
+        {
+            return Err("name it by its id, as in bonsaidb.user.3".to_owned());
+        }
+        [any, name] if any == "*" && !["*", "document", "view"].contains(&&**name) => {
+            return Err("`*` stands for a whole collection, with its authority: write private.NAME, or * alone".to_owned());
+        }
         [kind, topic @ ..] if kind == "pubsub" && !topic.is_empty() => {
             vec![identifier(kind), topic_identifier(&topic.join("."))?]
         }
@@ -132,7 +146,7 @@ fn text_identifier(text: &str) -> Identifier<'static> {
 /// Reads a topic. One that is text is named by the bytes that `publish` makes of it.
 fn topic_identifier(text: &str) -> Result<Identifier<'static>, String> {
     match text_identifier(text) {
-        Identifier::String(topic) => pot::to_vec(&topic)
+        Identifier::String(topic) => serialize_short(&topic)
             .map(Identifier::from)
             .map_err(|error| error.to_string()),
         other => Ok(other),
@@ -312,7 +326,7 @@ mod tests {
             ),
             (
                 keyvalue_key_resource_name("shop", None, "a.b"),
-                r"bonsaidb.shop.keyvalue..a\.b",
+                "bonsaidb.shop.keyvalue..a.b",
             ),
         ] {
             assert_eq!(resource_name_text(&name).as_deref(), Some(text));
@@ -350,7 +364,7 @@ mod tests {
         let topic = parse_resource_name("bonsaidb.shop.pubsub.weather.today").unwrap();
         assert_eq!(
             topic,
-            pubsub_topic_resource_name("shop", &pot::to_vec(&"weather.today").unwrap())
+            pubsub_topic_resource_name("shop", &serialize_short(&"weather.today").unwrap())
         );
     }
 }

@@ -25,10 +25,10 @@ pub enum GroupCommand {
         #[arg(long = "allow", value_name = "ACTION", value_parser = parse_action_name)]
         actions: Vec<ActionName>,
         /// What the actions are allowed on, such as bonsaidb.shop.orders; everything without
-        #[arg(long = "on", value_name = "RESOURCE", value_parser = parse_resource_name, requires = "actions")]
+        #[arg(long = "on", value_name = "RESOURCE", value_parser = parse_resource_name)]
         resources: Vec<ResourceName<'static>>,
-        /// Allow every action on every resource
-        #[arg(long, conflicts_with_all = ["actions", "resources"])]
+        /// Allow every action
+        #[arg(long, conflicts_with = "actions")]
         allow_all: bool,
     },
     /// Allow the members of a group something more
@@ -76,14 +76,15 @@ impl GroupCommand {
                 resources,
                 allow_all,
             } => {
+                let mut typed = Vec::new();
+                for resource in resources {
+                    typed.push(resource.with_typed_id_async(storage).await);
+                }
+                let statement = allowing(&actions, typed);
                 let statement = if allow_all {
-                    Statement::for_any().allowing_all()
+                    statement.allowing_all()
                 } else {
-                    let mut typed = Vec::new();
-                    for resource in resources {
-                        typed.push(resource.with_typed_id_async(storage).await);
-                    }
-                    allowing(&actions, typed)
+                    statement
                 };
                 let allowed = statement.to_string();
                 let group = PermissionGroup::named(&name).with_group_ids([statement]);

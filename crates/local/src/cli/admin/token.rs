@@ -14,6 +14,13 @@ use clap::Subcommand;
 use super::missing;
 use crate::Error;
 
+fn parse_id(text: &str) -> Result<u64, String> {
+    let id = AuthenticationToken::from_text(text)
+        .map(|(id, _)| id)
+        .or_else(|| text.parse().ok());
+    id.ok_or_else(|| "write the id that `admin token list` shows".to_owned())
+}
+
 /// Commands for tokens.
 #[derive(Subcommand, Debug)]
 pub enum TokenCommand {
@@ -33,7 +40,8 @@ pub enum TokenCommand {
     },
     /// Delete a token, which nothing can log in with any more
     Delete {
-        /// The id of the token, which stands in it behind bdb_
+        /// The id of the token, or the whole token
+        #[arg(value_parser = parse_id)]
         id: u64,
     },
 }
@@ -76,6 +84,9 @@ impl TokenCommand {
                     {
                         None => String::new(),
                         Some(None) => "  expired".to_owned(),
+                        Some(Some(left)) if left.as_secs() < 2 * 60 * 60 => {
+                            format!("  expires in {} minutes", left.as_secs().div_ceil(60))
+                        }
                         Some(Some(left)) => {
                             format!("  expires in {} hours", left.as_secs().div_ceil(60 * 60))
                         }
