@@ -1,6 +1,5 @@
 //! What live answers are made with: what the server gives to all clients.
 
-use std::pin::pin;
 use std::sync::Weak;
 
 use bonsaidb_gateway::{Access, Live, Watched, answer};
@@ -13,20 +12,28 @@ use crate::{Backend, CustomServer};
 
 /// Makes live answers from a storage that may do everything. They do not keep the server open.
 pub(crate) fn answers<B: Backend>(storage: AsyncStorage, server: Weak<Shared<B>>) -> Live {
-    Live::new(storage, move |storage, request, owner| {
-        let server = server.upgrade().map(CustomServer::of);
-        let meter = server
-            .as_ref()
-            .map(|server| Meter::of(&server.shared.quotas.of(Principal::of(owner))))
-            .unwrap_or_default();
-        Box::pin(async move {
-            let access = Access {
-                hidden: &[HOSTED],
-                tasks: server.as_ref().map(|server| &server.shared.tasks),
-                watched: server.as_ref().map(|server| server as &dyn Watched),
-                ..Access::default()
-            };
-            meter.run(pin!(answer(&storage, access, request))).await
-        })
-    })
+    let for_quotas = server.clone();
+    Live::new(
+        storage,
+        move |storage, request| {
+            let server = server.upgrade().map(CustomServer::of);
+
+            Box::pin(async move {
+                let access = Access {
+                    hidden: &[HOSTED],
+                    tasks: server.as_ref().map(|server| &server.shared.tasks),
+                    watched: server.as_ref().map(|server| server as &dyn Watched),
+                    ..Access::default()
+                };
+                answer(&storage, access, request).await
+            })
+        },
+        move |owner, mut task| {
+            let meter = for_quotas
+                .upgrade()
+                .map(|shared| Meter::of(&shared.quotas.of(Principal::of(owner))))
+                .unwrap_or_default();
+            tokio::spawn(async move { meter.run(task.as_mut()).await });
+        },
+    )
 }

@@ -104,7 +104,7 @@ impl Group {
         let storage = storage.ok_or(Error::InvalidCredentials)?;
         let mut request = Request::new(Method::Get, []);
         request.target = self.question.target.to_string();
-        let response = (live.answer)(storage, request, self.share.owner.as_ref()).await;
+        let response = (live.answer)(storage, request).await;
         let Body::Whole(body) = response.body else {
             return Err(Problem::invalid("this answer has no end"));
         };

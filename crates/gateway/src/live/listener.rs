@@ -5,12 +5,12 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::HasSession;
+use bonsaidb_core::connection::Session;
 use bonsaidb_core::permissions::Permissions;
 use bonsaidb_local::AsyncStorage;
 use tokio::sync::watch;
 use tokio::time::sleep;
 
-use super::Owner;
 use super::group::{Answer, Latest};
 use super::source::Source;
 use super::{Live, Question};
@@ -52,10 +52,6 @@ pub async fn listen(asked: Asked<'_>, pattern: &str) -> Result<Response, Problem
     }
 }
 
-fn owner(storage: &AsyncStorage) -> Owner {
-    storage.session()?.identity().cloned()
-}
-
 /// What a handle may do now.
 fn permissions(storage: &AsyncStorage) -> Option<Permissions> {
     let session = storage.session();
@@ -79,9 +75,11 @@ struct Listener {
 impl Listener {
     /// Joins the group of its question, and waits for an answer. Returns it, and whether it was begun after this call.
     async fn join(&mut self) -> Result<(Arc<Answer>, bool), Problem> {
-        let (latest, is_new) =
-            self.live
-                .join(&self.question, &self.source, owner(&self.storage))?;
+        let (latest, is_new) = self.live.join(
+            &self.question,
+            &self.source,
+            self.storage.session().and_then(Session::identity),
+        )?;
         self.latest = latest;
         let closed = || Problem::new(503, "closed", "the storage is closed");
         let answer = self.latest.wait_for(Option::is_some).await;

@@ -37,7 +37,7 @@ const GROUPS_MAX: usize = 10_000;
 const BYTES_MAX: usize = 256 << 20;
 /// The share of one identity, and of all clients without a login, in the memory and in the answers made at once.
 const SHARE_BYTES: usize = BYTES_MAX / 4;
-const SHARE_EVALUATIONS: usize = EVALUATIONS_MAX / 2;
+const SHARE_EVALUATIONS: usize = EVALUATIONS_MAX / 8;
 const SHARE_GROUPS: usize = GROUPS_MAX / 2;
 /// How many answers are made at once. Other requests need threads, too.
 const EVALUATIONS_MAX: usize = 32;
@@ -49,12 +49,15 @@ pub struct Live(Arc<Shared>);
 /// An answer in the making.
 pub type Answering = Pin<Box<dyn Future<Output = Response> + Send>>;
 
-type Answerer = dyn Fn(AsyncStorage, Request, Option<&Identity>) -> Answering + Send + Sync;
+type Task = Pin<Box<dyn Future<Output = ()> + Send>>;
+type Spawner = dyn Fn(Option<&Identity>, Task) + Send + Sync;
+type Answerer = dyn Fn(AsyncStorage, Request) -> Answering + Send + Sync;
 
 struct Shared {
     /// It may do everything.
     storage: AsyncStorage,
     answer: Box<Answerer>,
+    spawn: Box<Spawner>,
     groups: Mutex<Groups>,
     shares: Mutex<HashMap<Owner, Weak<Share>>>,
     followers: Followers,
@@ -71,7 +74,6 @@ type Owner = Option<Identity>;
 
 /// What the groups of one owner take. Each of them holds a reference.
 pub struct Share {
-    owner: Owner,
     bytes: AtomicUsize,
     turns: Semaphore,
 }
@@ -94,16 +96,19 @@ struct Question {
 
 impl Live {
     /// Has changes heard of by a `storage` that may do everything. `answer` is called with one that may do what the clients
-    /// may, and has [`answer`](crate::answer) do the rest, with what the server gives to all of them. It also gets the
-    /// identity that asked first, which the work is charged to.
+    /// may, and has [`answer`](crate::answer) do the rest, with what the server gives to all of them.
+    ///
+    /// `spawn` runs the task that makes one answer again and again. It gets the identity that asked first, to charge the work to.
     #[must_use]
     pub fn new(
         storage: AsyncStorage,
-        answer: impl Fn(AsyncStorage, Request, Option<&Identity>) -> Answering + Send + Sync + 'static,
+        answer: impl Fn(AsyncStorage, Request) -> Answering + Send + Sync + 'static,
+        spawn: impl Fn(Option<&Identity>, Task) + Send + Sync + 'static,
     ) -> Self {
         Self(Arc::new(Shared {
             storage,
             answer: Box::new(answer),
+            spawn: Box::new(spawn),
             groups: Mutex::default(),
             shares: Mutex::default(),
             followers: Followers::default(),
@@ -135,7 +140,7 @@ impl Live {
         &self,
         question: &Question,
         source: &Source,
-        owner: Owner,
+        owner: Option<&Identity>,
     ) -> Result<(watch::Receiver<Latest>, bool), Problem> {
         let mut groups = self.lock();
         if let Some(latest) = groups.get(question) {
@@ -149,7 +154,7 @@ impl Live {
                 return Ok((listener, false));
             }
         }
-        let share = self.share(owner);
+        let share = self.share(owner.cloned());
         if groups.len() >= GROUPS_MAX
             || Arc::strong_count(&share) > SHARE_GROUPS
             || self.0.bytes.load(Ordering::Relaxed) > BYTES_MAX
@@ -167,7 +172,7 @@ impl Live {
             share,
             latest,
         };
-        tokio::spawn(group.run());
+        (self.0.spawn)(owner, Box::pin(group.run()));
         Ok((listener, true))
     }
 
@@ -180,7 +185,6 @@ impl Live {
             shares.retain(|_, share| share.strong_count() > 0);
         }
         let share = Arc::new(Share {
-            owner: owner.clone(),
             bytes: AtomicUsize::new(0),
             turns: Semaphore::new(SHARE_EVALUATIONS),
         });

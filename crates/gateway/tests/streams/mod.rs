@@ -124,13 +124,17 @@ impl World {
         let configuration = configuration.with_schema::<Shop>().unwrap();
         let storage = AsyncStorage::open(configuration).await.unwrap();
         let world = Self {
-            live: Live::new(storage.clone(), |storage, request, _| {
-                let access = Access {
-                    hidden: &["hidden"],
-                    ..Access::default()
-                };
-                Box::pin(async move { answer(&storage, access, request).await })
-            }),
+            live: Live::new(
+                storage.clone(),
+                |storage, request| {
+                    let access = Access {
+                        hidden: &["hidden"],
+                        ..Access::default()
+                    };
+                    Box::pin(async move { answer(&storage, access, request).await })
+                },
+                |_, task| drop(tokio::spawn(task)),
+            ),
             storage,
             _folder: folder,
         };

@@ -1,8 +1,8 @@
 //! Processor time that async operations spend on blocking threads, for servers that share it among clients.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// Receives the processor time of blocking work.
 pub trait CpuMeter: Send + Sync {
@@ -10,8 +10,13 @@ pub trait CpuMeter: Send + Sync {
     fn add(&self, time: Duration);
 }
 
+/// Reading the processor time is a system call, so it is read at most this often, and shorter polls count by the clock.
+const SHORT: Duration = Duration::from_micros(250);
+
 thread_local! {
     static CURRENT: RefCell<Option<Arc<dyn CpuMeter>>> = const { RefCell::new(None) };
+    /// The last reading of the processor time of this thread.
+    static BASELINE: Cell<Option<(Instant, Duration)>> = const { Cell::new(None) };
 }
 
 /// Restores the outer meter, also after a panic.
@@ -23,10 +28,26 @@ impl Drop for Scope {
     }
 }
 
-/// Has the blocking work that `poll` starts report to `meter`, also if its caller stops waiting.
-pub fn with_cpu_meter<T>(meter: Arc<dyn CpuMeter>, poll: impl FnOnce() -> T) -> T {
-    let _scope = Scope(CURRENT.replace(Some(meter)));
-    poll()
+/// Calls `poll`, and adds its time to `meter`. The blocking work that it starts reports there too, also if its caller stops waiting.
+pub fn with_cpu_meter<T>(meter: &Arc<dyn CpuMeter>, poll: impl FnOnce() -> T) -> T {
+    let _scope = Scope(CURRENT.replace(Some(Arc::clone(meter))));
+    let begun = Instant::now();
+    let (_, before) = BASELINE
+        .get()
+        .filter(|(at, _)| begun.saturating_duration_since(*at) < SHORT)
+        .unwrap_or_else(|| {
+            let baseline = (begun, thread_cpu_time());
+            BASELINE.set(Some(baseline));
+            baseline
+        });
+    let done = poll();
+    let elapsed = begun.elapsed();
+    // A long poll may have been preempted.
+    let spent = (elapsed > SHORT)
+        .then(thread_cpu_time)
+        .filter(|now| !now.is_zero());
+    meter.add(spent.map_or(elapsed, |now| elapsed.min(now.saturating_sub(before))));
+    done
 }
 
 /// Wraps work that is about to move to another thread.

@@ -122,6 +122,14 @@ impl Attempts {
         }
     }
 
+    /// Returns how many recent attempts of an address have failed.
+    pub fn failures_of(&self, address: IpAddr) -> u32 {
+        self.0
+            .lock()
+            .get(&Key::Address(address))
+            .map_or(0, |failures| failures.count)
+    }
+
     /// Forgets the failures of an account: it has another password.
     pub fn forget(&self, account: Account) {
         for (key, failures) in self.0.lock().iter_mut() {

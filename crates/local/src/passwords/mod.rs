@@ -2,6 +2,7 @@
 
 mod attempts;
 
+use std::net::IpAddr;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, Instant};
 
@@ -18,12 +19,20 @@ use crate::{Error, Storage};
 
 /// How many passwords may wait to be hashed.
 const WAITING_MAX: usize = 1_000;
+/// An address with more failures is a suspect; with any, if more than [`BACKLOG`] passwords wait.
+const TYPOS: u32 = 2;
+const BACKLOG: usize = 16;
+/// Beside one busy thread, these get a quarter and a twentieth of a core.
+const NICENESS: i32 = 5;
+const SUSPECT_NICENESS: i32 = 13;
 /// The fewest iterations that are measured.
 const ITERATIONS_MIN: u32 = 2;
 
 /// Hashes and checks the passwords of one storage.
 pub(crate) struct Passwords {
     jobs: Jobs,
+    /// One thread for the attempts of addresses that keep failing, so that others do not queue behind them.
+    suspect_jobs: Jobs,
     configuration: ArgonConfiguration,
     /// The parameters, once they were measured.
     measured: OnceLock<Params>,
@@ -45,6 +54,7 @@ impl Passwords {
         let threads = usize::try_from(configuration.hashers).unwrap_or(1);
         Self {
             jobs: Jobs::new(threads),
+            suspect_jobs: Jobs::new(1),
             configuration,
             measured: OnceLock::new(),
             attempts: Attempts::default(),
@@ -61,7 +71,9 @@ impl Passwords {
         if password.len() > max {
             return Err(failed(format!("a password has at most {max} bytes")));
         }
-        self.run(Instant::now(), move |passwords| passwords.hashed(&password))
+        self.run(Instant::now(), None, move |passwords| {
+            passwords.hashed(&password)
+        })
     }
 
     /// Finds out whether a password has the hash `stored`, from `due` on. `is_real` is false if the answer is no
@@ -69,11 +81,12 @@ impl Passwords {
     pub fn check(
         self: &Arc<Self>,
         due: Instant,
+        address: Option<IpAddr>,
         password: SensitiveString,
         stored: Option<SensitiveString>,
         is_real: bool,
     ) -> Result<Receiver<Result<Checked, Error>>, Error> {
-        self.run(due, move |passwords| {
+        self.run(due, address, move |passwords| {
             let Some(stored) = stored else {
                 passwords.hashed(&password)?;
                 return Ok(Checked::default());
@@ -91,6 +104,7 @@ impl Passwords {
     fn run<T: Send + 'static>(
         self: &Arc<Self>,
         due: Instant,
+        address: Option<IpAddr>,
         work: impl FnOnce(&Self) -> T + Send + 'static,
     ) -> Result<Receiver<T>, Error> {
         if self.jobs.has_waiting(WAITING_MAX) {
@@ -99,8 +113,29 @@ impl Passwords {
         let (sender, receiver) = flume::bounded(1);
         let this = Arc::clone(self);
         self.jobs.spawn_at(due, move || {
-            if !sender.is_disconnected() {
-                let _ = sender.send(work(&this)); // The caller may go meanwhile.
+            // Only now: the attempts before it may have failed meanwhile.
+            let tolerated = if this.jobs.has_waiting(BACKLOG) {
+                0
+            } else {
+                TYPOS
+            };
+            let is_suspect =
+                address.is_some_and(|address| this.attempts.failures_of(address) > tolerated);
+            let passwords = Arc::clone(&this);
+            let job = move || {
+                lower_priority(if is_suspect {
+                    SUSPECT_NICENESS
+                } else {
+                    NICENESS
+                });
+                if !sender.is_disconnected() {
+                    let _ = sender.send(work(&passwords)); // The caller may go meanwhile.
+                }
+            };
+            if !is_suspect {
+                job();
+            } else if !this.suspect_jobs.has_waiting(WAITING_MAX) {
+                this.suspect_jobs.spawn(job);
             }
         });
         Ok(receiver)
@@ -108,6 +143,7 @@ impl Passwords {
 
     pub fn stop(&self) {
         self.jobs.stop();
+        self.suspect_jobs.stop();
     }
 
     /// Measures ahead how much work a hash is to be, which the first password would wait for.
@@ -188,6 +224,15 @@ fn more(iterations: u32, took: Duration, wanted: Duration) -> u32 {
     next.max(iterations.saturating_add(1))
 }
 
+/// Has requests come before the hashes of this thread. Only on Linux does a thread have a niceness of its own.
+#[cfg_attr(not(target_os = "linux"), allow(unused_variables))]
+fn lower_priority(niceness: i32) {
+    #[cfg(target_os = "linux")]
+    if rustix::process::getpriority_process(None).is_ok_and(|present| present < niceness) {
+        let _ = rustix::process::setpriority_process(None, niceness);
+    }
+}
+
 fn failed(error: impl std::fmt::Display) -> Error {
     bonsaidb_core::Error::other("password hashing", error).into()
 }
@@ -211,7 +256,13 @@ mod tests {
     }
 
     fn check(passwords: &Arc<Passwords>, password: &str, hash: &SensitiveString) -> Checked {
-        let checked = passwords.check(Instant::now(), password.into(), Some(hash.clone()), true);
+        let checked = passwords.check(
+            Instant::now(),
+            None,
+            password.into(),
+            Some(hash.clone()),
+            true,
+        );
         checked.unwrap().recv().unwrap().unwrap()
     }
 

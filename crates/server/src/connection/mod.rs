@@ -18,6 +18,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::task::{Context, Waker};
 use std::time::Duration;
 
+use bonsaidb_local::CpuMeter;
 use bonsaidb_local::Subscriber;
 use bonsaidb_wire::handles::Secret;
 use bonsaidb_wire::{Connection as Driven, Driver, Event, Identity, Limits, Side};
@@ -38,6 +39,9 @@ const NOT_WANTED: u16 = 1;
 const GOODBYE: Duration = Duration::from_millis(50);
 /// How long a client that is not wanted has to read why.
 const REFUSED: Duration = Duration::from_secs(5);
+
+/// What receiving a long request is charged, to a client that may do nothing.
+const UNPROVEN_NANOSECONDS_PER_BYTE: u64 = 4;
 
 /// What the task that carries a connection shares with the requests of its client.
 struct Connection<B: Backend> {
@@ -291,6 +295,12 @@ impl<B: Backend> Connection<B> {
 
     /// Waits until there is room in memory for a long request, and lets it come.
     async fn admit(&self, id: u32, length: u32) {
+        if !self.is_proven() {
+            // In advance: the client waits for its refusal before it has sent most of the request.
+            self.unproven_meter.add(Duration::from_nanos(
+                u64::from(length) * UNPROVEN_NANOSECONDS_PER_BYTE,
+            ));
+        }
         let room = self.quota().room_for_request(length as usize).await;
         // Under the lock, so that a cancellation finds the room.
         let mut state = self.lock();

@@ -73,7 +73,13 @@ impl<B: Backend> Connection<B> {
         let meter = self.meter();
         let running = meter.begin();
         let reply = meter.run(pin!(self.reply_to(id, opened))).await;
-        running.end(reply.is_ok());
+        running.end(
+            reply.is_ok()
+                && !matches!(
+                    request.tag,
+                    AssumeIdentity::TAG | Authenticate::TAG | ResumeSession::TAG | EndSession::TAG
+                ),
+        );
         self.server.tell_of_writing((&reply).into()).await;
         if let Some(time) = begun.end(&reply)
             && !about::may_wait(request.tag)

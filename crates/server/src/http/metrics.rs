@@ -33,13 +33,14 @@ impl<B: Backend> Http<B> {
         let is_check = matches!(request.uri().path(), "/livez" | "/readyz");
         let metrics = Arc::clone(&self.server.shared.metrics);
         let begun = metrics.begin(Way::Http, about.operation);
+        let is_about_login = request.uri().path().starts_with("/api/login");
         let address = counted_address(self.address(visitor, request.headers()));
         let meter = Arc::<Meter>::default();
         let running = meter.begin();
         let mut response = meter
             .run(pin!(self.find_answer(visitor, &meter, request)))
             .await;
-        running.end(response.status().as_u16() < 400);
+        running.end(response.status().as_u16() < 400 && !is_about_login);
         // What a check finds does not say how it went.
         let outcome = match response.status().as_u16() {
             503 if is_check => Outcome::Ok,

@@ -93,15 +93,19 @@ impl Budget {
             .paid_at
             .saturating_duration_since(now)
             .saturating_sub(BURST);
-        self.may_be_spent.store(!left.is_zero(), Ordering::Relaxed);
+        // Until all is paid, work goes on one poll at a time.
+        self.may_be_spent
+            .store(state.paid_at > now, Ordering::Relaxed);
         (!left.is_zero()).then(|| now + left)
     }
 
-    pub async fn wait(&self) {
-        let _first = self.queue.lock().await;
+    /// Waits until work may go on. The next one waits for the guard, and so for the charge of this one.
+    pub async fn wait(&self) -> tokio::sync::MutexGuard<'_, ()> {
+        let first = self.queue.lock().await;
         while let Some(until) = self.paused_until() {
             sleep_until(until).await;
         }
+        first
     }
 
     fn if_spent(&self) -> Option<&Self> {
@@ -176,8 +180,8 @@ pub(crate) struct Meter {
 pub(crate) struct Running<'a>(&'a Meter);
 
 impl Running<'_> {
-    pub fn end(self, has_succeeded: bool) {
-        self.0.end(has_succeeded);
+    pub fn end(self, is_ordinary: bool) {
+        self.0.end(is_ordinary);
         std::mem::forget(self);
     }
 }
@@ -226,10 +230,7 @@ impl Meter {
         work: Pin<&mut F>,
         context: &mut Context<'_>,
     ) -> Poll<F::Output> {
-        let begun = Instant::now();
-        let polled = with_cpu_meter(Arc::clone(self) as _, || work.poll(context));
-        self.add(begun.elapsed());
-        polled
+        with_cpu_meter(&(Arc::clone(self) as _), || work.poll(context))
     }
 
     /// Runs `work`, and pauses it whenever the quota is spent.
@@ -243,12 +244,12 @@ impl Meter {
         )
     }
 
-    /// Ends the request. One that has failed pays for all its time.
-    pub(super) fn end(&self, has_succeeded: bool) {
+    /// Ends the request. Only one that is ordinary has free time: it has succeeded, and is not about logins.
+    pub(super) fn end(&self, is_ordinary: bool) {
         let Some(quota) = self.quota() else { return };
         let time = Duration::from_nanos(self.nanoseconds.load(Ordering::Relaxed));
         quota.pools.ended.fetch_add(1, Ordering::Relaxed);
-        if !has_succeeded {
+        if !is_ordinary {
             quota.charge(time.min(FREE) + OVERHEAD);
         } else if time < FREE {
             quota.served.fetch_add(1, Ordering::Relaxed);
@@ -281,10 +282,11 @@ pub(crate) fn paced<'a, T>(
         if paused.is_none() {
             paused = pause().map(|budget| Box::pin(budget.wait()));
         }
-        if let Some(waiting) = &mut paused {
-            ready!(waiting.as_mut().poll(context));
-            paused = None;
-        }
+        let _first = match &mut paused {
+            Some(waiting) => Some(ready!(waiting.as_mut().poll(context))),
+            None => None,
+        };
+        paused = None;
         poll(context)
     })
 }

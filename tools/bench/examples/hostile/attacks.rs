@@ -115,7 +115,7 @@ impl Attack {
                 br#"{"username": "user", "password": "guessed"}"#.to_vec(),
             )),
             LongFilter => get(format!(
-                "/db/notes/docs/notes?where={}number==-1",
+                "/db/notes/docs/notes?from=3&where={}number==-1",
                 "text==%22y%22%7C%7C".repeat(500)
             )),
             AllKeys => get("/db/notes/kv?values&limit=1000".to_owned()),

@@ -48,7 +48,7 @@ impl Login {
             #[cfg(feature = "password-hashing")]
             Self::Password(login) => {
                 let checked = login.checked.recv();
-                let checked = checked.map_err(|_| Error::InternalCommunication)??;
+                let checked = checked.map_err(|_| Error::TooManyLogins)??;
                 Ok(Outcome::Password(login, checked))
             }
         }
@@ -64,7 +64,7 @@ impl Login {
             #[cfg(feature = "password-hashing")]
             Self::Password(login) => {
                 let checked = login.checked.recv_async().await;
-                let checked = checked.map_err(|_| Error::InternalCommunication)??;
+                let checked = checked.map_err(|_| Error::TooManyLogins)??;
                 Ok(Outcome::Password(login, checked))
             }
         }

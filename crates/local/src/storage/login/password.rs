@@ -114,7 +114,7 @@ impl Storage {
         Ok(Login::Password(PasswordLogin {
             user: found,
             attempt,
-            checked: passwords.check(due, password, hash, is_real)?,
+            checked: passwords.check(due, self.client_address, password, hash, is_real)?,
         }))
     }
 
