@@ -20,10 +20,10 @@ use crate::{Error, Storage};
 /// How many passwords may wait to be hashed.
 const WAITING_MAX: usize = 1_000;
 /// An address with more failures is a suspect; with any, if more than [`BACKLOG`] passwords wait.
-const TYPOS: u32 = 2;
+const TYPOS: u32 = 1;
 const BACKLOG: usize = 16;
-/// Beside one busy thread, these get a quarter and a twentieth of a core.
-const NICENESS: i32 = 5;
+/// Beside one busy thread, these get a sixth and a twentieth of a core.
+const NICENESS: i32 = 7;
 const SUSPECT_NICENESS: i32 = 13;
 /// The fewest iterations that are measured.
 const ITERATIONS_MIN: u32 = 2;

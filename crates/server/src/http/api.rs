@@ -93,6 +93,7 @@ impl<B: Backend> Http<B> {
             None
         };
 
+        meter.yield_if_spent().await;
         let apis = Calls {
             server: &self.server,
             client: &visitor.client,

@@ -271,9 +271,10 @@ impl WebSessions {
                 .and_then(|session| session.identity()),
         );
         let mut state = self.lock();
+        let now = Instant::now();
         state
             .tickets
-            .retain(|_, (_, _, made)| made.elapsed() < TICKET_LASTS);
+            .retain(|_, (_, _, made)| now < *made + TICKET_LASTS);
         let own = state
             .tickets
             .values()
@@ -284,7 +285,7 @@ impl WebSessions {
         }
         state
             .tickets
-            .insert(fingerprint(text.as_bytes()), (known, owner, Instant::now()));
+            .insert(fingerprint(text.as_bytes()), (known, owner, now));
         Ok(Some(text))
     }
 

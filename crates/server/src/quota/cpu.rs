@@ -216,6 +216,17 @@ impl Meter {
         self.quota.get_or_init(|| quota)
     }
 
+    /// Ends this poll if the quota is spent, so that [`run`](Self::run) pauses. A request could end in the poll that assigns its quota.
+    #[cfg(feature = "http")]
+    pub async fn yield_if_spent(&self) {
+        if self
+            .quota()
+            .is_some_and(|quota| quota.budget.if_spent().is_some())
+        {
+            tokio::task::yield_now().await;
+        }
+    }
+
     pub fn quota(&self) -> Option<&Arc<Quota>> {
         self.quota.get()
     }
