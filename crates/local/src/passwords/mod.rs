@@ -306,13 +306,13 @@ mod tests {
         let passwords = Arc::new(Passwords::new(configuration));
         let (started, begun) = flume::bounded(1);
         let (release, released) = flume::bounded::<()>(1);
-        let _first = passwords.run(Instant::now(), move |_| {
+        let _first = passwords.run(Instant::now(), None, move |_| {
             started.send(()).unwrap();
             released.recv()
         });
         begun.recv().unwrap();
         let (tell, told) = flume::bounded(1);
-        drop(passwords.run(Instant::now(), move |_| tell.send(())));
+        drop(passwords.run(Instant::now(), None, move |_| tell.send(())));
         drop(release);
         assert!(told.recv().is_err());
         passwords.stop();
