@@ -1,4 +1,4 @@
-//! What a request is about, for metrics and logs: never ids, keys or contents.
+//! The labels of a request for metrics and logs: never ids, keys or contents.
 
 use crate::message::Method;
 use crate::route;

@@ -1,4 +1,4 @@
-//! Who may do what, and why.
+//! Permission checks for a user, with the statements that grant them.
 
 use bonsaidb_core::admin::User;
 use bonsaidb_core::connection::{AsyncStorageConnection, HasSession};

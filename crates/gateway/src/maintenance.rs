@@ -1,4 +1,4 @@
-//! What keeps a storage in order: compaction, verification, backups.
+//! Maintenance routes: compaction, verification, backups.
 
 use std::path::PathBuf;
 

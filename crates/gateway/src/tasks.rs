@@ -1,4 +1,4 @@
-//! What runs on when its request is answered: compaction, verification, backups.
+//! Background tasks that outlive their request: compaction, verification, backups.
 //!
 //! Each runs in a thread of its own, with the permissions of the client that has begun it. All of it is for those who may compact everything.
 

@@ -1,4 +1,4 @@
-//! What requests do, and what they are answered with.
+//! The effects and responses of requests.
 
 use bonsaidb_core::connection::AsyncStorageConnection;
 use bonsaidb_core::schema::{Collection, Schema};

@@ -1,4 +1,4 @@
-//! What a session with few permissions learns from errors, and how much it can ask for.
+//! Sessions with few permissions: redacted errors, and limits on their requests.
 
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::StorageConnection;

@@ -1,4 +1,4 @@
-//! What live answers are made with: what the server gives to all clients.
+//! The evaluation of live answers, with the access that the server gives to all clients.
 
 use std::sync::Weak;
 

@@ -1,4 +1,4 @@
-//! What is answered by HTTP: to whom, for which pages, and for how long a login counts.
+//! The HTTP service: access, origins, and the lifetime of logins.
 
 use std::net::SocketAddr;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! What clients and servers say to each other: requests, made from the tables of operations, and faults.
+//! The protocol between clients and servers: requests, made from the tables of operations, and faults.
 //!
 //! Both sides are made from the same rows, so an operation that is added to a connection trait is one that can be asked for
 //! over a network. [`Connection`] is the protocol that carries them; it knows no sockets. [`Driver`]

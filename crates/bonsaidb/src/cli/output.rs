@@ -1,4 +1,4 @@
-//! What commands print: data on the standard output, and everything else on the other one.
+//! The output of commands: data on standard output, and everything else on standard error.
 
 use std::io::{self, IsTerminal, Write};
 use std::sync::OnceLock;

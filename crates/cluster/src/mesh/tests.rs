@@ -1,4 +1,4 @@
-//! What a node grants to those that are no members.
+//! The limits of a node on peers that are not members.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! What an operation needs to be allowed: one row per operation, evaluated before it runs.
+//! The permissions of operations: one row per operation, evaluated before it runs.
 //!
 //! The rows stand at the operations themselves, as `#[needs(..)]`. A check costs nothing without a
 //! session.

@@ -1,4 +1,4 @@
-//! Where backups are: objects of bytes, each under a name in a container of a database.
+//! Backup locations: objects of bytes, each under a name in a container of a database.
 
 use std::fmt::{self, Display};
 

@@ -1,4 +1,4 @@
-//! Which databases of a backup are restored, of which parts, and under which names.
+//! The selection of databases, parts and names for a restore.
 
 use std::collections::BTreeSet;
 

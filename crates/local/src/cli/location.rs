@@ -1,4 +1,4 @@
-//! Where a backup is.
+//! The location of a backup on the command line.
 
 use std::path::PathBuf;
 

@@ -1,4 +1,4 @@
-//! What a user or a role is granted, by the groups that are stored now.
+//! The grants of a user or a role, read from the stored groups.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! What a session was proven with. When that does not count any more, the session may do nothing.
+//! The credentials behind a session. When they are revoked, the session may do nothing.
 
 use std::time::{Duration, UNIX_EPOCH};
 

@@ -1,4 +1,4 @@
-//! Where a server has its console, and who gets there first.
+//! The address of the console, and the link for the first administrator.
 
 use std::fs;
 use std::io::{self, IsTerminal, Write};

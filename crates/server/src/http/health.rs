@@ -1,4 +1,4 @@
-//! Whether the server can be used, for those who send requests to it: `/livez` and `/readyz`.
+//! Health checks: `/livez` and `/readyz`.
 //!
 //! Everyone may ask, by any name of the host, as orchestrators do. So the answers say nothing but that.
 

@@ -1,4 +1,4 @@
-//! Which host a request is for.
+//! Validation of the host of a request.
 
 use std::net::IpAddr;
 

@@ -1,4 +1,4 @@
-//! What a server answers by HTTP: an API with JSON below `/api`, the console below `/admin`, metrics, and clients that ask for a WebSocket.
+//! The HTTP service: a JSON API below `/api`, the console below `/admin`, metrics, and WebSocket upgrades.
 
 mod api;
 

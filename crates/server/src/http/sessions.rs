@@ -1,4 +1,4 @@
-//! Who is behind a token or a cookie.
+//! HTTP sessions: the identities behind tokens and cookies.
 //!
 //! What is stored decides at each request: a token that was deleted, or a password that was changed, ends a session at once. Only
 //! the handle that acts for it is kept in memory.

@@ -1,4 +1,4 @@
-//! What a program decides about HTTP.
+//! The settings of the HTTP service.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! What the other side sends: from bytes to events.
+//! Incoming frames: from bytes to events.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! What is sent: requests, answers and messages, each in its turn.
+//! Outgoing frames: requests, answers and messages, each in its turn.
 
 use std::collections::VecDeque;
 

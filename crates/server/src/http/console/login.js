@@ -1,4 +1,4 @@
-// Who works here: the login, also when a session ends amid work, and the first administrator.
+// The login dialog, also for a session that has ended, and the first administrator.
 import { get, onLoginNeeded, post, send } from "./api.js";
 import { button, field, fill, form, h, notify } from "./dom.js";
 
