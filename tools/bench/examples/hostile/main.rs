@@ -41,6 +41,9 @@ enum Work {
 
 const WORK: [Work; 3] = [Work::GetByHttp, Work::GetByWebSocket, Work::InsertByHttp];
 
+/// At first the attackers build a gigabyte of requests, on the core that the user's client needs.
+const WARM_UP: Duration = Duration::from_secs(5);
+
 struct Process(Child);
 
 impl Drop for Process {
@@ -129,6 +132,7 @@ fn measure(attacks: Vec<(Attack, Ipv4Addr)>, time: Duration) -> Result<String> {
         }
         let _ = attackers.block_on(stopped);
     });
+    thread::sleep(WARM_UP);
     let during = rates()?;
     let status = fs::read_to_string(format!("/proc/{}/status", process.0.id()))?;
     drop(stop);
