@@ -142,7 +142,7 @@ async fn documents_are_written_with_their_revisions() {
     world.done(put("8")).await;
     assert_eq!(
         world.ask(put("9").with_header("If-Match", "1")).await.0,
-        404
+        412
     );
 
     world.done(docs(Method::Delete, ["notes", "7"])).await;
@@ -550,7 +550,7 @@ async fn requests_mean_what_other_languages_write() {
         (422, &json!("urn:bonsaidb:invalid-body"))
     );
     let put = docs(Method::Put, ["notes", "7"]).with_header("If-Match", "*");
-    assert_eq!(world.ask(put.with_body(dark.to_string())).await.0, 404);
+    assert_eq!(world.ask(put.with_body(dark.to_string())).await.0, 412);
     let (status, problem) = world
         .ask(get("/db/home/docs/notes?where=colour=='red'"))
         .await;

@@ -292,7 +292,7 @@ fn only_connect() -> Permissions {
 }
 
 #[tokio::test]
-async fn without_rights_no_operation_of_a_database_is_decoded() {
+async fn without_rights_malformed_and_empty_requests_are_refused_like_others() {
     let server = server(only_connect()).await;
     let mut raw = Raw::greeted(&server).await;
     let empty = ApplyTransactionWithKeys {

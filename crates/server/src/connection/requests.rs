@@ -181,7 +181,7 @@ impl<B: Backend> Connection<B> {
         limits::authorize(&storage, name, request)?;
         let served = self.serve_named(id, opened, &storage, name).await;
         // Only those who may use a database learn whether it exists.
-        if let Err(Error::DatabaseNotFound(_) | Error::PermissionDenied(_)) = served {
+        if served.is_err() {
             limits::check_any_right(&storage, name, request)?;
         }
         served
