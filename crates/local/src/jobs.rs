@@ -34,6 +34,8 @@ pub(crate) struct Jobs {
 struct Shared {
     /// Set once the storage is being closed.
     is_stopping: AtomicBool,
+    /// Of the jobs that are due, the latest runs first.
+    is_lifo: bool,
     state: Latch<State>,
     changed: Condvar,
 }
@@ -52,6 +54,19 @@ impl Jobs {
         Self {
             shared: Arc::default(),
             threads_max: threads_max.max(1),
+        }
+    }
+
+    /// Returns threads that take the latest job first, so that a burst does not delay the jobs behind it.
+    #[cfg(feature = "password-hashing")]
+    pub fn lifo(threads_max: usize) -> Self {
+        let shared = Shared {
+            is_lifo: true,
+            ..Shared::default()
+        };
+        Self {
+            shared: Arc::new(shared),
+            ..Self::new(threads_max)
         }
     }
 
@@ -114,6 +129,15 @@ impl Jobs {
             == count
     }
 
+    /// Drops the job that has waited longest, if `count` are due.
+    #[cfg(feature = "password-hashing")]
+    pub fn shed_at(&self, count: usize) {
+        if self.has_waiting(count) {
+            let oldest = self.shared.state.lock().queue.pop_first();
+            drop(oldest); // Not under the lock.
+        }
+    }
+
     /// Drops what has not begun, and waits until what has begun is done or has
     /// [asked](Self::check_open).
     pub fn stop(&self) {
@@ -139,13 +163,24 @@ impl Shared {
         self.is_stopping.load(Ordering::Acquire)
     }
 
+    fn take_due(&self, state: &mut State) -> Option<Job> {
+        let mut due = state.queue.range(..=(Instant::now(), u64::MAX));
+        let (key, _) = if self.is_lifo {
+            due.next_back()
+        } else {
+            due.next()
+        }?;
+        let key = *key;
+        state.queue.remove(&key)
+    }
+
     fn work(&self) {
         let mut state = self.state.lock();
         loop {
             let first = state.queue.first_key_value();
             let wait = first.map(|((due, _), _)| due.saturating_duration_since(Instant::now()));
             if wait.is_some_and(|wait| wait.is_zero())
-                && let Some((_, job)) = state.queue.pop_first()
+                && let Some(job) = self.take_due(&mut state)
             {
                 drop(state);
                 if catch_unwind(AssertUnwindSafe(job)).is_err() {

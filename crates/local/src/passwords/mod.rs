@@ -17,7 +17,7 @@ use crate::config::{ArgonConfiguration, ArgonParams, TimedArgonParams};
 use crate::jobs::Jobs;
 use crate::{Error, Storage};
 
-/// How many passwords may wait to be hashed.
+/// How many passwords may wait to be hashed. Beyond it the oldest is dropped, which its caller reports as too many logins.
 const WAITING_MAX: usize = 1_000;
 /// An address with more failures is a suspect; with any, if more than [`BACKLOG`] passwords wait.
 const TYPOS: u32 = 1;
@@ -53,8 +53,8 @@ impl Passwords {
     pub fn new(configuration: ArgonConfiguration) -> Self {
         let threads = usize::try_from(configuration.hashers).unwrap_or(1);
         Self {
-            jobs: Jobs::new(threads),
-            suspect_jobs: Jobs::new(1),
+            jobs: Jobs::lifo(threads),
+            suspect_jobs: Jobs::lifo(1),
             configuration,
             measured: OnceLock::new(),
             attempts: Attempts::default(),
@@ -71,9 +71,9 @@ impl Passwords {
         if password.len() > max {
             return Err(failed(format!("a password has at most {max} bytes")));
         }
-        self.run(Instant::now(), None, move |passwords| {
+        Ok(self.run(Instant::now(), None, move |passwords| {
             passwords.hashed(&password)
-        })
+        }))
     }
 
     /// Finds out whether a password has the hash `stored`, from `due` on. `is_real` is false if the answer is no
@@ -85,7 +85,7 @@ impl Passwords {
         password: SensitiveString,
         stored: Option<SensitiveString>,
         is_real: bool,
-    ) -> Result<Receiver<Result<Checked, Error>>, Error> {
+    ) -> Receiver<Result<Checked, Error>> {
         self.run(due, address, move |passwords| {
             let Some(stored) = stored else {
                 passwords.hashed(&password)?;
@@ -106,10 +106,8 @@ impl Passwords {
         due: Instant,
         address: Option<IpAddr>,
         work: impl FnOnce(&Self) -> T + Send + 'static,
-    ) -> Result<Receiver<T>, Error> {
-        if self.jobs.has_waiting(WAITING_MAX) {
-            return Err(Error::TooManyLogins);
-        }
+    ) -> Receiver<T> {
+        self.jobs.shed_at(WAITING_MAX);
         let (sender, receiver) = flume::bounded(1);
         let this = Arc::clone(self);
         self.jobs.spawn_at(due, move || {
@@ -134,11 +132,12 @@ impl Passwords {
             };
             if !is_suspect {
                 job();
-            } else if !this.suspect_jobs.has_waiting(WAITING_MAX) {
+            } else {
+                this.suspect_jobs.shed_at(WAITING_MAX);
                 this.suspect_jobs.spawn(job);
             }
         });
-        Ok(receiver)
+        receiver
     }
 
     pub fn stop(&self) {
@@ -263,7 +262,7 @@ mod tests {
             Some(hash.clone()),
             true,
         );
-        checked.unwrap().recv().unwrap().unwrap()
+        checked.recv().unwrap().unwrap()
     }
 
     #[test]
@@ -299,8 +298,8 @@ mod tests {
         assert_eq!(more(u32::MAX, Duration::ZERO, second), u32::MAX);
     }
 
-    #[test]
-    fn work_whose_caller_has_gone_is_not_done() {
+    /// Returns passwords whose only thread is busy until the sender is dropped.
+    fn busy() -> (Arc<Passwords>, flume::Sender<()>) {
         let mut configuration = ArgonConfiguration::for_this_machine();
         configuration.hashers = 1;
         let passwords = Arc::new(Passwords::new(configuration));
@@ -311,6 +310,28 @@ mod tests {
             released.recv()
         });
         begun.recv().unwrap();
+        (passwords, release)
+    }
+
+    /// Guessers with many addresses kept an owner waiting for one hash of each.
+    #[test]
+    fn a_login_does_not_wait_behind_a_burst() {
+        let (passwords, release) = busy();
+        let (tell, told) = flume::unbounded();
+        let attempt = |number| {
+            let tell = tell.clone();
+            passwords.run(Instant::now(), None, move |_| tell.send(number))
+        };
+        let attempts = (0..=WAITING_MAX).map(attempt).collect::<Vec<_>>();
+        drop(release);
+        assert_eq!(told.recv(), Ok(WAITING_MAX));
+        assert!(attempts[0].recv().is_err() && attempts[1].recv().is_ok());
+        passwords.stop();
+    }
+
+    #[test]
+    fn work_whose_caller_has_gone_is_not_done() {
+        let (passwords, release) = busy();
         let (tell, told) = flume::bounded(1);
         drop(passwords.run(Instant::now(), None, move |_| tell.send(())));
         drop(release);

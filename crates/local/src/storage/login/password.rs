@@ -114,7 +114,7 @@ impl Storage {
         Ok(Login::Password(PasswordLogin {
             user: found,
             attempt,
-            checked: passwords.check(due, self.client_address, password, hash, is_real)?,
+            checked: passwords.check(due, self.client_address, password, hash, is_real),
         }))
     }
 
@@ -191,7 +191,7 @@ impl Storage {
             return Ok(None);
         }
         let hash = self.shared.passwords.hash(password)?.recv();
-        let hash = hash.map_err(|_| Error::InternalCommunication)??;
+        let hash = hash.map_err(|_| Error::TooManyLogins)??;
         // One after the other: there is one process that has the storage open.
         let _creating = lock(&self.shared.passwords.creating);
         if User::all(&admin).limit(1).count()? > 0 {
@@ -235,7 +235,7 @@ impl Storage {
     ) -> Result<(), Error> {
         let id = self.user_id(user)?;
         let hash = self.shared.passwords.hash(password)?.recv();
-        let hash = hash.map_err(|_| Error::InternalCommunication)??;
+        let hash = hash.map_err(|_| Error::TooManyLogins)??;
         if let Some(session) = &self.session
             && session.proof().is_password_of(id)
             && let Some(user) = User::get(&id, &self.internal_admin())?
