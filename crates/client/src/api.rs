@@ -9,6 +9,7 @@ use std::sync::Arc;
 use bonsaidb_core as core;
 use bonsaidb_core::api::{Api, ApiName};
 use bonsaidb_core::arc_bytes::serde::Bytes;
+use bonsaidb_core::serialization;
 use bonsaidb_wire::handles::{ApiMessage, CallApi};
 use serde::Serialize;
 
@@ -35,13 +36,13 @@ impl From<ApiError<Self>> for core::Error {
 }
 
 /// Serializes what belongs to an API.
-fn pot<T: Serialize>(value: &T) -> Result<Bytes, Error> {
-    Ok(core::api::serialize(value)?.into())
+fn serialized<T: Serialize>(value: &T) -> Result<Bytes, Error> {
+    Ok(core::serialization::to_vec(value)?.into())
 }
 
 /// The request as the server gets it.
 pub(crate) fn call<A: Api>(request: &A) -> Result<CallApi, Error> {
-    let request = pot(request)?;
+    let request = serialized(request)?;
     let name = A::name();
     Ok(CallApi { name, request })
 }
@@ -57,10 +58,10 @@ impl AsyncClient {
         request: &A,
     ) -> Result<A::Response, ApiError<A::Error>> {
         match self.ask(None, &call(request)?).await {
-            Ok(answer) => Ok(pot::from_slice(&answer).map_err(Error::from)?),
-            Err(Error::Api { error, .. }) => {
-                Err(ApiError::Api(pot::from_slice(&error).map_err(Error::from)?))
-            }
+            Ok(answer) => Ok(serialization::from_slice(&answer).map_err(Error::from)?),
+            Err(Error::Api { error, .. }) => Err(ApiError::Api(
+                serialization::from_slice(&error).map_err(Error::from)?,
+            )),
             Err(error) => Err(error.into()),
         }
     }
@@ -104,7 +105,7 @@ impl<A: Api> Debug for ApiCallback<A> {
     }
 }
 
-type AnyCallback = Box<dyn Fn(&[u8]) -> Result<Done, pot::Error> + Send + Sync>;
+type AnyCallback = Box<dyn Fn(&[u8]) -> Result<Done, serialization::Error> + Send + Sync>;
 
 /// The callbacks of a client, by the name of their API.
 #[derive(Default)]
@@ -112,7 +113,7 @@ pub(crate) struct Callbacks(HashMap<ApiName, AnyCallback>);
 
 impl Callbacks {
     pub fn insert<A: Api>(&mut self, callback: ApiCallback<A>) {
-        let call = move |response: &[u8]| Ok((callback.0)(pot::from_slice(response)?));
+        let call = move |response: &[u8]| Ok((callback.0)(serialization::from_slice(response)?));
         self.0.insert(A::name(), Box::new(call));
     }
 

@@ -60,8 +60,14 @@ impl From<Error> for core::Error {
     }
 }
 
-impl From<pot::Error> for Error {
-    fn from(error: pot::Error) -> Self {
+impl From<core::serialization::Error> for Error {
+    fn from(error: core::serialization::Error) -> Self {
+        Self::Core(error.into())
+    }
+}
+
+impl From<core::transmog_pot::pot::Error> for Error {
+    fn from(error: core::transmog_pot::pot::Error) -> Self {
         Self::Core(core::Error::from(error))
     }
 }

@@ -10,9 +10,9 @@ extern crate self as bonsaidb_core;
 
 #[cfg(feature = "async")]
 pub use async_trait;
+pub use {arc_bytes, ordered_varint, transmog};
 #[cfg(feature = "compat")]
-pub use num_traits;
-pub use {arc_bytes, ordered_varint, transmog, transmog_pot};
+pub use {num_traits, transmog_pot};
 
 #[doc(hidden)]
 #[path = "forgotten.rs"]
@@ -42,7 +42,7 @@ pub mod operations;
 pub mod permissions;
 pub mod pubsub;
 pub mod schema;
-mod serialization;
+pub mod serialization;
 pub mod transaction;
 
 #[doc(hidden)]

@@ -9,13 +9,13 @@ use bonsaidb_core::key::time::{Days, Milliseconds, SecondsSinceUnixEpoch, Timest
 use bonsaidb_core::key::{Key, KeyEncoding, KeyLayout, KeyVisitor, VarInt};
 use bonsaidb_core::keyvalue::Timestamp;
 use bonsaidb_core::ordered_varint::{Signed, Unsigned};
-use bonsaidb_core::transmog_pot::pot::Value;
+use bonsaidb_core::serialization::Value;
 use proptest::prelude::*;
 use proptest::test_runner::TestRunner;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-fn decode<K: KeyEncoding>(key: &K) -> Value<'static> {
+fn decode<K: KeyEncoding>(key: &K) -> Value {
     // As it was stored.
     let layout = serde_json::to_string(&K::layout()).unwrap();
     let layout = serde_json::from_str::<KeyLayout>(&layout).unwrap();

@@ -353,7 +353,7 @@ proptest! {
 
     #[test]
     fn numbers_come_back_from_their_serialized_form(number in any_number()) {
-        let back: Numeric = pot::from_slice(&pot::to_vec(&number).unwrap()).unwrap();
+        let back: Numeric = bonsaidb_core::serialization::from_slice(&bonsaidb_core::serialization::to_vec(&number).unwrap()).unwrap();
         if let (Numeric::Float(back), Numeric::Float(float)) = (&back, &number) {
             prop_assert_eq!(back.to_bits(), float.to_bits());
         } else {

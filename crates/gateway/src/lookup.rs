@@ -9,6 +9,7 @@ use bonsaidb_core::key::KeyLayout;
 use bonsaidb_core::schema::json::{FromJson, JsonDocuments};
 use bonsaidb_core::schema::reductions::Shape;
 use bonsaidb_core::schema::{CollectionName, Qualified, Schematic, ViewName, versions};
+use bonsaidb_core::serialization;
 use bonsaidb_local::AsyncDatabase;
 use bonsaidb_local::inspect::{Contents, id_json};
 use serde_json::Value;
@@ -83,7 +84,7 @@ impl Collection {
 
     /// The id that is `value` in JSON.
     pub fn id_from_json(&self, value: Json<'_>) -> Result<DocumentId, Problem> {
-        let value = pot::Value::from_serialize(value);
+        let value = serialization::Value::from_serialize(&value);
         let value = value.map_err(|error| Error::other("key serialization", error))?;
         Ok(DocumentId::try_from(&*self.layout.encode(&value)?)?)
     }

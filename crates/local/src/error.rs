@@ -21,7 +21,7 @@ pub enum Error {
     Store(#[from] store::Error),
     /// A record could not be serialized or deserialized.
     #[error("serialization: {0}")]
-    Serialization(#[from] pot::Error),
+    Serialization(#[from] core::serialization::Error),
     /// A part of the storage went away while it was needed.
     #[error("a part of the storage has stopped working: open it again")]
     InternalCommunication,
@@ -371,6 +371,13 @@ impl Error {
 impl<T> From<InsertError<T>> for Error {
     fn from(error: InsertError<T>) -> Self {
         Self::Core(error.error)
+    }
+}
+
+#[cfg(feature = "compat")]
+impl From<core::transmog_pot::pot::Error> for Error {
+    fn from(error: core::transmog_pot::pot::Error) -> Self {
+        Self::Serialization(serde::de::Error::custom(error))
     }
 }
 

@@ -365,7 +365,7 @@ fn later_numbers<const POLICY: u8>(db: &Database) -> Vec<u64> {
 }
 
 fn text(length: usize) -> Vec<u8> {
-    pot::to_vec(&"t".repeat(length)).unwrap()
+    bonsaidb_core::serialization::to_vec(&"t".repeat(length)).unwrap()
 }
 
 /// Opening such a database read all that views had emitted, called the program's deserializers while other threads waited, and

@@ -34,10 +34,11 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use bonsaidb_core as core;
-use bonsaidb_core::api::{self, Api, ApiName};
+use bonsaidb_core::api::{Api, ApiName};
 use bonsaidb_core::arc_bytes::serde::Bytes;
 #[cfg(feature = "gateway")]
 use bonsaidb_core::schema::Qualified;
+use bonsaidb_core::serialization;
 use bonsaidb_wire::Fault;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -96,7 +97,9 @@ pub(crate) enum Format {
 impl Format {
     fn read<T: Serialize + DeserializeOwned>(self, bytes: &[u8]) -> Result<T, core::Error> {
         match self {
-            Self::Pot => api::deserialize(bytes).map_err(|error| Error::from(error).into()),
+            Self::Pot => {
+                serialization::from_slice(bytes).map_err(|error| Error::from(error).into())
+            }
             #[cfg(feature = "gateway")]
             Self::Json => core::json::read(bytes).map(|read| read.value),
         }
@@ -104,7 +107,7 @@ impl Format {
 
     fn write<T: Serialize + DeserializeOwned>(self, value: &T) -> Result<Bytes, core::Error> {
         let bytes = match self {
-            Self::Pot => api::serialize(value).map_err(|error| Error::from(error).into()),
+            Self::Pot => serialization::to_vec(value).map_err(|error| Error::from(error).into()),
             #[cfg(feature = "gateway")]
             Self::Json => {
                 let mut json = Vec::new();

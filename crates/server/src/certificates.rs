@@ -90,7 +90,7 @@ impl Upgrade for FormerCertificates {
             certificate_chain: CertificateChain,
         }
 
-        let former = bonsaidb_core::api::deserialize::<Former>(&contents)?;
+        let former = bonsaidb_core::serialization::from_slice::<Former>(&contents)?;
         let of_host = |host: &String| {
             let certificate = TlsCertificate {
                 host: host.clone(),

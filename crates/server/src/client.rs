@@ -8,9 +8,10 @@ use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use bonsaidb_core::api::{self, Api};
+use bonsaidb_core::api::Api;
 use bonsaidb_core::connection::{HasSession, Session, SessionId};
 use bonsaidb_core::permissions::bonsai::{BonsaiAction, ServerAction, bonsaidb_resource_name};
+use bonsaidb_core::serialization;
 use bonsaidb_local::AsyncStorage;
 use bonsaidb_wire::encode;
 use bonsaidb_wire::handles::ApiMessage;
@@ -103,7 +104,7 @@ impl<B: Backend> ConnectedClient<B> {
         _session: Option<&Session>,
         response: &A::Response,
     ) -> Result<(), Error> {
-        let response = api::serialize(response)?.into();
+        let response = serialization::to_vec(response)?.into();
         self.send_message(encode(&ApiMessage {
             name: A::name(),
             response,

@@ -126,7 +126,8 @@ convert!(
     PermissionDenied,
     InvalidNameError,
     io::Error,
-    pot::Error
+    core::serialization::Error,
+    core::transmog_pot::pot::Error
 );
 
 /// The same by way of the errors that all connections have.
@@ -139,7 +140,12 @@ macro_rules! convert_by_core {
         })*
     };
 }
-convert_by_core!(PermissionDenied, InvalidNameError, pot::Error);
+convert_by_core!(
+    PermissionDenied,
+    InvalidNameError,
+    core::serialization::Error,
+    core::transmog_pot::pot::Error
+);
 
 impl<T> From<InsertError<T>> for Error {
     fn from(error: InsertError<T>) -> Self {

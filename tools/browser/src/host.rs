@@ -155,7 +155,11 @@ impl Stage {
             "begin" => return Ok(self.left(&text())),
             "open" => return self.open(false).await,
             "open-secure" => return self.open(true).await,
-            "restrict" => return self.restrict(pot::from_slice(content)?).await,
+            "restrict" => {
+                return self
+                    .restrict(bonsaidb_core::serialization::from_slice(content)?)
+                    .await;
+            }
             "run" => {
                 self.present = None;
                 self.reached.clear();

@@ -1,14 +1,16 @@
 //! Whatever bytes a client stores or sends as a value, reading them ends soon, in little memory, and without a panic.
+//! What is read without a type is written and read again as the same value.
 //!
 //! `.ci/campaign fuzz`
 #![no_main]
 
 use std::collections::BTreeMap;
 
-use bonsaidb_core::api::deserialize;
 use bonsaidb_core::arc_bytes::serde::Bytes;
+use bonsaidb_core::serialization::{Value, from_slice, to_vec};
 use libfuzzer_sys::fuzz_target;
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 
 #[allow(dead_code)] // only read
 #[derive(Default, Deserialize)]
@@ -19,6 +21,7 @@ struct Note {
     c: BTreeMap<i64, Shape>,
     d: Option<Box<Note>>,
     e: (f32, char, u128),
+    f: Option<Option<Any>>,
 }
 
 #[allow(dead_code)]
@@ -29,8 +32,26 @@ enum Shape {
     C { a: bool },
 }
 
+#[allow(dead_code)]
+#[derive(Deserialize)]
+#[serde(untagged)]
+enum Any {
+    Text(String),
+    Bytes(Bytes),
+    Map(BTreeMap<String, Option<()>>),
+}
+
 fuzz_target!(|input: &[u8]| {
-    let bytes = [b"Pot\0", input].concat();
-    let _ = deserialize::<Note>(&bytes);
-    let _ = deserialize::<Shape>(&bytes);
+    for header in [b"Pot\0", b"Pot\x01"] {
+        let bytes = [header, input].concat();
+        let _ = from_slice::<Note>(&bytes);
+        let _ = from_slice::<Shape>(&bytes);
+        let _ = from_slice::<IgnoredAny>(&bytes);
+        if let Ok(value) = Value::from_slice(&bytes)
+            && let Ok(again) = to_vec(&value)
+        {
+            let again = Value::from_slice(&again).unwrap();
+            assert_eq!(format!("{again:?}"), format!("{value:?}"));
+        }
+    }
 });

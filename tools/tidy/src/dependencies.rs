@@ -9,8 +9,9 @@ use crate::Finding;
 use crate::workspace::Package;
 
 /// (package, rank, packages of a lower rank that it knows nothing of)
-const RANKS: [(&str, u8, &[&str]); 21] = [
+const RANKS: [(&str, u8, &[&str]); 22] = [
     ("bonsaidb-macros", 0, &[]),
+    ("bonsaidb-pot", 0, &[]),
     ("bonsaidb-store", 0, &[]),
     ("bonsaidb-core", 1, &["bonsaidb-store"]),
     ("bonsaidb-local", 2, &[]),

@@ -209,8 +209,9 @@ mod tests {
             Identifier::from("text"),
             Identifier::from(vec![0, 1, 255]),
         ] {
-            let bytes = pot::to_vec(&identifier).expect("serializes");
-            let back: Identifier<'static> = pot::from_slice(&bytes).expect("deserializes");
+            let bytes = crate::serialization::to_vec(&identifier).expect("serializes");
+            let back: Identifier<'static> =
+                crate::serialization::from_slice(&bytes).expect("deserializes");
             assert_eq!(back, identifier);
             assert_eq!(back.to_string(), identifier.to_string(), "same variant");
         }

@@ -113,9 +113,9 @@ mod tests {
     #[test]
     fn serialized_names_come_back() {
         let name = ResourceName::named("a").and(1).and(vec![0, 255]);
-        let bytes = pot::to_vec(&name).expect("serializes");
+        let bytes = crate::serialization::to_vec(&name).expect("serializes");
         assert_eq!(
-            pot::from_slice::<ResourceName>(&bytes).expect("reads"),
+            crate::serialization::from_slice::<ResourceName>(&bytes).expect("reads"),
             name
         );
     }

@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use transmog::Format;
-use transmog_pot::Pot;
 
 use super::verifier;
 use crate::Error;
 use crate::connection::{IdentityId, SensitiveString};
 use crate::key::time::TimestampAsNanoseconds;
 use crate::schema::{Collection, SerializedCollection};
+use crate::serialization::DefaultFormat;
 
 /// A token that proves an identity, for programs instead of people.
 #[derive(Clone, Debug, Serialize, Deserialize, Collection)]
@@ -46,10 +46,10 @@ impl AuthenticationToken {
 
 impl SerializedCollection for AuthenticationToken {
     type Contents = Self;
-    type Format = Pot;
+    type Format = DefaultFormat;
 
-    fn format() -> Pot {
-        Pot::default()
+    fn format() -> DefaultFormat {
+        DefaultFormat
     }
 
     /// Replaces the secret with its verifier.

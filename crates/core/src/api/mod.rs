@@ -51,23 +51,3 @@ pub enum Infallible {}
 
 /// How a request is answered.
 pub type ApiResult<Api> = Result<<Api as self::Api>::Response, <Api as self::Api>::Error>;
-
-/// Serializes a request or a response as documents are.
-///
-/// # Errors
-///
-/// Fails if the value cannot be serialized.
-#[doc(hidden)] // for clients and servers
-pub fn serialize<T: Serialize>(value: &T) -> Result<Vec<u8>, pot::Error> {
-    crate::serialization::POT.serialize(value)
-}
-
-/// Deserializes a request of a client, which may have sent anything.
-///
-/// # Errors
-///
-/// Fails if the bytes are not those of a `T`, or would take much more memory than they are long.
-#[doc(hidden)] // for servers
-pub fn deserialize<T: for<'de> Deserialize<'de>>(bytes: &[u8]) -> Result<T, pot::Error> {
-    crate::serialization::deserialize(bytes)
-}

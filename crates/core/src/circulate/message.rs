@@ -3,7 +3,32 @@
 use arc_bytes::OwnedBytes;
 use serde::{Deserialize, Serialize};
 
-use crate::serialization::POT;
+use crate::serialization;
+
+/// A topic or a payload could not be serialized or read. With the feature `compat` it is `pot::Error`, as in BonsaiDb 0.5.
+#[cfg(not(feature = "compat"))]
+pub type SerializationError = serialization::Error;
+/// A topic or a payload could not be serialized or read. Without the feature `compat` it is [`serialization::Error`].
+#[cfg(feature = "compat")]
+pub type SerializationError = transmog_pot::pot::Error;
+
+fn converted<T>(result: Result<T, serialization::Error>) -> Result<T, SerializationError> {
+    #[cfg(feature = "compat")]
+    let result = result.map_err(|error| SerializationError::Message(error.to_string()));
+    result
+}
+
+pub(super) fn topic_bytes<Topic: Serialize + ?Sized>(
+    topic: &Topic,
+) -> Result<Vec<u8>, SerializationError> {
+    converted(serialization::to_identifier(topic))
+}
+
+pub(super) fn payload_bytes<Payload: Serialize + ?Sized>(
+    payload: &Payload,
+) -> Result<Vec<u8>, SerializationError> {
+    converted(serialization::to_vec(payload))
+}
 
 /// A message and its topic. A clone shares the bytes.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -23,8 +48,8 @@ impl Message {
     pub fn new<Topic: Serialize + ?Sized, Payload: Serialize + ?Sized>(
         topic: &Topic,
         payload: &Payload,
-    ) -> Result<Self, pot::Error> {
-        Ok(Self::raw(POT.serialize(&topic)?, POT.serialize(&payload)?))
+    ) -> Result<Self, SerializationError> {
+        Ok(Self::raw(topic_bytes(topic)?, payload_bytes(payload)?))
     }
 
     /// Returns a message of bytes as they are.
@@ -43,8 +68,8 @@ impl Message {
     /// # Errors
     ///
     /// Fails if the topic is not a `Topic` in the Pot format.
-    pub fn topic<'a, Topic: Deserialize<'a>>(&'a self) -> Result<Topic, pot::Error> {
-        crate::serialization::deserialize(&self.topic)
+    pub fn topic<'a, Topic: Deserialize<'a>>(&'a self) -> Result<Topic, SerializationError> {
+        converted(serialization::from_slice(&self.topic))
     }
 
     /// Deserializes the payload.
@@ -52,8 +77,8 @@ impl Message {
     /// # Errors
     ///
     /// Fails if the payload is not a `Payload` in the Pot format.
-    pub fn payload<'a, Payload: Deserialize<'a>>(&'a self) -> Result<Payload, pot::Error> {
-        crate::serialization::deserialize(&self.payload)
+    pub fn payload<'a, Payload: Deserialize<'a>>(&'a self) -> Result<Payload, SerializationError> {
+        converted(serialization::from_slice(&self.payload))
     }
 
     /// About how much memory it takes.

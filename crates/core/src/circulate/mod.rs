@@ -8,6 +8,6 @@ mod queue;
 mod relay;
 
 pub use flume;
-pub use message::Message;
+pub use message::{Message, SerializationError};
 pub use queue::{Backlog, Queue};
 pub use relay::{Relay, Subscriber};

@@ -7,9 +7,9 @@ use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use arc_bytes::OwnedBytes;
 use serde::Serialize;
 
+use super::message::{SerializationError, payload_bytes, topic_bytes};
 use super::queue::{Backlog, Queue};
 use super::{Message, flume};
-use crate::serialization::POT;
 
 /// Hands messages to the subscribers of their topics. A clone is the same relay.
 ///
@@ -106,7 +106,7 @@ impl Relay {
         &self,
         topic: &Topic,
         payload: &Payload,
-    ) -> Result<(), pot::Error> {
+    ) -> Result<(), SerializationError> {
         self.publish_message(&Message::new(topic, payload)?);
         Ok(())
     }
@@ -129,10 +129,10 @@ impl Relay {
         &self,
         topics: impl IntoIterator<Item = &'topics Topic>,
         payload: &Payload,
-    ) -> Result<(), pot::Error> {
-        let topics = topics.into_iter().map(|topic| POT.serialize(topic));
+    ) -> Result<(), SerializationError> {
+        let topics = topics.into_iter().map(topic_bytes);
         let topics = topics.collect::<Result<Vec<_>, _>>()?;
-        self.publish_raw_to_all(topics, POT.serialize(&payload)?);
+        self.publish_raw_to_all(topics, payload_bytes(payload)?);
         Ok(())
     }
 
@@ -233,8 +233,11 @@ impl Subscriber {
     /// # Errors
     ///
     /// Fails if the topic cannot be serialized.
-    pub fn subscribe_to<Topic: Serialize + ?Sized>(&self, topic: &Topic) -> Result<(), pot::Error> {
-        self.subscribe_to_raw(&POT.serialize(&topic)?);
+    pub fn subscribe_to<Topic: Serialize + ?Sized>(
+        &self,
+        topic: &Topic,
+    ) -> Result<(), SerializationError> {
+        self.subscribe_to_raw(&topic_bytes(topic)?);
         Ok(())
     }
 
@@ -264,8 +267,8 @@ impl Subscriber {
     pub fn unsubscribe_from<Topic: Serialize + ?Sized>(
         &self,
         topic: &Topic,
-    ) -> Result<(), pot::Error> {
-        self.unsubscribe_from_raw(&POT.serialize(&topic)?);
+    ) -> Result<(), SerializationError> {
+        self.unsubscribe_from_raw(&topic_bytes(topic)?);
         Ok(())
     }
 

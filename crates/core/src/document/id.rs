@@ -367,8 +367,11 @@ mod tests {
     #[test]
     fn serde_round_trips_through_bytes_and_sequences() {
         let long = id(&[9; 40]);
-        let bytes = pot::to_vec(&long).unwrap();
-        assert_eq!(pot::from_slice::<DocumentId>(&bytes).unwrap(), long);
+        let bytes = crate::serialization::to_vec(&long).unwrap();
+        assert_eq!(
+            crate::serialization::from_slice::<DocumentId>(&bytes).unwrap(),
+            long
+        );
         assert_eq!(
             serde_json::from_str::<DocumentId>("[1,2]").unwrap(),
             id(&[1, 2])

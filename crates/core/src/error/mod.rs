@@ -284,8 +284,15 @@ impl Error {
     }
 }
 
-impl From<pot::Error> for Error {
-    fn from(error: pot::Error) -> Self {
+impl From<crate::serialization::Error> for Error {
+    fn from(error: crate::serialization::Error) -> Self {
+        Self::other("pot", error)
+    }
+}
+
+#[cfg(feature = "compat")]
+impl From<transmog_pot::pot::Error> for Error {
+    fn from(error: transmog_pot::pot::Error) -> Self {
         Self::other("pot", error)
     }
 }

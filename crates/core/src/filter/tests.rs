@@ -16,7 +16,9 @@ fn evaluate(text: &str, document: &str) -> Result<bool, BudgetExceeded> {
     let filter = text
         .parse::<Filter>()
         .unwrap_or_else(|error| panic!("{text}: {error}"));
-    let sent = pot::from_slice::<Filter>(&pot::to_vec(&filter).unwrap()).unwrap();
+    let sent =
+        crate::serialization::from_slice::<Filter>(&crate::serialization::to_vec(&filter).unwrap())
+            .unwrap();
     sent.matches(document, &mut Budget::for_document(document))
 }
 

@@ -3,13 +3,13 @@
 //! Values are as serde would write them, but for times and UUIDs, which are text.
 
 use ordered_varint::{Signed, Unsigned};
-use pot::Value;
 
 use super::layout::is_plain;
 use super::{ByteSource, CompositeKeyDecoder, Key, KeyField, KeyKind, KeyLayout, KeyVariant};
 use crate::Error;
 use crate::key::time::text;
 use crate::keyvalue::Timestamp;
+use crate::serialization::Value;
 
 /// The number in the key of an enum does not belong to any variant.
 #[derive(Debug, thiserror::Error)]
@@ -23,7 +23,7 @@ impl KeyLayout {
     ///
     /// [`Error::Other`] of origin `key serialization` if the bytes are not a key of this layout, or
     /// if the layout is [`Other`](Self::Other).
-    pub fn decode(&self, bytes: &[u8]) -> Result<Value<'static>, Error> {
+    pub fn decode(&self, bytes: &[u8]) -> Result<Value, Error> {
         Ok(match self {
             Self::Basic(kind) => basic(*kind, bytes)?,
             Self::Option(value) => match bytes.split_first() {
@@ -42,7 +42,7 @@ impl KeyLayout {
                 value
             }
             Self::Enum { variants, .. } if is_plain(variants) => {
-                text_value(variant(variants, bytes)?.name.clone())
+                Value::Text(variant(variants, bytes)?.name.clone())
             }
             Self::Enum { length, variants } => {
                 let mut decoder = CompositeKeyDecoder::default_for(ByteSource::Borrowed(bytes));
@@ -51,26 +51,26 @@ impl KeyLayout {
                 decoder.finish().map_err(invalid)?;
                 value
             }
-            Self::Uuid => text_value(uuid(read::<[u8; 16]>(bytes)?)),
+            Self::Uuid => Value::Text(uuid(read::<[u8; 16]>(bytes)?)),
             Self::Duration => {
                 let duration = read::<std::time::Duration>(bytes)?;
-                text_value(text::duration(text::nanos(duration)))
+                Value::Text(text::duration(text::nanos(duration)))
             }
             Self::SystemTime => {
                 // As a duration, which exists on systems whose clocks end earlier.
                 let since_1970 = read::<std::time::Duration>(bytes)?;
-                text_value(text::moment(text::nanos(since_1970)))
+                Value::Text(text::moment(text::nanos(since_1970)))
             }
             Self::Timestamp => {
                 let Timestamp { seconds, nanos } = read(bytes)?;
                 let seconds = i128::from(seconds) * text::NANOS_PER_SECOND;
-                text_value(text::moment(seconds + i128::from(nanos)))
+                Value::Text(text::moment(seconds + i128::from(nanos)))
             }
             Self::Units { nanos, epoch } => {
                 let units = i128::from(read::<Signed>(bytes)?);
                 let time = units.checked_mul(i128::from(*nanos));
                 let time = time.ok_or_else(|| invalid("the time is out of range"))?;
-                text_value(match epoch {
+                Value::Text(match epoch {
                     // Neither is near the limits: a varint has 123 bits, an epoch 64.
                     Some(epoch) => text::moment(time.saturating_add(i128::from(*epoch))),
                     None => text::duration(time),
@@ -93,15 +93,11 @@ fn read<K: for<'k> Key<'k>>(bytes: &[u8]) -> Result<K, Error> {
     K::from_ord_bytes(ByteSource::Borrowed(bytes)).map_err(invalid)
 }
 
-fn text_value(text: String) -> Value<'static> {
-    Value::from(text)
+fn tagged(variant: &str, value: Value) -> Value {
+    Value::Map(vec![(Value::Text(variant.to_owned()), value)])
 }
 
-fn tagged(variant: &str, value: Value<'static>) -> Value<'static> {
-    Value::Mappings(vec![(text_value(variant.to_owned()), value)])
-}
-
-fn basic(kind: KeyKind, bytes: &[u8]) -> Result<Value<'static>, Error> {
+fn basic(kind: KeyKind, bytes: &[u8]) -> Result<Value, Error> {
     Ok(match kind {
         KeyKind::Unit if bytes.is_empty() => Value::Unit,
         KeyKind::Unit => return Err(invalid("there are bytes where the key has none")),
@@ -118,7 +114,7 @@ fn basic(kind: KeyKind, bytes: &[u8]) -> Result<Value<'static>, Error> {
         KeyKind::I128 => Value::from(read::<i128>(bytes)?),
         KeyKind::Usize | KeyKind::Unsigned => Value::from(u128::from(read::<Unsigned>(bytes)?)),
         KeyKind::Isize | KeyKind::Signed => Value::from(i128::from(read::<Signed>(bytes)?)),
-        KeyKind::String => text_value(read::<String>(bytes)?),
+        KeyKind::String => Value::Text(read::<String>(bytes)?),
         KeyKind::Bytes => Value::from(bytes.to_vec()),
     })
 }
@@ -127,18 +123,18 @@ fn basic(kind: KeyKind, bytes: &[u8]) -> Result<Value<'static>, Error> {
 fn composite(
     fields: &[KeyField],
     decoder: &mut CompositeKeyDecoder<'_, '_>,
-) -> Result<Value<'static>, Error> {
+) -> Result<Value, Error> {
     let mut names = Vec::new();
     let mut values = Vec::new();
     for field in fields {
         let bytes = decoder.field(field.length).map_err(invalid)?;
         values.push(field.layout.decode(&bytes)?);
-        names.extend(field.name.clone().map(text_value));
+        names.extend(field.name.clone().map(Value::Text));
     }
     Ok(if names.is_empty() || names.len() < values.len() {
-        Value::Sequence(values)
+        Value::List(values)
     } else {
-        Value::Mappings(names.into_iter().zip(values).collect())
+        Value::Map(names.into_iter().zip(values).collect())
     })
 }
 
@@ -152,12 +148,12 @@ fn variant<'v>(variants: &'v [KeyVariant], discriminant: &[u8]) -> Result<&'v Ke
 fn enumeration(
     variant: &KeyVariant,
     decoder: &mut CompositeKeyDecoder<'_, '_>,
-) -> Result<Value<'static>, Error> {
+) -> Result<Value, Error> {
     if variant.fields.is_empty() {
-        return Ok(text_value(variant.name.clone()));
+        return Ok(Value::Text(variant.name.clone()));
     }
     let fields = match composite(&variant.fields, decoder)? {
-        Value::Sequence(mut only) if only.len() == 1 => only.remove(0),
+        Value::List(mut only) if only.len() == 1 => only.remove(0),
         fields => fields,
     };
     Ok(tagged(&variant.name, fields))

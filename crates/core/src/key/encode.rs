@@ -6,7 +6,6 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use ordered_varint::{Signed, Unsigned};
-use pot::Value;
 use serde::de::DeserializeOwned;
 
 use super::layout::is_plain;
@@ -17,6 +16,7 @@ use crate::hex;
 use crate::key::after_bytes;
 use crate::key::time::text;
 use crate::keyvalue::Timestamp;
+use crate::serialization::Value;
 
 /// Text that stands for no value.
 const NOTHING: &str = "~";
@@ -29,7 +29,7 @@ impl KeyLayout {
     ///
     /// [`Error::Other`] of origin `key serialization` if the value is not a key of this layout, or if the layout is
     /// [`Other`](Self::Other).
-    pub fn encode(&self, value: &Value<'_>) -> Result<Vec<u8>, Error> {
+    pub fn encode(&self, value: &Value) -> Result<Vec<u8>, Error> {
         Ok(match self {
             Self::Basic(kind) => basic(*kind, value)?,
             Self::Option(inner) if is_nothing(inner, value) => {
@@ -129,14 +129,14 @@ impl KeyLayout {
     }
 
     /// The value that people mean.
-    fn value(&self, text: &str) -> Value<'static> {
+    fn value(&self, text: &str) -> Value {
         let of_fields = |fields: &[KeyField], parts: &[String]| {
             let parts = parts.iter().enumerate();
             let values = parts.map(|(place, part)| match fields.get(place) {
                 Some(field) => field.layout.value(part),
                 None => Value::from(part.clone()),
             });
-            Value::Sequence(values.collect())
+            Value::List(values.collect())
         };
         match self {
             Self::Option(_) if text == NOTHING => Value::None,
@@ -152,16 +152,14 @@ impl KeyLayout {
                 match parts {
                     [] => name,
                     [only] if fields.len() == 1 => {
-                        Value::Mappings(vec![(name, fields[0].layout.value(only))])
+                        Value::Map(vec![(name, fields[0].layout.value(only))])
                     }
-                    parts => Value::Mappings(vec![(name, of_fields(fields, parts))]),
+                    parts => Value::Map(vec![(name, of_fields(fields, parts))]),
                 }
             }
             Self::Result(ok, error) => match text.split_once(',') {
-                Some(("Ok", rest)) => Value::Mappings(vec![(Value::from("Ok"), ok.value(rest))]),
-                Some(("Err", rest)) => {
-                    Value::Mappings(vec![(Value::from("Err"), error.value(rest))])
-                }
+                Some(("Ok", rest)) => Value::Map(vec![(Value::from("Ok"), ok.value(rest))]),
+                Some(("Err", rest)) => Value::Map(vec![(Value::from("Err"), error.value(rest))]),
                 _ => Value::from(text.to_owned()),
             },
             _ => Value::from(text.to_owned()),
@@ -191,7 +189,7 @@ impl KeyLayout {
         }
     }
 
-    fn expected(&self, value: &Value<'_>) -> Error {
+    fn expected(&self, value: &Value) -> Error {
         invalid(format!("`{value}` is no {self}"))
     }
 }
@@ -200,7 +198,7 @@ fn invalid(error: impl Display) -> Error {
     Error::other("key serialization", error)
 }
 
-fn is_nothing(inner: &KeyLayout, value: &Value<'_>) -> bool {
+fn is_nothing(inner: &KeyLayout, value: &Value) -> bool {
     match value {
         Value::None => true,
         // As JSON has it.
@@ -221,7 +219,7 @@ fn bytes_of<K: KeyEncoding<K>>(key: &K) -> Result<Vec<u8>, Error> {
 /// A number or truth, also as text.
 fn parsed<K: KeyEncoding<K> + DeserializeOwned + FromStr>(
     kind: KeyKind,
-    value: &Value<'_>,
+    value: &Value,
 ) -> Result<Vec<u8>, Error> {
     let parsed = match value.as_str() {
         Some(text) => text.parse().ok(),
@@ -231,7 +229,7 @@ fn parsed<K: KeyEncoding<K> + DeserializeOwned + FromStr>(
     bytes_of(&parsed)
 }
 
-fn basic(kind: KeyKind, value: &Value<'_>) -> Result<Vec<u8>, Error> {
+fn basic(kind: KeyKind, value: &Value) -> Result<Vec<u8>, Error> {
     let expected = || KeyLayout::Basic(kind).expected(value);
     match kind {
         KeyKind::Unit => match value {
@@ -265,10 +263,10 @@ fn basic(kind: KeyKind, value: &Value<'_>) -> Result<Vec<u8>, Error> {
         }
         KeyKind::String => Ok(text_of(value)?.as_bytes().to_vec()),
         KeyKind::Bytes => match value {
-            Value::Bytes(bytes) => Ok(bytes.to_vec()),
-            Value::Sequence(_) => value.deserialize_as::<Vec<u8>>().map_err(|_| expected()),
+            Value::Bytes(bytes) => Ok(bytes.clone()),
+            Value::List(_) => value.deserialize_as::<Vec<u8>>().map_err(|_| expected()),
             // The form that JSON has for bytes.
-            Value::Mappings(form) => match form.as_slice() {
+            Value::Map(form) => match form.as_slice() {
                 [(name, digits)] if name.as_str() == Some("$bytes") => {
                     digits.as_str().and_then(hex::decode).ok_or_else(expected)
                 }
@@ -279,7 +277,7 @@ fn basic(kind: KeyKind, value: &Value<'_>) -> Result<Vec<u8>, Error> {
     }
 }
 
-fn text_of<'v>(value: &'v Value<'_>) -> Result<&'v str, Error> {
+fn text_of(value: &Value) -> Result<&str, Error> {
     let text = value.as_str();
     text.ok_or_else(|| invalid(format!("`{value}` is no text")))
 }
@@ -311,32 +309,26 @@ fn from_nanos(nanos: u128) -> Result<Duration, Error> {
 
 fn composite(
     fields: &[KeyField],
-    value: &Value<'_>,
+    value: &Value,
     encoder: &mut CompositeKeyEncoder,
 ) -> Result<(), Error> {
     let expected = || KeyLayout::Composite(fields.to_vec()).expected(value);
     match value {
-        Value::Sequence(values) if values.len() == fields.len() => {
+        Value::List(values) if values.len() == fields.len() => {
             let mut pairs = fields.iter().zip(values);
             pairs.try_for_each(|(one, value)| field(one, value, encoder))
         }
-        Value::Mappings(entries) if entries.len() == fields.len() => {
-            fields.iter().try_for_each(|one| {
-                let is_it = |name: &Value<'_>| name.as_str() == one.name.as_deref();
-                let entry = entries.iter().find(|(name, _)| is_it(name));
-                let (_, value) = entry.ok_or_else(expected)?;
-                field(one, value, encoder)
-            })
-        }
+        Value::Map(entries) if entries.len() == fields.len() => fields.iter().try_for_each(|one| {
+            let is_it = |name: &Value| name.as_str() == one.name.as_deref();
+            let entry = entries.iter().find(|(name, _)| is_it(name));
+            let (_, value) = entry.ok_or_else(expected)?;
+            field(one, value, encoder)
+        }),
         _ => Err(expected()),
     }
 }
 
-fn field(
-    field: &KeyField,
-    value: &Value<'_>,
-    encoder: &mut CompositeKeyEncoder,
-) -> Result<(), Error> {
+fn field(field: &KeyField, value: &Value, encoder: &mut CompositeKeyEncoder) -> Result<(), Error> {
     let bytes = match &field.layout {
         KeyLayout::Option(inner) if is_nothing(inner, value) => vec![0; field.length.unwrap_or(1)],
         layout => layout.encode(value)?,
@@ -346,9 +338,9 @@ fn field(
 }
 
 /// The name of a variant, and its fields if it has any.
-fn variant_of<'v, 'a>(value: &'v Value<'a>) -> Result<(&'v str, Option<&'v Value<'a>>), Error> {
+fn variant_of(value: &Value) -> Result<(&str, Option<&Value>), Error> {
     let variant = match value {
-        Value::Mappings(entries) => match entries.as_slice() {
+        Value::Map(entries) => match entries.as_slice() {
             [(name, fields)] => name.as_str().map(|name| (name, Some(fields))),
             _ => None,
         },
@@ -368,7 +360,7 @@ fn named<'v>(variants: &'v [KeyVariant], name: &str) -> Result<&'v KeyVariant, E
 
 fn fields_of_variant(
     variant: &KeyVariant,
-    value: Option<&Value<'_>>,
+    value: Option<&Value>,
     encoder: &mut CompositeKeyEncoder,
 ) -> Result<(), Error> {
     match (variant.fields.as_slice(), value) {

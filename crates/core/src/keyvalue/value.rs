@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::Error;
 use crate::keyvalue::{Numeric, ORIGIN};
-use crate::serialization::serialize_short;
+use crate::serialization;
 
 /// A value in the key-value store.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -23,7 +23,7 @@ impl Value {
     ///
     /// [`Error::Other`] of origin `key-value` if it cannot be serialized.
     pub fn serialized<V: Serialize + ?Sized>(value: &V) -> Result<Self, Error> {
-        match serialize_short(value) {
+        match serialization::to_vec(value) {
             Ok(bytes) => Ok(Self::Bytes(bytes.into())),
             Err(error) => Err(Error::other(ORIGIN, error)),
         }
@@ -49,8 +49,9 @@ impl Value {
     /// [`Error::Other`] of origin `key-value` if this is a number, or not a `V` in the Pot format.
     pub fn deserialize<V: for<'de> Deserialize<'de>>(&self) -> Result<V, Error> {
         match self {
-            Self::Bytes(bytes) => crate::serialization::deserialize(bytes)
-                .map_err(|error| Error::other(ORIGIN, error)),
+            Self::Bytes(bytes) => {
+                serialization::from_slice(bytes).map_err(|error| Error::other(ORIGIN, error))
+            }
             Self::Numeric(_) => Err(Error::other(
                 ORIGIN,
                 "the value is a number; ask for it as one, such as with `into_u64`",

@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use crate::Error;
 use crate::pubsub::Receiver;
-use crate::serialization::serialize_short;
+use crate::serialization::{to_identifier, to_vec};
 
 /// A connection to a database whose programs send each other messages.
 ///
@@ -57,7 +57,7 @@ pub trait AsyncPubSub: Send + Sync {
         topic: &Topic,
         payload: &Payload,
     ) -> Result<(), Error> {
-        let (topic, payload) = (serialize_short(topic)?, serialize_short(payload)?);
+        let (topic, payload) = (to_identifier(topic)?, to_vec(payload)?);
         self.publish_bytes(topic, payload).await
     }
 
@@ -85,10 +85,9 @@ pub trait AsyncPubSub: Send + Sync {
         topics: Topics,
         payload: &Payload,
     ) -> Result<(), Error> {
-        let topics = topics.into_iter().map(|topic| serialize_short(topic));
+        let topics = topics.into_iter().map(to_identifier);
         let topics = topics.collect::<Result<Vec<_>, _>>()?;
-        self.publish_bytes_to_all(topics, serialize_short(payload)?)
-            .await
+        self.publish_bytes_to_all(topics, to_vec(payload)?).await
     }
 
     /// Publishes bytes to the subscribers of each topic.
@@ -120,7 +119,7 @@ pub trait AsyncSubscriber: Send + Sync {
         &self,
         topic: &Topic,
     ) -> Result<(), Error> {
-        self.subscribe_to_bytes(serialize_short(topic)?).await
+        self.subscribe_to_bytes(to_identifier(topic)?).await
     }
 
     /// Subscribes to the topic with these bytes.
@@ -141,7 +140,7 @@ pub trait AsyncSubscriber: Send + Sync {
         &self,
         topic: &Topic,
     ) -> Result<(), Error> {
-        self.unsubscribe_from_bytes(&serialize_short(topic)?).await
+        self.unsubscribe_from_bytes(&to_identifier(topic)?).await
     }
 
     /// Unsubscribes from the topic with these bytes.

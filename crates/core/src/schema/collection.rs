@@ -52,8 +52,7 @@ use crate::schema::{CollectionName, Schematic};
 ///
 /// # Formats
 ///
-/// Contents are serialized by [`pot`](transmog_pot::pot), in the mode
-/// [`Compatibility::V4`](transmog_pot::pot::Compatibility::V4) that can be read without the type,
+/// Contents are in the [default format](crate::serialization), Pot,
 /// unless the derive names another format of [`transmog`]:
 ///
 /// ```
@@ -173,7 +172,7 @@ pub trait Collection: Send + Sync {
     }
 }
 
-/// A collection whose values are its own documents, serialized by [`pot`](transmog_pot::pot).
+/// A collection whose values are its own documents, in the [default format](crate::serialization).
 #[diagnostic::on_unimplemented(
     message = "`{Self}` is not a collection of serialized documents",
     label = "neither `DefaultSerialization` nor `SerializedCollection`",

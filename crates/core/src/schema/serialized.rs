@@ -8,7 +8,6 @@ use bonsaidb_macros::twin;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use transmog::{Format, OwnedDeserializer};
-use transmog_pot::Pot;
 
 use crate::Error;
 #[cfg(feature = "async")]
@@ -20,8 +19,7 @@ use crate::schema::contents::serialize_for;
 #[cfg(feature = "async")]
 use crate::schema::{AsyncList, AsyncMigration};
 use crate::schema::{Collection, DefaultSerialization, InsertError, List, Migration, versions};
-use crate::serialization::may_be_too_deep;
-use crate::serialization::{DefaultFormat, POT};
+use crate::serialization::DefaultFormat;
 use crate::transaction::{Operation, OperationResult, Transaction};
 
 /// A collection whose documents are values of [`Contents`](Self::Contents).
@@ -97,7 +95,15 @@ pub trait SerializedCollection: Collection {
     ///
     /// [`Error::Other`] of origin `serialization`.
     fn deserialize(data: &[u8]) -> Result<Self::Contents, Error> {
-        read_contents::<Self>(&Self::format(), data)
+        // First, as some formats read anything.
+        let (version, _) = versions::split(data);
+        if version > Self::version() {
+            let newer = versions::VersionError::newer::<Self>(version);
+            return Err(Error::other("serialization", newer));
+        }
+        Self::format()
+            .deserialize_owned(data)
+            .map_err(|error| unreadable(&error.to_string()))
     }
 
     /// Serializes contents.
@@ -106,14 +112,9 @@ pub trait SerializedCollection: Collection {
     ///
     /// [`Error::Other`] of origin `serialization`.
     fn serialize(item: &Self::Contents) -> Result<Vec<u8>, Error> {
-        let bytes = Self::format()
+        Self::format()
             .serialize(item)
-            .map_err(|error| Error::other("serialization", error))?;
-        // What cannot be read is not stored.
-        if may_be_too_deep(versions::split(&bytes).1) {
-            Self::deserialize(&bytes)?;
-        }
-        Ok(bytes)
+            .map_err(|error| Error::other("serialization", error))
     }
 
     /// Deserializes the contents of a document.
@@ -458,34 +459,15 @@ where
     T: DefaultSerialization + Serialize + DeserializeOwned,
 {
     type Contents = Self;
-    type Format = Pot;
+    type Format = DefaultFormat;
 
     fn natural_id(contents: &Self::Contents) -> Option<Self::PrimaryKey> {
         T::natural_id(contents)
     }
 
     fn format() -> Self::Format {
-        Pot::from(POT)
+        DefaultFormat
     }
-
-    fn deserialize(data: &[u8]) -> Result<Self, Error> {
-        read_contents::<Self>(&DefaultFormat, data)
-    }
-}
-
-fn read_contents<C: SerializedCollection + ?Sized>(
-    format: &impl OwnedDeserializer<C::Contents>,
-    data: &[u8],
-) -> Result<C::Contents, Error> {
-    // First, as some formats read anything.
-    let (version, _) = versions::split(data);
-    if version > C::version() {
-        let newer = versions::VersionError::newer::<C>(version);
-        return Err(Error::other("serialization", newer));
-    }
-    format
-        .deserialize_owned(data)
-        .map_err(|error| unreadable(&error.to_string()))
 }
 
 fn unreadable(error: &str) -> Error {

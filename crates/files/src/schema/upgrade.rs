@@ -44,7 +44,7 @@ impl<Config: FileConfig> Files<Config> {
             name,
             created_at,
             metadata,
-        } = bonsaidb_core::api::deserialize(contents)?;
+        } = bonsaidb_core::serialization::from_slice(contents)?;
         let mut folder = path.unwrap_or_default();
         if !folder.ends_with('/') {
             folder.push('/');

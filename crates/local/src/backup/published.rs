@@ -10,6 +10,7 @@ use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::hex;
 use bonsaidb_core::key::{KeyKind, KeyLayout};
 use bonsaidb_core::keyvalue::{Timestamp, Value};
+use bonsaidb_core::serialization;
 use bonsaidb_core::shown;
 use serde::{Deserialize, Serialize};
 
@@ -93,17 +94,17 @@ pub(super) fn row_key(name: &str) -> Option<Vec<u8>> {
 }
 
 pub(super) fn encode(entry: Entry) -> Result<Vec<u8>, Error> {
-    Ok(pot::to_vec(&StoredEntry {
+    Ok(serialization::to_vec(&StoredEntry {
         value: entry.value,
         expiration: entry.expiration,
         last_updated: Timestamp::now(),
     })?)
 }
 
-pub(super) fn decode(object: &[u8]) -> Result<Entry, pot::Error> {
+pub(super) fn decode(object: &[u8]) -> Result<Entry, serialization::Error> {
     let StoredEntry {
         value, expiration, ..
-    } = pot::from_slice(object)?;
+    } = serialization::from_slice(object)?;
     Ok(Entry { value, expiration })
 }
 

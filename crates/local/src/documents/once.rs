@@ -19,6 +19,7 @@ use std::ops::{Bound, ControlFlow};
 
 use bonsaidb_core::document::{DocumentId, Header, Revision};
 use bonsaidb_core::keyvalue::{AppliedWithKeys, KeyTransaction, Output};
+use bonsaidb_core::serialization;
 use bonsaidb_core::transaction::{Command, Operation, OperationResult, WriteToken};
 use bonsaidb_store::{Direction, Plan, Read, Snapshot, TableId};
 
@@ -29,9 +30,6 @@ use crate::{Error, varint};
 
 /// The table of outcomes.
 pub(crate) const OUTCOMES_TABLE: &str = "outcomes";
-
-/// Can be read without the types.
-const POT: pot::Config = pot::Config::new().compatibility(pot::Compatibility::V4);
 
 /// The length of a client and a slot.
 const KEY_BYTES: usize = 16 + 2;
@@ -95,12 +93,12 @@ impl<'t> Once<'t> {
         };
         let outcome = outcome.ok_or_else(damaged)?;
         if last.checksum != self.checksum {
-            return Err(Error::Core(POT.deserialize(&outcome)?));
+            return Err(Error::Core(serialization::from_slice(&outcome)?));
         }
         let mut rest = &outcome[..];
         let documents = decode(self.operations, &mut rest).ok_or_else(damaged)?;
         let keys = match self.keys {
-            Some(_) => POT.deserialize(rest)?,
+            Some(_) => serialization::from_slice(rest)?,
             None => Vec::new(),
         };
         Ok(Some(AppliedWithKeys { documents, keys }))
@@ -115,7 +113,7 @@ impl<'t> Once<'t> {
     ) -> Result<(), Error> {
         let mut outcome = encode(self.operations, results);
         if self.keys.is_some() {
-            POT.serialize_into(&outputs, &mut outcome)?;
+            outcome.extend(serialization::to_vec(&outputs)?);
         }
         self.put(plan, self.checksum, &outcome);
         Ok(())
@@ -127,7 +125,7 @@ impl<'t> Once<'t> {
         plan: &mut Plan<'_>,
         error: &bonsaidb_core::Error,
     ) -> Result<(), Error> {
-        self.put(plan, !self.checksum, &POT.serialize(error)?);
+        self.put(plan, !self.checksum, &serialization::to_vec(error)?);
         Ok(())
     }
 

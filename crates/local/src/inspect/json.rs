@@ -2,59 +2,44 @@
 //!
 #![doc = include_str!("json.md")]
 
-use std::cell::Cell;
 use std::collections::HashSet;
-use std::fmt::{self, Display};
+use std::fmt::Display;
 
 use bonsaidb_core as core;
 use bonsaidb_core::schema::reductions::Shape;
-use pot::de::SymbolMap;
-use serde::Deserialize;
-use serde::de::{DeserializeSeed, Deserializer, Error, MapAccess, SeqAccess, Visitor};
+use bonsaidb_core::serialization::Value as Stored;
 use serde_json::{Number, Value, json};
-
-use crate::user_code;
-
-/// How deep values may be nested: deeper ones could take more stack than a thread has.
-const DEPTH_MAX: usize = 100;
 
 /// The names of the fields that stand for other values.
 const FORMS: [&str; 4] = ["$bytes", "$map", "$number", "$some"];
 
-/// What Pot begins with: `Pot`, and the version of its format.
-const POT: [&[u8]; 2] = [b"Pot\0", b"Pot\x01"];
-
 /// The JSON of what was serialized as Pot, or `None` if `bytes` are something else.
 pub(super) fn from_pot(bytes: &[u8]) -> Option<Value> {
-    if !POT.iter().any(|header| bytes.starts_with(header)) {
-        return None;
-    }
-    let read = || {
-        let mut symbols = SymbolMap::new();
-        let mut deserializer = symbols.deserializer_for_slice(bytes)?;
-        // Each value takes a byte or more. Pot reads values also behind the end, as many as it is told.
-        let left = Cell::new(bytes.len() - POT[0].len());
-        let value = AnyValue::new(&left).deserialize(&mut deserializer)?;
-        let is_whole = deserializer.end_of_input();
-        Ok::<_, core::Error>(is_whole.then_some(value))
-    };
-    // Pot panics at some lengths that no writer writes.
-    user_code::call("the reader of Pot", read).ok().flatten()
+    Stored::from_slice(bytes).ok().map(from_value)
 }
 
-/// The JSON of a decoded key.
-pub(super) fn from_key(key: &pot::Value<'_>) -> Option<Value> {
-    struct Key(Value);
-
-    impl<'de> Deserialize<'de> for Key {
-        fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-            let left = Cell::new(usize::MAX);
-            AnyValue::new(&left).deserialize(deserializer).map(Self)
+pub(super) fn from_value(value: Stored) -> Value {
+    match value {
+        Stored::None | Stored::Unit => Value::Null,
+        Stored::Some(inner) => json!({ "$some": from_value(*inner) }),
+        Stored::Bool(value) => value.into(),
+        Stored::Unsigned(number) => {
+            Number::from_u128(number).map_or_else(|| long_number(number), Value::Number)
+        }
+        Stored::Negative(number) => {
+            Number::from_i128(number).map_or_else(|| long_number(number), Value::Number)
+        }
+        Stored::Float(number) => {
+            Number::from_f64(number).map_or_else(|| long_number(number), Value::Number)
+        }
+        Stored::Text(text) => text.into(),
+        Stored::Bytes(content) => bytes(&content),
+        Stored::List(elements) => elements.into_iter().map(from_value).collect(),
+        Stored::Map(entries) => {
+            let entry = |(key, value)| (from_value(key), from_value(value));
+            map(entries.into_iter().map(entry).collect())
         }
     }
-
-    let read = key.deserialize_as::<Key>();
-    read.ok().map(|Key(value)| value)
 }
 
 /// The JSON of bytes that nothing is known of.
@@ -122,123 +107,6 @@ fn map(entries: Vec<(Value, Value)>) -> Value {
     Value::Object(fields.collect())
 }
 
-/// Reads any value.
-#[derive(Clone, Copy)]
-struct AnyValue<'a> {
-    /// How deep it may be nested.
-    depth: usize,
-    /// How many values there may be still.
-    left: &'a Cell<usize>,
-}
-
-impl<'a> AnyValue<'a> {
-    const fn new(left: &'a Cell<usize>) -> Self {
-        let depth = DEPTH_MAX;
-        Self { depth, left }
-    }
-
-    /// Reads what is inside of the value.
-    fn inside<E: Error>(self) -> Result<Self, E> {
-        let depth = self.depth.checked_sub(1);
-        let depth = depth.ok_or_else(|| E::custom("the value is nested too deep"))?;
-        Ok(Self { depth, ..self })
-    }
-}
-
-impl<'de> DeserializeSeed<'de> for AnyValue<'_> {
-    type Value = Value;
-
-    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Value, D::Error> {
-        let left = self.left.get().checked_sub(1);
-        self.left
-            .set(left.ok_or_else(|| D::Error::custom("the value is cut off"))?);
-        deserializer.deserialize_any(self)
-    }
-}
-
-impl<'de> Visitor<'de> for AnyValue<'_> {
-    type Value = Value;
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a value")
-    }
-
-    fn visit_unit<E: Error>(self) -> Result<Value, E> {
-        Ok(Value::Null)
-    }
-
-    fn visit_none<E: Error>(self) -> Result<Value, E> {
-        Ok(Value::Null)
-    }
-
-    fn visit_some<D: Deserializer<'de>>(self, deserializer: D) -> Result<Value, D::Error> {
-        self.inside()?.deserialize(deserializer)
-    }
-
-    fn visit_newtype_struct<D: Deserializer<'de>>(
-        self,
-        deserializer: D,
-    ) -> Result<Value, D::Error> {
-        self.inside()?.deserialize(deserializer)
-    }
-
-    fn visit_bool<E: Error>(self, value: bool) -> Result<Value, E> {
-        Ok(Value::Bool(value))
-    }
-
-    fn visit_i64<E: Error>(self, value: i64) -> Result<Value, E> {
-        Ok(Value::from(value))
-    }
-
-    fn visit_u64<E: Error>(self, value: u64) -> Result<Value, E> {
-        Ok(Value::from(value))
-    }
-
-    fn visit_i128<E: Error>(self, value: i128) -> Result<Value, E> {
-        Ok(Number::from_i128(value).map_or_else(|| long_number(value), Value::Number))
-    }
-
-    fn visit_u128<E: Error>(self, value: u128) -> Result<Value, E> {
-        Ok(Number::from_u128(value).map_or_else(|| long_number(value), Value::Number))
-    }
-
-    fn visit_f32<E: Error>(self, value: f32) -> Result<Value, E> {
-        // Pot stores an `f64` as an `f32` where that is exact, and the shortest text of the `f32` is another `f64`.
-        self.visit_f64(value.into())
-    }
-
-    fn visit_f64<E: Error>(self, value: f64) -> Result<Value, E> {
-        Ok(Number::from_f64(value).map_or_else(|| long_number(value), Value::Number))
-    }
-
-    fn visit_str<E: Error>(self, value: &str) -> Result<Value, E> {
-        Ok(Value::from(value))
-    }
-
-    fn visit_bytes<E: Error>(self, value: &[u8]) -> Result<Value, E> {
-        Ok(bytes(value))
-    }
-
-    fn visit_seq<A: SeqAccess<'de>>(self, mut values: A) -> Result<Value, A::Error> {
-        let inside = self.inside()?;
-        // Room is not made by the length that is given: it may be a lie.
-        let mut read = Vec::new();
-        while let Some(value) = values.next_element_seed(inside)? {
-            read.push(value);
-        }
-        Ok(Value::Array(read))
-    }
-
-    fn visit_map<A: MapAccess<'de>>(self, mut entries: A) -> Result<Value, A::Error> {
-        let inside = self.inside()?;
-        let mut read = Vec::new();
-        while let Some(key) = entries.next_key_seed(inside)? {
-            read.push((key, entries.next_value_seed(inside)?));
-        }
-        Ok(map(read))
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeMap;
@@ -249,8 +117,7 @@ mod tests {
 
     #[track_caller]
     fn reads(value: impl Serialize, expected: &Value) {
-        let config = pot::Config::new().compatibility(pot::Compatibility::V4);
-        let bytes = config.serialize(&value).unwrap();
+        let bytes = core::serialization::to_vec(&value).unwrap();
         assert_eq!(from_pot(&bytes).as_ref(), Some(expected));
     }
 
@@ -272,8 +139,12 @@ mod tests {
         reads(large, &json!({ "$number": large.to_string() }));
         reads(f64::NAN, &json!({ "$number": "NaN" }));
         reads(f32::NEG_INFINITY, &json!({ "$number": "-inf" }));
-        let bytes = pot::Value::from(vec![0_u8, 255]);
+        let bytes = Stored::from(vec![0_u8, 255]);
         reads(bytes, &json!({ "$bytes": "00ff" }));
+        reads(
+            (Some(None::<u8>), 'x', std::net::Ipv4Addr::LOCALHOST),
+            &json!([{"$some": null}, "x", "127.0.0.1"]),
+        );
         let shapes = (
             Shape::Point,
             Shape::Circle(1),
@@ -298,8 +169,8 @@ mod tests {
 
     #[test]
     fn keys_that_are_bytes_are_not_taken_for_text() {
-        let key = pot::Value::Sequence(vec![pot::Value::from(b"a".to_vec()), pot::Value::None]);
-        assert_eq!(from_key(&key), Some(json!([{"$bytes": "61"}, null])));
+        let key = Stored::List(vec![Stored::from(b"a".to_vec()), Stored::None]);
+        assert_eq!(from_value(key), json!([{"$bytes": "61"}, null]));
     }
 
     #[test]

@@ -403,9 +403,7 @@ fn parts(description: Option<Description>) -> (Option<KeyLayout>, Option<String>
 #[must_use]
 pub fn key_json(layout: Option<&KeyLayout>, bytes: &[u8]) -> Value {
     let value = layout.and_then(|layout| layout.decode(bytes).ok());
-    value
-        .and_then(|value| json::from_key(&value))
-        .unwrap_or_else(|| json::bytes(bytes))
+    value.map_or_else(|| json::bytes(bytes), json::from_value)
 }
 
 /// Returns the JSON of an encoded id: that of a [key](key_json), with integers beyond 2^53 as strings.

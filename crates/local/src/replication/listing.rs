@@ -8,6 +8,7 @@ use bonsaidb_core::admin;
 use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_core::connection::Connection;
 use bonsaidb_core::schema::{Collection, SchemaName};
+use bonsaidb_core::serialization;
 use bonsaidb_core::transaction::{Operation, Transaction};
 use serde::{Deserialize, Serialize};
 
@@ -65,7 +66,7 @@ impl Storage {
         let documents = admin.collection::<admin::Database>().all().query()?;
         let listed = documents.iter().map(|document| {
             let id = document.header.id.deserialize()?;
-            Ok((id, pot::from_slice(&document.contents)?))
+            Ok((id, serialization::from_slice(&document.contents)?))
         });
         let mut listed = listed.collect::<Result<Vec<(u64, Listed)>, Error>>()?;
         // A single server lets programs write any name there.
@@ -106,7 +107,7 @@ impl Storage {
             transaction.push(Operation::insert(
                 admin::Database::collection_name(),
                 None,
-                pot::to_vec(part)?,
+                serialization::to_vec(part)?,
             ));
         }
         match transaction.apply(&self.internal_admin()) {

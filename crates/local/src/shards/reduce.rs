@@ -278,7 +278,9 @@ mod tests {
         };
         let partial = Partial {
             key: vec![0].into(),
-            value: pot::to_vec(&[1_i8, 2]).unwrap().into(),
+            value: bonsaidb_core::serialization::to_vec(&[1_i8, 2])
+                .unwrap()
+                .into(),
         };
         assert!(reducer.in_any_order(&partial, &partial).is_none());
     }
@@ -291,7 +293,8 @@ mod tests {
                 .zip(0_u32..)
                 .collect::<std::collections::HashMap<_, _>>()
         };
-        let [one, other] = [map(), map()].map(|map| pot::to_vec(&map).unwrap());
+        let [one, other] =
+            [map(), map()].map(|map| bonsaidb_core::serialization::to_vec(&map).unwrap());
         assert!(are_equal(&one, &other));
     }
 
@@ -305,10 +308,10 @@ mod tests {
         let total = |values: [i8; 3]| {
             let partials = values.map(|value| Partial {
                 key: vec![0].into(),
-                value: pot::to_vec(&value).unwrap().into(),
+                value: bonsaidb_core::serialization::to_vec(&value).unwrap().into(),
             });
             let total = reducer.total(partials.into()).unwrap();
-            total.map(|total| pot::from_slice::<i8>(&total).unwrap())
+            total.map(|total| bonsaidb_core::serialization::from_slice::<i8>(&total).unwrap())
         };
         assert_eq!(total([5, 3, 4]), Some(3));
         assert_eq!(total([0, 3, -4]), Some(-4));

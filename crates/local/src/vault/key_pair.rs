@@ -2,6 +2,7 @@
 
 use std::fmt::{self, Debug};
 
+use bonsaidb_core::serialization;
 use hpke::aead::ChaCha20Poly1305;
 use hpke::kdf::HkdfSha256;
 use hpke::kem::DhP256HkdfSha256;
@@ -43,7 +44,7 @@ pub struct P256PrivateKey(Zeroizing<Vec<u8>>);
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct P256PublicKey(Vec<u8>);
 
-fn serialization(error: &pot::Error) -> Error {
+fn unserializable(error: &serialization::Error) -> Error {
     Error::Encryption(format!("the vault key is damaged: {error}"))
 }
 
@@ -67,7 +68,7 @@ impl KeyPair {
     ///
     /// [`Error::Encryption`].
     pub fn to_bytes(&self) -> Result<Zeroizing<Vec<u8>>, Error> {
-        let bytes = pot::to_vec(self).map_err(|error| serialization(&error))?;
+        let bytes = serialization::to_vec(self).map_err(|error| unserializable(&error))?;
         Ok(Zeroizing::new(bytes))
     }
 
@@ -77,7 +78,8 @@ impl KeyPair {
     ///
     /// [`Error::Encryption`] if the bytes are not those of a pair.
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, Error> {
-        let pair = pot::from_slice::<Self>(bytes).map_err(|error| serialization(&error))?;
+        let pair =
+            serialization::from_slice::<Self>(bytes).map_err(|error| unserializable(&error))?;
         let Self::P256 { private, public } = &pair;
         let private = <DhP256HkdfSha256 as Kem>::PrivateKey::from_bytes(&private.0);
         let belonging = DhP256HkdfSha256::sk_to_pk(&private.map_err(|error| unusable(&error))?);
@@ -113,7 +115,7 @@ impl PublicKey {
     ///
     /// [`Error::Encryption`].
     pub fn to_bytes(&self) -> Result<Vec<u8>, Error> {
-        pot::to_vec(self).map_err(|error| serialization(&error))
+        serialization::to_vec(self).map_err(|error| unserializable(&error))
     }
 
     /// Reads a public key.
@@ -122,7 +124,8 @@ impl PublicKey {
     ///
     /// [`Error::Encryption`] if the bytes are not those of one.
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, Error> {
-        let key = pot::from_slice::<Self>(bytes).map_err(|error| serialization(&error))?;
+        let key =
+            serialization::from_slice::<Self>(bytes).map_err(|error| unserializable(&error))?;
         let Self::P256(public) = &key;
         let read = <DhP256HkdfSha256 as Kem>::PublicKey::from_bytes(&public.0);
         read.map_err(|error| unusable(&error))?;

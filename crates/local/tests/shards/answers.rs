@@ -41,7 +41,10 @@ fn answers(db: &Database, random: &mut Random) -> Vec<(&'static str, Vec<u8>)> {
     let mut answers = Vec::new();
     macro_rules! note {
         ($answer:expr) => {
-            answers.push((stringify!($answer), pot::to_vec(&$answer).unwrap()))
+            answers.push((
+                stringify!($answer),
+                bonsaidb_core::serialization::to_vec(&$answer).unwrap(),
+            ))
         };
     }
     let items = &Item::collection_name();

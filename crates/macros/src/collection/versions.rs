@@ -79,7 +79,7 @@ impl<'a> Versions<'a> {
         let (generics, arguments_of_type, bounds) = input.generics.split_for_impl();
         let versioned = quote!(#core::schema::versions::Versioned);
         let format = format.map_or_else(
-            || parse_quote!(#core::schema::versions::DefaultFormat),
+            || parse_quote!(#core::serialization::DefaultFormat),
             TypePath::clone,
         );
         let natural_id = natural_id.map(|id| id.function(input, core));

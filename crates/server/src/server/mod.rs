@@ -11,10 +11,11 @@ use std::ops::Deref;
 use std::sync::{Arc, Mutex, MutexGuard, Weak};
 use std::time::Duration;
 
-use bonsaidb_core::api::{self, Api};
+use bonsaidb_core::api::Api;
 use bonsaidb_core::connection::{AsyncStorageConnection, HasSession, Session};
 use bonsaidb_core::opaque::Opaque;
 use bonsaidb_core::permissions::Permissions;
+use bonsaidb_core::serialization;
 #[cfg(feature = "gateway")]
 use bonsaidb_gateway::{Live, Tasks};
 use bonsaidb_local::{AsyncStorage, Storage};
@@ -434,7 +435,7 @@ impl<B: Backend> CustomServer<B> {
 
     /// Sends a response of an API to all clients, in a cluster to those of all nodes. They have not asked for it. Those get it that have a callback.
     pub fn broadcast<A: Api>(&self, response: &A::Response) {
-        let message = api::serialize(response).map(|response| ApiMessage {
+        let message = serialization::to_vec(response).map(|response| ApiMessage {
             name: A::name(),
             response: response.into(),
         });

@@ -47,7 +47,8 @@ impl AsyncWorld for Browser {
     }
 
     async fn restricted(&self, _: &AsyncClient, permissions: Permissions) -> AsyncClient {
-        let permissions = pot::to_vec(&permissions).expect("permissions can be serialized");
+        let permissions = bonsaidb_core::serialization::to_vec(&permissions)
+            .expect("permissions can be serialized");
         client(&tell("restrict", &permissions))
     }
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
+use bonsaidb_core::serialization;
 use futures_util::future::join_all;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
 use tokio::time::timeout;
@@ -39,11 +40,11 @@ struct Greeting {
 
 /// A status travels with the names of its fields, so that a version with other fields can take part in a rolling upgrade.
 fn by_names<S: Serializer>(status: &impl Serialize, to: S) -> Result<S::Ok, S::Error> {
-    to.serialize_bytes(&pot::to_vec(status).map_err(ser::Error::custom)?)
+    to.serialize_bytes(&serialization::to_vec(status).map_err(ser::Error::custom)?)
 }
 
 fn from_names<'a, D: Deserializer<'a>, T: DeserializeOwned>(from: D) -> Result<T, D::Error> {
-    pot::from_slice(<&[u8]>::deserialize(from)?).map_err(de::Error::custom)
+    serialization::from_slice(<&[u8]>::deserialize(from)?).map_err(de::Error::custom)
 }
 
 struct Heard {
@@ -283,7 +284,7 @@ mod tests {
             region: Vec<&'static str>,
             version: &'static str,
         }
-        let status = pot::to_vec(&Later {
+        let status = serialization::to_vec(&Later {
             region: vec!["north"],
             version: "9.0.0",
         })
@@ -295,7 +296,7 @@ mod tests {
             Members::default(),
             status,
             (0, 0),
-            pot::to_vec(&Changes::default()).unwrap(),
+            serialization::to_vec(&Changes::default()).unwrap(),
         ))
         .unwrap();
         assert_eq!(decode::<Greeting>(&sent).unwrap().status.version, "9.0.0");

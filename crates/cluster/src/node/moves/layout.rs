@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
+use bonsaidb_core::serialization;
 use bonsaidb_store::{Direction, Read, Scope};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -60,11 +61,11 @@ pub(in crate::node) enum Row {
 
 /// With the names of fields, so that later versions can add some.
 fn to_row(value: &impl Serialize) -> io::Result<Vec<u8>> {
-    pot::to_vec(value).map_err(io::Error::other)
+    serialization::to_vec(value).map_err(io::Error::other)
 }
 
 fn from_row<T: DeserializeOwned>(row: &[u8]) -> io::Result<T> {
-    pot::from_slice(row).map_err(io::Error::other)
+    serialization::from_slice(row).map_err(io::Error::other)
 }
 
 impl Origin {

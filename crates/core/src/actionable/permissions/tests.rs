@@ -339,11 +339,11 @@ proptest! {
         questions in vec((resources(), actions()), 1..20),
     ) {
         let permissions = Permissions::from(statements.clone());
-        let bytes = pot::to_vec(&permissions).expect("serializes");
+        let bytes = crate::serialization::to_vec(&permissions).expect("serializes");
         let parts = statements.iter().cloned().map(Permissions::from).collect::<Vec<_>>();
         let all_ways = [
             permissions,
-            pot::from_slice(&bytes).expect("deserializes"),
+            crate::serialization::from_slice(&bytes).expect("deserializes"),
             Permissions::merged(&parts),
         ];
         for permissions in all_ways {

@@ -9,7 +9,7 @@ use crate::connection::{Database, StorageConnection};
 use crate::key::{Key, KeyDescription, KeyEncoding, KeyKind};
 use crate::permissions::{Action, ActionName, Identifier, ResourceName};
 use crate::schema::SchemaSummary;
-use crate::serialization::serialize_short;
+use crate::serialization::to_identifier;
 
 /// Reads the name of an action. Those that do not begin with `Server` or `Database` are of programs, and can be any.
 ///
@@ -146,7 +146,7 @@ fn text_identifier(text: &str) -> Identifier<'static> {
 /// Reads a topic. One that is text is named by the bytes that `publish` makes of it.
 fn topic_identifier(text: &str) -> Result<Identifier<'static>, String> {
     match text_identifier(text) {
-        Identifier::String(topic) => serialize_short(&topic)
+        Identifier::String(topic) => to_identifier(&topic)
             .map(Identifier::from)
             .map_err(|error| error.to_string()),
         other => Ok(other),
@@ -364,7 +364,7 @@ mod tests {
         let topic = parse_resource_name("bonsaidb.shop.pubsub.weather.today").unwrap();
         assert_eq!(
             topic,
-            pubsub_topic_resource_name("shop", &serialize_short(&"weather.today").unwrap())
+            pubsub_topic_resource_name("shop", &to_identifier(&"weather.today").unwrap())
         );
     }
 }

@@ -253,8 +253,11 @@ mod tests {
     fn a_value_that_is_nothing_is_stored_as_one() {
         let last = Last::reduce([Some(1), None].map(Last::of).iter());
         assert_eq!(last.get(), Some(&None));
-        let stored = pot::to_vec(&last).unwrap();
-        assert_eq!(pot::from_slice::<Last<Option<i32>>>(&stored).unwrap(), last);
+        let stored = crate::serialization::to_vec(&last).unwrap();
+        assert_eq!(
+            crate::serialization::from_slice::<Last<Option<i32>>>(&stored).unwrap(),
+            last
+        );
     }
 
     #[test]
@@ -272,7 +275,7 @@ mod tests {
     #[test]
     fn stored_values_are_short() {
         fn length(value: &impl Serialize) -> usize {
-            crate::serialization::serialize_short(value).unwrap().len()
+            crate::serialization::to_vec(value).unwrap().len()
         }
         assert!(length(&Count::ONE) <= 6, "{}", length(&Count::ONE));
         assert!(length(&Sum::of(7_u32)) <= 6, "{}", length(&Sum::of(7_u32)));

@@ -61,7 +61,6 @@ use transmog::{Format, OwnedDeserializer};
 #[doc(hidden)]
 pub use self::conversion::{Conversion, IntoNext, Previous, Stored, convert};
 use crate::schema::Collection;
-pub use crate::serialization::DefaultFormat;
 
 /// No text and no Pot begins with it, and hardly anything else.
 const MARKER: [u8; 4] = *b"\xffver";

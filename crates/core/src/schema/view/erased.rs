@@ -3,7 +3,6 @@
 use std::any::TypeId;
 
 use arc_bytes::serde::Bytes;
-use transmog_pot::Pot;
 
 use crate::document::BorrowedDocument;
 use crate::key::{ByteSource, Key, KeyDescription, KeyEncoding, KeyLayout};
@@ -90,7 +89,14 @@ where
     }
 
     fn value_format(&self) -> Option<&'static str> {
-        (TypeId::of::<V::Format>() == TypeId::of::<Pot>()).then_some("pot")
+        let formats = [
+            TypeId::of::<crate::serialization::DefaultFormat>(),
+            #[cfg(feature = "compat")]
+            TypeId::of::<transmog_pot::Pot>(),
+        ];
+        formats
+            .contains(&TypeId::of::<V::Format>())
+            .then_some("pot")
     }
 
     fn value_shape(&self) -> Shape {

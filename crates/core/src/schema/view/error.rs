@@ -20,8 +20,15 @@ impl Error {
     }
 }
 
-impl From<pot::Error> for Error {
-    fn from(error: pot::Error) -> Self {
+impl From<crate::serialization::Error> for Error {
+    fn from(error: crate::serialization::Error) -> Self {
+        Self::Core(error.into())
+    }
+}
+
+#[cfg(feature = "compat")]
+impl From<transmog_pot::pot::Error> for Error {
+    fn from(error: transmog_pot::pot::Error) -> Self {
         Self::Core(error.into())
     }
 }

@@ -3,14 +3,13 @@
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use transmog::{Format, OwnedDeserializer};
-use transmog_pot::Pot;
 
 use crate::Error;
 #[cfg(feature = "async")]
 use crate::connection::AsyncConnection;
 use crate::connection::{self, Connection};
 use crate::schema::view::View;
-use crate::serialization::POT;
+use crate::serialization::DefaultFormat;
 
 /// A view whose values can be stored.
 #[diagnostic::on_unimplemented(
@@ -63,7 +62,7 @@ pub trait SerializedView: View {
     }
 }
 
-/// Stores values serialized by [`pot`](transmog_pot::pot).
+/// Stores values in the [default format](crate::serialization).
 #[diagnostic::on_unimplemented(
     message = "`{Self}` is not a view",
     label = "not a view with serialized values",
@@ -76,9 +75,9 @@ where
     T: DefaultViewSerialization,
     T::Value: Serialize + DeserializeOwned,
 {
-    type Format = Pot;
+    type Format = DefaultFormat;
 
     fn format() -> Self::Format {
-        Pot::from(POT)
+        DefaultFormat
     }
 }

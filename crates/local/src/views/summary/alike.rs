@@ -165,7 +165,7 @@ mod tests {
     use super::*;
 
     fn pot(value: &impl Serialize) -> Vec<u8> {
-        pot::to_vec(value).unwrap()
+        bonsaidb_core::serialization::to_vec(value).unwrap()
     }
 
     /// Compares in Pot, in JSON, and in the bytes of another format.

@@ -1,0 +1,104 @@
+//! Values for types that take whatever comes: dynamic values, and serde's buffer for tagged, untagged and flattened parts.
+
+use std::any::type_name;
+
+use serde::de::Visitor;
+
+use super::access::{Entries, visit_list};
+use super::visit_bytes_as_list;
+use crate::Error;
+use crate::guess::Guess;
+use crate::reader::{Reader, Token};
+use crate::scalar::key_text;
+
+/// What a visitor is shown.
+enum Shown<'de> {
+    Token(Token<'de>),
+    Some,
+    KeyText(String),
+    BytesAsList(&'de [u8]),
+}
+
+pub(super) fn visit<'de, V: Visitor<'de>>(
+    reader: &mut Reader<'de>,
+    visitor: V,
+) -> Result<V::Value, Error> {
+    let token = match next(reader, type_name::<V>())? {
+        Shown::Token(token) => token,
+        Shown::Some => return visitor.visit_some(reader),
+        Shown::KeyText(text) => return visitor.visit_string(text),
+        Shown::BytesAsList(bytes) => return visit_bytes_as_list(bytes, visitor),
+    };
+    match token {
+        Token::None(_) => visitor.visit_none(),
+        Token::Unit(_) => visitor.visit_unit(),
+        Token::Bool(value) => visitor.visit_bool(value),
+        Token::Signed(number) => match number.try_into() {
+            Ok(number) => visitor.visit_i64(number),
+            Err(_) => visitor.visit_i128(number),
+        },
+        Token::Unsigned(number) => match number.try_into() {
+            Ok(number) => visitor.visit_u64(number),
+            Err(_) => visitor.visit_u128(number),
+        },
+        Token::Float(number) => visitor.visit_f64(number),
+        Token::Char(character) => visitor.visit_char(character),
+        Token::Text(text) => visitor.visit_borrowed_str(text),
+        Token::Bytes(bytes) => visitor.visit_borrowed_bytes(bytes),
+        Token::List(count) => visit_list(reader, count, visitor),
+        Token::Map(count) => Entries::visit(reader, count, visitor),
+        Token::Variant => Entries::visit(reader, Some(1), visitor),
+        Token::End => Err(Error::malformed()),
+    }
+}
+
+/// Reads the next token, and makes the [guesses](crate::guess) about it. `visitor` is the name of the visitor's type.
+fn next<'de>(reader: &mut Reader<'de>, visitor: &str) -> Result<Shown<'de>, Error> {
+    let (start, is_key, entered) = (reader.rest, reader.is_at_key(), reader.entered_somes());
+    let token = match reader.token()? {
+        Token::None(somes) | Token::Unit(somes) if somes > entered => {
+            reader.rest = start;
+            return reader.enter_some().map(|()| Shown::Some);
+        }
+        Token::None(_) if reader.guesses.ask(Guess::NoneIsUnit) => Token::Unit(0),
+        Token::Text(text)
+            if text.len() == 16
+                && !reader.is_marked
+                && !is_key
+                && reader.guesses.ask(Guess::TextIsUuid) =>
+        {
+            Token::Bytes(text.as_bytes())
+        }
+        Token::Bytes(bytes) if reader.is_marked && is_list(reader, bytes, visitor) => {
+            return Ok(Shown::BytesAsList(bytes));
+        }
+        Token::Variant => {
+            let (name_start, name) = (reader.rest, reader.name()?);
+            if reader.has_fields() {
+                reader.rest = name_start;
+                Token::Variant
+            } else {
+                Token::Text(name)
+            }
+        }
+        token @ (Token::Bool(_) | Token::Signed(_) | Token::Unsigned(_) | Token::Float(_))
+            if is_key && reader.guesses.ask(Guess::KeyIsText) =>
+        {
+            return Ok(key_text(token).map_or(Shown::Token(token), Shown::KeyText));
+        }
+        token => token,
+    };
+    Ok(Shown::Token(token))
+}
+
+/// Returns whether bytes are shown as a list of numbers.
+///
+/// From serde's buffer, a `String` takes bytes that are UTF-8, so an untagged enum would come back as another variant. Only the name of
+/// the visitor tells the buffer from a dynamic value, which has to get bytes.
+fn is_list(reader: &mut Reader<'_>, bytes: &[u8], visitor: &str) -> bool {
+    if visitor.contains("ContentVisitor") && str::from_utf8(bytes).is_ok() {
+        !reader.guesses.ask(Guess::TextLikeBytesAreBytes)
+    } else {
+        reader.guesses.ask(Guess::BytesAreList)
+    }
+}

@@ -1,0 +1,181 @@
+//! The reader as a serde `Deserializer`.
+//!
+//! These functions are compiled for each type that a program reads, so they leave all that they can to those of the reader.
+
+mod access;
+mod any;
+
+use std::borrow::Cow;
+
+use serde::de::value::SeqDeserializer;
+use serde::de::{Deserializer, Visitor};
+
+use self::access::{Entries, Fields, Variant, visit_list};
+use crate::Error;
+use crate::reader::{Reader, Token};
+
+/// The name under which `serde_json`'s `RawValue` is written as a struct, and asks for it back as a newtype.
+const RAW_JSON: &str = "$serde_json::private::RawValue";
+
+macro_rules! scalars {
+    ($($deserialize:ident: $read:ident => $visit:ident,)*) => {$(
+        #[inline]
+        fn $deserialize<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+            visitor.$visit(self.$read()?)
+        }
+    )*};
+}
+
+impl<'de> Deserializer<'de> for &mut Reader<'de> {
+    type Error = Error;
+
+    scalars! {
+        deserialize_bool: bool => visit_bool,
+        deserialize_i8: integer => visit_i8,
+        deserialize_i16: integer => visit_i16,
+        deserialize_i32: integer => visit_i32,
+        deserialize_i64: integer => visit_i64,
+        deserialize_i128: integer => visit_i128,
+        deserialize_u8: integer => visit_u8,
+        deserialize_u16: integer => visit_u16,
+        deserialize_u32: integer => visit_u32,
+        deserialize_u64: integer => visit_u64,
+        deserialize_u128: integer => visit_u128,
+        deserialize_f32: f32 => visit_f32,
+        deserialize_f64: f64 => visit_f64,
+        deserialize_char: char => visit_char,
+    }
+
+    #[inline]
+    fn is_human_readable(&self) -> bool {
+        self.is_marked
+    }
+
+    fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        any::visit(self, visitor)
+    }
+
+    fn deserialize_identifier<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        any::visit(self, visitor)
+    }
+
+    fn deserialize_ignored_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        self.skip()?;
+        visitor.visit_unit()
+    }
+
+    #[inline]
+    fn deserialize_str<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        match self.text()? {
+            Cow::Borrowed(text) => visitor.visit_borrowed_str(text),
+            Cow::Owned(text) => visitor.visit_string(text),
+        }
+    }
+
+    #[inline]
+    fn deserialize_string<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        self.deserialize_str(visitor)
+    }
+
+    fn deserialize_bytes<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        match self.bytes()? {
+            Cow::Borrowed(bytes) => visitor.visit_borrowed_bytes(bytes),
+            Cow::Owned(bytes) => visitor.visit_byte_buf(bytes),
+        }
+    }
+
+    fn deserialize_byte_buf<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        self.deserialize_bytes(visitor)
+    }
+
+    #[inline]
+    fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        if self.is_some()? {
+            visitor.visit_some(self)
+        } else {
+            visitor.visit_none()
+        }
+    }
+
+    fn deserialize_unit<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        self.unit()?;
+        visitor.visit_unit()
+    }
+
+    fn deserialize_unit_struct<V: Visitor<'de>>(
+        self,
+        _: &'static str,
+        visitor: V,
+    ) -> Result<V::Value, Error> {
+        self.deserialize_unit(visitor)
+    }
+
+    #[inline]
+    fn deserialize_newtype_struct<V: Visitor<'de>>(
+        self,
+        name: &'static str,
+        visitor: V,
+    ) -> Result<V::Value, Error> {
+        if name == RAW_JSON {
+            self.deserialize_map(visitor)
+        } else {
+            visitor.visit_newtype_struct(self)
+        }
+    }
+
+    fn deserialize_seq<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        match self.token()? {
+            Token::List(count) => visit_list(self, count, visitor),
+            Token::Bytes(bytes) => visit_bytes_as_list(bytes, visitor),
+            Token::Text(text) if !self.is_marked => visit_bytes_as_list(text.as_bytes(), visitor),
+            other => Err(other.unexpected("a list")),
+        }
+    }
+
+    fn deserialize_tuple<V: Visitor<'de>>(self, _: usize, visitor: V) -> Result<V::Value, Error> {
+        self.deserialize_seq(visitor)
+    }
+
+    fn deserialize_tuple_struct<V: Visitor<'de>>(
+        self,
+        _: &'static str,
+        _: usize,
+        visitor: V,
+    ) -> Result<V::Value, Error> {
+        match self.token()? {
+            Token::List(count) => visit_list(self, count, visitor),
+            other => Err(other.unexpected("a list")),
+        }
+    }
+
+    fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        match self.token()? {
+            Token::Map(count) => Entries::visit(self, count, visitor),
+            Token::Variant if !self.is_version_0() => Entries::visit(self, Some(1), visitor),
+            other => Err(other.unexpected("a map")),
+        }
+    }
+
+    #[inline]
+    fn deserialize_struct<V: Visitor<'de>>(
+        self,
+        _: &'static str,
+        fields: &'static [&'static str],
+        visitor: V,
+    ) -> Result<V::Value, Error> {
+        Fields::visit(self, fields, visitor)
+    }
+
+    fn deserialize_enum<V: Visitor<'de>>(
+        self,
+        name: &'static str,
+        _: &'static [&'static str],
+        visitor: V,
+    ) -> Result<V::Value, Error> {
+        visitor.visit_enum(Variant::read(self, name)?)
+    }
+}
+
+fn visit_bytes_as_list<'de, V: Visitor<'de>>(bytes: &[u8], visitor: V) -> Result<V::Value, Error> {
+    SeqDeserializer::new(bytes.iter().copied()).deserialize_any(visitor)
+}

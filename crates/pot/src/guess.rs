@@ -1,0 +1,53 @@
+//! Ambiguous atoms: those that can be presented to a type in two ways, of which the type may accept only one.
+//!
+//! A serde visitor cannot be asked twice. So the reader takes the usual way, and notes that it has guessed. If reading fails, the whole
+//! value is read again with each other combination of the guesses that were made: at most 32 times.
+
+/// A kind of ambiguity, named by its second reading.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Guess {
+    /// `None` is `()`, like JSON's `null`.
+    NoneIsUnit,
+    /// A number or `bool` that is the key of a map is text, as in JSON.
+    KeyIsText,
+    /// Bytes are a list of numbers, as in JSON.
+    BytesAreList,
+    /// Bytes that serde buffers, and that could be taken for text, are bytes all the same.
+    TextLikeBytesAreBytes,
+    /// Without marks: `()` in the place of an option is `None`, and not `Some(())`.
+    UnitIsNone,
+    /// Without marks: 16 bytes that are UTF-8 are a UUID, and not text.
+    TextIsUuid,
+    /// In version 0: a variant that another one follows has no fields.
+    VariantIsUnit,
+}
+
+/// Sets of guesses, a bit for each.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Guesses {
+    /// Those that get their second reading in this attempt.
+    chosen: u8,
+    /// Those that any attempt has come across.
+    made: u8,
+    /// A bit for each value of `chosen` that has failed.
+    failed: u128,
+}
+
+impl Guesses {
+    /// Returns whether this attempt takes the second reading.
+    #[inline]
+    pub fn ask(&mut self, guess: Guess) -> bool {
+        let bit = 1 << guess as u8;
+        self.made |= bit;
+        self.chosen & bit != 0
+    }
+
+    /// Returns the guesses of the next attempt, after this one has failed.
+    #[cold]
+    pub fn next(mut self) -> Option<Self> {
+        self.failed |= 1 << self.chosen;
+        let untried = |set: &u8| set & !self.made == 0 && self.failed & 1 << set == 0;
+        self.chosen = (0..=self.made).find(untried)?;
+        Some(self)
+    }
+}

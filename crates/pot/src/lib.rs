@@ -1,0 +1,67 @@
+//! A reader and a writer of [Pot](https://docs.rs/pot), the self-describing format of documents, keys' values and messages.
+//!
+//! 1. A value that `serde_json` can round-trip reads back equal. So do bytes, non-finite floats, `Some(None)` and maps with any keys.
+//! 2. Reading as another type gives the same value in that type, or an error that names the field.
+//! 3. Any input is read within bounds on stack, memory and time, and all that the writer accepts is within them.
+//!
+//! Types such as `Uuid` and `IpAddr` are written in their human-readable form. The crate `pot` parses all that is written here, and
+//! all that it writes is read here. `docs/internals/format.md` has the bytes, and `docs/decisions/0052-our-own-pot.md` the reasons.
+//!
+//! ```
+//! let bytes = bonsaidb_pot::to_vec(&("ada", 1815_u32))?;
+//! assert_eq!(bonsaidb_pot::from_slice::<(&str, f64)>(&bytes)?, ("ada", 1815.));
+//!
+//! let error = bonsaidb_pot::from_slice::<(&str, u8)>(&bytes).unwrap_err();
+//! assert_eq!(error.to_string(), "field `[1]`: expected u8, found the number 1815");
+//! # Ok::<_, bonsaidb_pot::Error>(())
+//! ```
+
+mod atom;
+mod de;
+mod error;
+mod guess;
+mod half;
+mod reader;
+mod scalar;
+mod ser;
+mod value;
+mod writer;
+
+use serde::{Deserialize, Serialize};
+
+pub use self::error::Error;
+use self::reader::Reader;
+pub use self::value::Value;
+use self::writer::Writer;
+
+/// Serializes a value.
+///
+/// # Errors
+///
+/// Fails if the value's `Serialize` fails, or if it is nested more than 256 levels deep.
+pub fn to_vec<T: Serialize + ?Sized>(value: &T) -> Result<Vec<u8>, Error> {
+    let mut writer = Writer::new();
+    value.serialize(&mut writer)?;
+    let is_marked = !writer.is_number_or_bool();
+    Ok(writer.finish(is_marked))
+}
+
+/// Serializes a value whose bytes are compared, such as a topic: they are those of the crate `pot` wherever these read back equal.
+///
+/// # Errors
+///
+/// Those of [`to_vec`].
+pub fn to_identifier<T: Serialize + ?Sized>(value: &T) -> Result<Vec<u8>, Error> {
+    let mut writer = Writer::new();
+    value.serialize(&mut writer)?;
+    Ok(writer.finish(false))
+}
+
+/// Deserializes a value. Text and bytes can be borrowed from `bytes`.
+///
+/// # Errors
+///
+/// Fails if `bytes` are not Pot, or not a `T`.
+pub fn from_slice<'de, T: Deserialize<'de>>(bytes: &'de [u8]) -> Result<T, Error> {
+    reader::read(bytes, |reader: &mut Reader<'de>| T::deserialize(reader))
+}

@@ -1,0 +1,221 @@
+//! Scalars as a type asks for them: a fast path for the usual atom, and exact conversions from the others.
+
+use std::any::type_name;
+use std::borrow::Cow;
+use std::str::FromStr;
+
+use crate::guess::Guess;
+use crate::reader::{self, Reader, Token};
+use crate::{Error, atom};
+
+impl<'de> Reader<'de> {
+    /// Whether the next atom is the key of a map. JSON has these as text, whatever their type.
+    #[inline]
+    pub fn is_at_key(&self) -> bool {
+        self.key_at == self.rest.len()
+    }
+
+    /// Returns the content of the next atom if it is an unmarked one of this kind, and what follows it.
+    #[inline]
+    fn plain(&self, kind: u8) -> Option<(&'de [u8], &'de [u8])> {
+        let (header, content, rest) = atom::split(self.rest)?;
+        (header.kind == kind && header.padding == 0).then_some((content, rest))
+    }
+
+    #[inline]
+    pub fn integer<T: TryFrom<i128> + TryFrom<u128> + FromStr>(&mut self) -> Result<T, Error> {
+        if let Some((number, rest)) = short_integer(self.rest)
+            && let Ok(number) = T::try_from(number)
+        {
+            self.rest = rest;
+            return Ok(number);
+        }
+        self.convert_to_integer()
+    }
+
+    #[inline(never)]
+    #[allow(clippy::cast_possible_truncation)] // The float is whole and in range.
+    fn convert_to_integer<T: TryFrom<i128> + TryFrom<u128> + FromStr>(
+        &mut self,
+    ) -> Result<T, Error> {
+        let (is_key, token) = (self.is_at_key(), self.token()?);
+        let number = match token {
+            Token::Signed(number) => number.try_into().ok(),
+            Token::Unsigned(number) => number.try_into().ok(),
+            Token::Float(number) if number.fract() == 0. && number.abs() < 1e38 => {
+                (number as i128).try_into().ok()
+            }
+            Token::Text(text) if is_key => text.parse().ok(),
+            _ => None,
+        };
+        number.ok_or_else(|| token.unexpected(type_name::<T>()))
+    }
+
+    #[inline]
+    pub fn f64(&mut self) -> Result<f64, Error> {
+        if let Some((content, rest)) = self.plain(atom::FLOAT)
+            && let Some(number) = reader::float(content)
+        {
+            self.rest = rest;
+            return Ok(number);
+        }
+        self.convert_to_float("f64")
+    }
+
+    fn convert_to_float(&mut self, expected: &str) -> Result<f64, Error> {
+        /// Returns the float that is this integer.
+        #[allow(clippy::cast_precision_loss)]
+        fn exact(magnitude: u128) -> Option<f64> {
+            let unused = magnitude.leading_zeros() + magnitude.trailing_zeros();
+            (unused >= u128::BITS - f64::MANTISSA_DIGITS).then_some(magnitude as f64)
+        }
+
+        let (is_key, token) = (self.is_at_key(), self.token()?);
+        let number = match token {
+            Token::Float(number) => Some(number),
+            Token::Signed(number @ ..0) => exact(number.unsigned_abs()).map(|number| -number),
+            Token::Signed(number) => exact(number.unsigned_abs()),
+            Token::Unsigned(number) => exact(number),
+            Token::Text(text) if is_key => text.parse().ok(),
+            _ => None,
+        };
+        number.ok_or_else(|| token.unexpected(expected))
+    }
+
+    /// Reads an `f32`, which may be stored as the `f64` with the same decimal digits, as JSON's 0.1 is.
+    #[allow(clippy::cast_possible_truncation, clippy::float_cmp)]
+    pub fn f32(&mut self) -> Result<f32, Error> {
+        let wide = self.convert_to_float("f32")?;
+        let narrow = wide as f32;
+        if f64::from(narrow) == wide || wide.is_nan() || narrow.to_string().parse() == Ok(wide) {
+            Ok(narrow)
+        } else {
+            Err(Token::Float(wide).unexpected("f32"))
+        }
+    }
+
+    #[inline]
+    pub fn bool(&mut self) -> Result<bool, Error> {
+        if let [first @ (atom::FALSE | atom::TRUE), rest @ ..] = self.rest {
+            self.rest = rest;
+            return Ok(*first == atom::TRUE);
+        }
+        match (self.is_at_key(), self.token()?) {
+            (_, Token::Bool(value)) => Ok(value),
+            (true, Token::Text(text @ ("true" | "false"))) => Ok(text == "true"),
+            (_, other) => Err(other.unexpected("bool")),
+        }
+    }
+
+    pub fn char(&mut self) -> Result<char, Error> {
+        let token = self.token()?;
+        let character = match token {
+            Token::Char(character) => Some(character),
+            Token::Text(text) => text.parse().ok(),
+            Token::Unsigned(number) if !self.is_marked => reader::character(number),
+            _ => None,
+        };
+        character.ok_or_else(|| token.unexpected("a character"))
+    }
+
+    #[inline]
+    pub fn text(&mut self) -> Result<Cow<'de, str>, Error> {
+        if let Some((content, rest)) = self.plain(atom::BYTES)
+            && let Ok(text) = str::from_utf8(content)
+        {
+            self.rest = rest;
+            return Ok(text.into());
+        }
+        self.convert_to_text()
+    }
+
+    fn convert_to_text(&mut self) -> Result<Cow<'de, str>, Error> {
+        let (is_key, token) = (self.is_at_key(), self.token()?);
+        let text = match token {
+            Token::Text(text) => Some(text.into()),
+            Token::Bytes(bytes) => str::from_utf8(bytes).ok().map(Cow::from),
+            Token::Char(character) => Some(character.to_string().into()),
+            Token::Variant => Some(self.name()?.into()).filter(|_| !self.has_fields()),
+            _ => key_text(token).filter(|_| is_key).map(Cow::from),
+        };
+        text.ok_or_else(|| token.unexpected("text"))
+    }
+
+    pub fn bytes(&mut self) -> Result<Cow<'de, [u8]>, Error> {
+        if let Some((header, content, rest)) = atom::split(self.rest)
+            && header.kind == atom::BYTES
+        {
+            self.rest = rest;
+            return Ok(content.into());
+        }
+        match self.token()? {
+            Token::List(count) => (0..count)
+                .map(|index| self.integer::<u8>().map_err(|error| error.at_index(index)))
+                .collect(),
+            other => Err(other.unexpected("bytes")),
+        }
+    }
+
+    pub fn unit(&mut self) -> Result<(), Error> {
+        match self.token()? {
+            Token::Unit(_) => Ok(()),
+            other => Err(other.unexpected("`()`")),
+        }
+    }
+
+    /// Enters a `Some`, or reads a `None` and returns `false`.
+    #[inline]
+    pub fn is_some(&mut self) -> Result<bool, Error> {
+        if let [atom::NONE, rest @ ..] = self.rest {
+            self.rest = rest;
+            return Ok(false);
+        }
+        let is_null = |first: &u8| matches!(first & !atom::CONTINUES, atom::NONE | atom::UNIT);
+        if self.rest.first().is_some_and(is_null) && self.is_none()? {
+            return self.token().map(|_| false);
+        }
+        self.enter_some().map(|()| true)
+    }
+
+    fn is_none(&mut self) -> Result<bool, Error> {
+        Ok(match self.peek()? {
+            Token::Unit(_) if !self.is_marked => self.guesses.ask(Guess::UnitIsNone),
+            Token::None(somes) | Token::Unit(somes) => somes <= self.entered_somes(),
+            _ => false,
+        })
+    }
+}
+
+/// Returns the unmarked integer of at most 8 bytes at the start of `bytes`, and what follows it.
+#[inline]
+fn short_integer(bytes: &[u8]) -> Option<(i128, &[u8])> {
+    let (first, after) = bytes.split_first()?;
+    let length = usize::from(first & 7) + 1;
+    let (content, rest) = after.split_at_checked(length)?;
+    let word = after.first_chunk().map_or_else(
+        || {
+            content
+                .iter()
+                .rev()
+                .fold(0, |word, byte| word << 8 | u64::from(*byte))
+        },
+        |word| u64::from_le_bytes(*word),
+    );
+    let unused = 64 - 8 * length;
+    match first & !7 {
+        atom::UNSIGNED => Some(((word << unused >> unused).into(), rest)),
+        atom::SIGNED => Some(((word.cast_signed() << unused >> unused).into(), rest)),
+        _ => None,
+    }
+}
+
+/// Returns the text that JSON has for a number or `bool` as the key of a map.
+pub(crate) fn key_text(token: Token<'_>) -> Option<String> {
+    match token {
+        Token::Bool(value) => Some(value.to_string()),
+        Token::Signed(number) => Some(number.to_string()),
+        Token::Unsigned(number) => Some(number.to_string()),
+        Token::Float(number) => Some(format!("{number:?}")),
+        _ => None,
+    }
+}
