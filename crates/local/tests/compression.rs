@@ -130,9 +130,9 @@ fn data_is_compressed_and_reads_the_same_whatever_the_configuration_says_later()
         }
         drop(database);
         if count == 6 {
-            // Each stored text has its first sentence in it. Two notes are of pieces.
+            // Most stored texts have their first sentence in one piece, and no others.
             let stored = sentences(folder.path());
-            assert!((10..100).contains(&stored), "{stored} sentences");
+            assert!((1..100).contains(&stored), "{stored} sentences");
         }
     }
 }

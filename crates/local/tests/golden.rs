@@ -289,8 +289,9 @@ fn write_once(notes: &Database) -> AppliedWithKeys {
         slot: 1,
         number: 300,
     };
-    let note = Note("after".to_owned());
-    let overwrite = Operation::overwrite_serialized::<Note, _>("once", &note).unwrap();
+    // A repetition has the bytes of the first time, whatever this build would write.
+    let id = bonsaidb_core::document::DocumentId::try_from(&b"once"[..]).unwrap();
+    let overwrite = Operation::overwrite(Note::collection_name(), id, b"Pot\x01\xe5after".to_vec());
     let keys = KeyTransaction::new().get("signed");
     let applied = notes.apply_transaction_with_keys_once(token, overwrite.into(), keys);
     applied.unwrap().unwrap()

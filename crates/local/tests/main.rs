@@ -97,8 +97,9 @@ mod tampering;
 #[cfg(feature = "full")]
 mod unreadable;
 #[cfg(feature = "full")]
-mod verifying;
+mod values;
 #[cfg(feature = "full")]
+mod verifying;
 mod versions;
 #[cfg(feature = "full")]
 mod view_errors;
