@@ -2,7 +2,7 @@
 //!
 //! ```sh
 //! cargo build --release -p bonsaidb-bench --features examples --example hostile
-//! taskset -c 1 target/release/examples/hostile [SECONDS]
+//! taskset -c 1 target/release/examples/hostile [SECONDS [ROW]]
 //! ```
 //!
 //! Linux only. The server is a process on core 0; all clients share the core of this one. Each row has a new server.
@@ -63,9 +63,13 @@ fn main() -> Result<()> {
         [role, folder] if role == "server" => {
             return Runtime::new()?.block_on(server::serve(folder));
         }
-        [seconds] => seconds.parse()?,
+        [seconds, ..] => seconds.parse()?,
         _ => 5,
     };
+    let only = arguments
+        .get(2)
+        .map(|row| row.parse::<usize>())
+        .transpose()?;
     // Unread answers make all other requests of their user wait, which would hide what those cost.
     let computing = READER
         .iter()
@@ -75,13 +79,17 @@ fn main() -> Result<()> {
     println!(
         "| misbehaving | gets by HTTP | gets by WebSocket | inserts by HTTP | peak memory |\n|---|--:|--:|--:|--:|"
     );
-    for (name, strangers, addresses, reader) in [
+    let rows = [
         ("200 strangers of one address", 200, 1, &[][..]),
         ("200 strangers of 200 addresses", 200, 200, &[]),
         ("the reader, by expensive requests", 0, 1, &computing),
         ("the strangers, and that reader", 200, 1, &computing),
         ("the strangers, and the reader in every way", 200, 1, READER),
-    ] {
+    ];
+    let rows = (1..)
+        .zip(rows)
+        .filter(|(row, _)| only.is_none_or(|only| only == *row));
+    for (_, (name, strangers, addresses, reader)) in rows {
         let stranger = |number: u8| {
             (
                 STRANGERS[usize::from(number) % STRANGERS.len()],

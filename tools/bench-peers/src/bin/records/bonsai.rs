@@ -3,6 +3,8 @@
 use std::ops::Range;
 use std::path::Path;
 
+use bonsaidb::core::connection::Connection;
+use bonsaidb::core::schema::reductions::Count;
 use bonsaidb::core::schema::{Collection, Schema, SerializedCollection, SerializedView};
 use bonsaidb::core::transaction::Transaction;
 use bonsaidb::local::config::{Builder, StorageConfiguration};
@@ -19,7 +21,7 @@ pub trait Indexed:
     + std::fmt::Debug
 {
     type ByAuthor: SerializedView<Collection = Self, Key = (u32, i64)>;
-    type ByGroup: SerializedView<Collection = Self, Key = Group, Value = u64>;
+    type ByGroup: SerializedView<Collection = Self, Key = Group, Value = Count>;
 }
 
 pub struct Bonsai(bonsaidb::local::Database);
@@ -32,7 +34,7 @@ impl<R: Indexed> Database<R> for Bonsai {
     }
 
     fn close(self) -> Result {
-        Ok(self.0.storage().clone().close()?)
+        Ok(self.0.storage().close()?)
     }
 
     fn insert(&mut self, _: u64, records: Vec<R>) -> Result {
@@ -78,6 +80,6 @@ impl<R: Indexed> Database<R> for Bonsai {
     fn count(&mut self, groups: Range<Group>) -> Result<u64> {
         Ok(R::ByGroup::entries(&self.0)
             .with_key_range(groups)
-            .reduce()?)
+            .count()?)
     }
 }
