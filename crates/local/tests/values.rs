@@ -15,7 +15,6 @@ use bonsaidb_local::Database;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use serde::{Deserialize, Serialize};
 
-#[allow(clippy::option_option)]
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, Collection)]
 #[collection(name = "events", views = [All], core = bonsaidb_core)]
 #[serde(tag = "type")]
@@ -24,7 +23,6 @@ enum Event {
         from: IpAddr,
         key: char,
         header: Header,
-        limit: Option<Option<u8>>,
     },
 }
 
@@ -50,7 +48,6 @@ fn a_tagged_enum_reads_back_by_each_path() {
         from: [10, 0, 0, 1].into(),
         key: 'x',
         header,
-        limit: Some(None),
     };
 
     event.clone().push_into(&database).unwrap();

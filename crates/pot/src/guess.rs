@@ -14,9 +14,9 @@ pub(crate) enum Guess {
     BytesAreList,
     /// Bytes that serde buffers, and that could be taken for text, are bytes all the same.
     TextLikeBytesAreBytes,
-    /// Without marks: `()` in the place of an option is `None`, and not `Some(())`.
-    UnitIsNone,
-    /// Without marks: 16 bytes that are UTF-8 are a UUID, and not text.
+    /// `Some(None)` and `Some(())` are `None`, as in JSON: a field may get its outer `Some` from being present.
+    NullIsNone,
+    /// Without marks: 16 bytes that are UTF-8 and look like a UUID are one, and not text.
     TextIsUuid,
     /// In version 0: a variant that another one follows has no fields.
     VariantIsUnit,

@@ -1,6 +1,7 @@
 //! A reader and a writer of [Pot](https://docs.rs/pot), the self-describing format of documents, keys' values and messages.
 //!
-//! 1. A value that `serde_json` can round-trip reads back equal. So do bytes, non-finite floats, `Some(None)` and maps with any keys.
+//! 1. A value that `serde_json` can round-trip reads back equal. So do non-finite floats and maps with any keys, and bytes and
+//!    `Some(None)` where serde does not buffer them.
 //! 2. Reading as another type gives the same value in that type, or an error that names the field.
 //! 3. Any input is read within bounds on stack, memory and time, and all that the writer accepts is within them.
 //!
@@ -46,7 +47,8 @@ pub fn to_vec<T: Serialize + ?Sized>(value: &T) -> Result<Vec<u8>, Error> {
     Ok(writer.finish(is_marked))
 }
 
-/// Serializes a value whose bytes are compared, such as a topic: they are those of the crate `pot` wherever these read back equal.
+/// Serializes a value whose bytes are compared, such as a topic: text, numbers, and structs, lists and enums of these have the bytes
+/// that the crate `pot` gives them.
 ///
 /// # Errors
 ///

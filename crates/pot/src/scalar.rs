@@ -87,7 +87,7 @@ impl<'de> Reader<'de> {
     pub fn f32(&mut self) -> Result<f32, Error> {
         let wide = self.convert_to_float("f32")?;
         let narrow = wide as f32;
-        if f64::from(narrow) == wide || wide.is_nan() || narrow.to_string().parse() == Ok(wide) {
+        if f64::from(narrow) == wide || wide.is_nan() || is_shortest_text(wide, narrow) {
             Ok(narrow)
         } else {
             Err(Token::Float(wide).unexpected("f32"))
@@ -135,7 +135,7 @@ impl<'de> Reader<'de> {
             Token::Text(text) => Some(text.into()),
             Token::Bytes(bytes) => str::from_utf8(bytes).ok().map(Cow::from),
             Token::Char(character) => Some(character.to_string().into()),
-            Token::Variant => Some(self.name()?.into()).filter(|_| !self.has_fields()),
+            Token::Variant if self.is_version_0() => Some(self.name()?.into()),
             _ => key_text(token).filter(|_| is_key).map(Cow::from),
         };
         text.ok_or_else(|| token.unexpected("text"))
@@ -179,11 +179,20 @@ impl<'de> Reader<'de> {
 
     fn is_none(&mut self) -> Result<bool, Error> {
         Ok(match self.peek()? {
-            Token::Unit(_) if !self.is_marked => self.guesses.ask(Guess::UnitIsNone),
-            Token::None(somes) | Token::Unit(somes) => somes <= self.entered_somes(),
+            Token::Unit(_) if !self.is_marked => self.guesses.ask(Guess::NullIsNone),
+            Token::None(somes) | Token::Unit(somes) => {
+                somes <= self.entered_somes() || self.guesses.ask(Guess::NullIsNone)
+            }
             _ => false,
         })
     }
+}
+
+/// Returns whether `wide` is a shortest decimal text of `narrow`. There can be two, at the same distance.
+fn is_shortest_text(wide: f64, narrow: f32) -> bool {
+    let (text, exact) = (format!("{narrow:e}"), f64::from(narrow));
+    let distance = text.parse().map_or(0., |printed: f64| (printed - exact).abs());
+    format!("{wide:e}").len() <= text.len() && (wide - exact).abs() < distance * 1.001
 }
 
 /// Returns the unmarked integer of at most 8 bytes at the start of `bytes`, and what follows it.

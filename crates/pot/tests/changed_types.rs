@@ -65,8 +65,11 @@ fn a_value_that_fits_is_converted() {
     converts(3_000_000_000_i64, 3_000_000_000_u32);
     converts(1900_f64, 1900_u16);
     converts(0.1_f64, 0.1_f32);
+    converts([2_220_412.2_f64, 2_220_412.3], [8_881_649_f32 / 4.; 2]);
     converts(5_u8, Some(5_u8));
-    converts(ByteBuf::from("abc"), b"abc".to_vec());
+    converts(ByteBuf::from([255]), vec![255_u8]);
+    converts((Before::Cancelled, 1), ("Cancelled".to_owned(), 1));
+    converts(Some(None::<u8>), None::<u8>);
     converts(vec![255_u8], ByteBuf::from([255]));
     converts([1_u8, 2], vec![1_u64, 2]);
     converts("x", 'x');
@@ -126,7 +129,25 @@ fn no_data_comes_from_another_field() {
 }
 
 #[test]
+fn text_is_no_list_and_a_number_is_no_variant() {
+    types! { #[serde(tag = "x")] enum Role { Guest, Admin } }
+    fails::<Vec<u32>>("12", "expected a list, found text");
+    for read in readings::<Role>(Point { x: 1, y: 0 }) {
+        assert_eq!(
+            read.unwrap_err(),
+            "field `changed.x`: expected text, found the number 1"
+        );
+    }
+}
+
+#[test]
 fn text_of_16_bytes_is_no_uuid() {
+    types! { #[serde(tag = "type")] enum Event<T> { Seen { user: T } } }
+    for read in readings::<Event<Uuid>>(Event::Seen {
+        user: "alice@example.io",
+    }) {
+        read.unwrap_err();
+    }
     let error = reread::<Record<Uuid>>(record("sixteen letters!")).unwrap_err();
     assert!(error.starts_with("field `changed`: UUID"), "{error}");
 }

@@ -131,10 +131,11 @@ fn their_compact_forms_and_open_maps_are_read() {
 /// The crate `pot` cannot read this itself.
 #[test]
 fn their_uuid_in_a_tagged_enum_is_read_even_if_it_is_utf8() {
-    let value = Event::Seen {
-        user: Uuid::nil(),
+    let unlucky = uuid::uuid!("11223344-5566-47c2-a941-0a0b0c0d0e0f");
+    let value = [Uuid::nil(), unlucky].map(|user| Event::Seen {
+        user,
         name: "sixteen letters!".to_owned(),
-    };
+    });
     for bytes in theirs(&value) {
         assert_eq!(from_slice(&bytes), Ok(value.clone()));
     }

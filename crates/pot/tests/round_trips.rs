@@ -155,8 +155,8 @@ fn values_that_json_loses_read_back() {
         -0.0,
     ));
     reads_back_in_each_representation(&BTreeMap::from([((1, true), 'a')]));
-    reads_back_in_each_representation(&[None, Some(None), Some(Some(None)), Some(Some(Some(1)))]);
-    reads_back_in_each_representation(&(
+    reads_back(&[None, Some(None), Some(Some(None)), Some(Some(Some(1)))]);
+    reads_back(&(
         Some(()),
         Some(Marker),
         Some(Value::Null),
@@ -171,7 +171,7 @@ fn values_that_json_loses_read_back() {
 #[test]
 fn an_untagged_enum_keeps_its_variant() {
     types! {
-        #[serde(untagged)] enum Any { Number(u32), Text(String), Bytes(ByteBuf), Character(char) }
+        #[serde(untagged)] enum Any { Number(u32), Character(char), Text(String), Bytes(ByteBuf) }
     }
     reads_back(&[
         Any::Number(120),
@@ -198,6 +198,72 @@ fn a_dynamic_value_keeps_bytes_and_none() {
         ),
         format!("{value:?}")
     );
+}
+
+/// The usual way to tell an absent field from a null one.
+#[test]
+fn a_double_option_may_get_its_outer_some_from_being_present() {
+    fn some<'de, T: Deserialize<'de>, D: serde::Deserializer<'de>>(
+        from: D,
+    ) -> Result<Option<T>, D::Error> {
+        T::deserialize(from).map(Some)
+    }
+
+    types! {
+        #[allow(clippy::option_option)]
+        #[serde(bound(deserialize = "T: Deserialize<'de>"))]
+        struct Patch<T> {
+            #[serde(default, deserialize_with = "some", skip_serializing_if = "Option::is_none")]
+            field: Option<Option<T>>,
+        }
+    }
+    reads_back_in_each_representation(
+        &[None, Some(None), Some(Some(1))].map(|field| Patch { field }),
+    );
+    reads_back_in_each_representation(&Patch::<Value> { field: Some(None) });
+}
+
+#[test]
+fn hand_written_types_may_read_what_json_would_show_them() {
+    types! {
+        #[serde(into = "char", from = "String")] struct Letter(String);
+        struct Key(String);
+    }
+    impl From<String> for Letter {
+        fn from(text: String) -> Self {
+            Self(text)
+        }
+    }
+    impl From<Letter> for char {
+        fn from(letter: Letter) -> Self {
+            letter.0.parse().unwrap()
+        }
+    }
+
+    struct FirstKey(Key);
+
+    impl<'de> Deserialize<'de> for FirstKey {
+        fn deserialize<D: serde::Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+            from.deserialize_struct("FirstKey", &[], Self(Key(String::new())))
+        }
+    }
+
+    impl<'de> serde::de::Visitor<'de> for FirstKey {
+        type Value = Self;
+
+        fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+            f.write_str("a field")
+        }
+
+        fn visit_map<A: serde::de::MapAccess<'de>>(self, mut fields: A) -> Result<Self, A::Error> {
+            Ok(fields
+                .next_entry::<Key, u8>()?
+                .map_or(self, |(key, _)| Self(key)))
+        }
+    }
+
+    reads_back_in_each_representation(&Letter("x".to_owned()));
+    assert_eq!(reread::<FirstKey>(Field { value: 1 }).unwrap().0.0, "value");
 }
 
 #[test]

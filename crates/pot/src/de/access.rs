@@ -1,10 +1,10 @@
 //! The parts of lists, maps, structs and variants, as serde takes them. Each adds its step to the path of an error.
 
-use serde::de::value::BorrowedStrDeserializer;
 use serde::de::{
     DeserializeSeed, Deserializer, EnumAccess, MapAccess, SeqAccess, VariantAccess, Visitor,
 };
 
+use super::name::Name;
 use crate::Error;
 use crate::reader::{Reader, Token};
 use crate::scalar::key_text;
@@ -188,9 +188,7 @@ impl<'de> MapAccess<'de> for Fields<'_, 'de> {
         seed: K,
     ) -> Result<Option<K::Value>, Error> {
         match self.next_name()? {
-            Some(name) => seed
-                .deserialize(BorrowedStrDeserializer::new(name))
-                .map(Some),
+            Some(name) => seed.deserialize(Name(name)).map(Some),
             None => Ok(None),
         }
     }
@@ -273,7 +271,7 @@ impl<'de> EnumAccess<'de> for Variant<'_, 'de> {
     type Variant = Self;
 
     fn variant_seed<V: DeserializeSeed<'de>>(self, seed: V) -> Result<(V::Value, Self), Error> {
-        let variant = seed.deserialize(BorrowedStrDeserializer::<Error>::new(self.name))?;
+        let variant = seed.deserialize(Name(self.name))?;
         Ok((variant, self))
     }
 }

@@ -14,8 +14,7 @@ use crate::scalar::key_text;
 /// What a visitor is shown.
 enum Shown<'de> {
     Token(Token<'de>),
-    Some,
-    KeyText(String),
+    Text(String),
     BytesAsList(&'de [u8]),
 }
 
@@ -25,8 +24,7 @@ pub(super) fn visit<'de, V: Visitor<'de>>(
 ) -> Result<V::Value, Error> {
     let token = match next(reader, type_name::<V>())? {
         Shown::Token(token) => token,
-        Shown::Some => return visitor.visit_some(reader),
-        Shown::KeyText(text) => return visitor.visit_string(text),
+        Shown::Text(text) => return visitor.visit_string(text),
         Shown::BytesAsList(bytes) => return visit_bytes_as_list(bytes, visitor),
     };
     match token {
@@ -42,7 +40,7 @@ pub(super) fn visit<'de, V: Visitor<'de>>(
             Err(_) => visitor.visit_u128(number),
         },
         Token::Float(number) => visitor.visit_f64(number),
-        Token::Char(character) => visitor.visit_char(character),
+        Token::Char(character) => visitor.visit_str(character.encode_utf8(&mut [0; 4])),
         Token::Text(text) => visitor.visit_borrowed_str(text),
         Token::Bytes(bytes) => visitor.visit_borrowed_bytes(bytes),
         Token::List(count) => visit_list(reader, count, visitor),
@@ -54,15 +52,13 @@ pub(super) fn visit<'de, V: Visitor<'de>>(
 
 /// Reads the next token, and makes the [guesses](crate::guess) about it. `visitor` is the name of the visitor's type.
 fn next<'de>(reader: &mut Reader<'de>, visitor: &str) -> Result<Shown<'de>, Error> {
-    let (start, is_key, entered) = (reader.rest, reader.is_at_key(), reader.entered_somes());
+    let (is_key, entered) = (reader.is_at_key(), reader.entered_somes());
     let token = match reader.token()? {
-        Token::None(somes) | Token::Unit(somes) if somes > entered => {
-            reader.rest = start;
-            return reader.enter_some().map(|()| Shown::Some);
-        }
+        // The inner option of a `Some(None)` would have asked for one, so the type has no outer one.
+        token @ Token::None(_) if entered > 0 => return Err(token.unexpected("a value")),
         Token::None(_) if reader.guesses.ask(Guess::NoneIsUnit) => Token::Unit(0),
         Token::Text(text)
-            if text.len() == 16
+            if may_be_uuid(text.as_bytes())
                 && !reader.is_marked
                 && !is_key
                 && reader.guesses.ask(Guess::TextIsUuid) =>
@@ -84,11 +80,17 @@ fn next<'de>(reader: &mut Reader<'de>, visitor: &str) -> Result<Shown<'de>, Erro
         token @ (Token::Bool(_) | Token::Signed(_) | Token::Unsigned(_) | Token::Float(_))
             if is_key && reader.guesses.ask(Guess::KeyIsText) =>
         {
-            return Ok(key_text(token).map_or(Shown::Token(token), Shown::KeyText));
+            return Ok(key_text(token).map_or(Shown::Token(token), Shown::Text));
         }
         token => token,
     };
     Ok(Shown::Token(token))
+}
+
+/// Returns whether 16 bytes have the version and the variant of RFC 9562, or a zero, which text seldom has.
+fn may_be_uuid(bytes: &[u8]) -> bool {
+    bytes.len() == 16
+        && (bytes.contains(&0) || (matches!(bytes[6] >> 4, 1..=8) && bytes[8] >> 6 == 2))
 }
 
 /// Returns whether bytes are shown as a list of numbers.

@@ -4,6 +4,7 @@
 
 mod access;
 mod any;
+mod name;
 
 use std::borrow::Cow;
 
@@ -56,7 +57,12 @@ impl<'de> Deserializer<'de> for &mut Reader<'de> {
     }
 
     fn deserialize_identifier<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        any::visit(self, visitor)
+        // Elsewhere, serde would take a number for the position of a variant.
+        if self.is_at_key() {
+            any::visit(self, visitor)
+        } else {
+            self.deserialize_str(visitor)
+        }
     }
 
     fn deserialize_ignored_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
@@ -127,7 +133,6 @@ impl<'de> Deserializer<'de> for &mut Reader<'de> {
         match self.token()? {
             Token::List(count) => visit_list(self, count, visitor),
             Token::Bytes(bytes) => visit_bytes_as_list(bytes, visitor),
-            Token::Text(text) if !self.is_marked => visit_bytes_as_list(text.as_bytes(), visitor),
             other => Err(other.unexpected("a list")),
         }
     }
