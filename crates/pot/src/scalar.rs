@@ -191,7 +191,9 @@ impl<'de> Reader<'de> {
 /// Returns whether `wide` is a shortest decimal text of `narrow`. There can be two, at the same distance.
 fn is_shortest_text(wide: f64, narrow: f32) -> bool {
     let (text, exact) = (format!("{narrow:e}"), f64::from(narrow));
-    let distance = text.parse().map_or(0., |printed: f64| (printed - exact).abs());
+    let distance = text
+        .parse()
+        .map_or(0., |printed: f64| (printed - exact).abs());
     format!("{wide:e}").len() <= text.len() && (wide - exact).abs() < distance * 1.001
 }
 
