@@ -130,11 +130,11 @@ impl Passwords {
                     let _ = sender.send(work(&passwords)); // The caller may go meanwhile.
                 }
             };
-            if !is_suspect {
-                job();
-            } else {
+            if is_suspect {
                 this.suspect_jobs.shed_at(WAITING_MAX);
                 this.suspect_jobs.spawn(job);
+            } else {
+                job();
             }
         });
         receiver
