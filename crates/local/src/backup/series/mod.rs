@@ -256,7 +256,7 @@ impl<L: AnyBackupLocation> BackupSeries<L> {
     }
 
     /// Removes all backups but the last `count` that can be read, and what belongs to none of these, such as the remains of one that was interrupted. Does nothing unless
-    /// the location can [remove](BackupLocation::retain) objects.
+    /// the location can [remove](crate::BackupLocation::retain) objects.
     ///
     /// Returns those among the last ones that cannot be read. They are kept beside the others, and so are all objects, since it is not known which ones they need, until `count`
     /// backups have followed. To give one up before, remove its number from `backups` in the place.
