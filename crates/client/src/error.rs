@@ -1,4 +1,4 @@
-//! What can go wrong at a client.
+//! The errors of a client.
 
 use bonsaidb_core as core;
 use bonsaidb_core::api::{ApiName, Infallible};

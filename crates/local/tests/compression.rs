@@ -1,4 +1,4 @@
-//! What is stored is compressed if the configuration says so, and reads the same whatever it says later.
+//! Compression: it follows the configuration, and data reads the same under any later one.
 #![cfg(feature = "compression")]
 
 use std::fs;

@@ -1,4 +1,4 @@
-//! What can go wrong at a server.
+//! The errors of a server.
 
 use std::io;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Whatever bytes a client stores or sends as a value, reading them ends soon, in little memory, and without a panic.
+//! Reading any bytes as a value ends soon, in little memory, and without a panic.
 //! What is read without a type is written and read again as the same value.
 //!
 //! `.ci/campaign fuzz`

@@ -1,4 +1,4 @@
-//! What can be acted upon: resources, which are named by a path of identifiers.
+//! Resources: the objects of actions, named by a path of identifiers.
 
 use std::fmt::{self, Display, Write};
 

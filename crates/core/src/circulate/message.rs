@@ -1,4 +1,4 @@
-//! What is published.
+//! A published message: its topic and its payload.
 
 use arc_bytes::OwnedBytes;
 use serde::{Deserialize, Serialize};

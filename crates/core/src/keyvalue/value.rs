@@ -1,4 +1,4 @@
-//! What a key holds.
+//! The value of a key.
 
 use arc_bytes::serde::Bytes;
 use serde::{Deserialize, Serialize};

@@ -1,4 +1,4 @@
-//! What the published BonsaiDb 0.5 has in its backups, and [`Storage::backup`](crate::Storage::backup) has as well:
+//! The backup layout of the published BonsaiDb 0.5, which [`Storage::backup`](crate::Storage::backup) writes as well:
 //!
 //! | container | name of an object | what it is |
 //! |---|---|---|

@@ -1,4 +1,4 @@
-//! What can go wrong inside a view.
+//! The errors of a view's functions.
 
 use crate::AnyError;
 
