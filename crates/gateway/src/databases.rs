@@ -110,8 +110,7 @@ pub async fn describe(asked: Asked<'_>, query: &mut Query) -> Result<Response, P
     let views = views.map(view::Serialized::view_name).collect::<Vec<_>>();
     let (storage, database_name) = (asked.storage.to_blocking(), asked.name(0).to_owned());
     let read = move || Stored::read(&storage, &database_name, views);
-    let read = tokio::task::spawn_blocking(read).await;
-    let stored = match read.map_err(|error| Error::other("inspection", error))? {
+    let stored = match local::run_blocking(read).await {
         Err(local::Error::Core(Error::PermissionDenied(_)) | local::Error::Elsewhere(_)) => None,
         stored => Some(stored?),
     };

@@ -55,8 +55,8 @@ pub async fn add(
     };
     let renumber = query.take_flag("renumber")?;
     let (name, body) = (collection.name.clone(), request.body.clone());
-    let read = tokio::task::spawn_blocking(move || read(&collection, &body, renumber)).await;
-    let mut documents = read.map_err(|error| Error::other("json", error))??;
+    let mut documents =
+        bonsaidb_local::run_blocking(move || read(&collection, &body, renumber)).await?;
     let count = documents.len();
     // New ids are given out last, so that none is one that another line has.
     documents.sort_by_key(|document| document.id.is_none());

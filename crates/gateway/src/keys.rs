@@ -105,9 +105,7 @@ pub async fn list(asked: Asked<'_>, query: &mut Query) -> Result<Response, Probl
     if with_values {
         let database = database.to_blocking();
         let read = move || entries(&database, namespace.as_deref(), keys);
-        let (entries, stopped_at) = tokio::task::spawn_blocking(read)
-            .await
-            .map_err(|error| Error::other("key-value", error))??;
+        let (entries, stopped_at) = bonsaidb_local::run_blocking(read).await?;
         let mut body = br#"{"items":["#.to_vec();
         for (key, value, expiration) in entries {
             // One at a time: a tree of JSON takes many times the bytes of its value.

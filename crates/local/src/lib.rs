@@ -69,7 +69,7 @@ pub use argon2;
 pub use asynchronous::{AsyncDatabase, AsyncPages, AsyncStorage};
 #[cfg(feature = "async")]
 #[doc(hidden)] // for servers
-pub use asynchronous::{CpuMeter, with_cpu_meter};
+pub use asynchronous::{CpuMeter, run_blocking, with_cpu_meter};
 #[cfg(feature = "backup")]
 #[doc(hidden)] // for command lines and servers
 pub use backup::BackupPlace;

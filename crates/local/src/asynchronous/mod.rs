@@ -26,6 +26,17 @@ use crate::inspect::UnreadableDocument;
 use crate::statistics::{Health, Statistics};
 use crate::{Database, DatabaseNonBlocking, Problem, Storage, StorageNonBlocking};
 
+/// Runs `work` on a blocking thread of the current runtime, and charges its processor time to the caller's [`CpuMeter`].
+///
+/// # Errors
+///
+/// That of `work`, or [`Error::TaskJoin`](crate::Error::TaskJoin) if it panics.
+pub async fn run_blocking<T: Send + 'static, E: From<crate::Error> + Send + 'static>(
+    work: impl FnOnce() -> Result<T, E> + Send + 'static,
+) -> Result<T, E> {
+    cross(&Handle::current(), work).await
+}
+
 /// Runs `work` on a thread where it may block.
 async fn cross<T: Send + 'static, E: From<crate::Error> + Send + 'static>(
     runtime: &Handle,

@@ -22,9 +22,13 @@ const WAITING_MAX: usize = 1_000;
 /// An address with more failures is a suspect; with any, if more than [`BACKLOG`] passwords wait.
 const TYPOS: u32 = 1;
 const BACKLOG: usize = 16;
-/// Beside one busy thread, these get a sixth and a twentieth of a core.
-const NICENESS: i32 = 7;
-const SUSPECT_NICENESS: i32 = 13;
+/// Beside one busy thread, these get a tenth and a thirtieth of a core.
+const NICENESS: i32 = 10;
+const SUSPECT_NICENESS: i32 = 15;
+/// After a wrong password, a thread with more to do pauses for this many times the hash, up to a limit. A low priority is not enough:
+/// a request that has waited for the disk then waits for the end of the hasher's time slice.
+const PAUSE_FACTOR: u32 = 4;
+const PAUSE_MAX: Duration = Duration::from_secs(2);
 /// The fewest iterations that are measured.
 const ITERATIONS_MIN: u32 = 2;
 
@@ -71,9 +75,12 @@ impl Passwords {
         if password.len() > max {
             return Err(failed(format!("a password has at most {max} bytes")));
         }
-        Ok(self.run(Instant::now(), None, move |passwords| {
-            passwords.hashed(&password)
-        }))
+        Ok(self.run(
+            Instant::now(),
+            None,
+            |_| false,
+            move |passwords| passwords.hashed(&password),
+        ))
     }
 
     /// Finds out whether a password has the hash `stored`, from `due` on. `is_real` is false if the answer is no
@@ -86,7 +93,9 @@ impl Passwords {
         stored: Option<SensitiveString>,
         is_real: bool,
     ) -> Receiver<Result<Checked, Error>> {
-        self.run(due, address, move |passwords| {
+        let is_wrong =
+            |checked: &Result<Checked, _>| checked.as_ref().is_ok_and(|checked| !checked.is_right);
+        self.run(due, address, is_wrong, move |passwords| {
             let Some(stored) = stored else {
                 passwords.hashed(&password)?;
                 return Ok(Checked::default());
@@ -105,6 +114,7 @@ impl Passwords {
         self: &Arc<Self>,
         due: Instant,
         address: Option<IpAddr>,
+        is_wrong: fn(&T) -> bool,
         work: impl FnOnce(&Self) -> T + Send + 'static,
     ) -> Receiver<T> {
         self.jobs.shed_at(WAITING_MAX);
@@ -127,7 +137,17 @@ impl Passwords {
                     NICENESS
                 });
                 if !sender.is_disconnected() {
-                    let _ = sender.send(work(&passwords)); // The caller may go meanwhile.
+                    let (begun, outcome) = (Instant::now(), work(&passwords));
+                    let is_wrong = is_wrong(&outcome);
+                    let _ = sender.send(outcome); // The caller may go meanwhile.
+                    let jobs = if is_suspect {
+                        &passwords.suspect_jobs
+                    } else {
+                        &passwords.jobs
+                    };
+                    if is_wrong && jobs.has_waiting(1) {
+                        pause(jobs, (begun.elapsed() * PAUSE_FACTOR).min(PAUSE_MAX));
+                    }
                 }
             };
             if is_suspect {
@@ -223,6 +243,16 @@ fn more(iterations: u32, took: Duration, wanted: Duration) -> u32 {
     next.max(iterations.saturating_add(1))
 }
 
+/// Sleeps, but does not hold up closing.
+fn pause(jobs: &Jobs, time: Duration) {
+    let end = Instant::now() + time;
+    while jobs.check_open().is_ok()
+        && let Some(left) = end.checked_duration_since(Instant::now())
+    {
+        std::thread::sleep(left.min(Duration::from_millis(50)));
+    }
+}
+
 /// Has requests come before the hashes of this thread. Only on Linux does a thread have a niceness of its own.
 #[cfg_attr(not(target_os = "linux"), allow(unused_variables))]
 fn lower_priority(niceness: i32) {
@@ -305,10 +335,15 @@ mod tests {
         let passwords = Arc::new(Passwords::new(configuration));
         let (started, begun) = flume::bounded(1);
         let (release, released) = flume::bounded::<()>(1);
-        let _first = passwords.run(Instant::now(), None, move |_| {
-            started.send(()).unwrap();
-            released.recv()
-        });
+        let _first = passwords.run(
+            Instant::now(),
+            None,
+            |_| false,
+            move |_| {
+                started.send(()).unwrap();
+                released.recv()
+            },
+        );
         begun.recv().unwrap();
         (passwords, release)
     }
@@ -320,7 +355,7 @@ mod tests {
         let (tell, told) = flume::unbounded();
         let attempt = |number| {
             let tell = tell.clone();
-            passwords.run(Instant::now(), None, move |_| tell.send(number))
+            passwords.run(Instant::now(), None, |_| false, move |_| tell.send(number))
         };
         let attempts = (0..=WAITING_MAX).map(attempt).collect::<Vec<_>>();
         drop(release);
@@ -333,7 +368,7 @@ mod tests {
     fn work_whose_caller_has_gone_is_not_done() {
         let (passwords, release) = busy();
         let (tell, told) = flume::bounded(1);
-        drop(passwords.run(Instant::now(), None, move |_| tell.send(())));
+        drop(passwords.run(Instant::now(), None, |_| false, move |_| tell.send(())));
         drop(release);
         assert!(told.recv().is_err());
         passwords.stop();

@@ -23,7 +23,6 @@ use bonsaidb_wire::handles::{
 };
 use bonsaidb_wire::tables::{self, database, key_value, low_level, pubsub, storage, subscriber};
 use bonsaidb_wire::{Fault, Operation, Request, decode, encode};
-use tokio::task::spawn_blocking;
 
 use super::envelope::Opened;
 use super::replies::{Messages, Reply};
@@ -356,8 +355,7 @@ impl<B: Backend> Connection<B> {
         let kept = shared.resuming.resume(secret, self.number);
         let (identity, proof) = kept.ok_or(Error::InvalidCredentials)?;
         let storage = shared.storage.to_blocking();
-        let resumed = spawn_blocking(move || storage.resume_session(&identity, proof)).await;
-        match resumed.map_err(|error| Error::other("server", error))? {
+        match bonsaidb_local::run_blocking(move || storage.resume_session(&identity, proof)).await {
             Ok(storage) => Ok(storage.into_async()),
             Err(error) if error.is_unavailable() => Err(error),
             Err(_) => {

@@ -25,9 +25,9 @@ const CONTENDED_RATE: f64 = 80.;
 /// How often that rate is sampled.
 const SAMPLE: Duration = Duration::from_millis(100);
 /// The inverse of the share of all cores, with little and with full contention. Without any, an identity has no limit.
-const IDENTITY_COST: [f64; 2] = [1., 6.];
+const IDENTITY_COST: [f64; 2] = [1., 10.];
 /// The same for all offenders together, who always have one.
-const OFFENDER_COST: [f64; 2] = [4., 16.];
+const OFFENDER_COST: [f64; 2] = [4., 25.];
 /// The debt that causes no pause, and the greatest one.
 const BURST: Duration = Duration::from_millis(250);
 const DEBT_MAX: Duration = Duration::from_secs(5);

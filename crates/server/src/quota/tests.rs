@@ -36,7 +36,7 @@ async fn share_beside(short: usize) -> f64 {
 async fn expensive_requests_are_paused_only_while_others_are_served() {
     assert!(share_beside(0).await > 0.99);
     let contended = share_beside(20).await;
-    assert!((0.15..0.25).contains(&contended), "{contended}");
+    assert!((0.08..0.16).contains(&contended), "{contended}");
 }
 
 #[tokio::test(start_paused = true)]
