@@ -59,7 +59,7 @@ fn damage_and_recover(folder: &Path) -> Result<(), Box<dyn Error>> {
     }
     storage.close()?;
 
-    damage(&file, "redb", 4_096)?;
+    damage(&file, "BonsaiDb", 4_096)?;
     println!("The beginning of the file is damaged:");
     let storage = Storage::open(configuration(folder)?)?;
     if let Err(error) = storage.database::<Recipe>("kitchen") {

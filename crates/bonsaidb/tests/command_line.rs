@@ -321,6 +321,7 @@ async fn commands_and_clients_create_and_use_sharded_databases() {
 
     #[derive(Debug, Serialize, Deserialize, Collection)]
     #[collection(name = "notes")]
+    #[index(number)]
     struct Note {
         number: u64,
     }
@@ -357,6 +358,16 @@ async fn commands_and_clients_create_and_use_sharded_databases() {
     command("import notes -d three", &exported.join("\n"));
     assert_eq!(command("export notes -d three", ""), exported);
     assert_eq!(Note::all_async(&three).await.unwrap().len(), 12);
+    let reindexed = command("reindex -d three", "").concat();
+    assert!(
+        reindexed.contains("by-number") || reindexed.contains("by_number"),
+        "{reindexed}"
+    );
+    let info = command("info -d three --json", "").concat();
+    assert!(
+        info.contains(r#""behind":0,"bytes":"#) && !info.contains(r#""bytes":0"#),
+        "{info}"
+    );
     assert!(
         command("info -d three --json", "")
             .concat()

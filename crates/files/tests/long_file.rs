@@ -30,7 +30,7 @@ fn a_long_file_takes_little_memory() {
     let configuration = StorageConfiguration::new(folder.path())
         .memtable_bytes(4 << 20)
         .log_segment_bytes(4 << 20)
-        .cache_bytes(4 << 20);
+        .memory_bytes(4 << 20);
     let db = Database::open::<FilesSchema>(configuration).unwrap();
     let mut file = BonsaiFiles::build("long").create(&db).unwrap();
     let mut writer = file.append_buffered();

@@ -68,11 +68,17 @@ struct Stored {
     bytes: u64,
     /// How many documents views do not have yet.
     behind: HashMap<ViewName, u64>,
+    index_bytes: HashMap<ViewName, u64>,
 }
 
 impl Stored {
     fn read(storage: &Storage, database: &str, views: Vec<ViewName>) -> Result<Self, local::Error> {
         let inspection = storage.inspect(database)?;
+        // A damaged index has no size, and the rest is still described.
+        let index_bytes = views
+            .iter()
+            .filter_map(|view| Some((view.clone(), inspection.index_bytes(view).ok()?)))
+            .collect();
         let behind = views.into_iter().filter_map(|view| {
             let behind = inspection.documents_behind(&view).transpose()?;
             Some(behind.map(|behind| (view, behind)))
@@ -80,6 +86,7 @@ impl Stored {
         Ok(Self {
             bytes: inspection.file_bytes()?,
             behind: behind.collect::<Result<_, _>>()?,
+            index_bytes,
         })
     }
 }
@@ -130,6 +137,7 @@ pub async fn describe(asked: Asked<'_>, query: &mut Query) -> Result<Response, P
             json!({
                 "name": view.view_name().name.to_string(),
                 "behind": behind,
+                "bytes": stored.as_ref().and_then(|stored| stored.index_bytes.get(&view.view_name())),
                 "key": view.key_layout().to_string(),
                 "policy": format!("{:?}", view.update_policy()).to_lowercase(),
                 "version": view.version(),

@@ -248,7 +248,7 @@ pub const DATABASE: &str = r#"{
     "name": "notes", "schema": "private.notes", "bytes": {"|": [65536, null]},
     "collections": [{
         "name": "notes", "id": "u64", "documents": {"|": [1204000, null]}, "version": 0,
-        "views": [{"name": "by-color", "behind": {"|": [12, null]}, "key": "text", "policy": "lazy", "version": 0}]
+        "views": [{"name": "by-color", "behind": {"|": [12, null]}, "bytes": {"|": [16384, null]}, "key": "text", "policy": "lazy", "version": 0}]
     }]
 }"#;
 /// Several changes of documents.

@@ -446,11 +446,16 @@ async fn messages_and_changes_are_followed() {
 }
 
 /// Files are written to when they are closed.
-fn without_size(mut answer: Value) -> Value {
-    if let Some(answer) = answer.as_object_mut() {
-        answer.remove("bytes");
+fn without_size(answer: Value) -> Value {
+    match answer {
+        Value::Object(fields) => fields
+            .into_iter()
+            .filter(|(name, _)| name != "bytes")
+            .map(|(name, value)| (name, without_size(value)))
+            .collect(),
+        Value::Array(values) => values.into_iter().map(without_size).collect(),
+        other => other,
     }
-    answer
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -31,6 +31,8 @@ pub(crate) struct IdAllocator {
     shard: Option<Part>,
     /// The greatest id handed out since the database was opened.
     last: Latch<Option<DocumentId>>,
+    /// The greatest id that was planned without a reservation since then.
+    unreserved: Latch<Option<DocumentId>>,
     /// Set once the type of the ids has said that it has no next values.
     has_no_next: AtomicBool,
 }
@@ -68,6 +70,7 @@ impl IdAllocator {
             next_id,
             shard: None,
             last: Latch::new(None),
+            unreserved: Latch::new(None),
             has_no_next: AtomicBool::new(false),
         }
     }
@@ -109,6 +112,19 @@ impl IdAllocator {
 
     fn next_value(&self, id: Option<DocumentId>) -> Result<DocumentId, Error> {
         user_code::call("finding the next id of a document", || (self.next_id)(id))
+    }
+
+    /// Notes a new document's id that does not come from this allocator.
+    pub fn note_unreserved(&self, id: &DocumentId) {
+        let mut greatest = self.unreserved.lock();
+        if greatest.as_ref() < Some(id) {
+            *greatest = Some(id.clone());
+        }
+    }
+
+    /// Returns the next reserved id that no document of this process can have had, also if later pushes have overtaken it.
+    pub fn next_reserved(&self, reservation: &mut Reservation) -> Option<DocumentId> {
+        reservation.next_above(self.unreserved.lock().as_ref())
     }
 
     /// Returns the id for the next of `count` pushes: above everything stored or planned so far

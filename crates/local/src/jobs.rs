@@ -27,6 +27,7 @@ pub(crate) fn spawn_thread(work: Job) -> io::Result<JoinHandle<()>> {
 #[derive(Default)]
 pub(crate) struct Jobs {
     shared: Arc<Shared>,
+    long: Arc<Shared>,
     threads_max: usize,
 }
 
@@ -53,6 +54,7 @@ impl Jobs {
     pub fn new(threads_max: usize) -> Self {
         Self {
             shared: Arc::default(),
+            long: Arc::default(),
             threads_max: threads_max.max(1),
         }
     }
@@ -86,33 +88,12 @@ impl Jobs {
 
     /// Runs `job` from `due` on, when a thread is free.
     pub fn spawn_at(&self, due: Instant, job: impl FnOnce() + Send + 'static) {
-        self.enqueue(due, Box::new(job));
+        self.shared.enqueue(due, Box::new(job), self.threads_max);
     }
 
-    fn enqueue(&self, due: Instant, job: Job) {
-        let mut state = self.shared.state.lock();
-        if self.shared.is_stopping() {
-            return;
-        }
-        state.last_number += 1;
-        let number = state.last_number;
-        state.queue.insert((due, number), job);
-        if state.idle == 0 && state.threads < self.threads_max {
-            let shared = Arc::clone(&self.shared);
-            match spawn_thread(Box::new(move || shared.work())) {
-                Ok(_) => state.threads += 1,
-                // Without a thread the job waits for one of the others; without any, it is
-                // dropped: whatever runs here is caught up by the next query or open.
-                Err(error) => {
-                    tracing::warn!(%error, "no thread for background work");
-                    if state.threads == 0 {
-                        state.queue.clear();
-                    }
-                }
-            }
-        }
-        drop(state);
-        self.shared.changed.notify_one();
+    /// Runs a job that may take minutes. Such jobs have one thread of their own, so that they delay no others.
+    pub fn spawn_long(&self, due: Instant, job: impl FnOnce() + Send + 'static) {
+        self.long.enqueue(due, Box::new(job), 1);
     }
 
     /// Whether so many jobs are due that have not begun.
@@ -141,24 +122,55 @@ impl Jobs {
     /// Drops what has not begun, and waits until what has begun is done or has
     /// [asked](Self::check_open).
     pub fn stop(&self) {
-        let mut state = self.shared.state.lock();
-        self.shared.is_stopping.store(true, Ordering::Release);
+        self.shared.stop();
+        self.long.stop();
+    }
+}
+
+impl Shared {
+    fn enqueue(self: &Arc<Self>, due: Instant, job: Job, threads_max: usize) {
+        let mut state = self.state.lock();
+        if self.is_stopping() {
+            return;
+        }
+        state.last_number += 1;
+        let number = state.last_number;
+        state.queue.insert((due, number), job);
+        if state.idle == 0 && state.threads < threads_max {
+            let shared = Arc::clone(self);
+            match spawn_thread(Box::new(move || shared.work())) {
+                Ok(_) => state.threads += 1,
+                // Without a thread the job waits for one of the others; without any, it is
+                // dropped: whatever runs here is caught up by the next query or open.
+                Err(error) => {
+                    tracing::warn!(%error, "no thread for background work");
+                    if state.threads == 0 {
+                        state.queue.clear();
+                    }
+                }
+            }
+        }
+        drop(state);
+        self.changed.notify_one();
+    }
+
+    fn stop(&self) {
+        let mut state = self.state.lock();
+        self.is_stopping.store(true, Ordering::Release);
         // Jobs may hold handles whose end takes this lock.
         let dropped = std::mem::take(&mut state.queue);
-        self.shared.changed.notify_all();
+        self.changed.notify_all();
         drop(state);
         drop(dropped);
         if thread::current().name() == Some(THREAD_NAME) {
             return; // The last handle went with a job: its thread cannot wait for itself.
         }
-        let mut state = self.shared.state.lock();
+        let mut state = self.state.lock();
         while state.threads > 0 {
-            state = state.wait(&self.shared.changed);
+            state = state.wait(&self.changed);
         }
     }
-}
 
-impl Shared {
     fn is_stopping(&self) -> bool {
         self.is_stopping.load(Ordering::Acquire)
     }

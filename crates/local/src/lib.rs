@@ -44,6 +44,7 @@ mod pages;
 #[cfg(feature = "password-hashing")]
 mod passwords;
 mod protection;
+mod read_ahead;
 #[cfg(feature = "recovery")]
 mod recovery;
 #[doc(hidden)]
@@ -56,7 +57,7 @@ mod storage;
 mod sync;
 mod transactions;
 mod user_code;
-mod varint;
+
 #[cfg(feature = "encryption")]
 pub mod vault;
 mod verify;
@@ -96,3 +97,5 @@ pub use storage::{Proof, delete_with_references};
 pub use storage::{Storage, StorageId, StorageNonBlocking};
 pub use verify::Problem;
 pub use watch::{Position, Watch};
+
+use bonsaidb_store::varint;

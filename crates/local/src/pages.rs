@@ -142,10 +142,13 @@ impl<T: Default> Pages<T> {
 
     /// Does the same, with an error that tells whether something is damaged.
     pub(crate) fn take_next(&mut self, bytes: usize) -> Result<T, Error> {
+        self.fill(Room::of(bytes))
+    }
+
+    pub(crate) fn fill(&mut self, mut room: Room) -> Result<T, Error> {
         let Some(mut read) = self.read.take() else {
             return Ok(T::default());
         };
-        let mut room = Room::of(bytes);
         let page = read(&self.database, &mut room)?;
         self.read = room.is_full.then_some(read);
         Ok(page)
@@ -214,6 +217,10 @@ pub(crate) struct Room {
     bytes: usize,
     is_empty: bool,
     is_full: bool,
+    /// The length of the buffer, if the reader takes [flat](Page::flat) documents.
+    pub flat_bytes: Option<usize>,
+    /// Whether the page is one of very many, which should not flush the cache.
+    pub is_of_scan: bool,
 }
 
 impl Room {
@@ -222,11 +229,21 @@ impl Room {
         Self::of(usize::MAX)
     }
 
+    pub const fn flat(bytes: usize, is_of_scan: bool) -> Self {
+        Self {
+            flat_bytes: Some(bytes),
+            is_of_scan,
+            ..Self::of(bytes)
+        }
+    }
+
     const fn of(bytes: usize) -> Self {
         Self {
             bytes,
             is_empty: true,
             is_full: false,
+            flat_bytes: None,
+            is_of_scan: false,
         }
     }
 

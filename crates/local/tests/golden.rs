@@ -16,6 +16,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use bonsaidb_core::Error;
@@ -33,14 +34,16 @@ use bonsaidb_core::transaction::{Operation, OperationResult, Transaction, WriteT
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use bonsaidb_local::{Database, Storage};
 use bonsaidb_store::DiskFolder;
+use bonsaidb_testkit::disk::{Faults, FaultyFolder};
 use bonsaidb_testkit::files;
+use bonsaidb_testkit::seeds::fault_points;
 use serde::{Deserialize, Serialize};
 
 /// The versions that there are fixtures of.
 const VERSIONS: [&str; 7] = ["v1", "v2", "v3", "v4", "v5", "v6", "v7"];
 /// Those whose users are encrypted.
 const ENCRYPTED: &[&str] = if cfg!(feature = "encryption") {
-    &["v7-encrypted", "v8-encrypted"]
+    &["v7-encrypted", "v8-encrypted", "v9-encrypted"]
 } else {
     &[]
 };
@@ -398,6 +401,70 @@ fn storages_of_every_version_open_and_hold_what_they_held() {
             check_and_use(folder.path(), number);
         }
     }
+}
+
+#[test]
+fn a_conversion_goes_on_after_a_power_loss() {
+    let folder = tempfile::tempdir().unwrap();
+    unpack(&fs::read(golden("v7-crashed")).unwrap(), folder.path());
+    let open = |disk: &FaultyFolder| open_on(disk, folder.path());
+    let convert = |storage: &Storage| storage.database::<Shop>("shop")?.compact();
+    for sync in fault_points(1.., 3) {
+        let disk = copy_to_disk(folder.path(), sync);
+        disk.set_faults(Faults {
+            power_off_at_sync: Some(sync),
+            ..Faults::default()
+        });
+        let is_done = open(&disk).is_ok_and(|storage| convert(&storage).is_ok());
+        assert!(is_done || disk.is_off());
+        let disk = disk.restart(sync);
+        let storage = open(&disk).unwrap();
+        check(&storage, 0);
+        convert(&storage).unwrap();
+        check(&storage, 0);
+        let file = disk.content("shop/data.redb").unwrap();
+        let names = String::from_utf8_lossy(&file).matches("amount").count();
+        assert!(
+            names < items().len(),
+            "{names} copies of a name after sync {sync}"
+        );
+        if is_done {
+            break;
+        }
+    }
+}
+
+/// The first commit cut off the page that redb's header pointed to.
+#[test]
+fn a_conversion_whose_write_fails_loses_nothing() {
+    let folder = tempfile::tempdir().unwrap();
+    unpack(&fs::read(golden("v5-closed")).unwrap(), folder.path());
+    for call in 1.. {
+        let disk = copy_to_disk(folder.path(), call);
+        disk.set_faults(Faults {
+            error_at_call: Some(call),
+            ..Faults::default()
+        });
+        drop(open_on(&disk, folder.path()).map(|storage| storage.database::<Notes>("notes")));
+        let is_done = disk.failed_call().is_none();
+        disk.set_faults(Faults::default());
+        check(&open_on(&disk, folder.path()).unwrap(), 0);
+        if is_done {
+            break;
+        }
+    }
+}
+
+fn copy_to_disk(folder: &Path, seed: u64) -> FaultyFolder {
+    let disk = FaultyFolder::new(seed);
+    for (name, content) in contents(folder) {
+        disk.set_content(&name, content);
+    }
+    disk
+}
+
+fn open_on(disk: &FaultyFolder, folder: &Path) -> Result<Storage, bonsaidb_local::Error> {
+    Storage::open(configuration(folder).on_folder(Arc::new(disk.clone())))
 }
 
 /// The fixtures of this build would hold as well, and packing loses nothing.

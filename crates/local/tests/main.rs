@@ -75,6 +75,8 @@ mod published_backup;
 #[cfg(feature = "full")]
 mod read_only;
 #[cfg(feature = "full")]
+mod records;
+#[cfg(feature = "full")]
 mod reduce;
 #[cfg(feature = "full")]
 mod reduce_law;

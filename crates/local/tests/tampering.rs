@@ -101,9 +101,12 @@ fn what_was_changed_moved_or_put_back_without_keys_is_told() {
         moved[block(other)].copy_from_slice(&now[block(number)]);
 
         let mut put_back = now.clone();
-        if number < blocks(&before) {
-            put_back[block(number)].copy_from_slice(&before[block(number)]);
-        }
+        let earlier = if number < blocks(&before) {
+            &before[block(number)]
+        } else {
+            &[0; BLOCK_BYTES]
+        };
+        put_back[block(number)].copy_from_slice(earlier);
         for (kind, bytes) in [changed, moved, put_back].iter().enumerate() {
             fs::write(path.join(FILE), bytes).unwrap();
             told[kind] += usize::from(tells(path, &letters));

@@ -4,6 +4,8 @@
 //! a continuation bit and the next 7 bits. A header may be *padded* with bytes that add only zeros. The crate `pot` ignores them; here
 //! their number is the atom's *mark*, which says what Pot alone cannot.
 
+#![allow(clippy::inline_always)] // Calls take a tenth of the time that reading a struct does.
+
 /// What a value begins with. The version follows.
 pub(crate) const MAGIC: [u8; 3] = *b"Pot";
 /// The version in which a unit variant begins like one with fields.
@@ -60,13 +62,34 @@ impl Header {
     }
 
     /// Returns the header at the start of `bytes`, and what follows it.
-    #[inline]
+    #[inline(always)]
     pub fn split(bytes: &[u8]) -> Option<(Self, &[u8])> {
+        match bytes {
+            [first, rest @ ..] if first & CONTINUES == 0 => {
+                Some((Self::new(first & KIND, usize::from(first & 15)), rest))
+            }
+            [first, second @ ..128, rest @ ..] => {
+                let header = Self::new(
+                    first & KIND,
+                    usize::from(first & 15) | usize::from(*second) << 4,
+                );
+                Some((
+                    Self {
+                        padding: (*second == 0).into(),
+                        ..header
+                    },
+                    rest,
+                ))
+            }
+            _ => Self::split_long(bytes),
+        }
+    }
+
+    #[cold]
+    fn split_long(bytes: &[u8]) -> Option<(Self, &[u8])> {
         let (first, mut rest) = bytes.split_first()?;
         let mut header = Self::new(first & KIND, usize::from(first & 15));
-        if first & CONTINUES == 0 {
-            return Some((header, rest));
-        }
+
         for index in 0..CONTINUATION_MAX {
             let byte;
             (byte, rest) = rest.split_first()?;
@@ -112,7 +135,7 @@ impl Header {
 }
 
 /// Returns the header and the content of the atom at the start of `bytes`, and what follows it.
-#[inline]
+#[inline(always)]
 pub(crate) fn split(bytes: &[u8]) -> Option<(Header, &[u8], &[u8])> {
     let (header, rest) = Header::split(bytes)?;
     let (content, rest) = rest.split_at_checked(header.content_length().try_into().ok()?)?;

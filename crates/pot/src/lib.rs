@@ -19,6 +19,7 @@
 
 mod atom;
 mod de;
+mod dictionary;
 mod error;
 mod guess;
 mod half;
@@ -30,6 +31,7 @@ mod writer;
 
 use serde::{Deserialize, Serialize};
 
+pub use self::dictionary::{Dictionary, Unstripped};
 pub use self::error::Error;
 use self::reader::Reader;
 pub use self::value::Value;

@@ -256,13 +256,27 @@ impl<'de> Reader<'de> {
     pub fn field(&mut self, expected: Option<&'static str>) -> Result<&'de str, Error> {
         if let (Some((header, name, rest)), Some(expected)) = (atom::split(self.rest), expected)
             && header.defines_symbol()
-            && name == expected.as_bytes()
+            && is_same(name, expected.as_bytes())
         {
             self.rest = rest;
             return Ok(expected);
         }
         self.name()
     }
+}
+
+/// Compares two names, most of them without a call.
+#[inline]
+fn is_same(one: &[u8], other: &[u8]) -> bool {
+    fn ends<const N: usize>(bytes: &[u8]) -> Option<(&[u8; N], &[u8; N])> {
+        bytes.first_chunk().zip(bytes.last_chunk())
+    }
+    one.len() == other.len()
+        && match one.len() {
+            4..8 => ends::<4>(one) == ends::<4>(other),
+            8..=16 => ends::<8>(one) == ends::<8>(other),
+            _ => one == other,
+        }
 }
 
 fn special(argument: u64, mark: u8) -> Option<Token<'static>> {

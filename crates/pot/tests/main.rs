@@ -2,6 +2,7 @@
 
 mod bounds;
 mod changed_types;
+mod dictionary;
 mod other_implementation;
 mod round_trips;
 

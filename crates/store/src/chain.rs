@@ -17,13 +17,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 
 use crate::catalog::Catalog;
-use crate::engine::rows::with_row_key;
+
 use crate::error::Error;
 use crate::ids::Progress;
 use crate::memtable::Memtable;
 use crate::sync::lock;
-use crate::transaction::writes::{Effect, Writes};
-use crate::value::Written;
+use crate::transaction::writes::Writes;
 
 #[derive(Debug)]
 pub(crate) struct Node {
@@ -122,13 +121,7 @@ impl Node {
         let Some(memtable) = memtable.take() else {
             return;
         };
-        self.for_each_row(|row_key, effect| match effect {
-            Effect::Put(value) | Effect::Raise(value) => match value {
-                Written::Own(value) => memtable.add(row_key, self.position, Some(value)),
-                Written::Shared(value) => memtable.add_shared(row_key, self.position, value),
-            },
-            Effect::Delete => memtable.add(row_key, self.position, None),
-        });
+        memtable.add(&self.writes, self.position);
         self.is_entered.store(true, Ordering::Release);
     }
 
@@ -142,17 +135,11 @@ impl Node {
         if lock(&self.memtable).take().is_some() {
             return;
         }
-        self.for_each_row(|row_key, _| {
-            for memtable in memtables {
-                memtable.withdraw(row_key, self.position);
-            }
-        });
-    }
-
-    fn for_each_row(&self, mut visit: impl FnMut(&[u8], &Effect)) {
-        for (table, writes) in self.writes.tables() {
-            for (key, effect) in writes {
-                with_row_key(table, key, |row_key| visit(row_key, effect));
+        for (table, rows) in self.writes.tables() {
+            for key in rows.keys() {
+                for memtable in memtables {
+                    memtable.withdraw(table, key, self.position);
+                }
             }
         }
     }

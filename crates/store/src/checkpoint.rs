@@ -1,6 +1,6 @@
 //! Writing memtables to the file of their database, in the background.
 //!
-//! A checkpoint is one redb transaction: the rows of the frozen memtable and how far they go. When
+//! A checkpoint is one commit of the file: the rows of the frozen memtable and how far they go. When
 //! it is durable, readers get the rows in its place, and the log is told. There is nothing that a
 //! crash could leave half done.
 //!
@@ -18,9 +18,11 @@ use std::thread;
 use std::time::Duration;
 
 use crate::database::Inner;
-use crate::engine::{Engine, Rows};
+use crate::engine::{Engine, PackedTables, Tree};
 use crate::error::Error;
-use crate::load::{last_record, progress_rows};
+use crate::load::progress_rows;
+use crate::log::Client;
+use crate::memory::Usage;
 use crate::memtable::Memtable;
 use crate::reading::published::{Frozen, Stored};
 use crate::sync::lock;
@@ -28,8 +30,46 @@ use crate::sync::lock;
 /// How long the thread waits for others to let go of a memtable that it has written.
 const RELEASE_ATTEMPTS: u32 = 50;
 const RELEASE_PAUSE: Duration = Duration::from_millis(1);
+/// How long a writer waits for the checkpoint of another database.
+const BACK_PRESSURE_MAX: Duration = Duration::from_millis(200);
 
 impl Inner {
+    pub(crate) fn packed_tables(&self) -> PackedTables {
+        let published = self.pipeline.last_published();
+        let mut packed = PackedTables::default();
+        published
+            .catalog
+            .names()
+            .filter(|(name, _)| (self.is_packed)(name))
+            .for_each(|(_, table)| packed.insert(table));
+        packed
+    }
+
+    /// Checkpoints the largest other database, if all together have more in memtables than they may. Its own writers hear of a failure.
+    pub(crate) fn checkpoint_largest_other(&self) {
+        let limit = self.pipeline.limits.memtable;
+        if self.manual_checkpoints
+            || self.open_databases.memory.reserved_bytes(Usage::Memtables) <= limit
+        {
+            return;
+        }
+        let others = self
+            .open_databases
+            .all()
+            .into_iter()
+            .filter(|other| other.name != self.name && other.pipeline.check_usable().is_ok());
+        let others = others
+            .map(|other| (other.pipeline.memtable_bytes(), other))
+            .collect::<Vec<_>>();
+        // Otherwise this database has it, which limits itself, or snapshots hold it.
+        if others.iter().map(|(bytes, _)| bytes).sum::<u64>() > limit as u64 / 8
+            && let Some((_, largest)) = others.iter().max_by_key(|(bytes, _)| bytes)
+        {
+            largest.request_checkpoint();
+            largest.pipeline.wait_for_checkpoint(BACK_PRESSURE_MAX);
+        }
+    }
+
     /// Checkpoints in the background. Returns whether there is a thread to do it.
     pub(crate) fn start_checkpoint(&self) -> bool {
         let Some(inner) = self.this.upgrade().filter(|_| !self.manual_checkpoints) else {
@@ -43,6 +83,7 @@ impl Inner {
 fn write_all_frozen(inner: &Inner) {
     let steps = AssertUnwindSafe(|| {
         while let Ok(Some(written)) = step(inner) {
+            inner.on_checkpoint.get().inspect(|release| release());
             release(written);
         }
     });
@@ -82,9 +123,6 @@ pub(crate) fn flush_locked(inner: &Inner) -> Result<(), Error> {
 }
 
 fn flush_with(inner: &Inner, before_last: impl FnOnce(&Engine)) -> Result<(), Error> {
-    // What was refused may wait for room, with nothing in memtables.
-    let caught_up = inner.pipeline.last_published().stored.engine.catch_up();
-    caught_up.map_err(|error| inner.writing_failed(error))?;
     while step_with(inner, |_| Ok(()))?.is_some() {}
     if inner.pipeline.freeze()? {
         before_last(&inner.pipeline.last_published().stored.engine);
@@ -123,17 +161,16 @@ pub(crate) fn step_with(
     Ok(Some(Arc::clone(&frozen.memtable)))
 }
 
-/// Writes a frozen memtable, unless the file has it: it was written when the disk had no room for the last of
-/// that.
-fn write(inner: &Inner, engine: &Engine, frozen: &Frozen) -> Result<Rows, Error> {
+fn write(inner: &Inner, engine: &Engine, frozen: &Frozen) -> Result<Arc<Tree>, Error> {
     if let Some(entries) = inner.entries.get() {
         // An entry can be applied before it is durable here. After a crash, the log could have another one in its place.
         entries.sync()?;
     }
-    engine.catch_up()?;
-    if last_record(engine)? == frozen.progress.records {
-        return engine.rows();
-    }
     let progress = progress_rows(inner.stream, frozen.progress);
-    engine.write_memtable(&frozen.memtable, |_| true, &progress)
+    engine.write_memtable(
+        &frozen.memtable,
+        &|_| true,
+        &progress,
+        &inner.packed_tables(),
+    )
 }

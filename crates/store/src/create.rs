@@ -24,7 +24,7 @@ pub(crate) fn create<E: From<Error>>(
 ) -> Result<(), E> {
     let folder: Arc<dyn Folder> = Arc::new(MemoryFolder::new());
     let options = Options::default();
-    let open = Arc::new(OpenDatabases::new(1, options.cache_bytes));
+    let open = Arc::new(OpenDatabases::new(1, options.memory_bytes));
     let rows = first_rows(name, shared.log().map(Log::now).unwrap_or_default());
     Files::new(Arc::clone(&folder), name, open, None).create_in_memory(&rows)?;
     let store = Store::open(Arc::clone(&folder), options)?;

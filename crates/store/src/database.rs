@@ -9,9 +9,9 @@ use crate::files::Files;
 use crate::ids::{LogIndex, Scope, Stream, TableId};
 use crate::import::{self, DuplicateKey, Import};
 use crate::log::Client;
-use crate::maintenance::rekey;
 use crate::maintenance::suspend::OpenDatabases;
 use crate::maintenance::verify::{self, Verification};
+use crate::maintenance::{compact, rekey, space};
 use crate::pipeline::{Kind, Pipeline, Stop};
 use crate::process::Process;
 use crate::reading::snapshot::Snapshot;
@@ -34,6 +34,7 @@ pub(crate) struct Inner {
     pub(crate) name: String,
     pub(crate) read_only: bool,
     pub(crate) manual_checkpoints: bool,
+    pub(crate) is_packed: fn(&str) -> bool,
     pub(crate) pipeline: Pipeline,
     pub(crate) files: Files,
     /// The place in the log.
@@ -51,6 +52,7 @@ pub(crate) struct Inner {
     pub(crate) open_databases: Arc<OpenDatabases>,
     /// Lets go of snapshots that are kept in case that they are of use.
     pub(crate) on_idle: OnceLock<Box<dyn Fn() + Send + Sync>>,
+    pub(crate) on_checkpoint: OnceLock<Box<dyn Fn() + Send + Sync>>,
 }
 
 /// A handle on one database of a [`Store`](crate::Store). Cloning it is cheap, and clones are
@@ -154,6 +156,17 @@ impl Database {
     /// every snapshot. Only the first call counts.
     pub fn on_idle(&self, let_go: impl Fn() + Send + Sync + 'static) {
         let _ = self.inner.on_idle.set(Box::new(let_go));
+    }
+
+    /// Has `release` called after each checkpoint in the background. It should drop snapshots that are held in case that they are of
+    /// use, since they pin memtables and pages. Only the first call counts.
+    pub fn on_checkpoint(&self, release: impl Fn() + Send + Sync + 'static) {
+        let _ = self.inner.on_checkpoint.set(Box::new(release));
+    }
+
+    /// Returns the memory budget of the store.
+    pub fn memory(&self) -> &Arc<crate::MemoryBudget> {
+        &self.inner.open_databases.memory
     }
 
     /// Plans and commits one transaction: all of its writes happen, or none. It is durable, and
@@ -305,7 +318,27 @@ impl Database {
         progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
     ) -> Result<(), Error> {
         self.inner.check_write()?;
-        crate::maintenance::compact::compact(&self.inner, progress)
+        compact::compact(&self.inner, progress)?;
+        space::trim_wal(&self.store);
+        Ok(())
+    }
+
+    /// Writes a checkpoint if the memtable has many tombstones, which readers of ranges pass one by one.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`checkpoint_if_due`](Self::checkpoint_if_due).
+    pub fn drop_tombstones(&self) -> Result<(), Error> {
+        space::drop_tombstones(&self.inner)
+    }
+
+    /// Returns the bytes that [`compact`](Self::compact) would copy, if writes have left a large file mostly free. It may write a checkpoint.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`checkpoint_if_due`](Self::checkpoint_if_due), and of reading.
+    pub fn sparse_bytes(&self) -> Result<Option<u64>, Error> {
+        space::sparse_bytes(&self.inner)
     }
 
     /// How long the file of the database is. What was written last may be in the log alone.

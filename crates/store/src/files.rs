@@ -20,7 +20,7 @@ use std::sync::{Arc, Mutex, Weak};
 use crate::encryption::MasterKeys;
 use crate::engine::{Engine, Identity, was_closed};
 use crate::error::Error;
-use crate::folder::{Backing, Folder, OpenMode, Overlay, parent};
+use crate::folder::{Backing, Folder, OpenMode, parent};
 use crate::load;
 use crate::maintenance::suspend::OpenDatabases;
 use crate::sync::lock;
@@ -80,18 +80,14 @@ impl Files {
         result.map_err(|source| io_error(&*self.folder, action, path, source))
     }
 
-    fn engine(&self, file: Arc<dyn Backing>) -> Result<Arc<Engine>, Error> {
-        self.engine_with_cache(file, self.open_databases.cache_bytes())
+    pub(crate) fn memory(&self) -> &Arc<crate::MemoryBudget> {
+        &self.open_databases.memory
     }
 
-    fn engine_with_cache(
-        &self,
-        file: Arc<dyn Backing>,
-        cache_bytes: usize,
-    ) -> Result<Arc<Engine>, Error> {
+    fn engine(&self, file: Arc<dyn Backing>, read_only: bool) -> Result<Arc<Engine>, Error> {
         let path = self.data_path();
         let identity = Identity::new(self.database.clone(), path);
-        let engine = Arc::new(Engine::open(identity, file, cache_bytes)?);
+        let engine = Arc::new(Engine::open(identity, file, self.memory(), read_only)?);
         let mut engines = lock(&self.engines);
         engines.retain(|engine| engine.strong_count() > 0);
         engines.push(Arc::downgrade(&engine));
@@ -105,7 +101,7 @@ impl Files {
             opened => self.io("open", &path, opened)?,
         };
         let file = self.decrypted(&path, file)?;
-        // redb would take an empty file for a new database, and the loss would go unnoticed.
+        // The engine would take an empty file for a new database, and the loss would go unnoticed.
         if self.io("read", &path, file.length())? == 0 {
             return Err(Error::Corrupted {
                 path: self.folder.locate(&path),
@@ -138,12 +134,7 @@ impl Files {
         let Some(file) = self.open_existing(mode)? else {
             return Err(Error::DatabaseNotFound(self.database.clone()));
         };
-        if !read_only {
-            return self.engine(file);
-        }
-        let path = self.path(DATA_FILE);
-        let overlay = self.io("read", &path, Overlay::new(file))?;
-        self.engine(Arc::new(overlay))
+        self.engine(file, read_only)
     }
 
     /// Makes the file with all of its content, and closed: nothing of it is in the log.
@@ -172,7 +163,7 @@ impl Files {
     /// Makes an empty database in a folder in memory, where no crash can leave half of it.
     pub(crate) fn create_in_memory(&self, first_rows: &Writes) -> Result<(), Error> {
         let engine = self.create_file(DATA_FILE, false)?;
-        engine.write([first_rows])?;
+        engine.write(first_rows)?;
         self.close(false, true)
     }
 
@@ -180,7 +171,7 @@ impl Files {
         let path = self.path(name);
         let file = self.io("create", &path, self.folder.open(&path, OpenMode::Create))?;
         let file = self.begin(&path, file, is_encrypted)?;
-        self.engine(file)
+        self.engine(file, false)
     }
 
     /// The name of the database.

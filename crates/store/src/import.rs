@@ -1,8 +1,8 @@
 //! Rows that go to the file of a database at once, past log and memtables: what can be made again,
 //! such as an index that is being built, need not be written twice.
 //!
-//! They are collected, sorted, and written in one redb
-//! transaction. The caller sees to it that no other thread writes to the table.
+//! They are collected, sorted, and written in one commit of the
+//! file. The caller sees to it that no other thread writes to the table.
 //!
 //! Invariants:
 //! 1. What was imported is durable when [`import`] returns: all of it, or nothing is there.
@@ -226,18 +226,15 @@ pub(crate) fn import(inner: &Inner, rows: &mut Import) -> Result<Option<Duplicat
     let published = inner.pipeline.last_published();
     let before = &published.stored;
     let engine = Arc::clone(&before.engine);
-    let written = engine.import(rows);
-    let (after, imported) = match written.map_err(|error| inner.writing_failed(error)) {
-        Ok(ControlFlow::Break(taken)) => return Ok(Some(taken)),
-        Ok(ControlFlow::Continue(after)) => (after, Ok(None)),
-        // The rows may get to the file when there is room. Readers see them from here on if so.
-        Err(refused @ Error::CommitFailed { .. }) => (engine.rows()?, Err(refused)),
-        Err(error) => return Err(error),
+    let written = engine.import(rows, &inner.packed_tables());
+    let after = match written.map_err(|error| inner.writing_failed(error))? {
+        ControlFlow::Break(taken) => return Ok(Some(taken)),
+        ControlFlow::Continue(after) => after,
     };
     let after = Stored::new(after, engine, before.progress);
     inner.pipeline.exchange(after);
     inner.start_due_checkpoint();
-    imported
+    Ok(None)
 }
 
 fn check_tables(inner: &Inner, rows: &Import) -> Result<(), Error> {

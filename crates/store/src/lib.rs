@@ -45,7 +45,7 @@ mod encryption;
 mod engine;
 mod error;
 mod files;
-mod filter;
+
 mod folder;
 mod histogram;
 mod ids;
@@ -55,6 +55,7 @@ mod load;
 mod lock;
 mod log;
 mod maintenance;
+mod memory;
 mod memtable;
 mod options;
 mod pipeline;
@@ -67,6 +68,7 @@ mod store;
 mod sync;
 mod transaction;
 mod value;
+pub mod varint;
 mod worker;
 
 pub use self::database::Database;
@@ -82,6 +84,7 @@ pub use self::lock::Lock;
 #[cfg(feature = "salvage")]
 pub use self::maintenance::salvage::{Gap, IsNewer, Mark, Place, Salvaged, salvage};
 pub use self::maintenance::verify::{Problem, Verification};
+pub use self::memory::{MemoryBudget, Reservation, Usage};
 pub use self::options::{KEY_BYTES_MAX, Options, VALUE_BYTES_MAX};
 pub use self::reading::read::{Direction, Entries, Read};
 pub use self::reading::snapshot::Snapshot;

@@ -5,7 +5,7 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use crate::catalog::{Catalog, NEXT_TABLE_KEY};
-use crate::engine::rows::{open_row_value, with_row_key};
+use crate::engine::rows::{split_row_key, with_row_key};
 use crate::engine::{Engine, meta_row};
 use crate::error::Error;
 use crate::files::Files;
@@ -19,8 +19,8 @@ use crate::replica::{Kept, last_entry};
 use crate::transaction::writes::{Effect, Writes};
 
 /// The format this crate writes. Files of format 1 have no place in a log; in those of format 2,
-/// every write set had an index.
-pub(crate) const FORMAT: u32 = 3;
+/// every write set had an index. Up to format 3, redb wrote the pages.
+pub(crate) const FORMAT: u32 = 4;
 /// Row of the meta table with the format: 4 bytes, big-endian.
 pub(crate) const FORMAT_KEY: &[u8] = b"format";
 /// Row of the meta table with the sequence of the last entry appended to a replicated table: 8
@@ -81,12 +81,12 @@ pub(crate) fn load(
 ) -> Result<Opened, Error> {
     let unread = Published {
         stored: Arc::new(Stored::new(
-            engine.rows()?,
+            engine.tree()?,
             Arc::clone(engine),
             Progress::default(),
         )),
         frozen: None,
-        active: Arc::new(Memtable::new(limits.freeze_bytes())),
+        active: Arc::new(Memtable::new(limits.freeze_bytes(), files.memory())),
         version: 0,
         progress: Progress::default(),
         catalog: Arc::default(),
@@ -102,7 +102,7 @@ pub(crate) fn load(
         // The log would take the writes of the later database for those of a deleted one, and drop them.
         return Err(engine.identity.missing_log());
     }
-    let is_current = loaded.stream.is_some() && is_named;
+    let is_current = loaded.format == FORMAT && is_named;
     if let Some(log) = log
         && !read_only
         && (engine.is_marked() || !is_current)
@@ -113,13 +113,17 @@ pub(crate) fn load(
             cause,
         })?;
     }
+    let records = log.and_then(|log| log.found(stream));
+    if !read_only && is_current && (engine.is_marked() || records.is_some()) {
+        engine.sync_header()?;
+    }
     let rows = if read_only || is_current {
-        engine.rows()?
+        engine.tree()?
     } else {
         // What a file of an earlier version lacks.
         let mut writes = progress_rows(stream, loaded.progress);
         meta_row(&mut writes, NAME_KEY, name.as_bytes());
-        engine.write([&writes])?
+        engine.write(&writes)?
     };
     let stored = Stored::new(rows, Arc::clone(engine), loaded.progress);
     let mut published = Published {
@@ -137,7 +141,7 @@ pub(crate) fn load(
         }
         entries = Some((stream, kept));
     }
-    if let Some(records) = log.and_then(|log| log.found(stream)) {
+    if let Some(records) = records {
         let kept = entries.as_ref().map(|(_, kept)| kept);
         replay(&mut published, files, &records, kept)?;
         let replayed = Loaded::from_rows(&published)?;
@@ -156,26 +160,14 @@ pub(crate) fn load(
 /// The place of a file in the log, which all have but those of format 1: the stream, and how far the file
 /// is.
 fn place_in_log(engine: &Engine) -> Result<Option<Vec<u8>>, Error> {
-    let rows = engine.rows()?;
     with_row_key(TableId::META, LOG_KEY, |row_key| {
-        let found = engine.identity.guarded(|| Ok(rows.get(row_key)?))?;
-        let place = found.and_then(|row| Some(open_row_value(row_key, row.value())?.to_vec()));
-        Ok(place)
+        engine.tree()?.get(row_key)
     })
 }
 
 /// Whether a file has a place in the log.
 pub(crate) fn is_logged(engine: &Engine) -> Result<bool, Error> {
     Ok(place_in_log(engine)?.is_some())
-}
-
-/// The number of the last record that a file has; 0 in those of early formats.
-pub(crate) fn last_record(engine: &Engine) -> Result<u64, Error> {
-    let place = place_in_log(engine)?.unwrap_or_default();
-    let numbers = place.as_chunks().0;
-    Ok(numbers
-        .get(1)
-        .map_or(0, |records| u64::from_be_bytes(*records)))
 }
 
 /// Gives a file another stream, so that nothing that the log has of it, or had, belongs to it any more.
@@ -188,7 +180,7 @@ pub(crate) fn leave_log(engine: &Engine) -> Result<(), Error> {
     }
     let mut writes = Writes::default();
     meta_row(&mut writes, LOG_KEY, &place);
-    engine.write([&writes]).map(drop)
+    engine.write(&writes).map(drop)
 }
 
 /// Refuses a file that belongs to a database of another name: its folder was renamed or copied, or has
@@ -239,20 +231,21 @@ fn replay(
                 let Some(writes) = entry.writes() else {
                     return corrupted("an entry of it in the log is unreadable");
                 };
-                for (table, rows) in writes.into_tables() {
-                    for (key, effect) in rows {
-                        with_row_key(table, &key, |row_key| {
-                            active.add(row_key, version, effect.value());
-                        });
-                    }
-                }
+                active.add(&writes, version);
                 version += 1;
             }
         }
-        let writes = record.writes(files)?;
-        let added = for_each_write(&writes, |row_key, value| {
-            active.add(row_key, version, value);
+        let mut writes = Writes::default();
+        let added = for_each_write(&record.writes(files)?, |row_key, value| {
+            if let Some((table, key)) = split_row_key(row_key) {
+                writes.set(
+                    table,
+                    key.to_vec(),
+                    value.map_or(Effect::Delete, |value| Effect::Put(value.to_vec().into())),
+                );
+            }
         });
+        active.add(&writes, version);
         if added.is_none() || after.index < before.index || after.sequence < before.sequence {
             return corrupted("a record of it in the log is unreadable");
         }
@@ -278,6 +271,7 @@ pub(crate) fn read_place(place: &[u8]) -> Option<[u64; 3]> {
 
 /// What the rows of this crate say.
 pub(crate) struct Loaded {
+    format: u32,
     pub(crate) progress: Progress,
     /// Nothing in a file of format 1.
     pub(crate) stream: Option<Stream>,
@@ -345,6 +339,7 @@ impl Loaded {
         let catalog = Catalog::load(replicated, node, dropped)
             .map_err(|detail| identity.corrupted(detail))?;
         Ok(Self {
+            format,
             progress: Progress {
                 records,
                 index: LogIndex::from(index),

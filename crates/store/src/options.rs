@@ -1,4 +1,4 @@
-//! How a store is opened, and the limits on what is put into it.
+//! The options of a store, and the limits on what is put into it.
 
 use crate::encryption::MasterKeys;
 use crate::lock::Lock;
@@ -16,12 +16,9 @@ pub const VALUE_BYTES_MAX: usize = 1 << 30;
 pub struct Options {
     /// Whether to open without writing a byte. Writes are refused with
     /// [`Error::ReadOnly`](crate::Error::ReadOnly). Defaults to false.
-    ///
-    /// Opening a database that was not closed cleanly takes memory for the repaired parts.
     pub read_only: bool,
-    /// The memory that databases may use for caching, together. Defaults to 512 MiB, of which only what is
-    /// needed is taken. One that is opened gets what the others do not use, and at least a sixteenth.
-    pub cache_bytes: usize,
+    /// The [memory budget](crate::MemoryBudget) of all databases. Defaults to 512 MiB, of which only what is needed is taken.
+    pub memory_bytes: usize,
     /// How many databases have their files open at most, as long as no more are in use at once. Defaults to
     /// 256. The others are opened again when they are asked something.
     pub open_databases_max: usize,
@@ -33,7 +30,7 @@ pub struct Options {
     pub group_bytes_max: usize,
     /// The largest transaction accepted, in bytes of its keys and values. Defaults to 1 GiB.
     pub transaction_bytes_max: usize,
-    /// The memory that each database may use for what is logged and not yet written to its file.
+    /// The part of the budget that all databases may use for what is logged and not yet written to their files.
     /// Defaults to 128 MiB. Half of it is collected before it is written, in the background;
     /// writers wait only when the other half fills up meanwhile.
     ///
@@ -58,6 +55,7 @@ pub struct Options {
     /// The keys for databases that are encrypted.
     pub(crate) master_keys: Option<MasterKeys>,
     pub(crate) manual_checkpoints: bool,
+    pub(crate) is_packed: fn(&str) -> bool,
     /// Whether each new database is.
     pub(crate) encrypts_all: bool,
 }
@@ -66,7 +64,7 @@ impl Default for Options {
     fn default() -> Self {
         Self {
             read_only: false,
-            cache_bytes: 512 << 20,
+            memory_bytes: 512 << 20,
             open_databases_max: 256,
             group_bytes_max: 1 << 20,
             transaction_bytes_max: 1 << 30,
@@ -77,6 +75,7 @@ impl Default for Options {
             lock: None,
             master_keys: None,
             manual_checkpoints: false,
+            is_packed: |_| false,
             encrypts_all: false,
         }
     }
@@ -87,7 +86,7 @@ impl Options {
     pub(crate) fn to_look(&self) -> Self {
         Self {
             read_only: true,
-            cache_bytes: self.cache_bytes,
+            memory_bytes: self.memory_bytes,
             accept_missing_log: self.accept_missing_log,
             master_keys: self.master_keys.clone(),
             ..Self::default()
@@ -101,10 +100,10 @@ impl Options {
         self
     }
 
-    /// Sets [`cache_bytes`](Self::cache_bytes).
+    /// Sets [`memory_bytes`](Self::memory_bytes).
     #[must_use]
-    pub fn cache_bytes(mut self, bytes: usize) -> Self {
-        self.cache_bytes = bytes;
+    pub fn memory_bytes(mut self, bytes: usize) -> Self {
+        self.memory_bytes = bytes;
         self
     }
 
@@ -162,6 +161,14 @@ impl Options {
     #[must_use]
     pub fn manual_checkpoints(mut self) -> Self {
         self.manual_checkpoints = true;
+        self
+    }
+
+    /// Chooses by their names the tables whose short rows are prefix-compressed. They take a fraction of the space, but damage costs a
+    /// whole page of them. The choice may change at any opening.
+    #[must_use]
+    pub fn packed_tables(mut self, is_packed: fn(&str) -> bool) -> Self {
+        self.is_packed = is_packed;
         self
     }
 

@@ -35,7 +35,7 @@ pub(crate) struct Shared {
     /// None where nothing is durable anyway.
     pub(crate) log: Option<Arc<Log>>,
     databases: Mutex<BTreeMap<String, Arc<Slot>>>,
-    open: Arc<OpenDatabases>,
+    pub(crate) open: Arc<OpenDatabases>,
     /// How long transactions took.
     pub(crate) commits: Arc<Histogram>,
     is_closed: AtomicBool,
@@ -75,7 +75,7 @@ impl Shared {
         let lock = Mutex::new(options.lock.take());
         let open = Arc::new(OpenDatabases::new(
             options.open_databases_max,
-            options.cache_bytes,
+            options.memory_bytes,
         ));
         Ok(Self {
             journaled: Mutex::new(journal::find(&*folder)?),
@@ -223,6 +223,8 @@ impl Shared {
             checkpointer: Worker::new("bonsaidb-checkpoint"),
             open_databases: Arc::clone(&self.open),
             on_idle: OnceLock::new(),
+            on_checkpoint: OnceLock::new(),
+            is_packed: self.options.is_packed,
         });
         inner.find_interrupted_copy()?;
         if inner.files.is_encrypted() {

@@ -153,7 +153,7 @@ fn flipped_bits_are_errors_or_harmless() {
 
 #[test]
 fn pages_of_zeros_or_garbage_are_errors_or_harmless() {
-    damage_with_seeds(5, |bytes, random| {
+    damage_with_seeds(20, |bytes, random| {
         for _ in 0..=random.below(3) {
             let page = random.below(bytes.len() / 4096) * 4096;
             let is_garbage = random.chance(50);
@@ -168,8 +168,8 @@ fn pages_of_zeros_or_garbage_are_errors_or_harmless() {
     });
 }
 
-/// 16 bytes of an inner page were overwritten, and half of the documents were gone without an error: redb does
-/// not look at the checksums of its pages when it reads.
+/// 16 bytes of an inner page were overwritten, and half of the documents were gone without an error: the
+/// checksums of pages were not verified by reads.
 #[test]
 fn damage_to_inner_pages_hides_no_rows() {
     let (original, content) = original();
@@ -279,28 +279,14 @@ fn a_damaged_value_is_named_and_the_others_are_read() {
 
 #[test]
 fn a_file_of_a_newer_format_is_refused_by_name() {
-    use redb::ReadableDatabase;
     let folder = tempfile::tempdir().unwrap();
     let disk = || Arc::new(bonsaidb_store::DiskFolder::new(folder.path()));
     let (store, _) = open_in(&disk()).unwrap();
     store.close().unwrap();
-    {
-        // The format row as a later version would write it: table 0, checksum, big-endian 4.
-        let rows = redb::TableDefinition::<&[u8], &[u8]>::new("rows");
-        let file = redb::Database::open(folder.path().join(FILE)).unwrap();
-        let key = [&[0; 4][..], b"format"].concat();
-        let value = 4_u32.to_be_bytes();
-        let checksum = crc32fast::hash(&[&key[..], &value].concat());
-        let row = [&checksum.to_le_bytes()[..], &value].concat();
-        let before = file.begin_read().unwrap().open_table(rows).unwrap();
-        let found = before.get(key.as_slice()).unwrap().unwrap();
-        assert_eq!(found.value().len(), row.len());
-        let transaction = file.begin_write().unwrap();
-        let mut table = transaction.open_table(rows).unwrap();
-        table.insert(key.as_slice(), row.as_slice()).unwrap();
-        drop(table);
-        transaction.commit().unwrap();
-    }
+    crate::redb_files::write(
+        folder.path(),
+        [(0, b"format".to_vec(), 5_u32.to_be_bytes().to_vec())],
+    );
     let error = open_in(&disk()).unwrap_err();
     let Error::NewerFormat {
         path,
@@ -310,7 +296,7 @@ fn a_file_of_a_newer_format_is_refused_by_name() {
     else {
         panic!("{error:?}");
     };
-    assert_eq!((found, supported), (4, 3));
+    assert_eq!((found, supported), (5, 4));
     assert_eq!(path, folder.path().join(FILE));
 }
 

@@ -110,7 +110,10 @@ fn every_single_call_may_fail() {
     let log = "_log/0000000000000001.log".to_owned();
     let cuts = ["open", "measure", "resize"].map(|action| (action, log.clone()));
     // Sweeping goes on beside the rest, so a run may have a call more or less than another one.
-    let others = unreported.iter().filter(|call| !cuts.contains(call));
+    // Nor is the free end of a file.
+    let is_cut =
+        |call: &(&str, String)| cuts.contains(call) || ["measure", "resize"].contains(&call.0);
+    let others = unreported.iter().filter(|call| !is_cut(call));
     assert_eq!(others.collect::<Vec<_>>(), Vec::<&(&str, String)>::new());
 }
 
@@ -135,9 +138,9 @@ fn the_disk_may_be_full_at_any_byte() {
 }
 
 #[test]
-fn a_reading_that_fails_is_an_error_and_nothing_in_the_log_is_lost() {
+fn a_read_that_fails_is_an_error_of_that_read_alone() {
     let folder = Arc::new(FaultyFolder::new(0));
-    let options = || small().cache_bytes(0);
+    let options = || small().memory_bytes(0);
     let open = || {
         let store = bonsaidb_store::Store::open(Arc::clone(&folder) as _, options()).unwrap();
         let database = store.database("test").unwrap();
@@ -159,19 +162,53 @@ fn a_reading_that_fails_is_an_error_and_nothing_in_the_log_is_lost() {
     let snapshot = database.snapshot().unwrap();
     let error = snapshot.get(table, &7_u32.to_be_bytes()).unwrap_err();
     assert!(matches!(error, Error::Io { .. }), "{error}");
-    let error = snapshot.get(table, &7_u32.to_be_bytes()).unwrap_err();
-    assert!(matches!(error, Error::Poisoned { .. }), "{error}");
-    // Writing goes on as far as the log; the file is what cannot be written any more.
+    assert_eq!(
+        snapshot
+            .get(table, &7_u32.to_be_bytes())
+            .unwrap()
+            .as_deref(),
+        Some(&value(7)[..])
+    );
     put(&database, table, b"a", b"1");
-    assert_eq!(get(&database, table, b"a").as_deref(), Some(&b"1"[..]));
-    let error = database.compact().unwrap_err();
-    assert!(matches!(error, Error::Poisoned { .. }), "{error}");
-    let error = try_put(&database, table, b"b", b"").unwrap_err();
-    assert!(matches!(error, Error::Poisoned { .. }), "{error}");
-    assert_eq!(get(&database, table, b"a").as_deref(), Some(&b"1"[..]));
-    let error = store.close().unwrap_err();
-    assert!(matches!(error, Error::Poisoned { .. }), "{error}");
+    database.compact().unwrap();
+    store.close().unwrap();
     let (_store, database, table) = open();
     assert_eq!(get(&database, table, b"a").as_deref(), Some(&b"1"[..]));
     assert_eq!(content(&database, table).len(), 201);
+}
+
+/// A header whose sync had failed was read from the cache, and the pages of the durable one were overwritten.
+#[test]
+fn a_power_loss_after_reopening_from_a_failed_sync_loses_nothing() {
+    let failing = |call, seed| {
+        let folder = Arc::new(FaultyFolder::new(seed));
+        folder.set_faults(Faults {
+            error_at_call: Some(call),
+            ..Faults::default()
+        });
+        (work(&folder).0, folder)
+    };
+    for call in 1.. {
+        let Some(failed) = failing(call, 0).1.failed_call() else {
+            break;
+        };
+        if !failed.action.contains("sync")
+            || failed.path.is_none_or(|path| !path.ends_with("data.redb"))
+        {
+            continue;
+        }
+        for sync in 1..8 {
+            let (acknowledged, folder) = failing(call, call * 8 + sync);
+            folder.set_faults(Faults {
+                power_off_at_sync: Some(sync),
+                ..Faults::default()
+            });
+            drop(open_in(&folder).and_then(|(_store, database)| {
+                try_put(&database, database.table("later")?, b"a", &[1; 16_000])
+            }));
+            for seed in 0..4 {
+                check(&Arc::new(folder.restart(seed)), acknowledged);
+            }
+        }
+    }
 }

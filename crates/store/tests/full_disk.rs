@@ -75,7 +75,7 @@ fn roomy(random: &mut Random) -> Options {
     small()
         .log_segment_bytes([80_000, 120_000, 1 << 20, 2 << 20][random.below(4)])
         .memtable_bytes_max([4_000, 30_000, 128 << 20][random.below(3)])
-        .cache_bytes([0, 1 << 20][random.below(2)])
+        .memory_bytes([0, 1 << 20][random.below(2)])
 }
 
 /// One of two databases, and what is in it: logged rows and derived ones.

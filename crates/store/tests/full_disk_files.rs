@@ -35,9 +35,9 @@ fn put_many(database: &Database, table: TableId, round: u8) {
 /// those that were to free some space.
 #[test]
 fn a_checkpoint_that_finds_the_disk_full_is_done_when_there_is_room() {
-    for cache_bytes in [0, 1 << 20] {
+    for memory_bytes in [0, 1 << 20] {
         let folder = Arc::new(FaultyFolder::new(0));
-        let options = small().cache_bytes(cache_bytes);
+        let options = small().memory_bytes(memory_bytes);
         let (store, database) = open_with(&folder, options).unwrap();
         let table = database.table("things").unwrap();
         put_many(&database, table, 1);
@@ -116,11 +116,11 @@ fn writes_are_refused_when_memory_is_used_up_and_taken_when_there_is_room() {
 
 #[test]
 fn an_import_without_room_is_refused_and_leaves_everything_in_use() {
-    let (mut refusals, mut kept) = (0, 0);
+    let mut refusals = 0;
     with_seeds(20, |seed| {
         let folder = Arc::new(FaultyFolder::new(seed));
         let options = small()
-            .cache_bytes([0, 1 << 20][usize::from(seed % 2 == 0)])
+            .memory_bytes([0, 1 << 20][usize::from(seed % 2 == 0)])
             .open_databases_max(1);
         let (store, database) = open_with(&folder, options).unwrap();
         let table = database.table("things").unwrap();
@@ -149,7 +149,7 @@ fn an_import_without_room_is_refused_and_leaves_everything_in_use() {
             Err(error) => {
                 is_refused(&error);
                 let count = content(&database, imported).len();
-                assert!([0, 100].contains(&count), "{count}");
+                assert_eq!(count, 0);
                 // This takes the place of the first database among those that are open, if it can.
                 drop(other.snapshot().unwrap());
                 assert_eq!(content(&database, imported).len(), count);
@@ -160,8 +160,7 @@ fn an_import_without_room_is_refused_and_leaves_everything_in_use() {
                 database.compact().unwrap();
                 assert_eq!(content(&database, imported).len(), count);
                 let taken = database.import(&mut rows(0)).unwrap();
-                assert_eq!(taken.is_some(), count == 100);
-                kept += u32::from(count == 100);
+                assert_eq!(taken, None);
             }
         }
         fill(&folder, None);
@@ -171,7 +170,7 @@ fn an_import_without_room_is_refused_and_leaves_everything_in_use() {
         let (_store, database) = open_in(&found).unwrap();
         assert_eq!(content(&database, imported).len(), 200);
     });
-    assert!(kept > 0 && refusals > kept, "{kept} of {refusals}");
+    assert!(refusals > 0);
 }
 
 #[test]

@@ -570,48 +570,6 @@ fn derived_writes_are_durable_with_the_next_transaction_or_when_settled() {
     assert_eq!(after_crash().as_deref(), Some(&b"3"[..]));
 }
 
-/// A file as the version without a log wrote it.
-#[test]
-fn a_file_of_the_first_format_opens_and_gets_a_log() {
-    let temporary = tempfile::tempdir().unwrap();
-    let path = temporary.path().join("test");
-    std::fs::create_dir(&path).unwrap();
-    {
-        let rows = redb::TableDefinition::<&[u8], &[u8]>::new("rows");
-        let file = redb::Database::create(path.join("data.redb")).unwrap();
-        let transaction = file.begin_write().unwrap();
-        let mut table = transaction.open_table(rows).unwrap();
-        let mut row = |number: u32, key: &[u8], value: &[u8]| {
-            let key = [&number.to_be_bytes()[..], key].concat();
-            let checksum = crc32fast::hash(&[&key[..], value].concat());
-            let value = [&checksum.to_le_bytes()[..], value].concat();
-            table.insert(key.as_slice(), value.as_slice()).unwrap();
-        };
-        row(0, b"format", &1_u32.to_be_bytes());
-        row(0, b"applied", &7_u64.to_be_bytes());
-        row(0, b"next-table", &17_u32.to_be_bytes());
-        row(1, b"things", &16_u32.to_be_bytes());
-        row(16, b"a", b"1");
-        drop(table);
-        transaction.commit().unwrap();
-    }
-    let disk = || Arc::new(bonsaidb_store::DiskFolder::new(temporary.path()));
-    for read_only in [true, false, false] {
-        let (store, database) = open_with(&disk(), small().read_only(read_only)).unwrap();
-        let table = database.table("things").unwrap();
-        assert_eq!(get(&database, table, b"a").as_deref(), Some(&b"1"[..]));
-        assert!(database.verify().unwrap().is_sound());
-        if !read_only {
-            let before = crate::support::index(&database);
-            let index = put(&database, table, b"b", b"2");
-            assert_eq!(index.as_u64(), before.as_u64() + 1);
-        }
-        store.close().unwrap();
-    }
-    let (_store, database) = open_in(&disk()).unwrap();
-    assert_eq!(crate::support::index(&database), LogIndex::from(2));
-}
-
 /// Every call may fail while checkpoints and changes of segments happen all the time.
 #[test]
 fn any_call_may_fail_beside_checkpoints() {

@@ -19,6 +19,7 @@ mod model;
 mod opening;
 mod power_loss;
 mod read_only;
+mod redb_files;
 mod replicas;
 mod simulated_disk;
 mod statistics;

@@ -19,7 +19,7 @@ pub const ALL: KeyRange<'_> = (Bound::Unbounded, Bound::Unbounded);
 
 pub fn small() -> Options {
     let options = Options::default()
-        .cache_bytes(1 << 20)
+        .memory_bytes(1 << 20)
         .log_segment_bytes(64 << 10);
     with_keys(options, false)
 }

@@ -124,7 +124,7 @@ fn records(list: Value) -> Outcome<Vec<Vec<u8>>> {
 
 fn measure(documents: &[Vec<u8>], copies: usize, is_compressed: bool) -> Outcome<Measured> {
     let folder = tempfile::tempdir()?;
-    let mut configuration = StorageConfiguration::new(folder.path()).cache_bytes(1 << 30);
+    let mut configuration = StorageConfiguration::new(folder.path()).memory_bytes(1 << 30);
     if is_compressed {
         configuration = configuration.default_compression(Compression::Lz4);
     }

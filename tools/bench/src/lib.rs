@@ -52,5 +52,5 @@ pub fn this_bonsaidb() -> Contender {
 }
 
 fn with_large_cache(configuration: StorageConfiguration) -> StorageConfiguration {
-    configuration.cache_bytes(CACHE_BYTES)
+    configuration.memory_bytes(CACHE_BYTES)
 }

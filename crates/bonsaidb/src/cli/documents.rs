@@ -15,6 +15,7 @@ use super::keys::Keys;
 use super::logins;
 use super::output::Output;
 use super::overview::{database, info, ping, verify};
+use super::reindex::reindex;
 use super::selection::{Place, Range, ViewPath};
 use super::target::{Target, get};
 
@@ -159,6 +160,8 @@ enum Action {
     Verify,
     /// Give space back that is not used any more
     Compact,
+    /// Bring all indexes up to date, such as ahead of a deploy
+    Reindex,
     /// Ask whether the storage answers
     Ping {
         /// How many seconds to wait until it does
@@ -203,7 +206,10 @@ impl DocumentCommand {
                 || is_chosen
                 || matches!(
                     self.action,
-                    Action::CreateDatabase { .. } | Action::DeleteDatabase { .. } | Action::Compact
+                    Action::CreateDatabase { .. }
+                        | Action::DeleteDatabase { .. }
+                        | Action::Compact
+                        | Action::Reindex
                 ))
     }
 
@@ -367,6 +373,7 @@ impl DocumentCommand {
             }
             Action::Import(import) => import.execute(target, &database).await,
             Action::Export(export) => export.execute(target, &database).await,
+            Action::Reindex => reindex(target, &database, output).await,
             Action::Compact => {
                 let request = Request::new(Method::Post, ["db", &database, "compact"]);
                 target.ask(request).await.map(drop)

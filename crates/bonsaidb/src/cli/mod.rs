@@ -58,6 +58,7 @@ mod logins;
 mod output;
 mod overview;
 mod program;
+mod reindex;
 mod selection;
 mod serving;
 mod shell;

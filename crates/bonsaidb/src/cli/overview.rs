@@ -127,8 +127,11 @@ pub(super) async fn info(
                     None | Some(0) => String::new(),
                     Some(behind) => format!(", {behind} documents behind"),
                 };
+                let size = view["bytes"]
+                    .as_u64()
+                    .map_or_else(String::new, |bytes| format!(", {}", HumanBytes(bytes)));
                 output.line(&format!(
-                    "    {:<22} {} view by {}{behind}",
+                    "    {:<22} {} view by {}{size}{behind}",
                     text("name"),
                     text("policy"),
                     text("key")

@@ -18,7 +18,7 @@ struct EmptyReplica;
 
 impl StoreBuilder<Types, LogStore, Machine> for EmptyReplica {
     async fn build(&self) -> Result<((), LogStore, Machine), StorageError<Types>> {
-        let options = Options::default().cache_bytes(1 << 20);
+        let options = Options::default().memory_bytes(1 << 20);
         let store = Store::open(Arc::new(FaultyFolder::new(0)), options).unwrap();
         store.replicate("test", None).unwrap();
         let current = Current::open(&store, "test", |_| ()).unwrap();

@@ -53,7 +53,9 @@ static FOUNDED: LazyLock<FaultyFolder> = LazyLock::new(|| {
 });
 
 fn open(folder: &FaultyFolder) -> Store {
-    let options = Options::default().cache_bytes(1 << 20).manual_checkpoints();
+    let options = Options::default()
+        .memory_bytes(1 << 20)
+        .manual_checkpoints();
     let options = options
         .memtable_bytes_max(MEMTABLE_BYTES)
         .log_segment_bytes(2_048);

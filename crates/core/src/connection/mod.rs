@@ -62,7 +62,9 @@ pub use storage::StorageConnection;
 pub(crate) use stream::collection_document;
 #[cfg(feature = "async")]
 pub use stream::{AsyncPages, AsyncStream};
-pub use stream::{DamagedDocument, Filtered, Page, Pages, Position, Selection, Stream};
+pub use stream::{
+    DamagedDocument, Filtered, FlatDocuments, Page, Pages, Position, Selection, Stream,
+};
 #[cfg(feature = "async")]
 pub use view::AsyncView;
 pub use view::View;

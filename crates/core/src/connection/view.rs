@@ -259,16 +259,34 @@ where
         Key: KeyEncoding<V::Key>,
         V::Collection: SerializedCollection,
     {
-        let MappedDocuments {
-            mappings,
-            mut documents,
-        } = self.query_with_docs().await?;
-        let found = mappings
+        let found = if self.is_plain() {
+            let query = self.to_query()?;
+            self.connection
+                .query_by_name_with_docs(
+                    &query.view,
+                    query.key,
+                    query.order,
+                    query.limit,
+                    query.access_policy,
+                )
+                .await?
+        } else {
+            self.read_all(true).await?
+        };
+        let mut left = found
+            .documents
             .iter()
-            .filter_map(|mapping| documents.remove(&mapping.source.id));
-        found
-            .map(|document| CollectionDocument::try_from(&document))
-            .collect()
+            .map(|(id, document)| (id, Some(document)))
+            .collect::<Vec<_>>();
+        let mut documents = Vec::with_capacity(left.len());
+        for mapping in &found.mappings {
+            if let Ok(place) = left.binary_search_by_key(&&mapping.source.id, |(id, _)| id)
+                && let Some(document) = left[place].1.take()
+            {
+                documents.push(document.try_into()?);
+            }
+        }
+        Ok(documents)
     }
 
     /// Returns the document of the first mapping, if there is one.

@@ -193,7 +193,8 @@ impl<C: SerializedCollection> HasHeader for CollectionDocument<C> {
 }
 
 impl<C: SerializedCollection> CollectionDocument<C> {
-    fn decode(header: &Header, contents: &[u8]) -> Result<Self, Error> {
+    #[inline]
+    pub(crate) fn decode(header: &Header, contents: &[u8]) -> Result<Self, Error> {
         let decode = || {
             Ok(Self {
                 header: CollectionHeader::try_from(header)?,

@@ -64,6 +64,7 @@ impl DocumentId {
         Self::inline(&id.to_be_bytes())
     }
 
+    #[inline]
     fn inline(source: &[u8]) -> Self {
         let mut bytes = [0; INLINE];
         bytes[..source.len()].copy_from_slice(source);
@@ -94,6 +95,7 @@ impl DocumentId {
 impl Deref for DocumentId {
     type Target = [u8];
 
+    #[inline]
     fn deref(&self) -> &[u8] {
         match &self.0 {
             Bytes::Inline { length, bytes } => &bytes[..usize::from(*length)],
@@ -109,6 +111,7 @@ impl Default for DocumentId {
 }
 
 impl PartialEq for DocumentId {
+    #[inline]
     fn eq(&self, other: &Self) -> bool {
         **self == **other
     }
@@ -117,13 +120,21 @@ impl PartialEq for DocumentId {
 impl Eq for DocumentId {}
 
 impl PartialOrd for DocumentId {
+    #[inline]
     fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
         Some(self.cmp(other))
     }
 }
 
 impl Ord for DocumentId {
+    #[inline]
     fn cmp(&self, other: &Self) -> std::cmp::Ordering {
+        // Most differ in their first 8 bytes, which takes no call.
+        if let (Some(one), Some(other)) = (self.first_chunk(), other.first_chunk())
+            && one != other
+        {
+            return u64::from_be_bytes(*one).cmp(&u64::from_be_bytes(*other));
+        }
         (**self).cmp(&**other)
     }
 }
@@ -137,6 +148,7 @@ impl Hash for DocumentId {
 impl TryFrom<&[u8]> for DocumentId {
     type Error = Error;
 
+    #[inline]
     fn try_from(bytes: &[u8]) -> Result<Self, Error> {
         if bytes.len() <= INLINE {
             Ok(Self::inline(bytes))

@@ -22,6 +22,7 @@ macro_rules! impl_integer_key {
         impl<'k> Key<'k> for $integer {
             const CAN_OWN_BYTES: bool = false;
 
+            #[inline]
             fn from_ord_bytes<'e>(bytes: ByteSource<'k, 'e>) -> Result<Self, Self::Error> {
                 let distance = Self::from_be_bytes(bytes.as_ref().try_into()?);
                 Ok(distance.wrapping_add(Self::MIN))

@@ -81,11 +81,18 @@ pub trait Builder: Sized {
         self
     }
 
-    /// Sets [`StorageConfiguration::cache_bytes`].
+    /// Sets [`StorageConfiguration::memory_bytes`].
     #[must_use]
-    fn cache_bytes(mut self, bytes: usize) -> Self {
-        self.storage_mut().cache_bytes = bytes;
+    fn memory_bytes(mut self, bytes: usize) -> Self {
+        self.storage_mut().memory_bytes = bytes;
         self
+    }
+
+    /// The earlier name of [`memory_bytes`](Self::memory_bytes).
+    #[doc(hidden)]
+    #[must_use]
+    fn cache_bytes(self, bytes: usize) -> Self {
+        self.memory_bytes(bytes)
     }
 
     /// Sets [`StorageConfiguration::vault_key_storage`].

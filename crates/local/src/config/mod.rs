@@ -47,7 +47,7 @@ use crate::vault::AnyVaultKeyStorage;
 ///
 /// // On disk, with a listener for views that are new or have changed.
 /// let configuration = StorageConfiguration::new(&path)
-///     .cache_bytes(64 << 20)
+///     .memory_bytes(64 << 20)
 ///     .on_indexing_progress(|progress| println!("{progress:?}"));
 /// let db = Database::open::<Note>(configuration)?;
 /// Note { text: "Water the tree".to_owned() }.push_into(&db)?;
@@ -83,18 +83,19 @@ pub struct StorageConfiguration {
     /// How long to wait for another process, or another handle, to close the storage. 5 seconds
     /// unless set.
     pub lock_wait: Duration,
-    /// The memory that databases may use for caching, together. 128 MiB unless set, of which only what is
-    /// needed is taken. One that is opened gets what the others do not use, and at least a sixteenth.
-    pub cache_bytes: usize,
+    /// The memory budget of the storage, in bytes: for the page cache, the memtables of all databases, index builds and entries of the
+    /// key-value store together. 144 MiB unless set, of which only what is needed is taken. 32 MiB work well.
+    ///
+    /// Not part of it are what the caller holds, transactions in flight, password hashing, and the data of a storage in memory.
+    pub memory_bytes: usize,
     /// How many databases have their files open at most, as long as no more are in use at once. 256 unless
     /// set. The others are opened again when they are asked something; handles to them stay valid.
     pub open_databases_max: usize,
-    /// The memory that each open database may use for what is in the log and not yet in its own
-    /// file. 128 MiB unless set. Writers wait when it is full, and opening after a crash takes
-    /// longer the larger it is.
-    pub memtable_bytes: usize,
-    /// The greatest length of a file of the log. 64 MiB unless set.
-    pub log_segment_bytes: usize,
+    /// The part of the budget for what is in the WAL and not yet in the files of the databases. A quarter unless set. Writers wait when
+    /// it is full, and opening after a crash takes longer the larger it is.
+    pub memtable_bytes: Option<usize>,
+    /// The greatest length of a file of the WAL. An eighth of the budget unless set, from 1 to 64 MiB.
+    pub log_segment_bytes: Option<usize>,
     /// Whether to open a storage that was not closed, as after a crash, although its folder `_log`,
     /// or a file in it, is missing, which has what was written last. Off unless set.
     ///
@@ -174,14 +175,14 @@ impl StorageConfiguration {
     /// Sets [`memtable_bytes`](Self::memtable_bytes).
     #[must_use]
     pub fn memtable_bytes(mut self, bytes: usize) -> Self {
-        self.memtable_bytes = bytes;
+        self.memtable_bytes = Some(bytes);
         self
     }
 
     /// Sets [`log_segment_bytes`](Self::log_segment_bytes).
     #[must_use]
     pub fn log_segment_bytes(mut self, bytes: usize) -> Self {
-        self.log_segment_bytes = bytes;
+        self.log_segment_bytes = Some(bytes);
         self
     }
 
@@ -241,10 +242,10 @@ impl Default for StorageConfiguration {
             read_only: false,
             unique_id: None,
             lock_wait: Duration::from_secs(5),
-            cache_bytes: 128 << 20,
+            memory_bytes: 144 << 20,
             open_databases_max: 256,
-            memtable_bytes: 128 << 20,
-            log_segment_bytes: 64 << 20,
+            memtable_bytes: None,
+            log_segment_bytes: None,
             accept_missing_log: false,
             #[cfg(feature = "encryption")]
             vault_key_storage: None,

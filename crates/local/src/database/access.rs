@@ -26,7 +26,7 @@ use crate::documents::{self, Collection, Documents, List};
 use crate::pages::Budget;
 use crate::pages::Room;
 use crate::transactions;
-use crate::views::{Query, Reads, ViewIndex, ViewSnapshot};
+use crate::views::{Query, Reads, UNKNOWN, ViewIndex, ViewSnapshot};
 
 /// How often documents of a view are looked up again because they changed meanwhile.
 pub(crate) const DELETE_ATTEMPTS_MAX: usize = 64;
@@ -165,9 +165,7 @@ impl Access<'_> {
             Reads::Mappings,
             |snapshot| {
                 let mut query = view.select(&snapshot.index, key.as_ref(), order, limit)?;
-                view.mappings(&snapshot.index, &mut query, &mut Room::endless(), |_| {
-                    Ok(Some(0))
-                })
+                view.mappings_with_revisions(self.data, snapshot, &mut query, &mut Room::endless())
             },
         )
     }
@@ -206,17 +204,17 @@ impl Access<'_> {
         let documents = self.documents(&snapshot.documents, collection)?;
         let is_endless = room.is_endless();
         let mut counted = BTreeSet::new();
-        let mappings = view.mappings(&snapshot.index, query, room, |mapping| {
+        let mut mappings = view.mappings(&snapshot.index, query, room, |mapping| {
             if is_endless && snapshot.is_consistent {
                 return Ok(Some(0));
             }
             let id = &mapping.source.id;
-            let length = match documents.outline(id) {
-                Err(error) if error.is_damaged_value() => 0,
-                outline => match outline? {
-                    Some((header, length)) if header == mapping.source => length,
-                    _ => return Ok(None), // It changed since it was mapped.
-                },
+            let length = match self.source_bytes(view, snapshot, &documents, mapping) {
+                Err(error) if error.is_damaged_value() => Some(0),
+                length => length?,
+            };
+            let Some(length) = length else {
+                return Ok(None);
             };
             // The first document is not counted: however long it is, the mappings of it that follow shall not
             // need a page each, with the document.
@@ -231,10 +229,41 @@ impl Access<'_> {
         );
         Needs::Documents(DocumentAction::Get, collection, &ids)
             .check(self.session, &self.data.name)?;
-        Ok(Page {
-            mappings,
-            ..documents.get_all(&ids)?
-        })
+        let page = documents.get_all(&ids)?;
+        for Serialized { source, .. } in mappings
+            .iter_mut()
+            .filter(|mapping| mapping.source.revision == UNKNOWN)
+        {
+            if let Ok(place) = page
+                .documents
+                .binary_search_by(|document| document.header.id.cmp(&source.id))
+            {
+                source.revision = page.documents[place].header.revision;
+            }
+        }
+        Ok(Page { mappings, ..page })
+    }
+
+    /// Returns the length of a mapping's document, or `None` if that has changed so that the mapping is not its own.
+    fn source_bytes(
+        &self,
+        view: &ViewIndex,
+        snapshot: &ViewSnapshot,
+        documents: &Documents<'_, Snapshot>,
+        mapping: &Serialized,
+    ) -> Result<Option<usize>, Error> {
+        let source = &mapping.source;
+        let Some((header, length)) = documents.outline(&source.id)? else {
+            return Ok(None);
+        };
+        let is_own = match source.revision {
+            UNKNOWN if snapshot.is_consistent => true,
+            UNKNOWN => documents.get(&source.id)?.map_or(Ok(false), |document| {
+                view.still_emits(self.data, &snapshot.index, document, mapping)
+            })?,
+            revision => revision == header.revision,
+        };
+        Ok(is_own.then_some(length))
     }
 
     pub fn reduce_selected(&self, query: ViewQuery) -> Result<Vec<u8>, Error> {
@@ -330,13 +359,8 @@ impl Access<'_> {
     }
 
     pub fn compact(&self) -> Result<(), Error> {
-        self.data.trim()?;
-        let data = self.data;
-        data.compaction
-            .follow(&data.name, |progress| data.store.compact_with(progress))?;
-        // The old file stays for as long as a snapshot reads it.
-        self.data.release_snapshots();
-        Ok(())
+        self.data.convert()?;
+        self.data.compact()
     }
 
     pub fn compact_key_value_store(&self) -> Result<(), Error> {

@@ -330,7 +330,7 @@ macro_rules! low_level {
     ($($rows:tt)*) => {
         impl LowLevelConnection for Database {
             fn read_in_pages(&self, selection: Selection) -> Result<Box<dyn Pages>, Error> {
-                Ok(Box::new(self.select_in_pages(selection)?))
+                Ok(Box::new(crate::read_ahead::ReadAhead::new(self, self.select_in_pages(selection)?)))
             }
 
             routed! { $($rows)* }

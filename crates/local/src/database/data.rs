@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Debug};
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, TryLockError, Weak};
 
 use bonsaidb_core as core;
@@ -86,6 +86,8 @@ pub(crate) struct Data {
     pub is_read_only: bool,
     pub(super) observed: Observed,
     changed_documents: AtomicU64,
+    /// Set while a job waits for the database to be idle.
+    pub(super) is_tidying_due: AtomicBool,
     /// How reads of single documents go.
     #[cfg(feature = "async")]
     pub pace: Pace,
@@ -140,6 +142,7 @@ impl Data {
             table(KEYS_TABLE, Scope::Replicated),
             table(EXPIRATIONS_TABLE, Scope::Replicated),
             options.key_value_persistence,
+            store.memory().reserve(store::Usage::Entries),
         );
         let view_states = ViewTables {
             lazy: table(LAZY_VIEWS_TABLE, Scope::Node),
@@ -151,7 +154,14 @@ impl Data {
             .map(|name| {
                 Ok((
                     name.clone(),
-                    Collection::open(&snapshot, name, &schematic, compression, shard)?,
+                    Collection::open(
+                        &snapshot,
+                        name,
+                        &schematic,
+                        compression,
+                        shard,
+                        store.memory().bytes(),
+                    )?,
                 ))
             })
             .collect::<Result<BTreeMap<_, _>, Error>>()?;
@@ -206,6 +216,7 @@ impl Data {
             // The first change trims what was left by programs that did not run for long.
             changed_documents: AtomicU64::new(TRIM_EVERY - 1),
             change_count: AtomicU64::new(0),
+            is_tidying_due: AtomicBool::new(false),
             #[cfg(feature = "async")]
             pace: Pace::default(),
         })
@@ -287,20 +298,20 @@ impl Data {
     /// the background.
     pub fn changed(self: &Arc<Self>, documents: u64) {
         self.count_changes(documents);
+        self.tidy_when_idle();
         let before = self
             .changed_documents
             .fetch_add(documents, Ordering::Relaxed);
         if before / TRIM_EVERY != (before + documents) / TRIM_EVERY {
+            if before >= TRIM_EVERY {
+                self.views().for_each(|view| view.follow_if_used(self));
+            }
             let data = Arc::clone(self);
             self.jobs.spawn(move || {
                 if let Err(TryLockError::WouldBlock) = data.trimming.try_lock() {
                     return; // Threads that wait for the one that trims would be missing elsewhere.
                 }
-                if let Err(error) = data.trim()
-                    && data.jobs.check_open().is_ok()
-                {
-                    tracing::warn!(db.namespace = %data.name, %error, "trimming failed");
-                }
+                data.warn_if_failed("trimming", data.trim());
             });
         }
     }
@@ -317,7 +328,7 @@ pub(super) fn update_replicated_tables(
     store: &store::Database,
     schematic: &Schematic,
 ) -> Result<(), Error> {
-    let wanted = views::Wanted::all(schematic);
+    let wanted = views::Wanted::all(schematic, store.is_replicated());
     store.transact(|plan| {
         let is_new = plan.find_table(META_TABLE, Scope::Replicated).is_none();
         let meta = plan.table(META_TABLE, Scope::Replicated)?;
@@ -342,7 +353,7 @@ pub(super) fn update_replicated_tables(
 
 /// The same for the tables that belong to this node.
 fn update_own_tables(store: &store::Database, schematic: &Schematic) -> Result<(), Error> {
-    let wanted = views::Wanted::all(schematic);
+    let wanted = views::Wanted::all(schematic, store.is_replicated());
     store.derive(|plan| {
         documents::update(plan, schematic, Scope::Node)?;
         views::update(plan, &wanted, Scope::Node)

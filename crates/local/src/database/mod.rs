@@ -4,6 +4,7 @@ mod access;
 mod connection;
 mod data;
 pub(crate) mod described;
+mod housekeeping;
 mod pages;
 mod pubsub;
 mod redact;

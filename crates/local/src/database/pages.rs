@@ -214,7 +214,7 @@ impl Database {
                         return Ok(Page { epoch, ..page });
                     }
                     let mappings =
-                        view.mappings(&snapshot.index, &mut query, room, |_| Ok(Some(0)))?;
+                        view.mappings_with_revisions(&database.data, &snapshot, &mut query, room)?;
                     Ok(Page {
                         mappings,
                         epoch,

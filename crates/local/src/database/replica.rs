@@ -114,6 +114,10 @@ impl Data {
             update_replicated_tables(&self.store, &self.schematic)?;
             history::update(&self.store, self.observed.keeps_history)?;
             self.observed.prepared_at.store(now, Ordering::Release);
+            // Otherwise its successor does.
+            if !self.is_outdated() {
+                self.start_housekeeping();
+            }
         }
         Ok(())
     }

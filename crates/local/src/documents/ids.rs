@@ -21,6 +21,8 @@ pub(super) struct Ids {
     pub pushes: usize,
     /// How many of them have one by now.
     pushed: usize,
+    /// Whether an earlier plan has assigned ids.
+    is_retry: bool,
     planned: Planned,
 }
 
@@ -42,6 +44,7 @@ impl Ids {
     /// Begins another plan.
     pub fn rewind(&mut self) {
         self.reservation.rewind();
+        self.is_retry |= self.pushed > 0;
         self.pushed = 0;
         self.planned = Planned::default();
     }
@@ -64,15 +67,22 @@ impl Ids {
         }
         let count = self.pushes.saturating_sub(self.pushed);
         let greatest = self.planned.greatest_ever(plan, data, collection)?;
-        let next = collection.ids.next(&mut self.reservation, count, greatest);
+        // A retry keeps its ids, so that it leaves no gap. Another leader may have assigned them.
+        let kept = (self.is_retry && !data.store.is_replicated())
+            .then(|| collection.ids.next_reserved(&mut self.reservation));
+        let next = kept.flatten().map_or_else(
+            || collection.ids.next(&mut self.reservation, count, greatest),
+            Ok,
+        );
         let id = match next {
             Ok(id) => {
-                self.planned.greatest = Some(id.clone());
+                self.planned.greatest = self.planned.greatest.take().max(Some(id.clone()));
                 id
             }
             Err(error) if error.is_last_id() => {
                 let free = self.planned.next_free(plan, data, collection)?;
-                free.ok_or(error)?
+                free.inspect(|id| collection.ids.note_unreserved(id))
+                    .ok_or(error)?
             }
             Err(error) => return Err(error),
         };
@@ -89,6 +99,9 @@ impl Ids {
         id: &DocumentId,
     ) -> Result<(), Error> {
         let planned = &mut self.planned;
+        if planned.greatest.as_ref() != Some(id) {
+            collection.ids.note_unreserved(id);
+        }
         if planned.greatest.as_ref() >= Some(id) || !collection.ids.is_followed(id) {
             return Ok(());
         }

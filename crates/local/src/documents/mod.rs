@@ -3,8 +3,10 @@
 pub(crate) mod changes;
 mod checksum;
 pub(crate) mod contents;
+mod convert;
 mod free_ids;
 mod ids;
+mod names;
 pub(crate) mod once;
 pub(crate) mod packed;
 mod packing;

@@ -7,19 +7,25 @@
 //! | `01` | the contents |
 //! | `01` and bits of their [encoding](super::packing) | their length, 2 bytes little-endian ‖ the encoded contents |
 //! | `02`, or with such bits | their length, 8 bytes little-endian: they are long, and stand [apart](super::contents) |
+//! | `09`, or with such bits | their length, varint ‖ if they are encoded, that without [names](super::names), varint ‖ the contents without names |
+//!
+//! In the last form, the counter is a varint.
 
 use bonsaidb_core::document::{DocumentId, Header, OwnedDocument, Revision};
 use bonsaidb_store::Read;
 
 use super::contents::{self, HERE_BYTES_MAX};
 use super::packing::{PLAIN, Packing, damaged};
-use crate::Error;
+use crate::{Error, varint};
 
 /// The contents are in the value.
 const HERE: u8 = 1;
 
 /// They are in another table.
 const APART: u8 = 2;
+
+/// They are stored without their names.
+const STRIPPED: u8 = 8;
 
 /// What stands before contents that are stored as they are.
 const HEADER_BYTES: usize = 1 + REVISION_BYTES;
@@ -46,6 +52,33 @@ pub(super) fn pack(
     (here, Vec::new())
 }
 
+/// Returns the stored form of a document whose contents have `length` bytes with their names.
+pub(super) fn pack_stripped(
+    packing: &Packing,
+    revision: Revision,
+    length: usize,
+    stripped: &[u8],
+) -> Vec<u8> {
+    let (encoding, encoded) = packing.encode(stripped);
+    let mut bytes = Vec::with_capacity(HEADER_BYTES + 7 + encoded.len());
+    bytes.push(HERE | STRIPPED | encoding);
+    varint::push(revision.id.into(), &mut bytes);
+    bytes.extend_from_slice(&revision.sha256);
+    varint::push(length as u64, &mut bytes);
+    if encoding != PLAIN {
+        varint::push(stripped.len() as u64, &mut bytes);
+    }
+    bytes.extend_from_slice(&encoded);
+    bytes
+}
+
+/// Whether a stored document has its contents in it, with their names.
+pub(super) fn has_names(bytes: &[u8]) -> bool {
+    bytes
+        .first()
+        .is_some_and(|form| form & (HERE | STRIPPED) == HERE)
+}
+
 fn join(form: u8, revision: Revision, length: &[u8], contents: &[u8]) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(HEADER_BYTES + length.len() + contents.len());
     bytes.push(form);
@@ -63,15 +96,34 @@ struct Parts<'b> {
     length: usize,
     /// The stored contents, unless they stand apart.
     here: Option<&'b [u8]>,
+    is_stripped: bool,
 }
 
 /// Takes a stored document apart; `id` is for the error.
+#[inline]
 fn split<'b>(bytes: &'b [u8], id: &[u8]) -> Result<Parts<'b>, Error> {
     split_form(bytes).ok_or_else(|| damaged(id))
 }
 
+#[inline]
 fn split_form(bytes: &[u8]) -> Option<Parts<'_>> {
-    let (form, rest) = bytes.split_first()?;
+    let (form, mut rest) = bytes.split_first()?;
+    if form & (HERE | APART | STRIPPED) == HERE | STRIPPED {
+        let id = varint::split(&mut rest)?.try_into().ok()?;
+        let (sha256, mut rest) = rest.split_first_chunk()?;
+        let length = varint::split_length(&mut rest).filter(|length| *length <= HERE_BYTES_MAX)?;
+        let revision = Revision {
+            id,
+            sha256: *sha256,
+        };
+        return Some(Parts {
+            revision,
+            encoding: form & !(HERE | STRIPPED),
+            length,
+            here: Some(rest),
+            is_stripped: true,
+        });
+    }
     let (revision, rest) = split_revision(rest)?;
     let encoding = form & !(HERE | APART);
     let (length, here) = match form & (HERE | APART) {
@@ -91,6 +143,7 @@ fn split_form(bytes: &[u8]) -> Option<Parts<'_>> {
         encoding,
         length,
         here,
+        is_stripped: false,
     })
 }
 
@@ -101,14 +154,16 @@ pub(crate) fn length_apart(bytes: &[u8], id: &[u8]) -> Result<usize, Error> {
 }
 
 /// How many bytes a document and its id take in memory.
+#[inline]
 pub(super) fn length(bytes: &[u8], id: &[u8]) -> Result<usize, Error> {
     Ok(id.len() + HEADER_BYTES + split(bytes, id)?.length)
 }
 
-/// Whether the second of two stored values is of a later revision, if both are documents.
+/// Whether the second of two stored values is a later revision of a document, or a later state of a dictionary.
 pub(crate) fn is_newer(one: &[u8], other: &[u8]) -> bool {
     let counter = |bytes| split_form(bytes).map(|parts| parts.revision.id);
     counter(one) < counter(other)
+        || (other.starts_with(one) && bonsaidb_pot::Dictionary::from_bytes(other).is_some())
 }
 
 /// Reads the revision of a stored document; `id` is for the error.
@@ -129,19 +184,48 @@ pub(crate) fn document(
     bytes: &[u8],
     id: DocumentId,
 ) -> Result<OwnedDocument, Error> {
-    let parts = split(bytes, &id)?;
-    let contents = match parts.here {
-        Some(stored) => {
-            let mut contents = Vec::with_capacity(parts.length);
-            packing.decode(parts.encoding, stored, parts.length, &id, &mut contents)?;
-            contents
-        }
-        None => contents::decode(packing, reader, &id, parts.encoding, parts.length)?,
-    };
-    let revision = parts.revision;
+    let mut contents = Vec::new();
+    let header = append_contents(reader, packing, bytes, id, &mut contents)?;
     Ok(OwnedDocument {
-        header: Header { id, revision },
+        header,
         contents: contents.into(),
+    })
+}
+
+/// Appends the contents of a stored document, and returns its header.
+#[inline]
+pub(super) fn append_contents(
+    reader: &impl Read,
+    packing: &Packing,
+    bytes: &[u8],
+    id: DocumentId,
+    contents: &mut Vec<u8>,
+) -> Result<Header, Error> {
+    let parts = split(bytes, &id)?;
+    match parts.here {
+        Some(mut stripped) if parts.is_stripped => {
+            let mut decoded = Vec::new();
+            if parts.encoding != PLAIN {
+                let length = varint::split_length(&mut stripped).ok_or_else(|| damaged(&id))?;
+                packing.decode(parts.encoding, stripped, length, &id, &mut decoded)?;
+                stripped = &decoded;
+            }
+            if !packing
+                .names
+                .restore(reader, stripped, parts.length, contents)?
+            {
+                return Err(damaged(&id));
+            }
+        }
+        Some(stored) => packing.decode(parts.encoding, stored, parts.length, &id, contents)?,
+        None => match contents::decode(packing, reader, &id, parts.encoding, parts.length)? {
+            apart if contents.is_empty() => *contents = apart,
+            apart => contents.extend_from_slice(&apart),
+        },
+    }
+    Ok(Header {
+        id,
+        revision: parts.revision,
     })
 }
 
@@ -197,7 +281,11 @@ mod tests {
 
     fn packing(database: &Database, compression: Option<Compression>) -> Packing {
         let apart = database.table("contents").unwrap();
-        Packing { apart, compression }
+        Packing {
+            apart,
+            compression,
+            names: crate::documents::names::Names::default(),
+        }
     }
 
     /// Stores a document whose contents `before` stood apart, if they were long.

@@ -11,6 +11,7 @@ use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::shown;
 use bonsaidb_store::{Scope, Snapshot, TableId};
 
+use super::names::Names;
 use super::{ABSENT, contents_name};
 use crate::config::Compression;
 use crate::{Error, compression};
@@ -28,6 +29,7 @@ pub(crate) struct Packing {
     pub apart: TableId,
     /// What is done to new ones.
     pub compression: Option<Compression>,
+    pub names: Names,
 }
 
 impl Packing {
@@ -37,6 +39,9 @@ impl Packing {
         Self {
             apart: apart.unwrap_or(ABSENT),
             compression: None,
+            names: Names::new(collection, |name| {
+                snapshot.find_table(name, Scope::Replicated)
+            }),
         }
     }
 

@@ -3,7 +3,7 @@
 use std::ops::{Bound, ControlFlow};
 
 use bonsaidb_core as core;
-use bonsaidb_core::connection::{self, DamagedDocument, Page, Range, Sort};
+use bonsaidb_core::connection::{self, DamagedDocument, FlatDocuments, Page, Range, Sort};
 use bonsaidb_core::document::{DocumentId, Header, OwnedDocument};
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::shown;
@@ -12,8 +12,7 @@ use bonsaidb_store::{self as store, Between, Direction, Read};
 use crate::Error;
 use crate::documents::packed::{self, REVISION_BYTES};
 use crate::documents::{ABSENT, Collection};
-use crate::pages::Budget;
-use crate::pages::Room;
+use crate::pages::{Budget, Room};
 
 /// The documents of a collection in one snapshot, or in a plan.
 pub(crate) struct Documents<'a, R> {
@@ -114,6 +113,7 @@ impl<R: Read> Documents<'_, R> {
     /// Returns present documents, whose ids ascend, also those that are damaged.
     pub fn get_all(&self, ids: &[DocumentId]) -> Result<Page, Error> {
         let mut page = Page::default();
+        page.documents.reserve(ids.len());
         for id in ids {
             if let Some(document) = self.get(id).transpose() {
                 self.add(&mut page, id, document)?;
@@ -125,8 +125,27 @@ impl<R: Read> Documents<'_, R> {
     /// Returns the next documents of a list, as many as there is room for, also those that are damaged.
     pub fn list(&self, list: &mut List, room: &mut Room) -> Result<Page, Error> {
         let mut page = Page::default();
+        let is_flat = room.flat_bytes.is_some();
+        page.flat = FlatDocuments::with_capacity(room.flat_bytes.unwrap_or(0));
         self.scan(list, room, packed::length, |bytes, key| {
-            let document = bytes.and_then(|bytes| self.document(bytes, DocumentId::try_from(key)?));
+            let document = match bytes {
+                Ok(bytes) if is_flat => {
+                    let append = |contents: &mut _| {
+                        packed::append_contents(
+                            self.reader,
+                            &self.collection.packing,
+                            bytes,
+                            key.try_into()?,
+                            contents,
+                        )
+                    };
+                    let Err(error) = page.flat.push(append) else {
+                        return Ok(());
+                    };
+                    Err(error)
+                }
+                bytes => bytes.and_then(|bytes| self.document(bytes, DocumentId::try_from(key)?)),
+            };
             self.add(&mut page, key, document)
         })?;
         Ok(page)
@@ -154,7 +173,7 @@ impl<R: Read> Documents<'_, R> {
                 };
                 page.damaged.push(DamagedDocument {
                     id,
-                    after: page.documents.len(),
+                    after: page.documents.len() + page.flat.count(),
                     error: core::Error::other("bonsaidb-local", text),
                 });
             }
@@ -212,6 +231,9 @@ impl<R: Read> Documents<'_, R> {
             self.reader
                 .range_past_damage(self.collection.documents, ids, order)?
         };
+        if room.is_of_scan {
+            entries.bypass_cache();
+        }
         let (mut found, mut next) = (0, None);
         entries.visit_all(|key, bytes| {
             let taken = bytes

@@ -14,6 +14,7 @@ use crate::Error;
 use crate::config::Compression;
 use crate::documents::Packing;
 use crate::documents::changes::{self, ChangePosition};
+use crate::documents::names::{Names, names_name};
 use crate::ids::IdAllocator;
 use crate::shards::Part;
 use crate::user_code;
@@ -81,12 +82,26 @@ pub(crate) fn update(
     scope: Scope,
 ) -> Result<(), Error> {
     let names: &[fn(&CollectionName) -> String] = match scope {
-        Scope::Replicated => &[table_name, contents_name],
+        Scope::Replicated => &[table_name, contents_name, names_name],
         Scope::Node => &[changes_name],
     };
     for collection in schematic.collections() {
+        let tables = [META_TABLE, &table_name(collection), &names_name(collection)]
+            .map(|name| plan.find_table(name, scope));
+        if let [Some(meta), Some(documents), None] = tables
+            && has_rows(plan, documents).unwrap_or(true)
+        {
+            plan.put(
+                meta,
+                super::convert::unconverted_key(collection),
+                Vec::new(),
+            );
+        }
         for name in names {
             plan.table(&name(collection), scope)?;
+        }
+        if scope == Scope::Replicated {
+            Names::new(collection, |name| plan.find_table(name, scope)).mend(plan);
         }
     }
     let is_former = |name: &str| name.starts_with(FORMER_CHANGES_PREFIX);
@@ -108,6 +123,8 @@ pub(crate) struct Collection {
     /// Document id -> stored document.
     pub documents: TableId,
     pub packing: Packing,
+    /// How many bytes of documents are indexed at once.
+    pub batch_bytes: usize,
     /// The [index of changes](super::changes).
     pub changes: TableId,
     /// Whether there are lazy views, which read the change index; without, it is not written. A
@@ -136,6 +153,7 @@ impl Collection {
         schematic: &Schematic,
         compression: Option<Compression>,
         shard: Option<Part>,
+        memory_bytes: usize,
     ) -> Result<Self, Error> {
         let [greatest_id_key, gap_key, place_key] = id_keys(name);
         let table = |name: &str, scope| snapshot.find_table(name, scope).unwrap_or(ABSENT);
@@ -143,9 +161,10 @@ impl Collection {
             name: name.clone(),
             documents: table(&table_name(name), Scope::Replicated),
             packing: Packing {
-                apart: table(&contents_name(name), Scope::Replicated),
                 compression,
+                ..Packing::to_read(snapshot, name)
             },
+            batch_bytes: (memory_bytes / 128).clamp(256 << 10, 8 << 20),
             changes: table(&changes_name(name), Scope::Node),
             has_lazy_views: schematic
                 .views_in_collection(name)

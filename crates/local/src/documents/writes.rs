@@ -12,6 +12,7 @@ use bonsaidb_core::schema::Qualified;
 use bonsaidb_core::schema::view::ViewUpdatePolicy;
 use bonsaidb_core::shown;
 use bonsaidb_core::transaction::{Command, OperationResult};
+use bonsaidb_pot::Dictionary;
 use bonsaidb_store::{LogIndex, Plan, Read, Snapshot, Value};
 
 use crate::Error;
@@ -30,6 +31,8 @@ pub(super) struct CollectionWrites<'a> {
     pub strict: &'a [Arc<ViewIndex>],
     pub ids: Ids,
     changes: ChangeList,
+    /// The field names, if this plan has needed more than are cached.
+    names: Option<Dictionary>,
     /// What was there before, if that is kept.
     former: Option<Changeset>,
     /// For each strict view that is unique, what the written documents emit. Keys are checked on the end state.
@@ -44,6 +47,7 @@ impl<'a> CollectionWrites<'a> {
             strict: data.strict_views(&collection.name),
             ids: Ids::default(),
             changes: ChangeList::default(),
+            names: None,
             former: data.history.map(|_| Changeset::default()),
             unique: Vec::new(),
         }
@@ -53,6 +57,7 @@ impl<'a> CollectionWrites<'a> {
     pub fn begin(&mut self) {
         self.ids.rewind();
         self.changes.clear();
+        self.names = None;
         self.unique.clear();
         if let Some(former) = &mut self.former {
             former.clear();
@@ -260,11 +265,11 @@ impl<'a> CollectionWrites<'a> {
             }));
         }
         let revision = Revision {
-            // The last number has another meaning in entries of views.
+            // The last two numbers have other meanings in entries of views.
             id: found
                 .id
                 .checked_add(1)
-                .filter(|next| *next < u32::MAX)
+                .filter(|next| *next < u32::MAX - 1)
                 .ok_or_else(|| {
                     core::Error::other(
                         "bonsaidb-local",
@@ -288,7 +293,18 @@ impl<'a> CollectionWrites<'a> {
         before: usize,
     ) -> Result<OperationResult, Error> {
         let packing = &self.collection.packing;
-        let (here, pieces) = packed::pack(packing, revision, contents);
+        let is_short = contents.len() <= contents::HERE_BYTES_MAX;
+        let (here, pieces) = match is_short.then(|| {
+            packing
+                .names
+                .strip(&data.store, plan, &mut self.names, contents)
+        }) {
+            Some(Some(stripped)) => (
+                packed::pack_stripped(packing, revision, contents.len(), &stripped),
+                Vec::new(),
+            ),
+            _ => packed::pack(packing, revision, contents),
+        };
         plan.put(self.collection.documents, id.to_vec(), here);
         contents::replace(plan, packing.apart, &id, before, pieces);
         self.note_change(&id);

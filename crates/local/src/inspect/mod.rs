@@ -268,6 +268,25 @@ impl Inspection {
         view.map(count).transpose()
     }
 
+    /// Returns about how many bytes the index of a view takes, or 0 if there is none. Reads about a hundredth of the index.
+    ///
+    /// # Errors
+    ///
+    /// As [`schema`](Self::schema).
+    pub fn index_bytes(&self, view: &ViewName) -> Result<u64, Error> {
+        if !self.shards.is_empty() {
+            return self
+                .shards
+                .iter()
+                .map(|shard| shard.index_bytes(view))
+                .sum();
+        }
+        self.check_may_describe()?;
+        let views = stored_views(&self.snapshot)?;
+        let view = views.iter().find(|stored| stored.name == *view);
+        view.map_or(Ok(0), |view| view.bytes(&self.snapshot))
+    }
+
     /// Returns how long the file of the database is. What was written last may be in the log alone.
     ///
     /// # Errors

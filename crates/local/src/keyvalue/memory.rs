@@ -18,15 +18,15 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use bonsaidb_core::keyvalue::Timestamp;
+use bonsaidb_store::{Reservation, Usage};
 use foldhash::fast::RandomState;
 
 use super::entry::Entry;
 
-/// How much memory entries take that are there only because they may be used again.
-pub(super) const CLEAN_BYTES_MAX: usize = 8 << 20;
-/// How much memory changes may take. Then an operation waits until they are written, whatever the
-/// configuration says.
-const CHANGED_BYTES_MAX: usize = 64 << 20;
+/// The entries of all databases take one in so many bytes of the memory budget.
+const SHARE: usize = 4;
+/// One database may take this much whatever the others do.
+const BYTES_MIN: usize = 64 << 10;
 /// What an entry takes beside the bytes of its key and its value.
 const ENTRY_BYTES: usize = 200;
 /// How many entries are looked at under one latch, where others can go in between.
@@ -48,6 +48,7 @@ pub(super) struct Memory {
     changed_bytes: usize,
     clean: VecDeque<Slot>,
     clean_bytes: usize,
+    reservation: Reservation,
     /// How many changes there were since the last write.
     changes: usize,
     /// Whether a batch was taken that has no place in the order of writes yet.
@@ -71,9 +72,10 @@ pub(super) struct Memory {
     pub journal: Option<Journal>,
 }
 
-impl Default for Memory {
-    fn default() -> Self {
+impl Memory {
+    pub fn new(reservation: Reservation) -> Self {
         Self {
+            reservation,
             slots: HashMap::default(),
             entries: Vec::new(),
             free: Vec::new(),
@@ -93,6 +95,25 @@ impl Default for Memory {
             batches: 0,
             journal: None,
         }
+    }
+
+    /// Reserves what the entries take, and returns how much those may take that are not written.
+    fn changed_bytes_max(&self) -> usize {
+        let (own, budget) = (
+            self.changed_bytes + self.clean_bytes,
+            self.reservation.budget(),
+        );
+        self.reservation.resize(own);
+        let of_others = budget.reserved_bytes(Usage::Entries).saturating_sub(own);
+        (budget.bytes() / SHARE)
+            .saturating_sub(of_others)
+            .max(BYTES_MIN)
+            / 2
+    }
+
+    /// The same for those that are kept only because they may be used again.
+    pub fn clean_bytes_max(&self) -> usize {
+        self.changed_bytes_max() / 2
     }
 }
 
@@ -226,7 +247,7 @@ impl Memory {
 
     /// Keeps the entry that was read.
     pub fn loaded(&mut self, slot: Slot, entry: Option<Entry>) {
-        self.make_room(CLEAN_BYTES_MAX); // Not after: it is needed now.
+        self.make_room(self.clean_bytes_max()); // Not after: it is needed now.
         if let Some(cached) = self.cached_mut(slot) {
             cached.stored_expiration = entry.as_ref().and_then(|entry| entry.expiration);
             cached.entry = entry;
@@ -317,12 +338,12 @@ impl Memory {
 
     /// Whether changes take so much memory, or have been refused, that they are to be written before others come.
     pub fn has_to_be_written(&self) -> bool {
-        self.changed_bytes > CHANGED_BYTES_MAX || self.is_failing
+        self.changed_bytes > self.changed_bytes_max() || self.is_failing
     }
 
     /// Whether changes take half of the memory that they may.
     pub fn is_half_full(&self) -> bool {
-        self.changed_bytes > CHANGED_BYTES_MAX / 2
+        self.changed_bytes > self.changed_bytes_max() / 2
     }
 
     /// Whether everything is known to be durable.
@@ -538,6 +559,8 @@ impl Memory {
     pub fn make_room(&mut self, bytes_max: usize) -> bool {
         for _ in 0..STEP {
             if self.clean_bytes <= bytes_max {
+                self.reservation
+                    .resize(self.changed_bytes + self.clean_bytes);
                 return false;
             }
             let Some(slot) = self.clean.pop_front() else {
@@ -585,7 +608,8 @@ mod tests {
 
     #[test]
     fn what_got_no_place_is_part_of_the_next_batch() {
-        let mut memory = Memory::default();
+        let mut memory =
+            Memory::new(bonsaidb_store::MemoryBudget::new(128 << 20).reserve(Usage::Entries));
         let [first, second, third] = ["1", "2", "3"].map(|key| load(&mut memory, key));
         memory.change(first, Some(entry(1, None)));
         memory.change(second, Some(entry(2, None)));
@@ -611,7 +635,8 @@ mod tests {
     /// A batch was committed before a refused one was put back, with one of two keys that had changed together.
     #[test]
     fn no_batch_is_taken_until_a_refused_one_is_put_back() {
-        let mut memory = Memory::default();
+        let mut memory =
+            Memory::new(bonsaidb_store::MemoryBudget::new(128 << 20).reserve(Usage::Entries));
         let [first, second] = ["1", "2"].map(|key| load(&mut memory, key));
         memory.change(first, Some(entry(1, None)));
         memory.change(second, Some(entry(1, None)));
@@ -628,7 +653,8 @@ mod tests {
 
     #[test]
     fn a_refused_batch_does_not_touch_the_key_that_has_a_slot_now() {
-        let mut memory = Memory::default();
+        let mut memory =
+            Memory::new(bonsaidb_store::MemoryBudget::new(128 << 20).reserve(Usage::Entries));
         let slot = load(&mut memory, "before");
         memory.change(slot, Some(entry(1, None)));
         let mut refused = take(&mut memory);

@@ -59,12 +59,17 @@ pub(super) fn now() -> Timestamp {
 }
 
 impl KeyValueStore {
-    pub fn new(keys: TableId, expirations: TableId, persistence: KeyValuePersistence) -> Self {
+    pub fn new(
+        keys: TableId,
+        expirations: TableId,
+        persistence: KeyValuePersistence,
+        reservation: bonsaidb_store::Reservation,
+    ) -> Self {
         Self {
             keys,
             expirations,
             persistence,
-            memory: Latch::default(),
+            memory: Latch::new(Memory::new(reservation)),
             released: Condvar::new(),
             writing: Mutex::default(),
             planning: Mutex::default(),

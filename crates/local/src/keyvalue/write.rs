@@ -8,7 +8,7 @@ use bonsaidb_core::keyvalue::Timestamp;
 use bonsaidb_store::{Direction, Plan, Read, Snapshot};
 
 use super::entry::{Entry, decode_time, encode_time};
-use super::memory::{Batch, CLEAN_BYTES_MAX, Changes, STEP};
+use super::memory::{Batch, Changes, STEP};
 use super::store::{KeyValueStore, damaged, now};
 use crate::Error;
 use crate::changeset::{Changeset, KEYS, key_of};
@@ -232,7 +232,8 @@ impl KeyValueStore {
         self.released.notify_all();
         // Keys that were claimed have changed now, and of others some have expired.
         self.changes.notify();
-        self.make_room(CLEAN_BYTES_MAX);
+        let bytes_max = self.memory.lock().clean_bytes_max();
+        self.make_room(bytes_max);
         data.changed(batch.entries.len() as u64);
         if let Some(due) = expiration.and_then(due_at) {
             self.attend(data, due);

@@ -66,12 +66,22 @@ impl Opening {
             &folder,
             read_only,
         )?;
+        let budget = configuration.memory_bytes;
         let options = Options::default()
             .read_only(is_only_read)
-            .cache_bytes(configuration.cache_bytes)
+            .memory_bytes(budget)
+            .packed_tables(crate::views::is_of_a_view)
             .open_databases_max(configuration.open_databases_max)
-            .memtable_bytes_max(configuration.memtable_bytes)
-            .log_segment_bytes(configuration.log_segment_bytes)
+            .memtable_bytes_max(
+                configuration
+                    .memtable_bytes
+                    .unwrap_or((budget / 4).max(1 << 20)),
+            )
+            .log_segment_bytes(
+                configuration
+                    .log_segment_bytes
+                    .unwrap_or((budget >> 23).clamp(1, 64) << 20),
+            )
             .accept_missing_log(configuration.accept_missing_log)
             .has_list(true);
         let options = match lock {

@@ -1,8 +1,9 @@
 //! Executed transactions: one record each. [`kept`] says for how long.
 //!
-//! `01` ‖ number of collections, varint ‖ the numbers of their document tables, 4 bytes little-endian
-//! each ‖ for each changed document: position of its collection × 2 + 1 if deleted, varint ‖ length of
-//! its id, varint ‖ id.
+//! `03` ‖ number of collections, varint ‖ the numbers of their document tables, 4 bytes little-endian
+//! each ‖ for each changed document: position of its collection × 2 + 1, and 1 more if deleted, varint ‖ length of
+//! its id, varint ‖ id. A *run* is `00` and a number, varint: so many further documents changed likewise, each with the next id.
+//! After `01` there are no runs, and the first number is 1 less.
 //!
 //! After `02`, keys of the key-value store have changed; for each: length of its row's key × 2 + 1 if deleted,
 //! varint ‖ that key.
@@ -37,7 +38,10 @@ use crate::varint;
 pub(crate) const TRANSACTIONS_TABLE: &str = "transactions";
 
 /// A record of changed documents.
-const DOCUMENTS: u8 = 1;
+const DOCUMENTS: u8 = 3;
+const WITHOUT_RUNS: u8 = 1;
+/// The longest run, which bounds what a few bytes can stand for.
+const RUN_MAX: u64 = 16_383;
 
 /// A record of changed keys.
 const KEYS: u8 = 2;
@@ -59,6 +63,10 @@ pub(crate) const COLLECTIONS_MAX: usize = 1 << 16;
 pub(crate) struct Record {
     tables: Vec<TableId>,
     documents: Vec<u8>,
+    /// The first number of the last document, and its id.
+    last: (u64, DocumentId),
+    /// How many documents are in the run that is not written yet.
+    run: u64,
 }
 
 impl Record {
@@ -69,11 +77,15 @@ impl Record {
             self.tables.push(documents);
             self.tables.len() - 1
         });
+        let kind = position as u64 * 2 + 1 + u64::from(deleted);
+        let (last_kind, last) = std::mem::replace(&mut self.last, (kind, id.clone()));
+        if kind == last_kind && self.run < RUN_MAX && successor(&last).as_ref() == Some(id) {
+            self.run += 1;
+            return;
+        }
+        self.end_run();
         self.documents.reserve(NUMBERS_BYTES + id.len());
-        varint::push(
-            position as u64 * 2 + u64::from(deleted),
-            &mut self.documents,
-        );
+        varint::push(kind, &mut self.documents);
         varint::push(id.len() as u64, &mut self.documents);
         self.documents.extend_from_slice(id);
     }
@@ -83,7 +95,15 @@ impl Record {
         append(plan, transactions, self.into_bytes());
     }
 
-    fn into_bytes(self) -> Vec<u8> {
+    fn end_run(&mut self) {
+        if self.run > 0 {
+            self.documents.push(0);
+            varint::push(std::mem::take(&mut self.run), &mut self.documents);
+        }
+    }
+
+    fn into_bytes(mut self) -> Vec<u8> {
+        self.end_run();
         let mut bytes = Vec::with_capacity(4 + self.tables.len() * 4 + self.documents.len());
         bytes.push(DOCUMENTS);
         varint::push(self.tables.len() as u64, &mut bytes);
@@ -93,6 +113,16 @@ impl Record {
         bytes.extend_from_slice(&self.documents);
         bytes
     }
+}
+
+/// Returns the next id of the same length, as a big-endian number of up to 16 bytes.
+fn successor(id: &[u8]) -> Option<DocumentId> {
+    let number = id
+        .iter()
+        .fold(0_u128, |number, byte| number << 8 | u128::from(*byte));
+    number.wrapping_add(1).to_be_bytes()[16_usize.checked_sub(id.len())?..]
+        .try_into()
+        .ok()
 }
 
 /// Changes of the key-value store that were written together.
@@ -156,8 +186,14 @@ pub(crate) fn list(
         && bytes < LISTED_BYTES_MAX
         && let Some((id, record)) = next_record(&mut rows)?
     {
-        bytes += record.len();
         let changes = changes(&record, &collections)?;
+        bytes += changes.documents().map_or(record.len(), |changed| {
+            changed
+                .documents
+                .iter()
+                .map(|one| NUMBERS_BYTES + one.id.len())
+                .sum()
+        });
         listed.push(Executed { id, changes });
     }
     Ok(listed)
@@ -187,7 +223,9 @@ fn changes(
     collections: &HashMap<TableId, CollectionName>,
 ) -> Result<Changes, Error> {
     let changes = match record.split_first() {
-        Some((&DOCUMENTS, _)) => decode(record, collections).map(Changes::Documents),
+        Some((&(DOCUMENTS | WITHOUT_RUNS), _)) => {
+            decode(record, collections).map(Changes::Documents)
+        }
         Some((&KEYS, keys)) => decode_keys(keys).map(Changes::Keys),
         _ => None,
     };
@@ -221,9 +259,7 @@ fn damaged() -> Error {
 
 fn decode(bytes: &[u8], collections: &HashMap<TableId, CollectionName>) -> Option<DocumentChanges> {
     let (format, mut rest) = bytes.split_first()?;
-    if *format != DOCUMENTS {
-        return None;
-    }
+
     let count = varint::split(&mut rest)?;
     let mut names = Vec::new();
     for _ in 0..count {
@@ -234,7 +270,17 @@ fn decode(bytes: &[u8], collections: &HashMap<TableId, CollectionName>) -> Optio
     }
     let mut documents = Vec::new();
     while !rest.is_empty() {
-        let position = varint::split(&mut rest)?;
+        let Some(position) = varint::split(&mut rest)?.checked_sub((*format == DOCUMENTS).into())
+        else {
+            for _ in 0..varint::split(&mut rest).filter(|run| *run <= RUN_MAX)? {
+                let last: &ChangedDocument = documents.last()?;
+                documents.push(ChangedDocument {
+                    id: successor(&last.id)?,
+                    ..*last
+                });
+            }
+            continue;
+        };
         let length = usize::try_from(varint::split(&mut rest)?).ok()?;
         let (id, after) = rest.split_at_checked(length)?;
         rest = after;

@@ -3,17 +3,17 @@
 use std::collections::BTreeSet;
 use std::ops::{Bound, ControlFlow};
 
-use bonsaidb_core::document::{DocumentId, Header, Revision};
-use bonsaidb_store::{self as store, Direction, Read, Snapshot, TableId, Value};
+use bonsaidb_core::document::{DocumentId, Header};
+use bonsaidb_store::{self as store, Direction, Read, Snapshot, TableId};
 
 use crate::Error;
 use crate::documents::changes::{self, ChangePosition};
 use crate::documents::{Collection, packed};
 use crate::views::mapping::Changed;
-use crate::views::{State, multi_get};
+use crate::views::{State, UNKNOWN, multi_get};
 
 const DOCUMENTS_MAX: usize = 8_192;
-const BYTES_MAX: usize = 8 << 20;
+
 /// How many changed documents are read at once; fewer if they are large.
 const AT_ONCE_MAX: usize = 1_024;
 /// The same, as long as it is not known how large they are.
@@ -49,13 +49,14 @@ impl Batch {
         let range = (Bound::Included(from), Bound::Unbounded);
         next.scan_from = None;
         let mut entries = snapshot.range(collection.documents, range, Direction::Ascending)?;
+        entries.bypass_cache();
         entries.visit_all(|key, value| {
-            if documents.len() >= DOCUMENTS_MAX || bytes >= BYTES_MAX {
+            if documents.len() >= DOCUMENTS_MAX || bytes >= collection.batch_bytes {
                 next.scan_from = Some(key.to_vec());
                 return Ok::<_, Error>(ControlFlow::Break(()));
             }
             let id = DocumentId::try_from(key)?;
-            let document = read(snapshot, collection, id, value.map(<[u8]>::to_vec))?;
+            let document = read(snapshot, collection, id, value)?;
             bytes += document.length();
             documents.push(document);
             Ok(ControlFlow::Continue(()))
@@ -110,10 +111,10 @@ impl Batch {
         let mut is_last = true;
         let from = next.next_change;
         changes::visit(snapshot, collection.changes, from, |at, id| {
-            if found.is_full() {
+            if found.is_full(collection) {
                 found.read(snapshot, collection)?;
             }
-            if ids.len() >= DOCUMENTS_MAX || found.bytes >= BYTES_MAX {
+            if ids.len() >= DOCUMENTS_MAX || found.bytes >= collection.batch_bytes {
                 next.next_change = at;
                 is_last = false;
                 return Ok(ControlFlow::Break(()));
@@ -152,10 +153,10 @@ pub(super) fn read_left_out(
     let range = (Bound::Included(from), Bound::Unbounded);
     for row in snapshot.range(left_out, range, Direction::Ascending)? {
         let (key, _) = row?;
-        if found.is_full() {
+        if found.is_full(collection) {
             found.read(snapshot, collection)?;
         }
-        if found.documents.len() >= DOCUMENTS_MAX || found.bytes >= BYTES_MAX {
+        if found.documents.len() >= DOCUMENTS_MAX || found.bytes >= collection.batch_bytes {
             next = Some(key);
             break;
         }
@@ -177,12 +178,12 @@ struct Found {
 
 impl Found {
     /// Whether it is time to read, so as not to exceed what fits a batch by much.
-    fn is_full(&self) -> bool {
+    fn is_full(&self, collection: &Collection) -> bool {
         let at_once = match self.documents.len() {
             0 => AT_ONCE_MIN,
             count => {
                 let average = self.bytes / count + 1;
-                (BYTES_MAX.saturating_sub(self.bytes) / average).clamp(1, AT_ONCE_MAX)
+                (collection.batch_bytes.saturating_sub(self.bytes) / average).clamp(1, AT_ONCE_MAX)
             }
         };
         self.ids.len() >= at_once
@@ -203,7 +204,7 @@ impl Found {
         };
         for (id, value) in ids.into_iter().zip(values) {
             let document = match value {
-                Some(value) => read(snapshot, collection, id, value.map(Value::into_vec))?,
+                Some(value) => read(snapshot, collection, id, value)?,
                 None => Changed::Gone(id),
             };
             self.bytes += document.length();
@@ -218,18 +219,20 @@ fn read(
     snapshot: &Snapshot,
     collection: &Collection,
     id: DocumentId,
-    value: Result<Vec<u8>, store::Error>,
+    value: Result<impl AsRef<[u8]>, store::Error>,
 ) -> Result<Changed, Error> {
     let mut header = Header {
         id,
-        revision: Revision {
-            id: 0,
-            sha256: [0; 32],
-        },
+        revision: UNKNOWN,
     };
     let document = value.map_err(Error::from).and_then(|value| {
-        header.revision = packed::revision(&value, &header.id)?;
-        packed::into_document(snapshot, &collection.packing, value, header.id.clone())
+        header.revision = packed::revision(value.as_ref(), &header.id)?;
+        packed::document(
+            snapshot,
+            &collection.packing,
+            value.as_ref(),
+            header.id.clone(),
+        )
     });
     match document {
         Err(error) if error.is_damaged_value() => Ok(Changed::Damaged(header)),

@@ -16,7 +16,7 @@ use std::ops::Bound;
 use std::thread;
 
 use bonsaidb_core::document::DocumentId;
-use bonsaidb_store::{Direction, DuplicateKey, Import, Plan, Read, Snapshot};
+use bonsaidb_store::{Direction, DuplicateKey, Import, Plan, Read, Snapshot, Usage};
 
 use crate::Error;
 use crate::views::batch::Batch;
@@ -28,8 +28,8 @@ use crate::views::{State, ViewIndex, emitted, left_out};
 
 /// Fewer documents are not worth the syncs that an import takes.
 pub(super) const IMPORTED_MIN: usize = 1_024;
-/// How much is gathered, in bytes, before it is imported.
-const GATHERED_MAX: usize = 64 << 20;
+/// All builds together gather one in so many bytes of the memory budget, before they import them.
+const GATHERED_SHARE: usize = 5;
 
 impl Indexer<'_> {
     /// Indexes the next of the documents that `state` has not done, as they are in `snapshot`.
@@ -64,6 +64,7 @@ impl Indexer<'_> {
         self.write_state(&batch.next, |plan| {
             let mut changes = index.changes(plan)?;
             if is_left_over {
+                changes.rewrites = batch.next.format != super::state::EntryFormat::Compared;
                 changes.stale_from = batch.next.scan_from.as_deref();
                 changes.replace_all(plan, &mapped)
             } else {
@@ -86,7 +87,8 @@ impl Indexer<'_> {
         // one import.
         self.data.store.settle()?;
         let mut rows = Import::default();
-        let mut done = None;
+        let memory = self.data.store.memory();
+        let (reservation, mut done) = (memory.reserve(Usage::Imports), None);
         let jobs = &self.data.jobs;
         let outcome = loop {
             let (state, following) = match self.gather(tables, &mut rows, snapshot, batch) {
@@ -95,15 +97,17 @@ impl Indexer<'_> {
                 Err(error) => break Err(error),
             };
             done = Some(state);
+            reservation.resize(rows.bytes());
+            let has_room = memory.reserved_bytes(Usage::Imports) < memory.bytes() / GATHERED_SHARE;
             match following {
-                Some(following) if rows.bytes() < GATHERED_MAX && jobs.check_open().is_ok() => {
+                Some(following) if has_room && jobs.check_open().is_ok() => {
                     batch = following;
                 }
                 _ => break Ok(()),
             }
         };
         match self.data.store.import(&mut rows)? {
-            Some(taken) => Err(self.violation(&taken)),
+            Some(taken) => Err(self.violation(snapshot, &taken)),
             None => Ok((done, outcome)),
         }
     }
@@ -127,17 +131,23 @@ impl Indexer<'_> {
             let has_more = next.scan_from.is_some();
             has_more.then(|| Batch::read(snapshot, collection, next.clone()))
         };
-        let (shares, following) = thread::scope(|scope| {
-            let reading = (threads > 1).then(|| scope.spawn(read));
-            let shares = map_shares(view, index, documents, threads, |rows, id, emissions| {
+        let map = || {
+            map_shares(view, index, documents, threads, |rows, id, emissions| {
                 put_rows(rows, tables, index, &id, &emissions);
-            });
-            let following = match reading {
-                Some(reading) => reading.join().map_err(|_| Error::InternalCommunication)?,
-                None => read(),
-            };
-            Ok::<_, Error>((shares?, following.transpose()?))
-        })?;
+            })
+        };
+        // This thread reads: the pages that it caches outlive the others, and should not be in their arenas.
+        let (shares, following) = thread::scope(|scope| {
+            if threads == 1 {
+                return (map(), read());
+            }
+            let (mapping, following) = (scope.spawn(map), read());
+            (
+                mapping.join().unwrap_or(Err(Error::InternalCommunication)),
+                following,
+            )
+        });
+        let (shares, following) = (shares?, following.transpose()?);
         for share in shares {
             rows.append(share);
         }
@@ -165,7 +175,7 @@ impl Indexer<'_> {
     }
 
     /// What is wrong where a key is taken: two documents have the same key of a unique view.
-    fn violation(&self, taken: &DuplicateKey) -> Error {
+    fn violation(&self, snapshot: &Snapshot, taken: &DuplicateKey) -> Error {
         let layout = self.index.layout;
         let is_entry = self
             .index
@@ -176,7 +186,7 @@ impl Indexer<'_> {
         }
         let source = |value: &[u8]| layout.source(&taken.key, value);
         match (source(&taken.first), source(&taken.second)) {
-            (Some(first), Some(second)) => self.index.taken(&second, &first),
+            (Some(first), Some(second)) => self.index.taken(snapshot, &second, &first),
             _ => self.index.damaged_entry(),
         }
     }

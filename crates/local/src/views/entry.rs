@@ -1,8 +1,8 @@
 //! Entries of a view, and the ranges of them that a query asks for.
 //!
 //! Key: the view key with `00` as `01 01` and `01` as `01 02`, then `00`, then the document id;
-//! of a unique view without the id. Value: the source's revision (36 bytes), of a unique view
-//! followed by the length of its document id (varint) and the id, then the serialized value. If that is compressed,
+//! of a unique view without the id. Value: the source's revision (36 bytes), or in an `#[index]` `fe ff ff ff`;
+//! of a unique view followed by the length of its document id (varint) and the id, then the serialized value. If that is compressed,
 //! `ff ff ff ff` stands before all of it, and the length of the value (varint) before the [block](crate::compression).
 //! A document that emits a key several times has one entry, marked likewise with the length 0: then each value follows with its
 //! length (varint), in the order of emission.
@@ -29,6 +29,14 @@ const COMPRESSED: [u8; 4] = [0xff; 4];
 /// Stands for the length of a compressed value where several values follow. No empty value is compressed.
 const LIST: usize = 0;
 
+/// Stands for the whole revision in an entry without one.
+const NO_REVISION: [u8; 4] = [0xfe, 0xff, 0xff, 0xff];
+/// The revision in the mappings of such an entry, until it is taken from the document.
+pub(crate) const UNKNOWN: Revision = Revision {
+    id: 0,
+    sha256: [0; 32],
+};
+
 const END: u8 = 0;
 const ESCAPE: u8 = 1;
 
@@ -51,7 +59,7 @@ pub(crate) struct StoredEntry {
 impl Layout {
     /// The stored key of what `document` emits under `key`.
     pub fn entry_key(self, key: &[u8], document: &DocumentId) -> Vec<u8> {
-        let mut bytes = Vec::with_capacity(key.len() + 16);
+        let mut bytes = Vec::with_capacity(key.len() + 32);
         self.push_key(key, document, &mut bytes);
         bytes
     }
@@ -90,7 +98,10 @@ impl Layout {
             bytes.extend_from_slice(&COMPRESSED);
         }
         let source = &mapping.source;
-        push_revision(source.revision, bytes);
+        match source.revision {
+            UNKNOWN => bytes.extend_from_slice(&NO_REVISION),
+            revision => push_revision(revision, bytes),
+        }
         if self == Self::Unique {
             varint::push(source.id.len() as u64, bytes);
             bytes.extend_from_slice(&source.id);
@@ -112,7 +123,11 @@ impl Layout {
     /// Takes the stored value of an entry apart, or returns `None` if it is damaged.
     fn split(self, stored: &[u8]) -> Option<Parts<'_>> {
         let plain = stored.strip_prefix(&COMPRESSED);
-        let (revision, mut rest) = split_revision(plain.unwrap_or(stored))?;
+        let stored = plain.unwrap_or(stored);
+        let (revision, mut rest) = match stored.strip_prefix(&NO_REVISION) {
+            Some(rest) => (UNKNOWN, rest),
+            None => split_revision(stored)?,
+        };
         let mut id = None;
         if self == Self::Unique {
             let length = usize::try_from(varint::split(&mut rest)?).ok()?;
@@ -218,7 +233,7 @@ impl<'b> Parts<'b> {
 
 /// `key` escaped, and the byte that follows it.
 fn escaped(key: &[u8], end: u8) -> Vec<u8> {
-    let mut bytes = Vec::with_capacity(key.len() + 16);
+    let mut bytes = Vec::with_capacity(key.len() + 32);
     push_escaped(key, end, &mut bytes);
     bytes
 }

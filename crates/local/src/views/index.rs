@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64};
 
 use bonsaidb_core::document::KeyId;
-use bonsaidb_core::schema::view::{self, ViewUpdatePolicy};
+use bonsaidb_core::schema::view::{self, ViewKind, ViewUpdatePolicy};
 use bonsaidb_core::schema::{CollectionName, Schematic, ViewName};
 use bonsaidb_store::{self as store, Plan, Read, Snapshot, TableId};
 
@@ -34,6 +34,9 @@ pub(crate) struct ViewIndex {
     pub name: ViewName,
     pub policy: ViewUpdatePolicy,
     pub layout: Layout,
+    pub kind: ViewKind,
+    /// The table of the documents, for strict views. A lazy view of a replica may be older than that table.
+    pub(super) documents: TableId,
     /// What is done to new values.
     pub compression: Option<Compression>,
     /// The key that its collection is to be encrypted with.
@@ -52,6 +55,8 @@ pub(crate) struct ViewIndex {
     pub(super) last: Last,
     /// Set while a run waits for a background thread.
     pub(super) is_queued: AtomicBool,
+    /// How often it still [follows](Self::follow_if_used) changes without a query.
+    pub(super) follows_left: AtomicU8,
     /// Set once every document is in a strict view.
     pub(super) complete: AtomicBool,
     /// Set once it was said that reduced values are too long to be stored.
@@ -142,6 +147,8 @@ impl ViewIndex {
             } else {
                 Layout::Shared
             },
+            kind: view.kind(),
+            documents: collection.documents,
             compression: collection.packing.compression,
             encryption_key: collection.encryption_key.clone(),
             tables,
@@ -150,6 +157,7 @@ impl ViewIndex {
             runs: Runs::default(),
             last: Last::default(),
             is_queued: AtomicBool::new(false),
+            follows_left: AtomicU8::new(0),
             complete: AtomicBool::new(false),
             warned_of_long_results: AtomicBool::new(false),
             reported: Reported::default(),
@@ -252,7 +260,7 @@ pub(crate) fn open_all(
         let (states, key) = (states.of(policy), State::key(&name));
         let state = State::read(snapshot, states, &key)?;
         let is_new = state.as_ref().is_some_and(|state| {
-            !state.is_deduplicated
+            !state.format.is_outdated(view.kind())
                 && (state.scan_from.as_ref().is_some_and(Vec::is_empty)
                     || has_rows(snapshot, collection.documents).is_ok_and(|any| !any))
         });

@@ -10,7 +10,7 @@
 use std::collections::HashSet;
 use std::ops::Bound;
 
-use bonsaidb_core::schema::view::ViewUpdatePolicy;
+use bonsaidb_core::schema::view::{ViewKind, ViewUpdatePolicy};
 use bonsaidb_core::schema::{Schematic, ViewName};
 use bonsaidb_store::{Direction, Plan, Read, Scope, TableId};
 
@@ -18,6 +18,7 @@ use crate::Error;
 use crate::description::{Description, view_row};
 use crate::documents;
 use crate::documents::changes::ChangePosition;
+use crate::views::state::EntryFormat;
 use crate::views::{LAZY_VIEWS_TABLE, STRICT_VIEWS_TABLE, State};
 
 /// What a table of a view holds.
@@ -66,6 +67,11 @@ impl Kind {
     }
 }
 
+/// Whether a table belongs to a view, by its name.
+pub(crate) fn is_of_a_view(name: &str) -> bool {
+    Kind::ALL.iter().any(|kind| name.starts_with(kind.prefix()))
+}
+
 /// The name of the table with the touched entries of a strict view, given that of its entries.
 pub(crate) fn touched_name(entries: &str) -> Option<String> {
     let view = entries.strip_prefix(Kind::Entries.prefix())?;
@@ -78,17 +84,21 @@ pub(crate) struct Wanted {
     version: u64,
     policy: ViewUpdatePolicy,
     description: Description,
+    /// Whether its entries stay when the documents get a new version. Other nodes would not notice that a strict view is compared.
+    is_compared: bool,
 }
 
 impl Wanted {
     /// All views whose collections are part of the schema.
-    pub fn all(schematic: &Schematic) -> Vec<Self> {
+    pub fn all(schematic: &Schematic, is_replicated: bool) -> Vec<Self> {
         let collections = schematic.collections().collect::<HashSet<_>>();
         let views = schematic.views().map(|view| Self {
             name: view.view_name(),
             version: view.version(),
             policy: view.update_policy(),
             description: Description::of_view(view, schematic),
+            is_compared: view.kind() != ViewKind::Custom
+                && !(is_replicated && view.update_policy().is_eager()),
         });
         views
             .filter(|view| collections.contains(&view.name.collection))
@@ -112,6 +122,25 @@ impl Wanted {
                 if self.description.reads_stored(plan, states, &row)? {
                     return Ok(state);
                 }
+                let documents =
+                    Description::read(plan, states, &row)?.and_then(|stored| stored.documents);
+                let otherwise = Description {
+                    documents,
+                    ..self.description.clone()
+                };
+                if self.is_compared
+                    && state.format == EntryFormat::Current
+                    && state.scan_from.is_none()
+                    && otherwise.reads_stored(plan, states, &row)?
+                {
+                    let next_change = ChangePosition::after(plan.index());
+                    return Ok(State {
+                        scan_from: Some(Vec::new()),
+                        next_change,
+                        format: EntryFormat::Compared,
+                        ..state
+                    });
+                }
                 tracing::info!(
                     view = %self.name,
                     "the view has other keys, values or documents than before: its index is built anew"
@@ -132,7 +161,7 @@ impl Wanted {
             generation,
             scan_from: has_documents.then(Vec::new),
             next_change: ChangePosition::after(plan.index()),
-            is_deduplicated: false,
+            format: EntryFormat::Current,
         })
     }
 }
@@ -182,7 +211,6 @@ pub(crate) fn update(plan: &mut Plan<'_>, views: &[Wanted], scope: Scope) -> Res
 
 /// Drops the tables of views that are not wanted.
 fn drop_others(plan: &mut Plan<'_>, scope: Scope, wanted: &HashSet<TableId>) -> Result<(), Error> {
-    let is_of_a_view = |name: &str| Kind::ALL.iter().any(|kind| name.starts_with(kind.prefix()));
     let others = plan
         .tables()
         .filter(|(name, table)| table.scope() == scope && is_of_a_view(name))

@@ -4,20 +4,20 @@ use std::thread;
 
 use bonsaidb_core::document::{BorrowedDocument, DocumentId, Header, OwnedDocument, Revision};
 use bonsaidb_core::schema::ViewName;
-use bonsaidb_core::schema::view::{self, map};
+use bonsaidb_core::schema::view::{self, ViewKind, map};
 use bonsaidb_core::shown;
 use bonsaidb_store::KEY_BYTES_MAX;
 
 use crate::Error;
 use crate::user_code;
 use crate::views::ViewIndex;
-use crate::views::entry::Layout;
+use crate::views::entry::{Layout, UNKNOWN};
 
 /// Up to this length, a key has its place whatever is in it, and however long the id of its document is.
 const LONG_KEY_BYTES: usize = KEY_BYTES_MAX / 4;
 
 /// Below this many documents per thread, another thread does not pay.
-const DOCUMENTS_PER_THREAD_MIN: usize = 32;
+const DOCUMENTS_PER_THREAD_MIN: usize = 512;
 
 /// What a document emits: encoded keys and values, ascending. Values of one key are in the order of emission.
 #[derive(Debug, Default)]
@@ -99,6 +99,9 @@ pub(crate) fn map(
     for mapping in &mut mappings {
         // A mapping belongs to the document that emitted it, whatever header it carries.
         mapping.source.clone_from(&document.header);
+        if view.kind() != ViewKind::Custom {
+            mapping.source.revision = UNKNOWN;
+        }
     }
     if mappings.len() > 1 {
         mappings.sort_by(|one, other| one.key.as_slice().cmp(&other.key));

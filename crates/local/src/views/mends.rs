@@ -9,6 +9,7 @@ use std::collections::HashMap;
 use bonsaidb_core as core;
 use bonsaidb_core::document::{BorrowedDocument, Header, Revision};
 use bonsaidb_core::transaction::{Command, Operation};
+use bonsaidb_store::Read;
 
 use crate::Error;
 use crate::database::Data;
@@ -61,7 +62,7 @@ impl ViewIndex {
             for (_, emissions) in map_all(view, self, batch.documents, data.parallelization)? {
                 for other in emissions.iter() {
                     if let Some(document) = keys.get(other.key.as_slice()) {
-                        return Err(self.taken(document, &other.source));
+                        return Err(self.taken(&snapshot, document, &other.source));
                     }
                 }
             }
@@ -71,11 +72,17 @@ impl ViewIndex {
     }
 
     /// What is wrong where `document` has a key that `holder` has.
-    pub(super) fn taken(&self, document: &Header, holder: &Header) -> Error {
+    pub(super) fn taken(&self, reader: &impl Read, document: &Header, holder: &Header) -> Error {
+        let [conflicting_document, existing_document] = [document, holder].map(|header| {
+            let mut header = Box::new(header.clone());
+            // The violation matters more than a revision that cannot be read.
+            let _ = super::revisions::fill(reader, self.documents, &mut header);
+            header
+        });
         Error::Core(core::Error::UniqueKeyViolation {
             view: self.name.clone(),
-            conflicting_document: Box::new(document.clone()),
-            existing_document: Box::new(holder.clone()),
+            conflicting_document,
+            existing_document,
         })
     }
 }

@@ -11,6 +11,7 @@
 //! A view that is reduced has a *summary* of its entries besides ([`summary`]), and a table of the
 //! entries *touched* since the summary took them in.
 
+mod background;
 mod batch;
 mod build;
 mod emitted;
@@ -28,6 +29,7 @@ mod query;
 mod reduce;
 mod renew;
 mod rescan;
+mod revisions;
 mod runs;
 mod sample;
 mod snapshot;
@@ -39,8 +41,9 @@ mod update;
 mod verify;
 mod write;
 
+pub(crate) use entry::UNKNOWN;
 pub(crate) use index::{ViewIndex, ViewTables, open_all};
-pub(crate) use layout::{Wanted, touched_name, update};
+pub(crate) use layout::{Wanted, is_of_a_view, touched_name, update};
 pub(crate) use query::Query;
 pub(crate) use runs::Run;
 pub(crate) use snapshot::{CHANGES_MAX, ReadOptions, Reads, ViewSnapshot};

@@ -115,7 +115,7 @@ impl ViewIndex {
         index: &Snapshot,
         query: &mut Query,
         room: &mut Room,
-        mut measure: impl FnMut(&Serialized) -> Result<Option<usize>, Error>,
+        mut measure: impl FnMut(&mut Serialized) -> Result<Option<usize>, Error>,
     ) -> Result<Vec<Serialized>, Error> {
         let mut found = Vec::new();
         let limit = query.limit;
@@ -123,8 +123,8 @@ impl ViewIndex {
             return Ok(found);
         }
         let mut next = None;
-        self.visit(index, query, |mapping| {
-            if let Some(besides) = measure(&mapping)? {
+        self.visit(index, query, |mut mapping| {
+            if let Some(besides) = measure(&mut mapping)? {
                 // A page ends between entries, never within one.
                 let is_repeated = || {
                     found.last().is_some_and(|last: &Serialized| {

@@ -97,7 +97,7 @@ impl ViewIndex {
         let (upkeep, policy) = (self.upkeep(data)?, options.policy);
         self.with_snapshot(data, options, Reads::Summary(&upkeep), |snapshot| {
             let then = upkeep.of(self.tables_at(&snapshot.index)?);
-            if self.trials.is_due() {
+            if self.kind == bonsaidb_core::schema::view::ViewKind::Custom && self.trials.is_due() {
                 then.check_law(&snapshot.index)?;
             }
             if let Some(reader) = then.reader(&snapshot.index)? {

@@ -13,19 +13,21 @@ use crate::views::batch::Batch;
 use crate::views::build::{IMPORTED_MIN, has_rows};
 use crate::views::index::Tables;
 use crate::views::rescan::has_at_most;
+use crate::views::state::EntryFormat;
 use crate::views::update::Indexer;
 use crate::views::{State, ViewIndex};
 
 impl ViewIndex {
     /// Whether an index that is begun anew is built beside the present one, and not in its tables: they are
-    /// not empty, and there are many documents.
+    /// not empty, and there are or were many documents.
     pub(super) fn is_renewed(
         &self,
         snapshot: &Snapshot,
         collection: &Collection,
     ) -> Result<bool, Error> {
         Ok(has_rows(snapshot, self.tables()?, &[])?
-            && !has_at_most(snapshot, collection.documents, IMPORTED_MIN)?)
+            && !(has_at_most(snapshot, collection.documents, IMPORTED_MIN)?
+                && has_at_most(snapshot, self.tables()?.emitted, IMPORTED_MIN)?))
     }
 }
 
@@ -35,6 +37,7 @@ impl Indexer<'_> {
     pub fn renew(&mut self, mut state: State) -> Result<(), Error> {
         let (index, store) = (self.index, &self.data.store);
         let before = index.tables()?;
+        state.format = EntryFormat::Current;
         state.generation = state.generation.wrapping_add(1);
         let tables = store.derive(|plan| Tables::create(plan, &index.name, &state))?;
         let renewed = self.fill(tables, state).and_then(|state| {

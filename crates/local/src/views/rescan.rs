@@ -108,8 +108,18 @@ pub(super) fn has_at_most(
     table: TableId,
     rows_max: usize,
 ) -> Result<bool, Error> {
+    Ok(count_rows(snapshot, table, rows_max)? <= rows_max)
+}
+
+/// Counts the rows of a table, up to one more than `rows_max`.
+pub(super) fn count_rows(
+    snapshot: &Snapshot,
+    table: TableId,
+    rows_max: usize,
+) -> Result<usize, Error> {
     let all = (Bound::Unbounded, Bound::Unbounded);
     let mut rows = snapshot.range(table, all, Direction::Ascending)?;
+    rows.bypass_cache();
     let mut count = 0;
     rows.visit(|_, _| {
         count += 1;
@@ -119,7 +129,7 @@ pub(super) fn has_at_most(
             ControlFlow::Break(())
         })
     })?;
-    Ok(count <= rows_max)
+    Ok(count)
 }
 
 #[cfg(test)]

@@ -11,6 +11,7 @@ use bonsaidb_store::{Direction, Read, Snapshot, TableId};
 
 use crate::Error;
 use crate::views::entry::{self, Layout};
+use crate::views::state::EntryFormat;
 use crate::views::update::Indexer;
 use crate::views::{State, StoredView};
 
@@ -32,12 +33,12 @@ impl Indexer<'_> {
             return Ok(false);
         }
         let (snapshot, state) = self.next()?;
-        let is_stale = (state.is_deduplicated && !data.is_read_only)
+        let is_stale = (state.format.is_outdated(index.kind) && !data.is_read_only)
             || self.sample_differs(&snapshot, &state)?;
         if is_stale {
-            tracing::info!(view = %index.name, "the map function emits something else than the index has: it is rebuilt");
+            tracing::info!(view = %index.name, "the index has an earlier format or differs from its map function: it is rebuilt");
             let state = State {
-                is_deduplicated: false,
+                format: EntryFormat::Current,
                 ..state.rescan(&snapshot)
             };
             self.write_state(&state, |_| Ok(()))?;

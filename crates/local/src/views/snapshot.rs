@@ -6,7 +6,7 @@
 //!
 //! 1. Of two consistent view snapshots the newer one is kept.
 //! 2. It takes space: what was overwritten since cannot be used again. So it is released when more than
-//!    [`CHANGES_MAX`] documents were written or indexed since, when the file is compacted and when the
+//!    [`CHANGES_MAX`] documents were written or indexed since, after each checkpoint, when the file is compacted and when the
 //!    database is closed or deleted.
 
 use std::sync::Arc;
@@ -135,6 +135,7 @@ impl ViewIndex {
             policy,
             skip_unreadable,
         } = options;
+        self.note_query();
         let snapshot = self.snapshot(data, policy, reads)?;
         let checked = if skip_unreadable {
             Ok(())

@@ -1,13 +1,14 @@
 //! The indexing progress of views: one row per view.
 //!
-//! `05` ‖ version, 8 ‖ policy, 1 ‖ generation, 4 ‖ length of the scan position + 1 or 0 when there is
+//! `06` ‖ version, 8 ‖ policy, 1 ‖ generation, 4 ‖ length of the scan position + 1 or 0 when there is
 //! none, varint ‖ scan position ‖ next change, 16. Numbers are little-endian. After `01`, the numbers of
 //! four tables, 4 bytes each, stand behind the generation. After `01` and `02`, the next change is one of
 //! an index that is not there any more: a lazy view looks at all documents again. So does any view after `04`, which is as `03`:
 //! what it had left out was not listed. Before `05`, a key that one document emitted several times kept only its last value.
+//! Before `06`, all entries had revisions. `07` is `06` while entries are compared in place with a new document version.
 
 use bonsaidb_core::schema::ViewName;
-use bonsaidb_core::schema::view::ViewUpdatePolicy;
+use bonsaidb_core::schema::view::{ViewKind, ViewUpdatePolicy};
 use bonsaidb_store::{self as store, Read, TableId};
 
 use crate::Error;
@@ -20,7 +21,9 @@ pub(crate) const LAZY_VIEWS_TABLE: &str = "views/lazy";
 /// The states of strict views: written by transactions.
 pub(crate) const STRICT_VIEWS_TABLE: &str = "views/strict";
 
-const FORMAT: u8 = 5;
+const FORMAT: u8 = 6;
+const COMPARED: u8 = 7;
+const WITH_REVISIONS: u8 = 5;
 /// With one value for each key of a document.
 const DEDUPLICATED: u8 = 3;
 /// With documents left out that are not listed.
@@ -45,8 +48,26 @@ pub(crate) struct State {
     pub scan_from: Option<Vec<u8>>,
     /// The first change that was not looked at.
     pub next_change: ChangePosition,
-    /// Whether entries may lack values of repeated keys, since an earlier format wrote them.
-    pub is_deduplicated: bool,
+    pub format: EntryFormat,
+}
+
+/// The oldest format that the entries of an index may have.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum EntryFormat {
+    /// They may lack values of repeated keys.
+    Deduplicated,
+    /// Also those of an `#[index]` have revisions.
+    WithRevisions,
+    Current,
+    /// The same, while they are compared with a new version of the documents. Only what differs is written.
+    Compared,
+}
+
+impl EntryFormat {
+    /// Whether the index has to be rebuilt.
+    pub fn is_outdated(self, kind: ViewKind) -> bool {
+        self == Self::Deduplicated || (self == Self::WithRevisions && kind != ViewKind::Custom)
+    }
 }
 
 impl State {
@@ -67,11 +88,17 @@ impl State {
             .transpose()
     }
 
+    /// Whether the build has passed the document with this id.
+    pub fn has_scanned(&self, id: &[u8]) -> bool {
+        self.scan_from.as_deref().is_none_or(|from| id < from)
+    }
+
     pub fn encode(&self) -> Vec<u8> {
-        let mut bytes = vec![if self.is_deduplicated {
-            DEDUPLICATED
-        } else {
-            FORMAT
+        let mut bytes = vec![match self.format {
+            EntryFormat::Deduplicated => DEDUPLICATED,
+            EntryFormat::WithRevisions => WITH_REVISIONS,
+            EntryFormat::Current => FORMAT,
+            EntryFormat::Compared => COMPARED,
         }];
         bytes.extend_from_slice(&self.version.to_le_bytes());
         bytes.push(match self.policy {
@@ -97,7 +124,7 @@ impl State {
         let (policy, rest) = rest.split_first()?;
         let (generation, rest) = rest.split_first_chunk()?;
         let mut rest = match *format {
-            FORMAT | DEDUPLICATED | UNLISTED | FORMER => rest,
+            FORMAT | COMPARED | WITH_REVISIONS | DEDUPLICATED | UNLISTED | FORMER => rest,
             FIRST => rest.get(16..)?,
             _ => return None,
         };
@@ -115,7 +142,10 @@ impl State {
             2 => ViewUpdatePolicy::Unique,
             _ => return None,
         };
-        let next_change = if matches!(*format, FORMAT | DEDUPLICATED | UNLISTED) {
+        let next_change = if matches!(
+            *format,
+            FORMAT | COMPARED | WITH_REVISIONS | DEDUPLICATED | UNLISTED
+        ) {
             if *format == UNLISTED {
                 scan_from = Some(Vec::new());
             }
@@ -126,13 +156,19 @@ impl State {
             }
             ChangePosition::of(u64::from_be_bytes(*rest.first_chunk()?))
         };
+        let is_scanning = scan_from.is_some();
         Some(Self {
             version: u64::from_le_bytes(*version),
             policy,
             generation: u32::from_le_bytes(*generation),
             scan_from,
             next_change,
-            is_deduplicated: *format != FORMAT,
+            format: match *format {
+                COMPARED if is_scanning => EntryFormat::Compared,
+                FORMAT | COMPARED => EntryFormat::Current,
+                WITH_REVISIONS => EntryFormat::WithRevisions,
+                _ => EntryFormat::Deduplicated,
+            },
         })
     }
 }
@@ -155,12 +191,12 @@ mod tests {
                 generation: 3,
                 scan_from,
                 next_change: ChangePosition::of(9),
-                is_deduplicated: true,
+                format: EntryFormat::Deduplicated,
             };
             let bytes = state.encode();
             assert_eq!(State::decode(&bytes).unwrap(), state);
             let current = State {
-                is_deduplicated: false,
+                format: EntryFormat::Current,
                 ..state.clone()
             };
             assert_eq!(State::decode(&current.encode()).unwrap(), current);
@@ -187,7 +223,7 @@ mod tests {
             generation: 0,
             scan_from: None,
             next_change: ChangePosition::of(9),
-            is_deduplicated: true,
+            format: EntryFormat::Deduplicated,
         };
         let bytes = state.encode();
         let former = [&[FORMER], &bytes[1..bytes.len() - 8], b"id"].concat();

@@ -13,8 +13,9 @@ use crate::Error;
 use crate::description::{Description, view_row};
 use crate::documents::{changes, changes_name, table_name};
 use crate::views::entry::Layout;
+use crate::views::index::Tables;
 use crate::views::layout::Kind;
-use crate::views::{LAZY_VIEWS_TABLE, STRICT_VIEWS_TABLE, State};
+use crate::views::{LAZY_VIEWS_TABLE, STRICT_VIEWS_TABLE, State, revisions};
 
 /// A view that has an index.
 pub(crate) struct StoredView {
@@ -102,6 +103,17 @@ impl StoredView {
         }
     }
 
+    /// The approximate size of all tables of the index.
+    pub fn bytes(&self, snapshot: &Snapshot) -> Result<u64, Error> {
+        let tables = Tables::find(snapshot, &self.name, &self.state)
+            .into_iter()
+            .flat_map(Tables::all);
+        tables
+            .filter(|table| snapshot.has_table(*table))
+            .map(|table| Ok(snapshot.table_bytes(table)?))
+            .sum()
+    }
+
     /// The mappings of at most `limit` entries in the order of their keys, from a key and a document on.
     pub fn mappings(
         &self,
@@ -116,16 +128,25 @@ impl StoredView {
         };
         let from = from.map(|(key, document)| layout.entry_key(key, document));
         let range = (from.as_ref().map(Vec::as_slice), Bound::Unbounded);
+        let documents = snapshot.find_table(&table_name(&self.name.collection), Scope::Replicated);
         let mut mappings = Vec::new();
         for row in snapshot
             .range(entries, range, Direction::Ascending)?
             .take(limit)
         {
             let (key, value) = row?;
-            let _ = layout.decode(&self.name, (&key, &value), Sort::Ascending, |mapping| {
-                mappings.push(mapping);
-                Ok(ControlFlow::Continue(()))
-            })?;
+            let _ = layout.decode(
+                &self.name,
+                (&key, &value),
+                Sort::Ascending,
+                |mut mapping| {
+                    if let Some(documents) = documents {
+                        revisions::fill(snapshot, documents, &mut mapping.source)?;
+                    }
+                    mappings.push(mapping);
+                    Ok(ControlFlow::Continue(()))
+                },
+            )?;
         }
         Ok(mappings)
     }

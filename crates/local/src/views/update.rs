@@ -113,6 +113,7 @@ impl<'a> Indexer<'a> {
             let (index, collection) = (self.index, self.collection);
             let may_renew = std::mem::take(&mut is_first);
             if let Some(from) = &state.scan_from {
+                let may_renew = may_renew && state.format != super::state::EntryFormat::Compared;
                 if may_renew && from.is_empty() && index.is_renewed(&snapshot, collection)? {
                     drop(snapshot); // It takes space.
                     self.renew(state)?;

@@ -12,13 +12,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Bound, ControlFlow};
 use std::sync::atomic::AtomicBool;
 
-use bonsaidb_core::document::{BorrowedDocument, DocumentId, OwnedDocument};
+use bonsaidb_core::document::{BorrowedDocument, DocumentId, Header, OwnedDocument};
 use bonsaidb_core::schema::{Schematic, view};
 use bonsaidb_store::{self as store, Direction, Read, Scope, Snapshot, TableId};
 
 use crate::Error;
 use crate::documents::{Packing, changes, changes_name, packed, table_name};
-use crate::views::entry::Layout;
+use crate::views::entry::{Layout, UNKNOWN};
 use crate::views::index::Tables;
 use crate::views::mapping::{Emissions, map};
 use crate::views::summary::{Touched, Trials, Upkeep, are_alike};
@@ -29,6 +29,8 @@ const DOCUMENTS_MAX: usize = 1_024;
 const BYTES_MAX: usize = 8 << 20;
 /// How often a document is mapped again before its bytes count as deterministic. A set of two has one order so often once in 2^32.
 const REPETITIONS: usize = 32;
+/// With so many changes to catch up, any document may be among them.
+const CHANGED_MAX: usize = 16_384;
 
 /// What is wrong with an index: how many documents have each kind of it, and the first one.
 #[derive(Debug, Default)]
@@ -72,8 +74,8 @@ struct Compared<'a> {
     layout: Layout,
     tables: Tables,
     documents: TableId,
-    /// Whether the index has every change of a document.
-    is_current: bool,
+    /// The documents whose changes the index does not have yet.
+    changed: BTreeSet<Vec<u8>>,
     found: Differences,
 }
 
@@ -137,7 +139,7 @@ impl StoredView {
             layout: self.layout(),
             tables,
             documents,
-            is_current: self.is_current(snapshot)?,
+            changed: self.changed(snapshot)?,
             found: Differences::default(),
         })
     }
@@ -152,7 +154,7 @@ impl StoredView {
         let Some(tables) = self.tables(snapshot) else {
             return Ok(());
         };
-        if self.state.scan_from.is_some() || !self.is_current(snapshot)? {
+        if self.state.scan_from.is_some() || !self.changed(snapshot)?.is_empty() {
             return Ok(());
         }
         let mut rows = snapshot.range(tables.emitted, ALL, Direction::Ascending)?;
@@ -163,19 +165,23 @@ impl StoredView {
         Tables::find(snapshot, &self.name, &self.state)
     }
 
-    /// Whether all documents that are done are indexed as they are.
-    fn is_current(&self, snapshot: &Snapshot) -> Result<bool, Error> {
-        let changes = changes_name(&self.name.collection);
-        let changes = snapshot.find_table(&changes, Scope::Node);
-        let (false, Some(changes)) = (self.state.policy.is_eager(), changes) else {
-            return Ok(true);
-        };
-        let mut is_current = true;
-        changes::visit(snapshot, changes, self.state.next_change, |_, _| {
-            is_current = false;
-            Ok(ControlFlow::Break(()))
-        })?;
-        Ok(is_current)
+    /// Returns up to [`CHANGED_MAX`] documents that have changed since they were indexed.
+    fn changed(&self, snapshot: &Snapshot) -> Result<BTreeSet<Vec<u8>>, Error> {
+        let (table, mut changed) = (
+            snapshot.find_table(&changes_name(&self.name.collection), Scope::Node),
+            BTreeSet::new(),
+        );
+        if let Some(table) = table.filter(|_| !self.state.policy.is_eager()) {
+            changes::visit(snapshot, table, self.state.next_change, |_, id| {
+                changed.insert(id.to_vec());
+                Ok(if changed.len() < CHANGED_MAX {
+                    ControlFlow::Continue(())
+                } else {
+                    ControlFlow::Break(())
+                })
+            })?;
+        }
+        Ok(changed)
     }
 }
 
@@ -184,8 +190,7 @@ const ALL: (Bound<&[u8]>, Bound<&[u8]>) = (Bound::Unbounded, Bound::Unbounded);
 impl Compared<'_> {
     /// Whether a document with this id is indexed, if the view is being built.
     fn is_done(&self, id: &[u8]) -> bool {
-        let scan_from = self.view.state.scan_from.as_deref();
-        scan_from.is_none_or(|from| id < from)
+        self.view.state.has_scanned(id)
     }
 
     /// Compares what documents emitted with the entries, and with the documents.
@@ -234,7 +239,7 @@ impl Compared<'_> {
         let revision = stored
             .map(|stored| packed::revision(&stored, id))
             .transpose()?;
-        if revision.is_none() && self.is_current {
+        if revision.is_none() && self.changed.is_empty() {
             self.found.add(Difference::Gone, id)?;
         }
         let (mut is_missing, mut is_outdated) = (false, false);
@@ -249,14 +254,15 @@ impl Compared<'_> {
             match source.filter(|source| source.id == document) {
                 None => is_missing = true,
                 Some(source) => {
-                    is_outdated |= revision.is_some_and(|revision| revision != source.revision);
+                    is_outdated |= source.revision != UNKNOWN
+                        && revision.is_some_and(|revision| revision != source.revision);
                 }
             }
         }
         if is_missing {
             self.found.add(Difference::Missing, id)?;
         }
-        if is_outdated && self.is_current {
+        if is_outdated && self.changed.is_empty() {
             self.found.add(Difference::Outdated, id)?;
         }
         Ok(keys.len() as u64)
@@ -380,7 +386,7 @@ impl Compared<'_> {
                 return Ok(()); // It is known what is wrong.
             };
             let source = self.layout.source(&entry, &stored);
-            if source.is_none_or(|source| source != document.header) {
+            if source.is_none_or(|source| !self.is_source(&source, &document.header)) {
                 return Ok(()); // It has changed since, or that is known as well.
             }
             let values = self.layout.values(&stored)?;
@@ -403,10 +409,18 @@ impl Compared<'_> {
                 map(view, &self.view.name, &document).is_ok_and(|again| values(&again) != first)
             });
         }
-        if !is_same && (self.is_current || self.is_of(&document, &keys)) {
+        if !is_same && (self.changed.is_empty() || self.is_of(&document, &keys)) {
             self.found.add(Difference::Mapped, id)?;
         }
         Ok(())
+    }
+
+    /// Whether an entry was made of this revision of a document.
+    fn is_source(&self, source: &Header, document: &Header) -> bool {
+        let is_unchanged =
+            || self.changed.len() < CHANGED_MAX && !self.changed.contains(&document.id[..]);
+        source == document
+            || (source.revision == UNKNOWN && source.id == document.id && is_unchanged())
     }
 
     /// Whether the entries under `keys` are of this revision of the document.
@@ -420,7 +434,7 @@ impl Compared<'_> {
                 .ok()
                 .flatten();
             let source = stored.and_then(|stored| self.layout.source(&entry, &stored));
-            source.is_some_and(|source| source == document.header)
+            source.is_some_and(|source| self.is_source(&source, &document.header))
         })
     }
 

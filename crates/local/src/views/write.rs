@@ -4,15 +4,16 @@ use std::collections::HashSet;
 use std::sync::atomic::Ordering;
 
 use bonsaidb_core::document::{BorrowedDocument, DocumentId};
+use bonsaidb_core::schema::view::ViewKind;
 use bonsaidb_core::shown;
-use bonsaidb_store::{Plan, Read};
+use bonsaidb_store::{self as store, Plan, Read, Value};
 
 use crate::Error;
 use crate::database::Data;
 use crate::views::entry::Layout;
 use crate::views::index::Tables;
 use crate::views::mapping::{Emissions, map};
-use crate::views::summary::{Noting, Touched};
+use crate::views::summary::{Counts, Noting, Touched};
 use crate::views::{ViewIndex, emitted, left_out, multi_get};
 
 impl ViewIndex {
@@ -56,19 +57,19 @@ impl ViewIndex {
             mapped.reverse();
         }
         let mut changes = self.changes(plan)?;
-        let mut only_mends = true;
-        for (id, emissions) in &mapped {
-            let before = plan.get(changes.tables.emitted, id)?;
-            only_mends &= before.as_deref().is_some_and(emitted::is_unreadable);
-            changes.replace_keys(plan, id, before.as_deref(), emissions)?;
-        }
+        let before = mapped
+            .iter()
+            .map(|(id, _)| plan.get(changes.tables.emitted, id))
+            .collect::<Result<Vec<_>, _>>()?;
+        let only_mends = before
+            .iter()
+            .all(|row| row.as_deref().is_some_and(emitted::is_unreadable));
+        changes.replace_all_keys(plan, &mapped, &before)?;
         if !only_mends {
             // An unreadable document may have any of the keys.
             self.expect_complete(plan, changes.tables, |_| true)?;
         }
-        mapped
-            .iter()
-            .try_for_each(|(id, emissions)| changes.put_entries(plan, id, emissions))
+        changes.put_all_entries(plan, &mapped, &before)
     }
 
     /// Begins to plan changes of this view's entries.
@@ -80,6 +81,8 @@ impl ViewIndex {
             touched,
             noting: touched.noting(plan)?,
             noted: 0,
+            counts: Counts::default(),
+            rewrites: false,
             stale_from: None,
         })
     }
@@ -97,12 +100,15 @@ pub(super) struct Changes<'a> {
     noting: Noting,
     /// How many touched entries were noted.
     noted: u64,
+    counts: Counts,
+    /// Whether entries may be of another format, so that they are compared also where nothing has changed.
+    pub rewrites: bool,
     /// While a unique index is rebuilt in place: the first document whose entries may be of the former index.
     pub stale_from: Option<&'a [u8]>,
 }
 
 impl Changes<'_> {
-    /// Replaces all that the document emitted before.
+    /// Replaces all that the document emitted before, in a strict view.
     ///
     /// What it emitted needs no guard: it changes only with the document, which is guarded in a
     /// transaction, and by one run at a time otherwise.
@@ -114,7 +120,7 @@ impl Changes<'_> {
     ) -> Result<(), Error> {
         let before = plan.get(self.tables.emitted, id)?;
         self.replace_keys(plan, id, before.as_deref(), emissions)?;
-        self.put_entries(plan, id, emissions)
+        self.put_entries(plan, id, before.as_deref(), emissions)
     }
 
     /// Replaces all that documents, in the order of their ids, emitted before.
@@ -125,13 +131,36 @@ impl Changes<'_> {
     ) -> Result<(), Error> {
         let ids = mapped.iter().map(|(id, _)| id.clone()).collect::<Vec<_>>();
         let before = multi_get::values(plan, self.tables.emitted, &ids)?;
-        for ((id, emissions), before) in mapped.iter().zip(before) {
-            self.replace_keys(plan, id, before.as_deref(), emissions)?;
-        }
+        self.replace_all_keys(plan, mapped, &before)?;
         // After all removals, so that a unique key can move between these documents.
+        self.put_all_entries(plan, mapped, &before)
+    }
+
+    fn replace_all_keys(
+        &mut self,
+        plan: &mut Plan<'_>,
+        mapped: &[(DocumentId, Emissions)],
+        before: &[Option<Value>],
+    ) -> Result<(), Error> {
         mapped
             .iter()
-            .try_for_each(|(id, emissions)| self.put_entries(plan, id, emissions))
+            .zip(before)
+            .try_for_each(|((id, emissions), before)| {
+                self.replace_keys(plan, id, before.as_deref(), emissions)
+            })
+    }
+
+    fn put_all_entries(
+        &mut self,
+        plan: &mut Plan<'_>,
+        mapped: &[(DocumentId, Emissions)],
+        before: &[Option<Value>],
+    ) -> Result<(), Error> {
+        for ((id, emissions), before) in mapped.iter().zip(before) {
+            self.put_entries(plan, id, before.as_deref(), emissions)?;
+        }
+        self.noted += std::mem::take(&mut self.counts).apply(plan, self.touched, self.noting)?;
+        Ok(())
     }
 
     /// Adds what documents emit that have emitted nothing so far.
@@ -140,11 +169,9 @@ impl Changes<'_> {
         plan: &mut Plan<'_>,
         mapped: &[(DocumentId, Emissions)],
     ) -> Result<(), Error> {
-        for (id, emissions) in mapped {
-            self.replace_keys(plan, id, None, emissions)?;
-            self.put_entries(plan, id, emissions)?;
-        }
-        Ok(())
+        let before = vec![None; mapped.len()];
+        self.replace_all_keys(plan, mapped, &before)?;
+        self.put_all_entries(plan, mapped, &before)
     }
 
     /// Records which keys a document emits, and removes the entries of those that it no longer does.
@@ -162,7 +189,7 @@ impl Changes<'_> {
         for key in &before_keys {
             if !emissions.contains(key) {
                 let entry = self.view.layout.entry_key(key, id);
-                self.note(plan, &entry);
+                self.note(plan, &entry, -1);
                 plan.delete(self.tables.entries, entry);
             }
         }
@@ -185,11 +212,26 @@ impl Changes<'_> {
         &mut self,
         plan: &mut Plan<'_>,
         id: &DocumentId,
+        before: Option<&[u8]>,
         emissions: &Emissions,
     ) -> Result<(), Error> {
-        let layout = self.view.layout;
+        let (layout, kind) = (self.view.layout, self.view.kind);
+        let before = before.and_then(emitted::decode).unwrap_or_default();
         for mappings in emissions.entries() {
+            let is_new = before.binary_search(&&mappings[0].key[..]).is_err();
+            if !is_new && !self.rewrites && kind == ViewKind::CountingIndex {
+                continue;
+            }
             let entry = layout.encode(mappings, self.view.compression);
+            let is_compared = !is_new
+                && (self.rewrites || kind != ViewKind::Custom || self.noting != Noting::Nothing);
+            let stored = match is_compared.then(|| plan.get(self.tables.entries, &entry.key)) {
+                None | Some(Err(store::Error::Damaged { .. })) => None,
+                Some(stored) => stored?,
+            };
+            if stored.as_deref() == Some(&entry.value) {
+                continue;
+            }
             if layout == Layout::Unique
                 && let Some(holder) = plan.get_guarded(self.tables.entries, &entry.key)?
             {
@@ -199,19 +241,19 @@ impl Changes<'_> {
                     // The scan maps it again later.
                     self.replace(plan, &holder.id, &Emissions::default())?;
                 } else if holder.id != *id {
-                    return Err(self.view.taken(&mappings[0].source, &holder));
+                    return Err(self.view.taken(plan, &mappings[0].source, &holder));
                 }
             }
             if self.noting != Noting::Nothing {
                 // A new revision with the same value changes no reduction.
-                let stored = plan.get(self.tables.entries, &entry.key)?;
+
                 let values = stored
                     .as_ref()
                     .and_then(|stored| layout.values(stored).ok());
                 if !values.is_some_and(|values| {
                     values.iter().eq(mappings.iter().map(|one| &one.value[..]))
                 }) {
-                    self.note(plan, &entry.key);
+                    self.note(plan, &entry.key, is_new.into());
                 }
             }
             plan.put(self.tables.entries, entry.key, entry.value);
@@ -219,8 +261,11 @@ impl Changes<'_> {
         Ok(())
     }
 
-    fn note(&mut self, plan: &mut Plan<'_>, entry: &[u8]) {
-        if self.noting != Noting::Nothing {
+    /// Tells the summary of an entry. `delta` is 1 if it is new, and -1 if it is removed.
+    fn note(&mut self, plan: &mut Plan<'_>, entry: &[u8], delta: i64) {
+        if let Noting::Counted(_) = self.noting {
+            self.counts.add(entry, delta);
+        } else if self.noting != Noting::Nothing {
             self.touched.note(plan, self.noting, entry);
             self.noted += 1;
         }

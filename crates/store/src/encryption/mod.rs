@@ -43,7 +43,7 @@ use crate::folder::Backing;
 #[cfg(feature = "encryption")]
 use crate::folder::{Folder, OpenMode};
 
-/// What an encrypted file begins with. No file of redb does.
+/// What an encrypted file begins with. No plain one does.
 const MAGIC: &[u8; 8] = b"BonsaiEn";
 /// How long that is, with the format of the header behind it.
 const START_BYTES: usize = MAGIC.len() + 4;

@@ -1,93 +1,148 @@
-//! Pages of a file as they are on the disk, without redb.
-//!
-//! Whatever a page says, no more memory is taken than for the longest row, and no tree takes longer than reading the file once.
+//! An open file, read in pages through the cache. Each page that comes from the disk is checked against the checksum in its parent.
 
-use super::layout::{Geometry, PAGE_NUMBER_BYTES, Page, Root, Tree};
+use std::io::{self, ErrorKind};
+use std::ops::Range;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
+
+use super::Identity;
+use super::leaf::Leaf;
+use super::page::{PageRef, offset_of};
+use super::rows::open_row_value;
+use crate::error::Error;
 use crate::folder::Backing;
-use crate::options::{KEY_BYTES_MAX, VALUE_BYTES_MAX};
+use crate::memory::{MemoryBudget, Reuse};
+use crate::options::VALUE_BYTES_MAX;
+use crate::sync::lock;
 
-/// More levels than any tree has.
-pub(super) const LEVELS_MAX: usize = 64;
+/// Up to this length, memory is taken for a page without a look at the length of the file.
+const UNCHECKED_BYTES: u64 = 1 << 20;
 
-/// More bytes than are ever used of a page: a leaf with a single row is the longest.
-pub(super) const PAGE_BYTES_MAX: usize = KEY_BYTES_MAX + VALUE_BYTES_MAX + (1 << 13);
+pub(super) type Page = Arc<[u8]>;
 
-/// Takes the key and the value of an entry, or ends the reading.
-type Look<'l> = dyn FnMut(&[u8], &[u8]) -> Option<()> + 'l;
-
-/// A file, and where its pages are.
-pub(super) struct PageFile<'f> {
-    pub file: &'f dyn Backing,
-    pub geometry: Geometry,
-    /// How many pages of the smallest size it has.
-    pub count: usize,
+pub(super) struct PageFile {
+    pub identity: Arc<Identity>,
+    /// Until it is closed: a snapshot that is still held does not keep the file open.
+    backing: Mutex<Option<Arc<dyn Backing>>>,
+    pub memory: Arc<MemoryBudget>,
+    /// Tells its pages in the cache from those of other files.
+    number: u64,
 }
 
-impl PageFile<'_> {
-    /// Reads pages of the smallest size from a place on. What the disk cannot read counts as damaged.
-    pub fn read(&self, place: usize, count: usize) -> Option<Vec<u8>> {
-        if place.checked_add(count)? > self.count {
-            return None;
-        }
-        let page_bytes = usize::try_from(self.geometry.page_bytes).ok()?;
-        let bytes = count.checked_mul(page_bytes)?;
-        let mut pages = vec![0; Some(bytes).filter(|bytes| *bytes <= PAGE_BYTES_MAX)?];
-        let offset = place as u64 * self.geometry.page_bytes;
-        self.file.read(offset, &mut pages).ok().map(|()| pages)
-    }
-
-    /// Reads what is used of a page, which its beginning tells. It may be damaged.
-    pub fn page(&self, tree: Tree, number: [u8; PAGE_NUMBER_BYTES]) -> Option<Vec<u8>> {
-        let place = self.geometry.place(number)?;
-        let start = self.read(place, 1)?;
-        let used = tree.used_bytes(&start).unwrap_or(0);
-        match used.div_ceil(start.len()).min(Geometry::span(number)) {
-            0 | 1 => Some(start),
-            count => self.read(place, count),
+impl PageFile {
+    pub fn new(
+        identity: Arc<Identity>,
+        backing: Arc<dyn Backing>,
+        memory: Arc<MemoryBudget>,
+    ) -> Self {
+        static NEXT: AtomicU64 = AtomicU64::new(0);
+        Self {
+            identity,
+            backing: Mutex::new(Some(backing)),
+            memory,
+            number: NEXT.fetch_add(1, Ordering::Relaxed),
         }
     }
 
-    /// Calls `look` with the entries of a tree, in order. Returns where its pages begin, and how many of the smallest size each takes;
-    /// or nothing if one is damaged or `look` returns nothing.
-    pub fn each_entry(
-        &self,
-        tree: Tree,
-        root: Root,
-        look: &mut Look<'_>,
-    ) -> Option<Vec<(usize, usize)>> {
-        let (mut places, mut unread) = (Vec::new(), self.count);
-        self.look_below(tree, root, LEVELS_MAX, &mut unread, &mut places, look)?;
-        Some(places)
+    pub fn backing(&self) -> Result<Arc<dyn Backing>, Error> {
+        lock(&self.backing)
+            .clone()
+            .ok_or_else(|| self.identity.gone())
     }
 
-    fn look_below(
-        &self,
-        tree: Tree,
-        root: Root,
-        levels: usize,
-        unread: &mut usize,
-        places: &mut Vec<(usize, usize)>,
-        look: &mut Look<'_>,
-    ) -> Option<()> {
-        let span = Geometry::span(root.number);
-        // Pages that lead to each other would be read again and again.
-        *unread = unread.checked_sub(span)?;
-        let page = self.page(tree, root.number)?;
-        places.push((self.geometry.place(root.number)?, span));
-        match tree.read(&page, &root.checksum)? {
-            Page::Leaf => {
-                for entry in tree.entries(&page)? {
-                    let (key, value) = entry?;
-                    look(key, value)?;
-                }
+    pub fn close(&self) -> Option<Arc<dyn Backing>> {
+        let backing = lock(&self.backing).take()?;
+        self.memory.cache.remove_file(self.number);
+        Some(backing)
+    }
+
+    /// Returns a page, or [`Error::Corrupted`] if it is damaged.
+    #[inline]
+    pub fn page(&self, at: PageRef, reuse: Reuse) -> Result<Page, Error> {
+        match self.memory.cache.get((self.number, at.block), &at.checksum) {
+            Some(page) => Ok(page),
+            None => self.load(at, reuse),
+        }
+    }
+
+    fn load(&self, at: PageRef, reuse: Reuse) -> Result<Page, Error> {
+        let (backing, cache, key) = (self.backing()?, &self.memory.cache, (self.number, at.block));
+        let bytes_max = if reuse == Reuse::Never {
+            0
+        } else {
+            self.memory.cache_bytes_max()
+        };
+        let buffer = usize::try_from(offset_of(at.blocks))
+            .ok()
+            .and_then(|length| cache.make_room(key, length, bytes_max));
+        match read_page(&*backing, at.extent(), buffer) {
+            Ok(page) if at.matches(&page) => {
+                cache.insert(key, at.checksum, &page, reuse, bytes_max);
+                Ok(page)
             }
-            Page::Branch(below) => {
-                let levels = levels.checked_sub(1)?;
-                for (root, _) in below {
-                    self.look_below(tree, root, levels, unread, places, look)?;
-                }
+            // In an encrypted page the key of another row may be random, and that row seem not to be there.
+            Ok(mut page) if !backing.is_encrypted() && has_damaged_row(&page) => {
+                Leaf::distrust(Arc::make_mut(&mut page));
+                Ok(page)
             }
+            Err(source) if source.kind() != ErrorKind::UnexpectedEof => {
+                Err(self.identity.io("read", source))
+            }
+            _ => Err(self.damaged(at)),
         }
-        Some(())
     }
+
+    /// Drops pages from the cache that a commit has replaced.
+    pub fn retire(&self, blocks: impl Iterator<Item = u64>) {
+        blocks.for_each(|block| self.memory.cache.retire((self.number, block)));
+    }
+
+    #[cold]
+    pub fn damaged(&self, at: PageRef) -> Error {
+        // Closing cuts off the pages that only older snapshots have.
+        if !self.identity.is_open() {
+            return self.identity.gone();
+        }
+        self.identity.corrupted(format!(
+            "the page at byte {} does not match its checksum",
+            offset_of(at.block)
+        ))
+    }
+}
+
+impl Drop for PageFile {
+    fn drop(&mut self) {
+        self.close();
+    }
+}
+
+/// Reads blocks, into `buffer` if there is one, which must have their length.
+pub(super) fn read_page(
+    file: &dyn Backing,
+    blocks: Range<u64>,
+    buffer: Option<Page>,
+) -> io::Result<Page> {
+    let length = offset_of(blocks.end - blocks.start);
+    if length > UNCHECKED_BYTES
+        && (length > 2 * VALUE_BYTES_MAX as u64 || offset_of(blocks.end) > file.length()?)
+    {
+        return Err(ErrorKind::UnexpectedEof.into());
+    }
+    let length = usize::try_from(length).map_err(io::Error::other)?;
+    let mut page = buffer.unwrap_or_else(|| std::iter::repeat_n(0, length).collect());
+    file.read(offset_of(blocks.start), Arc::make_mut(&mut page))?;
+    Ok(page)
+}
+
+/// Whether the rows of a damaged leaf are in order, and one does not match its own checksum. The others can be used then, and a reader
+/// of that one gets an error.
+fn has_damaged_row(page: &[u8]) -> bool {
+    let leaf = Leaf::new(page);
+    (leaf.prefix.is_empty() || leaf.has_intact_row())
+        && leaf.rows().collect::<Option<Vec<_>>>().is_some_and(|rows| {
+            rows.is_sorted_by(|one, next| one.0 < next.0)
+                && rows
+                    .iter()
+                    .any(|(key, value)| open_row_value(key, value).is_none())
+        })
 }

@@ -1,7 +1,7 @@
-//! How a table, a key and a value become one row of the file.
+//! Rows: a table, a key and a value, as the file has them.
 //!
 //! The key of a row is the number of the table, 4 bytes big-endian, then the key: rows of one
-//! table lie together, in the order of their keys. The value of a row is a CRC-32 (IEEE), 4 bytes
+//! table lie together, in the order of their keys. In a plain leaf, the value of a row is a CRC-32 (IEEE), 4 bytes
 //! little-endian, over the whole key of the row and the value, then the value.
 
 use std::ops::Bound;
@@ -45,36 +45,37 @@ pub(crate) fn split_row_key(row_key: &[u8]) -> Option<(TableId, &[u8])> {
     Some((TableId::new(u32::from_be_bytes(*table)), key))
 }
 
-/// Replaces the content of `buffer` by the value of a row.
-pub(crate) fn fill_row_value(buffer: &mut Vec<u8>, row_key: &[u8], value: &[u8]) {
-    buffer.clear();
-    buffer.extend_from_slice(&checksum(row_key, value).to_le_bytes());
-    buffer.extend_from_slice(value);
-}
-
-/// The length of the value of a row.
-pub(crate) fn row_value_bytes(value: &[u8]) -> usize {
-    CHECKSUM_BYTES + value.len()
-}
-
-/// Writes the value of a row into a place that has its length.
-pub(crate) fn write_row_value(place: &mut [u8], row_key: &[u8], value: &[u8]) {
-    let (stored, rest) = place.split_at_mut(CHECKSUM_BYTES);
-    stored.copy_from_slice(&checksum(row_key, value).to_le_bytes());
-    rest.copy_from_slice(value);
+/// Compares two keys. Most differ in their first 12 bytes, a table and a number, which takes no call.
+#[inline]
+pub(crate) fn is_less(one: &[u8], other: &[u8]) -> bool {
+    let word = |bytes: &[u8], at: usize| {
+        bytes
+            .get(at..)?
+            .first_chunk()
+            .copied()
+            .map(u64::from_be_bytes)
+    };
+    for at in [0, 4] {
+        if let (Some(one), Some(other)) = (word(one, at), word(other, at))
+            && one != other
+        {
+            return one < other;
+        }
+    }
+    one < other
 }
 
 /// Returns the value within the value of a row; `None` when the checksum does not match.
 pub(crate) fn open_row_value<'a>(row_key: &[u8], row_value: &'a [u8]) -> Option<&'a [u8]> {
     let (stored, value) = row_value.split_first_chunk::<CHECKSUM_BYTES>()?;
-    (u32::from_le_bytes(*stored) == checksum(row_key, value)).then_some(value)
+    (*stored == checksum(row_key, value)).then_some(value)
 }
 
-fn checksum(row_key: &[u8], value: &[u8]) -> u32 {
+pub(super) fn checksum(row_key: &[u8], value: &[u8]) -> [u8; CHECKSUM_BYTES] {
     let mut hasher = crc32fast::Hasher::new();
     hasher.update(row_key);
     hasher.update(value);
-    hasher.finalize()
+    hasher.finalize().to_le_bytes()
 }
 
 /// Calls `f` with the range of the rows of `table` within `range`; `None` when no key can lie within.
@@ -127,8 +128,7 @@ mod tests {
     fn a_row_opens_only_with_its_own_key_and_bytes() {
         let mut key = Vec::new();
         fill_row_key(&mut key, TableId::new(17), b"key");
-        let mut row = Vec::new();
-        fill_row_value(&mut row, &key, b"value");
+        let row = [&checksum(&key, b"value")[..], b"value"].concat();
         assert_eq!(open_row_value(&key, &row), Some(&b"value"[..]));
         let mut other = Vec::new();
         fill_row_key(&mut other, TableId::new(18), b"key");

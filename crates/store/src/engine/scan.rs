@@ -2,25 +2,25 @@
 //!
 //! Rows have checksums that cover their keys, so a leaf with rows is known by itself, wherever it is.
 //!
-//! 1. The tree of rows is followed from the header, or from where its description is found. Each page is known by the checksum in
+//! 1. The tree of rows is followed from the header, or from the newest free list. Each page is known by the checksum in
 //!    the one above it.
 //! 2. Where a page above others is damaged, all pages of the file are looked at that the tree did not lead to. Which of them count
-//!    is known from [`live`](super::live); if that is damaged as well, rows are found that were deleted or replaced, and said to be
+//!    is known from the [free list](super::free_list); if that is damaged as well, rows are found that were deleted or replaced, and said to be
 //!    uncertain. Only keys are taken to which the tree did not lead.
 //! 3. No page is followed twice, so pages that lead to each other end.
 
-use super::backend::OPEN_FLAG;
-use super::layout::{
-    FLAGS_OFFSET, Geometry, HEADER_BYTES, LEAF, Page, Root, SECOND_SLOT_FLAG, Slot, TWO_PHASE_FLAG,
-    Table, Tree, slots,
+use super::free_list::FreeList;
+use super::header::{Commit, Header};
+use super::leaf::Leaf;
+use super::packed::PackedLeaf;
+use super::page::{
+    BLOCK_BYTES, BRANCH, Branch, Fences, LEAF, LEVELS_MAX, PACKED, PageRef, WIDE_LEAF, is_within,
+    used_bytes,
 };
-use super::live::{FREE_TABLE, Live, REPLACED_TABLE, Tables, transaction_of};
-use super::page_file::{LEVELS_MAX, PageFile};
+use super::page_file::{Page, read_page};
+use super::row_buffer::RowBuffer;
 use super::rows::{open_row_value, split_row_key};
 use crate::folder::Backing;
-
-/// The table with our rows.
-const ROWS_TABLE: &[u8] = b"rows";
 
 /// Set in the numbers of tables of the node.
 const NODE_BIT: u32 = 1 << 31;
@@ -45,32 +45,36 @@ type Take<'t, E> = dyn FnMut(Found<'_>) -> Result<(), E> + 't;
 
 /// A file whose rows are read.
 pub(crate) struct Scan<'f> {
-    pages: PageFile<'f>,
-    live: Option<Live>,
-    rows: Option<Table>,
+    file: &'f dyn Backing,
+    blocks: u64,
+    /// The last commit, and its free blocks.
+    commit: Option<Commit>,
+    free: Option<FreeList>,
     /// Whether the file is known to have been closed with everything in it.
     pub(crate) was_closed: bool,
 }
 
-/// Pages that were looked at.
+/// A bit for each block that was looked at.
 struct Seen(Vec<u64>);
 
+#[allow(clippy::cast_possible_truncation)] // The file has fewer blocks than memory has bits.
 impl Seen {
-    fn contains(&self, place: usize) -> bool {
-        let bits = self.0.get(place / 64).copied().unwrap_or(u64::MAX);
-        bits & (1 << (place % 64)) != 0
+    fn new(blocks: u64) -> Self {
+        Self(vec![0; blocks.div_ceil(64) as usize])
     }
 
-    fn add(&mut self, place: usize, count: usize) {
-        let end = place.saturating_add(count).min(self.0.len() * 64);
-        for place in place..end {
-            self.0[place / 64] |= 1 << (place % 64);
+    fn contains(&self, block: u64) -> bool {
+        self.0
+            .get((block / 64) as usize)
+            .is_none_or(|bits| bits & (1 << (block % 64)) != 0)
+    }
+
+    fn add(&mut self, page: PageRef) {
+        for block in page.block..page.extent().end.min(self.0.len() as u64 * 64) {
+            self.0[(block / 64) as usize] |= 1 << (block % 64);
         }
     }
 }
-
-/// The keys between which the rows of a page lie.
-type Range<K> = (Option<K>, Option<K>);
 
 /// What came of following the tree.
 struct Followed {
@@ -87,10 +91,6 @@ struct Lost {
     end: Option<Vec<u8>>,
     /// How many levels there may be below the highest of them.
     levels: usize,
-}
-
-fn is_within(key: &[u8], (start, end): Range<&[u8]>) -> bool {
-    start.is_none_or(|start| start < key) && end.is_none_or(|end| key <= end)
 }
 
 /// Whether a key is in one of the lost ranges, which are in order.
@@ -113,7 +113,7 @@ fn take_wanted<E>(
 }
 
 impl Followed {
-    fn add_lost(&mut self, (start, end): Range<&[u8]>, levels: usize) {
+    fn add_lost(&mut self, (start, end): Fences<'_>, levels: usize) {
         let is_full = self.lost_bytes >= LOST_BYTES_MAX;
         if let Some(last) = self.lost.last_mut()
             && (is_full || last.end.as_deref() == start)
@@ -133,97 +133,89 @@ impl Followed {
 }
 
 impl<'f> Scan<'f> {
-    /// Finds out how to read a file. `sound` is the header of an empty one: where pages lie is the same in all.
-    pub(crate) fn new(file: &'f dyn Backing, sound: &[u8; HEADER_BYTES]) -> Option<Self> {
-        let mut header = [0; HEADER_BYTES];
-        let is_read = file.read(0, &mut header).is_ok();
-        let flags = header[FLAGS_OFFSET];
-        let are_flags_sound = is_read
-            && header[..FLAGS_OFFSET] == sound[..FLAGS_OFFSET]
-            && flags & !(OPEN_FLAG | SECOND_SLOT_FLAG) == TWO_PHASE_FLAG;
-        let geometry = Geometry::read(sound)?;
-        let mut scan = Self {
-            pages: PageFile {
-                file,
-                geometry,
-                count: geometry.place_at(file.length().ok()?)?,
-            },
-            live: None,
-            rows: None,
-            was_closed: are_flags_sound && flags & OPEN_FLAG == 0,
-        };
-        let mut slots = slots(&header);
-        if scan.was_closed || !are_flags_sound {
+    /// Finds the last commit of a file.
+    pub(crate) fn new(file: &'f dyn Backing) -> Option<Self> {
+        let header = Header::read(file).unwrap_or(Header::BLANK);
+        let was_closed = header.is_sound() && !header.is_open();
+        let mut commits = [header, header.flipped()]
+            .iter()
+            .filter_map(|header| header.commit(file))
+            .collect::<Vec<_>>();
+        if was_closed || !header.is_sound() {
             // Else the last commit may have been cut short, and the flags say so.
-            slots.sort_by_key(|slot| std::cmp::Reverse(slot.transaction));
+            commits.sort_by_key(|commit| std::cmp::Reverse(commit.number));
         }
-        if let Some(slot) = slots.first() {
-            scan.begin(slot);
-        }
-        if slots.len() < 2 {
-            scan.search(slots.first().map_or(0, |slot| slot.transaction));
+        let mut scan = Self {
+            file,
+            blocks: file.length().ok()? / BLOCK_BYTES as u64,
+            commit: commits.first().copied(),
+            free: None,
+            was_closed,
+        };
+        scan.free = scan.commit.and_then(|commit| {
+            let at = commit.free_list?;
+            FreeList::decode(
+                &scan
+                    .read(at.block, at.blocks)
+                    .filter(|page| at.matches(page))?,
+            )
+        });
+        if commits.len() < 2 && !(header.is_sound() && header.commit(file).is_some()) {
+            scan.search();
         }
         Some(scan)
     }
 
-    /// Finds the rows as of the commit in a slot, and what counts then.
-    fn begin(&mut self, slot: &Slot) {
-        let tables = |root: Option<Root>| self.tables(root?);
-        let live = tables(slot.own_tables).and_then(|own| Live::read(&self.pages, &own));
-        let rows = tables(slot.tables).and_then(|ours| ours.get(ROWS_TABLE).copied());
-        self.live = live.filter(|live| live.transaction == slot.transaction);
-        self.rows = rows;
+    /// What the disk cannot read counts as damaged.
+    fn read(&self, block: u64, count: u64) -> Option<Page> {
+        read_page(self.file, block..block + count, None).ok()
     }
 
-    fn tables(&self, root: Root) -> Option<Tables> {
-        let mut tables = Tables::new();
-        let look = &mut |name: &[u8], table: &[u8]| {
-            tables.extend(Table::read(name, table).map(|table| (name.to_vec(), table)));
-            Some(())
+    /// Reads the page that begins with this block, as long as that says it is.
+    fn read_on(&self, block: u64, first: Page) -> Option<Page> {
+        match used_bytes(&first)?.div_ceil(BLOCK_BYTES) {
+            0 | 1 => Some(first),
+            count => self.read(block, count as u64),
+        }
+    }
+
+    /// Finds the last commit without the header, by the newest free list. That of a later commit may be damaged too: then the row that
+    /// counts the records of the WAL is greater somewhere else, and nothing is certain.
+    fn search(&mut self) {
+        let (mut newest, mut furthest) = (None::<(Commit, u64)>, Vec::new());
+        for (block, page) in
+            (1..self.blocks).filter_map(|block| Some((block, self.read(block, 1)?)))
+        {
+            let found = FreeList::commit_of(&page).map(|commit| (commit, block));
+            newest = newest
+                .into_iter()
+                .chain(found)
+                .max_by_key(|(commit, _)| commit.number);
+            furthest = furthest.max(wal_position(&page).unwrap_or_default());
+        }
+        let newest = newest.filter(|(commit, _)| {
+            self.first_leaf(commit).and_then(|leaf| wal_position(&leaf)) == Some(furthest)
+        });
+        self.commit = newest.map(|(commit, _)| commit);
+        self.free = newest
+            .and_then(|(_, block)| FreeList::decode(&self.read_on(block, self.read(block, 1)?)?));
+    }
+
+    fn first_leaf(&self, commit: &Commit) -> Option<Page> {
+        let read = |at: PageRef| {
+            self.read(at.block, at.blocks)
+                .filter(|page| at.matches(page))
         };
-        self.pages.each_entry(Tree::TABLES, root, look)?;
-        Some(tables)
-    }
-
-    /// Looks for the descriptions of tables as of a later commit than `transaction`, to which the header does not lead. There are some
-    /// of former commits. If those of the last one are damaged, nothing is certain.
-    fn search(&mut self, transaction: u64) {
-        let (mut newest, mut rows) = (None::<Live>, Vec::new());
-        let mut last = transaction;
-        for place in 0..self.pages.count {
-            let Some(page) = self.pages.read(place, 1) else {
-                continue;
-            };
-            last = last.max(transaction_of(&self.pages, place, &page).unwrap_or(0));
-            let tables = Tree::TABLES.entries(&page).into_iter().flatten().flatten();
-            let tables =
-                tables.filter(|(name, _)| [ROWS_TABLE, FREE_TABLE, REPLACED_TABLE].contains(name));
-            let tables =
-                tables.filter_map(|(name, table)| Some((name.to_vec(), Table::read(name, table)?)));
-            let tables = tables.collect::<Tables>();
-            rows.extend(tables.get(ROWS_TABLE).map(|rows| (place, *rows)));
-            if tables.contains_key(FREE_TABLE)
-                && let Some(live) = Live::read(&self.pages, &tables)
-                && newest
-                    .as_ref()
-                    .is_none_or(|one| one.transaction < live.transaction)
-            {
-                newest = Some(live);
-            }
-        }
-        if last > transaction {
-            let live = newest.filter(|live| live.transaction == last);
-            let counts = |place| live.as_ref().is_some_and(|live| live.contains(place));
-            let rows = rows.iter().find(|(place, _)| counts(*place));
-            self.rows = rows.map(|(_, rows)| *rows);
-            self.live = live;
-        }
+        let below = |page: &Page| (page[0] == BRANCH).then(|| read(Branch::new(page).child(0)))?;
+        std::iter::successors(read(commit.root?), below)
+            .take(LEVELS_MAX)
+            .last()
     }
 
     /// Calls `take` with all that is found.
     pub(crate) fn rows<E>(&self, take: &mut Take<'_, E>) -> Result<(), E> {
         let mut followed = Followed {
-            seen: Seen(vec![0; self.pages.count.div_ceil(64)]),
+            seen: Seen::new(self.blocks),
             leaves_at: None,
             lost: Vec::new(),
             lost_bytes: 0,
@@ -233,9 +225,9 @@ impl<'f> Scan<'f> {
             count += u64::from(!matches!(found, Found::Row(.., false)));
             take(found)
         };
-        if let Some(rows) = self.rows {
+        if let Some(root) = self.commit.and_then(|commit| commit.root) {
             let all = (None, None);
-            self.follow(rows.root, all, LEVELS_MAX, &mut followed, &mut take_one)?;
+            self.follow(root, all, LEVELS_MAX, &mut followed, &mut take_one)?;
         } else {
             followed.add_lost((None, None), LEVELS_MAX);
         }
@@ -246,13 +238,13 @@ impl<'f> Scan<'f> {
             ..
         } = followed;
         if lost.iter().any(|lost| Some(lost.levels) != leaves_at) {
-            let counts = |place| self.live.as_ref().is_none_or(|live| live.contains(place));
+            let counts = |place| self.free.as_ref().is_none_or(|free| !free.contains(place));
             let is_wanted = |place| !seen.contains(place) && counts(place);
-            self.others(&is_wanted, self.live.is_some(), &mut |found| {
+            self.others(&is_wanted, self.free.is_some(), &mut |found| {
                 take_wanted(found, |key| is_lost(&lost, key), &mut take_one)
             })?;
         }
-        if self.live.is_some() && self.rows.is_some_and(|rows| rows.count <= count) {
+        if self.free.is_some() && self.commit.is_some_and(|commit| commit.rows <= count) {
             return Ok(()); // What is below damaged pages was found all the same.
         }
         for Lost { start, end, .. } in lost {
@@ -263,39 +255,40 @@ impl<'f> Scan<'f> {
 
     /// Calls `take` with the rows of pages that do not count: they were replaced or deleted.
     pub(crate) fn former_rows<E>(&self, take: &mut Take<'_, E>) -> Result<(), E> {
-        let counts = |place| self.live.as_ref().is_some_and(|live| live.contains(place));
+        let counts = |place| self.free.as_ref().is_some_and(|free| !free.contains(place));
         self.others(&|place| !counts(place), false, take)
     }
 
     /// Takes the rows of a page and of those below it.
     fn follow<E>(
         &self,
-        root: Root,
-        (start, end): Range<&[u8]>,
+        at: PageRef,
+        (start, end): Fences<'_>,
         levels: usize,
         followed: &mut Followed,
         take: &mut Take<'_, E>,
     ) -> Result<(), E> {
-        let place = self.pages.geometry.place(root.number);
-        let place = place.filter(|place| !followed.seen.contains(*place));
-        let page = place.and_then(|place| {
-            followed.seen.add(place, Geometry::span(root.number));
-            self.pages.page(Tree::ROWS, root.number)
-        });
+        let page = (!followed.seen.contains(at.block))
+            .then(|| self.read(at.block, at.blocks))
+            .flatten();
+        followed.seen.add(at);
         let page = page.as_deref().unwrap_or_default();
-        match Tree::ROWS.read(page, &root.checksum) {
-            Some(Page::Leaf) => {
+        match page.first().filter(|_| at.matches(page)) {
+            Some(&(LEAF | WIDE_LEAF | PACKED)) => {
                 followed.leaves_at = Some(levels);
                 take_leaf(page, true, take)
             }
-            Some(Page::Branch(below)) if levels > 0 => {
-                let mut start = start;
-                for (root, last) in below {
-                    let end = last.or(end);
-                    self.follow(root, (start, end), levels - 1, followed, take)?;
-                    start = end;
-                }
-                Ok(())
+            Some(&BRANCH) if levels > 0 => {
+                let branch = Branch::new(page);
+                (0..=branch.separators).try_for_each(|index| {
+                    self.follow(
+                        branch.child(index),
+                        branch.fences(index, (start, end)),
+                        levels - 1,
+                        followed,
+                        take,
+                    )
+                })
             }
             _ => {
                 let leaf = DamagedLeaf::new(page, (start, end));
@@ -315,47 +308,47 @@ impl<'f> Scan<'f> {
     /// Takes the rows of all leaves at wanted places.
     fn others<E>(
         &self,
-        is_wanted: &dyn Fn(usize) -> bool,
+        is_wanted: &dyn Fn(u64) -> bool,
         is_certain: bool,
         take: &mut Take<'_, E>,
     ) -> Result<(), E> {
-        let mut place = 0;
-        while place < self.pages.count {
-            let page = is_wanted(place).then(|| self.leaf(place)).flatten();
-            let mut span = 1;
-            if let Some((page, pages)) = page
-                && has_rows(&page)
-            {
-                take_leaf(&page, is_certain, take)?;
-                span = pages;
+        let mut block = 1;
+        while block < self.blocks {
+            let leaf = is_wanted(block).then(|| self.leaf(block)).flatten();
+            if let Some(leaf) = &leaf {
+                take_leaf(leaf, is_certain, take)?;
             }
-            place += span;
+            block += leaf.map_or(1, |leaf| (leaf.len() / BLOCK_BYTES) as u64);
         }
         Ok(())
     }
 
-    /// Reads what may be a leaf, and returns how many pages of the smallest size it takes. Behind what is used of them is what was there before.
-    fn leaf(&self, place: usize) -> Option<(Vec<u8>, usize)> {
-        let page = self.pages.read(place, 1)?;
-        if *page.first()? != LEAF {
-            return None;
-        }
-        let used = Tree::ROWS.used_bytes(&page)?.div_ceil(page.len());
-        if used <= 1 {
-            return Some((page, 1));
+    /// Reads the leaf that begins with a block, if its own checksums show that it is one.
+    fn leaf(&self, block: u64) -> Option<Page> {
+        let first = self.read(block, 1)?;
+        if ![LEAF, WIDE_LEAF].contains(&first[0]) {
+            return PackedLeaf::new(&first).is_intact().then_some(first);
         }
         // What only looks like a long leaf hardly has such a key, and takes no memory.
-        let (table, _) = split_row_key(Tree::first_key(&page)?)?;
-        let is_possible = table.as_u32() & !NODE_BIT <= TABLES_MAX;
-        is_possible.then(|| Some((self.pages.read(place, used)?, used.next_power_of_two())))?
+        let first_key = first
+            .get(Leaf::new(&first).field_start(0)..)
+            .and_then(split_row_key);
+        let is_possible = used_bytes(&first)? <= u16::MAX.into()
+            || first_key?.0.as_u32() & !NODE_BIT <= TABLES_MAX;
+        let page = is_possible.then(|| self.read_on(block, first))??;
+        Leaf::new(&page).has_intact_row().then_some(page)
     }
 }
 
-/// Whether a leaf has any row that matches its checksum, and so is one of ours.
-fn has_rows(page: &[u8]) -> bool {
-    let entries = Tree::ROWS.entries(page).into_iter().flatten();
-    let mut rows = entries.flatten();
-    rows.any(|(key, value)| open_row_value(key, value).is_some())
+/// How many records of the WAL a file had, big-endian, if a leaf has that row.
+fn wal_position(page: &[u8]) -> Option<Vec<u8>> {
+    let is_position =
+        |key: &[u8]| split_row_key(key) == Some((crate::ids::TableId::META, crate::load::LOG_KEY));
+    let (key, value) = Leaf::new(page)
+        .rows()
+        .flatten()
+        .find(|(key, _)| is_position(key))?;
+    Some(open_row_value(&key, value)?.get(8..)?.to_vec())
 }
 
 /// What can be said of a leaf that does not match its checksum.
@@ -369,19 +362,21 @@ struct DamagedLeaf {
 }
 
 impl DamagedLeaf {
-    fn new(page: &[u8], (start, end): Range<&[u8]>) -> Self {
+    fn new(page: &[u8], (start, end): Fences<'_>) -> Self {
         let (mut has_rows, mut has_all, mut is_former) = (false, true, true);
         let mut last = start;
         let mut count = 0;
-        for entry in Tree::ROWS.entries(page).into_iter().flatten() {
+        let rows = Leaf::new(page).rows().collect::<Vec<_>>();
+        for entry in rows.iter().map(Option::as_ref) {
             let is_whole = entry.is_some_and(|(key, value)| open_row_value(key, value).is_some());
             has_rows |= is_whole;
             is_former &= is_whole;
-            let key = entry.map(|(key, _)| key);
+            let key = entry.map(|(key, _)| &key[..]);
             has_all &= key.is_some_and(|key| last.is_none_or(|last| last < key));
             last = key.or(last);
             count += 1;
         }
+        has_all &= has_rows || Leaf::new(page).prefix.is_empty();
         has_all &= count > 0 && end.is_none_or(|end| last.is_some_and(|last| last <= end));
         Self {
             has_rows,
@@ -393,8 +388,13 @@ impl DamagedLeaf {
 
 /// Takes the rows of a leaf that can be told apart.
 fn take_leaf<E>(page: &[u8], is_certain: bool, take: &mut Take<'_, E>) -> Result<(), E> {
-    let entries = Tree::ROWS.entries(page).into_iter().flatten();
-    for (key, value) in entries.flatten() {
+    if page.first() == Some(&PACKED) {
+        let (leaf, mut rows) = (PackedLeaf::new(page), RowBuffer::default());
+        leaf.decode(0..leaf.groups(), &mut rows);
+        return (0..rows.len())
+            .try_for_each(|row| take(Found::Row(rows.key(row), rows.value(row), is_certain)));
+    }
+    for (ref key, value) in Leaf::new(page).rows().flatten() {
         take(match open_row_value(key, value) {
             Some(value) => Found::Row(key, value, is_certain),
             None => Found::Damaged(key),

@@ -8,9 +8,6 @@ use crate::engine::Engine;
 use crate::error::Error;
 use crate::folder::{Backing, IncrementalSync, OpenMode, reclaim};
 
-/// Each page is used once, and a node receives many copies at a time.
-const CACHE_BYTES: usize = 4 << 20;
-
 impl Files {
     /// Makes an empty one.
     pub(crate) fn create_copy(&self, is_encrypted: bool) -> Result<Arc<Engine>, Error> {
@@ -18,7 +15,7 @@ impl Files {
         let path = self.path(COPY_FILE);
         let created = self.copy_file(OpenMode::Create).and_then(|file| {
             self.io("sync", &self.database, self.folder.sync(&self.database))?;
-            self.engine_with_cache(self.begin(&path, file, is_encrypted)?, CACHE_BYTES)
+            self.engine(self.begin(&path, file, is_encrypted)?, false)
         });
         created.inspect_err(|_| self.remove_copy())
     }
@@ -30,8 +27,7 @@ impl Files {
             return None;
         }
         let file = self.decrypted(&self.path(COPY_FILE), file).ok()?;
-        let engine = self.engine_with_cache(file, CACHE_BYTES).ok()?;
-        engine.rows().is_ok().then_some(engine)
+        self.engine(file, false).ok()
     }
 
     fn copy_file(&self, mode: OpenMode) -> Result<Arc<dyn Backing>, Error> {

@@ -1,14 +1,13 @@
 //! The disk, behind a handful of methods.
 //!
 //! A [`Folder`] names files by relative paths with `/` between the parts; a [`Backing`] is one
-//! open file. The engine uses nothing else to reach a disk, so a store can live in memory, under
-//! an overlay, or on a simulated disk that loses power.
+//! open file. The engine uses nothing else to reach a disk, so a store can live in memory,
+//! or on a simulated disk that loses power.
 
-mod deferred;
 mod disk;
 mod incremental;
 mod memory;
-mod overlay;
+
 mod reclaim;
 
 use std::fmt::Debug;
@@ -16,11 +15,10 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-pub(crate) use self::deferred::Deferred;
 pub use self::disk::{DiskFolder, write_secret};
 pub(crate) use self::incremental::IncrementalSync;
 pub use self::memory::MemoryFolder;
-pub(crate) use self::overlay::Overlay;
+
 pub(crate) use self::reclaim::reclaim;
 
 /// How [`Folder::open`] opens a file.

@@ -29,6 +29,7 @@ use crate::files::Files;
 use crate::ids::{LogIndex, Progress, Scope, Sequence, Stream, TableId};
 use crate::transaction::writes::{Effect, TableWrites, Writes};
 use crate::value::Written;
+use crate::varint;
 
 const FIXED_BYTES: usize = 56;
 /// What of it encrypted writes are bound to: all but the length of both parts.
@@ -124,7 +125,7 @@ impl Encoded {
     }
 
     fn push_value(&mut self, value: &Written) {
-        push_varint(value.len() as u64 + 1, &mut self.bytes);
+        varint::push(value.len() as u64 + 1, &mut self.bytes);
         match value {
             Written::Own(value) => self.bytes.extend_from_slice(value),
             Written::Shared(value) => {
@@ -238,11 +239,11 @@ fn push_writes(table: TableId, writes: &TableWrites, record: &mut Encoded) {
     for (key, effect) in writes {
         let bytes = &mut record.bytes;
         bytes.extend_from_slice(&table.as_u32().to_le_bytes());
-        push_varint(key.len() as u64, bytes);
+        varint::push(key.len() as u64, bytes);
         bytes.extend_from_slice(key);
         match effect {
             Effect::Put(value) | Effect::Raise(value) => record.push_value(value),
-            Effect::Delete => push_varint(0, bytes),
+            Effect::Delete => varint::push(0, bytes),
         }
     }
 }
@@ -358,9 +359,9 @@ pub(crate) fn for_each_write(
     while !rest.is_empty() {
         let (table, after) = rest.split_first_chunk::<4>()?;
         rest = after;
-        let length = take_varint(&mut rest)?;
+        let length = varint::split(&mut rest)?;
         let key = take_slice(length, &mut rest)?;
-        let value = match take_varint(&mut rest)? {
+        let value = match varint::split(&mut rest)? {
             0 => None,
             length => Some(take_slice(length - 1, &mut rest)?),
         };
@@ -368,35 +369,6 @@ pub(crate) fn for_each_write(
         with_row_key(table, key, |row_key| each(row_key, value));
     }
     Some(())
-}
-
-fn push_varint(mut number: u64, buffer: &mut Vec<u8>) {
-    loop {
-        let low = number.to_le_bytes()[0] & 0x7f;
-        number >>= 7;
-        if number == 0 {
-            buffer.push(low);
-            return;
-        }
-        buffer.push(low | 0x80);
-    }
-}
-
-fn take_varint(bytes: &mut &[u8]) -> Option<u64> {
-    let mut number: u64 = 0;
-    for shift in (0..64).step_by(7) {
-        let (byte, rest) = bytes.split_first()?;
-        *bytes = rest;
-        let bits = u64::from(byte & 0x7f);
-        if (bits << shift) >> shift != bits {
-            return None;
-        }
-        number |= bits << shift;
-        if byte & 0x80 == 0 {
-            return Some(number);
-        }
-    }
-    None
 }
 
 #[cfg(test)]
@@ -548,25 +520,5 @@ mod tests {
         assert_eq!(announced.announced(), Some(("n\u{e4}me".to_owned(), 4)));
         assert_eq!(take(Format::Two, &mut rest).unwrap().announced(), None);
         assert!(rest.is_empty());
-    }
-
-    #[test]
-    fn varints_of_every_length_read_back() {
-        for number in [
-            0,
-            1,
-            127,
-            128,
-            16_383,
-            16_384,
-            u64::from(u32::MAX),
-            u64::MAX,
-        ] {
-            let mut buffer = Vec::new();
-            push_varint(number, &mut buffer);
-            assert_eq!(take_varint(&mut buffer.as_slice()), Some(number));
-            assert_eq!(take_varint(&mut &buffer[..buffer.len() - 1]), None);
-        }
-        assert_eq!(take_varint(&mut &[0xff; 11][..]), None);
     }
 }

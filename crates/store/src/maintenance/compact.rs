@@ -15,8 +15,8 @@ use std::sync::{Arc, MutexGuard};
 
 use crate::checkpoint;
 use crate::database::{Inner, Progress};
-use crate::engine::Engine;
 use crate::engine::rows::split_row_key;
+use crate::engine::{Engine, PackedTables};
 use crate::error::Error;
 use crate::ids::Stream;
 use crate::import::Import;
@@ -69,6 +69,7 @@ fn fill_and_exchange(
     progress: Progress<'_>,
 ) -> Result<(), Error> {
     let mut copy = Copy {
+        packed: inner.packed_tables(),
         fresh: inner.files.create_fresh(is_encrypted)?,
         cursor: Cursor::Start,
         copied: 0,
@@ -87,7 +88,7 @@ fn fill_and_exchange(
         checkpoint::step_with(inner, |frozen| copy.carry_over(inner.stream, frozen))?;
     }
     let stored = Arc::clone(&inner.pipeline.last_published().stored);
-    let rows = copy.fresh.rows()?;
+    let rows = copy.fresh.tree()?;
     if let Err(error) = inner.files.adopt_fresh(is_encrypted) {
         // Which file has the name is unknown; both hold the same, as long as nothing is added.
         return Err(inner.poison(error));
@@ -123,6 +124,7 @@ fn copy_of(bytes: &[u8]) -> impl FnOnce(&mut Vec<u8>) {
 }
 
 struct Copy {
+    packed: PackedTables,
     fresh: Arc<Engine>,
     cursor: Cursor,
     /// How many rows were copied.
@@ -151,7 +153,7 @@ impl Copy {
             last = Some(row_key.to_vec());
             Ok(ControlFlow::Break(()))
         })?;
-        if let ControlFlow::Break(taken) = self.fresh.import(&piece)? {
+        if let ControlFlow::Break(taken) = self.fresh.import(&piece, &self.packed)? {
             // The old file has the row twice, or out of order.
             return Err(published.damaged(taken.table, &taken.key));
         }
@@ -172,7 +174,8 @@ impl Copy {
         };
         let is_copied = |row_key: &[u8]| self.cursor.has_passed(row_key);
         let memtable = &frozen.memtable;
-        self.fresh.write_memtable(memtable, is_copied, &progress)?;
+        self.fresh
+            .write_memtable(memtable, &is_copied, &progress, &self.packed)?;
         Ok(())
     }
 }

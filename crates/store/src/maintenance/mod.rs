@@ -4,6 +4,7 @@ pub(crate) mod compact;
 pub(crate) mod rekey;
 #[cfg(feature = "salvage")]
 pub(crate) mod salvage;
+pub(crate) mod space;
 pub(crate) mod suspend;
 pub(crate) mod sweep;
 pub(crate) mod verify;

@@ -12,9 +12,9 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use self::own::{Onward, OwnRows};
-use crate::engine::rows::{TABLE_BYTES, fill_row_key, open_row_value, split_row_key};
+use crate::engine::rows::{TABLE_BYTES, fill_row_key, split_row_key};
 use crate::engine::scan::{Found, Scan};
-use crate::engine::{Engine, Rows};
+use crate::engine::{Engine, Tree};
 use crate::error::Error;
 use crate::files::Files;
 use crate::folder::Folder;
@@ -27,7 +27,7 @@ use crate::store::Store;
 use crate::transaction::writes::{Effect, Writes};
 
 /// How much is written at once.
-const BYTES_AT_ONCE: usize = 32 << 20;
+const BYTES_AT_ONCE: usize = 4 << 20;
 
 /// How much memory the keys of damaged entries may take.
 const DAMAGED_BYTES_MAX: usize = 64 << 20;
@@ -114,12 +114,12 @@ pub fn salvage(
 ) -> Result<Salvaged, Error> {
     check_name(database)?;
     let has_log = Store::open(Arc::clone(folder), options.to_look())?.has_log();
-    let open = Arc::new(OpenDatabases::new(1, options.cache_bytes));
+    let open = Arc::new(OpenDatabases::new(1, options.memory_bytes));
     let keys = options.master_keys.clone();
     let files = Files::new(Arc::clone(folder), database, open, keys);
     let damaged = files.open_damaged()?;
-    let header = Engine::sound_header()?;
-    let scan = Scan::new(&*damaged, &header).ok_or_else(|| files.lost())?;
+
+    let scan = Scan::new(&*damaged).ok_or_else(|| files.lost())?;
     let engine = files.create_salvaged()?;
     let salvage = Salvage::new(&engine, is_newer);
     let salvaged = salvage.run(&scan, &files, has_log, mark);
@@ -141,7 +141,7 @@ type RowRange = (Option<Vec<u8>>, Option<Vec<u8>>);
 struct Salvage<'a> {
     engine: &'a Engine,
     /// What is written.
-    stored: Option<Rows>,
+    stored: Option<Arc<Tree>>,
     is_newer: IsNewer<'a>,
     own: OwnRows,
     writes: Writes,
@@ -265,17 +265,12 @@ impl<'a> Salvage<'a> {
         let Some(stored) = &self.stored else {
             return Ok(None);
         };
-        let row_key = row_key(table, key);
-        let stored = self
-            .engine
-            .identity
-            .guarded(|| Ok(stored.get(&row_key[..])?))?;
-        Ok(stored.and_then(|row| Some(open_row_value(&row_key, row.value())?.to_vec())))
+        stored.get(&row_key(table, key))
     }
 
     fn flush(&mut self) -> Result<(), Error> {
         let writes = std::mem::take(&mut self.writes);
-        self.stored = Some(self.engine.write([&writes])?);
+        self.stored = Some(self.engine.write(&writes)?);
         Ok(())
     }
 
@@ -334,7 +329,7 @@ impl<'a> Salvage<'a> {
             self.writes.set(*table, mark.key.to_vec(), put);
         }
         self.flush()?;
-        self.engine.write([&own])?;
+        self.engine.write(&own)?;
         let count = |is_wanted: &dyn Fn(&TableId) -> bool| {
             let counts = self.counts.iter().filter(|(table, _)| is_wanted(table));
             counts.map(|(_, count)| count).sum()

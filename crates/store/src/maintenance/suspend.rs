@@ -15,39 +15,30 @@ use std::sync::{Arc, Mutex, MutexGuard, Weak};
 use crate::checkpoint;
 use crate::database::Inner;
 use crate::error::Error;
+use crate::memory::MemoryBudget;
 use crate::pipeline::Head;
 use crate::reading::published::{Published, Stored};
 use crate::sync::lock;
 
-/// The least that each may use for caching is one in so many of what all may.
-const SHARES: usize = 16;
-
 /// The databases of a store whose files are open.
 pub(crate) struct OpenDatabases {
     count_max: usize,
-    /// The memory that all of them may use for caching.
-    cache_bytes_max: usize,
+    pub(crate) memory: Arc<MemoryBudget>,
     /// The one that is looked at next comes first.
     clock: Mutex<VecDeque<Weak<Inner>>>,
 }
 
 impl OpenDatabases {
-    pub(crate) fn new(count_max: usize, cache_bytes_max: usize) -> Self {
+    pub(crate) fn new(count_max: usize, memory_bytes: usize) -> Self {
         Self {
             count_max: count_max.max(1),
-            cache_bytes_max,
+            memory: MemoryBudget::new(memory_bytes),
             clock: Mutex::default(),
         }
     }
 
-    /// How much a file that is opened now may use for caching: what the others do not use, or a small
-    /// share where that is more.
-    pub(crate) fn cache_bytes(&self) -> usize {
-        let open = lock(&self.clock).clone();
-        let open = open.iter().filter_map(Weak::upgrade);
-        let used = open.map(|inner| inner.pipeline.last_published().stored.engine.cached_bytes());
-        let left = self.cache_bytes_max.saturating_sub(used.sum());
-        left.max(self.cache_bytes_max / SHARES)
+    pub(crate) fn all(&self) -> Vec<Arc<Inner>> {
+        lock(&self.clock).iter().filter_map(Weak::upgrade).collect()
     }
 
     /// Takes note of a database that was opened, and suspends others if there are too many.
@@ -118,7 +109,7 @@ impl Inner {
         }
         let engine = self.files.open(self.read_only)?;
         let progress = self.pipeline.last_published().progress;
-        let stored = Stored::new(engine.rows()?, engine, progress);
+        let stored = Stored::new(engine.tree()?, engine, progress);
         self.pipeline.resume(stored);
         drop(maintenance);
         self.open_databases.add(&self.this);

@@ -1,18 +1,24 @@
-//! Removing the rows of dropped tables, a few at a time, beside everything else.
+//! Removing the rows of dropped tables, beside everything else.
 //!
 //! That a table is dropped is one record; this is what makes its space free. It is started by
 //! dropping, and by opening a database in which it had not ended. No thread waits for it to be
 //! durable: what a crash takes back is done again.
 
+use std::ops::Bound;
+use std::sync::Arc;
+
+use crate::checkpoint;
 use crate::database::Inner;
+use crate::engine::rows::{KeyRange, with_row_range};
 use crate::error::Error;
 use crate::ids::TableId;
 use crate::pipeline::{Admission, CatalogChange, Draft, Kind};
+use crate::reading::published::Stored;
 use crate::sync::lock;
 use crate::transaction::writes::{Effect, Writes};
 
-/// How many rows are removed at once.
-const STEP_ROWS: usize = 1_000;
+/// Up to this many rows are removed through the WAL, which takes no sync.
+const ROWS_MAX: usize = 1_000;
 
 impl Inner {
     /// Sweeps in the background if a dropped table has rows left. Without a thread to be had, the
@@ -38,31 +44,54 @@ impl Inner {
 
 /// Removes the rows of all dropped tables.
 pub(crate) fn sweep(inner: &Inner) -> Result<(), Error> {
-    let mut swept = None;
-    while step(inner, &mut swept)? {}
+    while step(inner)? {}
     Ok(())
 }
 
-/// Removes some rows of one dropped table, those after the last one `swept`: no transaction writes to such
-/// a table any more. Returns whether there may be more to do.
-fn step(inner: &Inner, swept: &mut Option<(TableId, Vec<u8>)>) -> Result<bool, Error> {
+/// Removes all rows of a dropped table from the file, in one commit.
+fn clear(inner: &Inner, table: TableId) -> Result<(), Error> {
+    let _maintenance = inner.maintain()?;
+    inner.pipeline.check_usable()?;
+    inner.begin_writing(&inner.pipeline.last_published())?;
+    // Then the file knows that the table is dropped, and no row of it is in the WAL alone.
+    checkpoint::flush_locked(inner)?;
+    let before = Arc::clone(&inner.pipeline.last_published().stored);
+    let clear = |rows: KeyRange<'_>| before.engine.replace([rows], [], &inner.packed_tables());
+    if let Some(cleared) = with_row_range(table, (Bound::Unbounded, Bound::Unbounded), clear) {
+        let tree = cleared.map_err(|error| match error {
+            // Nothing was committed, and the other tables can still be written.
+            Error::Corrupted { .. } => error,
+            error => inner.writing_failed(error),
+        })?;
+        inner.pipeline.exchange(Stored::new(
+            tree,
+            Arc::clone(&before.engine),
+            before.progress,
+        ));
+        inner.start_due_checkpoint();
+    }
+    Ok(())
+}
+
+/// Removes the rows of one dropped table. Returns whether there may be more to do.
+fn step(inner: &Inner) -> Result<bool, Error> {
     inner.make_room()?;
     let mut published = inner.published()?;
     let Some(table) = published.catalog.first_dropped() else {
         return Ok(false);
     };
-    let after = match swept {
-        Some((of, key)) if *of == table => Some(key.as_slice()),
-        _ => {
-            // An import that began before the table was dropped ends first; later ones are refused.
-            drop(lock(&inner.importing));
-            published = inner.published()?;
-            None
-        }
+    // An import that began before the table was dropped ends first; later ones are refused.
+    drop(lock(&inner.importing));
+    published = inner.published()?;
+    let mut keys = match published.row_keys(table, ROWS_MAX + 1) {
+        Err(Error::Corrupted { .. }) => None,
+        keys => Some(keys?),
     };
-    let keys = published.row_keys(table, after, STEP_ROWS)?;
-    let is_last = keys.len() < STEP_ROWS;
-    let last = keys.last().map(|key| (table, key.clone()));
+    drop(published);
+    keys.take_if(|keys| keys.len() > ROWS_MAX);
+    let Some(keys) = keys else {
+        return clear(inner, table).map(|()| true);
+    };
     let mut writes = Writes::default();
     for key in keys {
         writes.set(table, key, Effect::Delete);
@@ -71,12 +100,9 @@ fn step(inner: &Inner, swept: &mut Option<(TableId, Vec<u8>)>) -> Result<bool, E
     if !head.catalog().was_dropped(table) {
         return Ok(true);
     }
-    let catalog = is_last.then(|| {
-        let mut change = CatalogChange::begin(&head.tail.catalog);
-        change.after.swept(table, &mut change.writes);
-        change
-    });
-    let draft = Draft::internal(Kind::Swept, writes, catalog);
+    let mut change = CatalogChange::begin(&head.tail.catalog);
+    change.after.swept(table, &mut change.writes);
+    let draft = Draft::internal(Kind::Swept, writes, Some(change));
     let admission = inner.admit(draft, &head)?;
     match admission {
         Admission::Admitted(ticket) => match inner.finish(&ticket) {
@@ -87,6 +113,6 @@ fn step(inner: &Inner, swept: &mut Option<(TableId, Vec<u8>)>) -> Result<bool, E
         Admission::Conflict => return Ok(true),
         Admission::Nothing(_) | Admission::Refused(..) => {}
     }
-    *swept = last;
+
     Ok(true)
 }

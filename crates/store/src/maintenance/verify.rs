@@ -78,7 +78,8 @@ impl Verification {
 /// 1. every page with rows and every value matches its checksum,
 /// 2. every row belongs to a table that exists, or was dropped and is not swept yet,
 /// 3. the rows of this crate say the same as what was loaded from them and changed since,
-/// 4. the file is not ahead of what was committed.
+/// 4. the file is not ahead of what was committed,
+/// 5. the free list has exactly the blocks that no page uses.
 pub(crate) fn verify(inner: &Inner, progress: Progress<'_>) -> Result<Verification, Error> {
     // While this is held, the pages that belong to it are not used for others.
     let (published, opened) = {
@@ -110,7 +111,7 @@ pub(crate) fn verify(inner: &Inner, progress: Progress<'_>) -> Result<Verificati
 /// The same state, with its file opened once more: what is in the cache may be whole when it is damaged on the disk.
 fn from_disk(inner: &Inner, published: &Published) -> Result<Published, Error> {
     let engine = inner.files.open(true)?;
-    let stored = Stored::new(engine.rows()?, engine, published.stored.progress);
+    let stored = Stored::new(engine.tree()?, engine, published.stored.progress);
     Ok(Published {
         stored: Arc::new(stored),
         ..published.clone()
@@ -159,6 +160,7 @@ fn read(
     if published.stored.progress.records > published.progress.records {
         found.add(None, "the file is ahead of what was committed");
     }
+    published.stored.engine.check_free_list()?;
     let loaded = Loaded::from_rows(published)?;
     if loaded.catalog != **catalog || loaded.progress != published.stored.progress {
         found.add(
@@ -182,7 +184,7 @@ fn read_tables(
         let read = published
             .merged(table, all, Direction::Ascending)
             .and_then(|mut rows| {
-                rows.go_on(all)?;
+                rows.go_on(all);
                 visit(rows, published, found, progress, |_, _, _| ())
             });
         match read {

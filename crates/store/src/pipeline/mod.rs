@@ -53,7 +53,7 @@ impl Limits {
 
 pub(crate) struct Pipeline {
     database: String,
-    limits: Limits,
+    pub(crate) limits: Limits,
     /// The log and the place in it; without one, what is committed is not durable.
     log: Option<(Arc<Log>, Stream)>,
     /// What decides on the order, and when something is committed, if that is not the log. Set while both locks below are held.
@@ -421,6 +421,14 @@ impl Pipeline {
         // A cut waits for commits, not for a checkpoint.
         if self.is_full_state(&state) && state.cut.is_none() && !self.is_stalled() {
             drop(self.wait(state));
+        }
+    }
+
+    /// Waits until the frozen memtable is written, if there is one and that can be done.
+    pub(crate) fn wait_for_checkpoint(&self, timeout: std::time::Duration) {
+        let state = lock(&self.state);
+        if state.published.frozen.is_some() && !self.is_stalled() {
+            drop(self.changed.wait_timeout(state, timeout));
         }
     }
 

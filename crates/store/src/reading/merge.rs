@@ -12,15 +12,16 @@ use std::ops::{Bound, ControlFlow};
 
 use crate::engine::rows::{KeyRange, is_void};
 use crate::error::Error;
-use crate::ids::TableId;
+
 use crate::memtable::{MemoryRange, MemoryRow};
 use crate::reading::published::Published;
 use crate::reading::read::Direction;
-use crate::reading::stored_range::{Lost, Row, StoredRange};
+use crate::reading::stored_range::{Row, StoredRange};
 use crate::transaction::writes::{Effect, TableWrites};
 use crate::value::Value;
 
 /// One source above the stored rows, at its next entry.
+#[allow(clippy::large_enum_variant)] // Most layers are the large one.
 pub(crate) enum Layer<'a> {
     Writes {
         range: btree_map::Range<'a, Vec<u8>, Effect>,
@@ -28,7 +29,7 @@ pub(crate) enum Layer<'a> {
     },
     Memory {
         range: MemoryRange<'a>,
-        head: Option<MemoryRow<'a>>,
+        head: Option<MemoryRow>,
         /// How much in front of the key of a row is not part of the key that is merged by.
         prefix_bytes: usize,
     },
@@ -80,66 +81,13 @@ impl<'a> Layer<'a> {
     }
 }
 
-/// The next row of the file, when it has to be compared with the layers; kept for its memory.
-#[derive(Default)]
-struct Ahead {
-    place: Vec<u8>,
-    value: Vec<u8>,
-    damaged: Option<(TableId, Vec<u8>)>,
-    lost: Option<Lost>,
-}
-
-impl Ahead {
-    fn fill(&mut self, row: Row<'_>) {
-        self.place.clear();
-        self.place.extend_from_slice(row.place());
-        self.value.clear();
-        self.lost = None;
-        self.damaged = match row {
-            Row::Whole(_, value) => {
-                self.value.extend_from_slice(value);
-                None
-            }
-            Row::Damaged { table, key, .. } => Some((table, key.to_vec())),
-            Row::Lost(lost) => {
-                self.lost = Some(lost.clone());
-                None
-            }
-        };
-    }
-
-    fn row(&self) -> Row<'_> {
-        if let Some(lost) = &self.lost {
-            return Row::Lost(lost);
-        }
-        match &self.damaged {
-            None => Row::Whole(&self.place, &self.value),
-            Some((table, key)) => Row::Damaged {
-                table: *table,
-                key,
-                place: &self.place,
-            },
-        }
-    }
-}
-
-/// Where the rows of the file are.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Position {
-    /// The next one was not read yet.
-    Between,
-    /// At the one read ahead.
-    Ahead,
-    End,
-}
-
 /// The merging iterator.
 pub(crate) struct Merge<'a> {
     /// Newest first.
     layers: Vec<Layer<'a>>,
-    stored: StoredRange<'a>,
-    position: Position,
-    ahead: Ahead,
+    pub(super) stored: StoredRange<'a>,
+    /// Whether `stored` is at a row that was not passed yet, or at its end.
+    is_ahead: bool,
     direction: Direction,
 }
 
@@ -150,8 +98,8 @@ impl<'a> Merge<'a> {
     }
 
     /// Has reading go on behind damaged pages. `range` is that of all layers, and nothing was read yet.
-    pub(crate) fn go_on(&mut self, range: KeyRange<'_>) -> Result<(), Error> {
-        self.stored.go_on(range)
+    pub(crate) fn go_on(&mut self, range: KeyRange<'_>) {
+        self.stored.go_on(range);
     }
 
     /// Merges `layers`, newest first, over `stored`, all within the same range.
@@ -167,8 +115,7 @@ impl<'a> Merge<'a> {
         Self {
             layers: layers.collect(),
             stored,
-            position: Position::Between,
-            ahead: Ahead::default(),
+            is_ahead: false,
             direction,
         }
     }
@@ -181,12 +128,14 @@ impl<'a> Merge<'a> {
     ) -> Result<ControlFlow<()>, Error> {
         while let Some(first) = self.first_layer() {
             self.read_ahead()?;
-            let order = self.order_of_stored(first);
+            let order = self.order_of_stored(self.layers[first].key().unwrap_or_default());
             let flow = if order.is_lt() {
-                self.position = Position::Between;
-                look(self.ahead.row())
+                self.is_ahead = false;
+                self.stored
+                    .row()
+                    .map_or(ControlFlow::Continue(()), &mut look)
             } else {
-                let below = order.is_eq().then(|| self.ahead.row());
+                let below = order.is_eq().then(|| self.stored.row()).flatten();
                 let row = self.resolve(first, below);
                 #[cfg(debug_assertions)]
                 let returned = row.map(|row| row.place().to_vec());
@@ -200,47 +149,30 @@ impl<'a> Merge<'a> {
                 return Ok(flow);
             }
         }
-        if self.position == Position::Ahead {
-            self.position = Position::Between;
-            if look(self.ahead.row()).is_break() {
-                return Ok(ControlFlow::Break(()));
+        loop {
+            self.read_ahead()?;
+            self.is_ahead = false;
+            match self.stored.row().map(&mut look) {
+                None => return Ok(ControlFlow::Continue(())),
+                Some(ControlFlow::Break(())) => return Ok(ControlFlow::Break(())),
+                Some(ControlFlow::Continue(())) => {}
             }
-        }
-        match self.position {
-            Position::End => Ok(ControlFlow::Continue(())),
-            _ => self.stored.visit(look),
         }
     }
 
     fn read_ahead(&mut self) -> Result<(), Error> {
-        if self.position == Position::Between {
-            let ahead = &mut self.ahead;
-            let filled = self.stored.visit(|row| {
-                ahead.fill(row);
-                ControlFlow::Break(())
-            })?;
-            self.position = match filled {
-                ControlFlow::Break(()) => Position::Ahead,
-                ControlFlow::Continue(()) => Position::End,
-            };
+        if !std::mem::replace(&mut self.is_ahead, true) {
+            self.stored.advance()?;
         }
         Ok(())
     }
 
-    /// How the key of the row read ahead compares with that of a layer, in this direction.
-    fn order_of_stored(&self, layer: usize) -> Ordering {
-        match (self.position, self.layers[layer].key()) {
-            (Position::Ahead, Some(key)) => self.order_of_ahead(key),
-            _ => Ordering::Greater,
-        }
-    }
-
-    /// What is lost comes behind all that was written anew of it.
-    fn order_of_ahead(&self, key: &[u8]) -> Ordering {
-        let order = self.order(&self.ahead.place, key);
-        match &self.ahead.lost {
-            Some(_) => order.then(Ordering::Greater),
-            None => order,
+    /// How the key of the stored row compares with another, in this direction. What is lost comes behind all that was written anew of it.
+    fn order_of_stored(&self, key: &[u8]) -> Ordering {
+        match self.stored.place() {
+            Some((place, false)) => self.order(place, key),
+            Some((place, true)) => self.order(place, key).then(Ordering::Greater),
+            None => Ordering::Greater,
         }
     }
 
@@ -294,7 +226,7 @@ impl<'a> Merge<'a> {
     /// has the same.
     fn pass(&mut self, first: usize, with_stored: bool) {
         if with_stored {
-            self.position = Position::Between;
+            self.is_ahead = false;
         }
         if let Some((first, others)) = self.layers[first..].split_first_mut() {
             for layer in others {
@@ -315,9 +247,9 @@ impl<'a> Merge<'a> {
                 "1: a layer stayed behind"
             );
         }
-        if self.position == Position::Ahead {
+        if self.is_ahead {
             assert!(
-                self.order_of_ahead(returned).is_gt(),
+                self.order_of_stored(returned).is_gt(),
                 "1: the rows stayed behind"
             );
         }

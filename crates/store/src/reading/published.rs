@@ -11,10 +11,8 @@ use std::ops::{Bound, ControlFlow};
 use std::sync::Arc;
 
 use crate::catalog::Catalog;
-use crate::engine::rows::{
-    KeyRange, TABLE_BYTES, is_void, open_row_value, with_row_key, with_row_range,
-};
-use crate::engine::{Engine, Identity, Rows};
+use crate::engine::rows::{KeyRange, TABLE_BYTES, is_void, with_row_key, with_row_range};
+use crate::engine::{Cursor, Engine, Identity, Tree};
 use crate::error::{Error, shown};
 use crate::ids::{Progress, TableId};
 use crate::memtable::Memtable;
@@ -25,16 +23,16 @@ use crate::value::Value;
 
 /// The rows in the file, as of one checkpoint.
 pub(crate) struct Stored {
-    /// There until dropped, unless the database is suspended.
-    rows: Option<Rows>,
+    /// `None` while the database is suspended.
+    tree: Option<Arc<Tree>>,
     pub(crate) engine: Arc<Engine>,
     pub(crate) progress: Progress,
 }
 
 impl Stored {
-    pub(crate) fn new(rows: Rows, engine: Arc<Engine>, progress: Progress) -> Self {
+    pub(crate) fn new(tree: Arc<Tree>, engine: Arc<Engine>, progress: Progress) -> Self {
         Self {
-            rows: Some(rows),
+            tree: Some(tree),
             engine,
             progress,
         }
@@ -43,22 +41,15 @@ impl Stored {
     /// The same without the rows, for a file that is about to be closed.
     pub(crate) fn without_rows(&self) -> Self {
         Self {
-            rows: None,
+            tree: None,
             engine: Arc::clone(&self.engine),
             progress: self.progress,
         }
     }
 
-    pub(crate) fn rows(&self) -> Result<&Rows, Error> {
+    pub(crate) fn tree(&self) -> Result<&Tree, Error> {
         self.engine.identity.check_open()?;
-        self.rows.as_ref().ok_or(Error::Closed)
-    }
-}
-
-impl Drop for Stored {
-    fn drop(&mut self) {
-        let rows = self.rows.take();
-        self.engine.identity.release(move || drop(rows));
+        self.tree.as_deref().ok_or(Error::Closed)
     }
 }
 
@@ -98,6 +89,24 @@ impl Published {
         self.memtables().map(Memtable::bytes).sum()
     }
 
+    pub(crate) fn table_bytes(&self, table: TableId) -> Result<u64, Error> {
+        let tree = self.stored.tree()?;
+        let bytes = with_row_range(table, (Bound::Unbounded, Bound::Unbounded), |range| {
+            let rows = self
+                .memtables()
+                .flat_map(|memtable| memtable.range(self.version, range, Direction::Ascending));
+            let in_memory = rows
+                .filter_map(|row| Some(row.row_key().len() + row.value()?.len()))
+                .sum::<usize>() as u64;
+            let is_empty = matches!(
+                Cursor::new(tree, range, Direction::Ascending).advance(),
+                Ok(false)
+            );
+            Ok(in_memory + if is_empty { 0 } else { tree.leaf_bytes(range)? })
+        });
+        bytes.unwrap_or(Ok(0))
+    }
+
     /// Refuses a table that this state does not have.
     pub(crate) fn check_table(&self, table: TableId) -> Result<(), Error> {
         if self.catalog.contains(table) {
@@ -119,18 +128,16 @@ impl Published {
         key: &[u8],
         look: impl FnOnce(&[u8]) -> T,
     ) -> Result<Option<T>, Error> {
-        let rows = self.stored.rows()?;
+        let tree = self.stored.tree()?;
         with_row_key(table, key, |row_key| {
             for memtable in self.memtables() {
                 if let Some(row) = memtable.find(row_key, self.version) {
                     return Ok(row.value().map(look));
                 }
             }
-            let found = self.identity().guarded(|| {
-                let Some(stored) = rows.get(row_key)? else {
-                    return Ok(None);
-                };
-                Ok(Some(open_row_value(row_key, stored.value()).map(look)))
+            let (mut look, mut found) = (Some(look), None);
+            tree.find(row_key, &mut |value| {
+                found = look.take().map(|look| value.map(look));
             })?;
             match found {
                 Some(None) => Err(self.damaged(table, key)),
@@ -193,11 +200,8 @@ impl Published {
         range: KeyRange<'_>,
         direction: Direction,
     ) -> Result<StoredRange<'_>, Error> {
-        let rows = self.stored.rows()?;
-        let range = with_row_range(table, range, |bounds| {
-            self.identity().guarded(|| Ok(rows.range::<&[u8]>(bounds)?))
-        });
-        let range = range.transpose()?;
+        let tree = self.stored.tree()?;
+        let range = with_row_range(table, range, |bounds| Cursor::new(tree, bounds, direction));
         Ok(StoredRange::new(self, Some(table), range, direction))
     }
 
@@ -213,12 +217,13 @@ impl Published {
     }
 
     fn stored_rows_after(&self, after: Option<&[u8]>) -> Result<StoredRange<'_>, Error> {
-        let rows = self.stored.rows()?;
+        let tree = self.stored.tree()?;
         let start = after.map_or(Bound::Unbounded, Bound::Excluded);
-        let range = self
-            .identity()
-            .guarded(|| Ok(rows.range::<&[u8]>((start, Bound::Unbounded))?))?;
-        let range = Some(range);
+        let range = Some(Cursor::new(
+            tree,
+            (start, Bound::Unbounded),
+            Direction::Ascending,
+        ));
         Ok(StoredRange::new(self, None, range, Direction::Ascending))
     }
 
@@ -234,15 +239,13 @@ impl Published {
         Ok(Merge::new(layers, stored, Direction::Ascending))
     }
 
-    /// The first keys of a table after `after`, whatever their values are.
-    pub(crate) fn row_keys(
-        &self,
-        table: TableId,
-        after: Option<&[u8]>,
-        count: usize,
-    ) -> Result<Vec<Vec<u8>>, Error> {
-        let start = after.map_or(Bound::Unbounded, Bound::Excluded);
-        let mut rows = self.merged(table, (start, Bound::Unbounded), Direction::Ascending)?;
+    /// The first keys of a table, whatever their values are.
+    pub(crate) fn row_keys(&self, table: TableId, count: usize) -> Result<Vec<Vec<u8>>, Error> {
+        let mut rows = self.merged(
+            table,
+            (Bound::Unbounded, Bound::Unbounded),
+            Direction::Ascending,
+        )?;
         let mut keys = Vec::new();
         if count > 0 {
             let _ = rows.visit(&mut |row| {

@@ -19,15 +19,6 @@ pub enum Direction {
     Descending,
 }
 
-impl Direction {
-    pub(crate) const fn reversed(self) -> Self {
-        match self {
-            Self::Ascending => Self::Descending,
-            Self::Descending => Self::Ascending,
-        }
-    }
-}
-
 /// Reads one consistent state of a database.
 pub trait Read {
     /// Returns the value under `key`. O(log n) in the number of entries.
@@ -53,6 +44,11 @@ pub trait Read {
     ) -> Result<bool, Error> {
         let value = self.get(table, key)?;
         Ok(value.map(|value| look(&value)).is_some())
+    }
+
+    /// Whether all that is read here is committed. A plan also sees writes that may still fail.
+    fn is_committed(&self) -> bool {
+        false
     }
 
     /// Returns the entries with keys within `range`, in order.
@@ -84,7 +80,7 @@ pub trait Read {
         direction: Direction,
     ) -> Result<Entries<'a>, Error> {
         let mut entries = self.range(table, range, direction)?;
-        entries.merge.go_on(range)?;
+        entries.merge.go_on(range);
         Ok(entries)
     }
 }
@@ -100,6 +96,13 @@ impl<'a> Entries<'a> {
         Self {
             merge,
             has_ended: false,
+        }
+    }
+
+    /// Adds no pages to the cache but for the first ones: this is a part of a long scan.
+    pub fn bypass_cache(&mut self) {
+        if let Some(cursor) = &mut self.merge.stored.cursor {
+            cursor.bypasses_cache = true;
         }
     }
 

@@ -44,6 +44,16 @@ impl Snapshot {
         self.published.catalog.find(name, scope)
     }
 
+    /// Returns about how many bytes a table takes: its leaves in the file, and its keys and values that are in the WAL alone. It reads
+    /// about a hundredth of the table.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`Read::get`].
+    pub fn table_bytes(&self, table: TableId) -> Result<u64, Error> {
+        self.published.table_bytes(table)
+    }
+
     /// Whether the table was there.
     pub fn has_table(&self, table: TableId) -> bool {
         self.published.catalog.contains(table)
@@ -56,6 +66,10 @@ impl Snapshot {
 }
 
 impl Read for Snapshot {
+    fn is_committed(&self) -> bool {
+        true
+    }
+
     fn get(&self, table: TableId, key: &[u8]) -> Result<Option<Value>, Error> {
         self.published.check_table(table)?;
         self.published.row(table, key)

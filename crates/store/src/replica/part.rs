@@ -58,7 +58,7 @@ impl<'a> Part<'a> {
 
 pub(super) fn push_pair(first: &[u8], second: &[u8], bytes: &mut Vec<u8>) {
     for field in [first, second] {
-        let length = u32::try_from(field.len()).expect("redb has no key or value of 4 GiB");
+        let length = u32::try_from(field.len()).expect("no key or value has 4 GiB");
         bytes.extend_from_slice(&length.to_le_bytes());
         bytes.extend_from_slice(field);
     }

@@ -4,25 +4,26 @@
 //! The file of an interrupted copy stays. It does not say which snapshots its rows are from: the next attempt compares all of them with
 //! the sender's.
 
-use std::ops::ControlFlow;
+use std::ops::Bound;
 use std::sync::Arc;
 
 use super::part::{BlockHash, Part, push_pair};
 use super::{CopiedState, Entries, EntryId, Replica};
 use crate::database::Inner;
-use crate::engine::Engine;
+use crate::engine::{Cursor, Engine, PackedTables};
 use crate::error::Error;
 use crate::files::Files;
 use crate::ids::{Progress, Stream, TableId};
 use crate::load::{ENTRIES_KEY, NAME_KEY, progress_rows};
 use crate::pipeline::Stop;
+use crate::reading::read::Direction;
 use crate::store::Store;
 use crate::sync::lock;
 use crate::transaction::writes::Effect;
 
 /// How many bytes of rows have one digest. One changed row has as many sent again.
 const BLOCK_BYTES: usize = 32 << 10;
-/// How many bytes of parts are committed together. Each commit also writes a map of all pages of the file.
+/// How many bytes of parts are committed together. Each commit also writes the free list of the file.
 const COMMIT_BYTES: usize = 4 << 20;
 
 /// Whether a replica has the file of a copy.
@@ -52,6 +53,8 @@ pub struct ReceivedCopy {
     /// Parts that are not committed.
     parts: Vec<Vec<u8>>,
     parts_bytes: usize,
+    is_packed: fn(&str) -> bool,
+    packed: PackedTables,
     done_bytes: u64,
 }
 
@@ -72,7 +75,19 @@ impl ReceivedCopy {
         };
         self.is_kept = false;
         let mut last = Vec::new();
-        fresh.visit_after(&after, |row_key, value| {
+        let tree = fresh.tree()?;
+        let mut rows = Cursor::new(
+            &tree,
+            (Bound::Excluded(&after), Bound::Unbounded),
+            Direction::Ascending,
+        );
+        while bytes < Self::COMPARED_BYTES && rows.advance()? {
+            let damaged = || {
+                fresh
+                    .identity
+                    .corrupted("a row does not match its checksum".to_owned())
+            };
+            let (row_key, value) = (rows.key(), rows.value().ok_or_else(damaged)?);
             push_pair(row_key, value, &mut block);
             row_key.clone_into(&mut last);
             if block.len() >= BLOCK_BYTES {
@@ -80,12 +95,7 @@ impl ReceivedCopy {
                 bytes += block.len();
                 block.clear();
             }
-            if bytes < Self::COMPARED_BYTES {
-                ControlFlow::Continue(())
-            } else {
-                ControlFlow::Break(())
-            }
-        })?;
+        }
         if !block.is_empty() {
             push_pair(&last, &hash(&block), &mut digests);
         }
@@ -115,7 +125,21 @@ impl ReceivedCopy {
         // A file that is kept has at least one commit.
         if is_first || is_last || self.parts_bytes >= COMMIT_BYTES {
             let parts = self.parts.iter().filter_map(|part| Part::decode(part));
-            fresh.replace(parts.map(|part| (part.range(), part.rows())))?;
+            for row in parts.clone().flat_map(Part::rows) {
+                // The catalog comes before the tables that it names.
+                if let (Some((TableId::CATALOG, name)), Ok(table)) = (
+                    crate::engine::rows::split_row_key(row.row_key),
+                    row.value.try_into(),
+                ) && str::from_utf8(name).is_ok_and(self.is_packed)
+                {
+                    self.packed.insert(TableId::new(u32::from_be_bytes(table)));
+                }
+            }
+            fresh.replace(
+                parts.clone().map(|part| part.range()),
+                parts.flat_map(Part::rows),
+                &self.packed,
+            )?;
             self.parts.clear();
             self.parts_bytes = 0;
         }
@@ -180,6 +204,8 @@ impl Store {
             compared: None,
             parts: Vec::new(),
             parts_bytes: 0,
+            is_packed: inner.is_packed,
+            packed: PackedTables::default(),
             done_bytes: 0,
         };
         let is_encrypted = state.is_encrypted || inner.files.is_encrypted();
@@ -278,5 +304,5 @@ fn write_end(
     put(TableId::META, NAME_KEY, database.as_bytes().to_vec());
     let entries = Stream::pick().as_u64().to_be_bytes();
     put(TableId::NODE_META, ENTRIES_KEY, [&entries, group].concat());
-    fresh.write([&writes]).map(drop)
+    fresh.write(&writes).map(drop)
 }

@@ -83,6 +83,7 @@ impl Inner {
                 checkpoint::step(self)?;
             }
         }
+        self.checkpoint_largest_other();
         Ok(())
     }
 

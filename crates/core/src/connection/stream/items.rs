@@ -1,13 +1,14 @@
 //! From pages to what programs take: documents, mappings, or both. Each item is decoded when its turn comes, so that an
 //! unreadable one is an error of its own and the next ones follow it. So is a damaged one.
 
+use std::borrow::Cow;
 use std::collections::VecDeque;
 use std::fmt::{self, Debug};
 
 use super::token::{Source, Token};
-use super::{DamagedDocument, Page, Position};
+use super::{DamagedDocument, FlatDocuments, Page, Position};
 use crate::Error;
-use crate::document::{CollectionDocument, OwnedDocument};
+use crate::document::{CollectionDocument, Header, OwnedDocument};
 use crate::schema::view::map::{
     MappingWithCollectionDocument, MappingWithDocument, Serialized, ViewMapping,
 };
@@ -24,6 +25,7 @@ type Taken<T> = Option<(Token, Result<T, Error>)>;
 pub(crate) struct Rest {
     mappings: VecDeque<Serialized>,
     documents: VecDeque<OwnedDocument>,
+    flat: FlatDocuments,
     damaged: VecDeque<DamagedDocument>,
     /// How many documents of the page were taken.
     taken: usize,
@@ -31,15 +33,30 @@ pub(crate) struct Rest {
 
 impl Rest {
     /// Takes the next document, or the damaged one in its place.
-    fn document(&mut self) -> Option<Result<OwnedDocument, DamagedDocument>> {
-        let next = self.damaged.front();
-        if next.is_none_or(|damaged| damaged.after > self.taken)
-            && let Some(document) = self.documents.pop_front()
+    #[inline]
+    fn document<T>(
+        &mut self,
+        decode: impl FnOnce(&Header, Cow<'_, [u8]>) -> Result<T, Error>,
+    ) -> Taken<T> {
+        let owned =
+            |document: OwnedDocument| (document.header, Cow::Owned(document.contents.into_vec()));
+        if self
+            .damaged
+            .front()
+            .is_none_or(|damaged| damaged.after > self.taken)
+            && let Some((header, contents)) = self
+                .flat
+                .pop()
+                .map(|(header, contents)| (header, Cow::Borrowed(contents)))
+                .or_else(|| self.documents.pop_front().map(owned))
         {
             self.taken += 1;
-            return Some(Ok(document));
+            let decoded = decode(&header, contents);
+            return Some((Token::Document(header.id), decoded));
         }
-        self.damaged.pop_front().map(Err)
+        self.damaged
+            .pop_front()
+            .map(|damaged| (Token::Document(damaged.id), Err(damaged.error)))
     }
 
     /// Takes the next mapping whose document is there, and returns the number of that, or the error if it is damaged.
@@ -78,12 +95,7 @@ impl<T> Items<T> {
         (source, epoch): (Source, u64),
     ) -> Self {
         Self {
-            rest: Rest {
-                mappings: VecDeque::new(),
-                documents: VecDeque::new(),
-                damaged: VecDeque::new(),
-                taken: 0,
-            },
+            rest: Rest::default(),
             take,
             begin,
             last: after.map(Token::Mapping),
@@ -96,6 +108,7 @@ impl<T> Items<T> {
         self.rest = Rest {
             mappings: page.mappings.into(),
             documents: page.documents.into(),
+            flat: page.flat,
             damaged: page.damaged.into(),
             taken: 0,
         };
@@ -131,22 +144,18 @@ impl<T> Debug for Items<T> {
 }
 
 pub(crate) fn document(page: &mut Rest) -> Taken<OwnedDocument> {
-    Some(match page.document()? {
-        Ok(document) => (Token::Document(document.header.id.clone()), Ok(document)),
-        Err(damaged) => (Token::Document(damaged.id), Err(damaged.error)),
+    page.document(|header, contents| {
+        Ok(OwnedDocument {
+            header: header.clone(),
+            contents: contents.into_owned().into(),
+        })
     })
 }
 
 pub(crate) fn collection_document<C: SerializedCollection>(
     page: &mut Rest,
 ) -> Taken<CollectionDocument<C>> {
-    Some(match page.document()? {
-        Ok(document) => {
-            let decoded = CollectionDocument::try_from(&document);
-            (Token::Document(document.header.id), decoded)
-        }
-        Err(damaged) => (Token::Document(damaged.id), Err(damaged.error)),
-    })
+    page.document(|header, contents| CollectionDocument::decode(header, &contents))
 }
 
 pub(crate) fn mapping<V: SerializedView>(page: &mut Rest) -> Taken<ViewMapping<V>> {

@@ -4,6 +4,7 @@
 //! mappings of a page, and [`token`] says where a program goes on. What is here joins them.
 
 mod filtered;
+mod flat;
 mod items;
 mod pages;
 #[cfg(feature = "async")]
@@ -15,6 +16,7 @@ use std::fmt::{self, Debug};
 use bonsaidb_macros::twin;
 
 pub use self::filtered::Filtered;
+pub use self::flat::FlatDocuments;
 use self::items::Items;
 pub(crate) use self::items::{
     Take, collection_document, document, mapping, mapping_with_collection_document,
@@ -174,7 +176,7 @@ impl<T> Iterator for Stream<T> {
                 return Some(item);
             }
             let mut pages = self.pages.take()?;
-            match pages.next_page() {
+            match pages.next_flat_page() {
                 Ok(Some(page)) => {
                     self.items.fill(page);
                     self.pages = Some(pages);

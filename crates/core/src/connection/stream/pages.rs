@@ -60,6 +60,10 @@ pub struct Page {
     pub damaged: Vec<DamagedDocument>,
     /// The [epoch](crate::connection::TransactionsAfter::epoch) of the database, or 0 if the connection does not know it.
     pub epoch: u64,
+    /// Takes the place of `documents` in what [`Pages::next_flat_page`] returns.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub flat: super::FlatDocuments,
 }
 
 /// A document that was selected, and cannot be read because the file is damaged.
@@ -123,6 +127,13 @@ pub trait AsyncPages: Send {
     ///
     /// Those of the list or query.
     async fn next_page(&mut self) -> Result<Option<Page>, Error>;
+
+    /// The same for a caller that takes [flat](Page::flat) documents, in this page and all later ones.
+    #[doc(hidden)]
+    #[only(blocking)]
+    fn next_flat_page(&mut self) -> Result<Option<Page>, Error> {
+        self.next_page()
+    }
 }
 
 /// One page with everything.

@@ -116,7 +116,7 @@ where
         AsyncStream::begin(self.connection, selection, self.after, take).await
     }
 
-    fn to_query(&self) -> Result<ViewQuery, Error> {
+    pub(super) fn to_query(&self) -> Result<ViewQuery, Error> {
         let key = self.key.as_ref().map(QueryKey::serialized).transpose()?;
         let view = self.connection.schematic().view::<V>()?.view_name();
         let after = match &*self.after {
@@ -161,7 +161,10 @@ where
         self.read_all(true).await?.deserialized::<V>()
     }
 
-    async fn read_all(self, with_documents: bool) -> Result<MappedSerializedDocuments, Error> {
+    pub(super) async fn read_all(
+        self,
+        with_documents: bool,
+    ) -> Result<MappedSerializedDocuments, Error> {
         let selection = Selection::Mappings {
             query: self.to_query()?,
             with_documents,

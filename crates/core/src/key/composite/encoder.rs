@@ -32,7 +32,7 @@ pub struct CompositeKeyEncoder<NullHandling = EscapeNullBytes> {
 impl Default for CompositeKeyEncoder<EscapeNullBytes> {
     fn default() -> Self {
         Self {
-            bytes: Vec::new(),
+            bytes: Vec::with_capacity(24),
             null_handling: EscapeNullBytes,
         }
     }

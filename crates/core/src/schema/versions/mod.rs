@@ -67,6 +67,7 @@ const MARKER: [u8; 4] = *b"\xffver";
 
 /// Returns the version of serialized contents, and what follows it.
 #[must_use]
+#[inline]
 pub fn split(contents: &[u8]) -> (u16, &[u8]) {
     let marked = || {
         let (version, rest) = contents.strip_prefix(&MARKER)?.split_first_chunk()?;

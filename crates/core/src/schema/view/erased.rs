@@ -7,7 +7,9 @@ use arc_bytes::serde::Bytes;
 use crate::document::BorrowedDocument;
 use crate::key::{ByteSource, Key, KeyDescription, KeyEncoding, KeyLayout};
 use crate::schema::reductions::Shape;
-use crate::schema::view::{Error, SerializedView, View, ViewSchema, ViewUpdatePolicy, map};
+use crate::schema::view::{
+    Error, SerializedView, View, ViewKind, ViewSchema, ViewUpdatePolicy, map,
+};
 use crate::schema::{Collection, CollectionName, MapReduce, ViewName};
 
 /// A view whose types were erased.
@@ -37,6 +39,12 @@ pub trait Serialized: Send + Sync {
     fn is_approximate(&self) -> bool {
         false
     }
+    /// Returns what is known about the functions of the view.
+    #[doc(hidden)]
+    fn kind(&self) -> ViewKind {
+        ViewKind::Custom
+    }
+
     /// Returns the name of the view.
     fn view_name(&self) -> ViewName;
 
@@ -113,6 +121,10 @@ where
 
     fn is_approximate(&self) -> bool {
         self.schema.is_approximate()
+    }
+
+    fn kind(&self) -> ViewKind {
+        self.schema.kind()
     }
 
     fn view_name(&self) -> ViewName {

@@ -56,4 +56,4 @@ pub use error::Error;
 pub use map_reduce::{CollectionMapReduce, MapReduce, ReduceResult, ViewMapResult};
 pub use policy::ViewUpdatePolicy;
 pub use serialized::{DefaultViewSerialization, SerializedView};
-pub use view::{View, ViewSchema};
+pub use view::{View, ViewKind, ViewSchema};

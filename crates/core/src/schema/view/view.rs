@@ -163,6 +163,12 @@ pub trait ViewSchema: Send + Sync + 'static {
         0
     }
 
+    /// Returns what is known about the functions of the view.
+    #[doc(hidden)]
+    fn kind(&self) -> ViewKind {
+        ViewKind::Custom
+    }
+
     /// Returns whether a key that a document emits several times counts once, as for `each(..)` of an index.
     #[doc(hidden)]
     fn has_distinct_keys(&self) -> bool {
@@ -175,4 +181,16 @@ pub trait ViewSchema: Send + Sync + 'static {
     fn is_approximate(&self) -> bool {
         false
     }
+}
+
+/// What a storage may assume about the functions of a view.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ViewKind {
+    /// Nothing: they are written by hand.
+    Custom,
+    /// They are those of an `#[index(..)]`, which is mostly read with its documents.
+    Index,
+    /// Also, each entry has the value `Count::ONE`.
+    CountingIndex,
 }

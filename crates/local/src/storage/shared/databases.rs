@@ -144,6 +144,11 @@ impl Shared {
                 data.pace.note_closed();
             }
         });
+        let in_use = Arc::clone(&data.in_use);
+        data.store.on_checkpoint(move || {
+            let data = lock(&in_use).upgrade();
+            data.inspect(|data| data.release_snapshots());
+        });
         let commits = Arc::clone(&data.commits);
         // Users, groups and roles are there.
         let sessions = (name == ADMIN_DATABASE_NAME).then(|| self.sessions.clone());
@@ -171,6 +176,7 @@ impl Shared {
             }
         }
         data.commits.notify(); // A copy may have brought changes.
+        data.start_housekeeping();
         Ok(data)
     }
 

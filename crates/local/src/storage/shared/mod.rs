@@ -196,6 +196,7 @@ impl Shared {
             data.wait_for_runs(); // They end soon, and call code that may want a database.
             written = written.and(data.key_value.close(data));
             data.close();
+            data.tidy_at_close();
         }
         let closed = self.store.close();
         for data in open.iter().chain(&admin) {

@@ -155,6 +155,9 @@ impl Apply<'_, '_> {
                 dirty.push(key);
                 continue;
             };
+            if self.shape.is_counted {
+                continue; // It has become heavy since it was noted, and was counted then.
+            }
             let documents = of_key.iter().map(|entry| entry[key.len()..].to_vec());
             let scope = Scope::inner(key.clone());
             match self.raise(&scope, stored.height, documents.collect())? {
@@ -302,9 +305,11 @@ impl Apply<'_, '_> {
             }
         }
         stretch.after_heavy = false;
-        let reduced = self.reducer.first(values)?;
+        let reduced = (!self.shape.is_counted)
+            .then(|| self.reducer.first(values))
+            .transpose()?;
         let count = values.len() as u64;
-        stretch.segment.push(key, count, Some(&reduced[..]))?;
+        stretch.segment.push(key, count, reduced.as_deref())?;
         Ok(false)
     }
 

@@ -120,9 +120,11 @@ impl Build<'_> {
             self.end_segment(outer, &key.part)?;
         }
         outer.after_heavy = false;
-        let reduced = self.reducer.first(&key.values)?;
+        let reduced = (!self.shape.is_counted)
+            .then(|| self.reducer.first(&key.values))
+            .transpose()?;
         let count = key.values.len() as u64;
-        outer.segment.push(&key.part, count, Some(&reduced[..]))
+        outer.segment.push(&key.part, count, reduced.as_deref())
     }
 
     /// Ends the segment that is being gathered, if it has any keys; the next one begins at `next`.
@@ -262,7 +264,7 @@ impl Levels {
                 is_stored: false,
             });
         }
-        if build.shape.cuts(&self.scope.hashed(item), level) {
+        if build.shape.cuts_in(&self.scope, item, level) {
             let run = &mut self.stored[at].run;
             if run.is_empty() {
                 run.start = item.to_vec();
@@ -276,7 +278,9 @@ impl Levels {
             [] => &self.first_key,
             start => start,
         };
-        self.stored[at].run.push(key, count, value)
+        self.stored[at]
+            .run
+            .push(key, count, value.filter(|_| !build.shape.is_counted))
     }
 
     /// Adds a run of the level `above` the lowest, whose items are all known, to the next one.

@@ -201,7 +201,7 @@ impl Expected<'_> {
                 Run::of_results(Vec::new())
             };
             for (item, record) in &items {
-                if self.shape.cuts(&scope.hashed(item), level) {
+                if self.shape.cuts_in(scope, item, level) {
                     self.end_segment(&mut run, item, &mut runs)?;
                 }
                 let key = match &item[..] {

@@ -18,6 +18,8 @@ pub(super) struct Shape {
     pub heavy_min: u64,
     /// Results longer than this are not stored.
     pub value_bytes_max: u64,
+    /// Whether the summary is [counted](super::counts).
+    pub is_counted: bool,
 }
 
 impl Shape {
@@ -33,6 +35,16 @@ impl Shape {
             upper_bits: 4,
             heavy_min: 16,
             value_bytes_max: 4 << 10,
+            is_counted: false,
+        }
+    }
+
+    /// Does what [`cuts`](Self::cuts) does, for an item of one tree.
+    pub fn cuts_in(&self, scope: &super::record::Scope, item: &[u8], level: u8) -> bool {
+        if scope.is_inner() {
+            !self.is_counted && self.cuts(&scope.hashed(item), level)
+        } else {
+            self.cuts(item, level)
         }
     }
 

@@ -27,6 +27,7 @@ mod apply;
 mod build;
 #[cfg(any(test, debug_assertions))]
 mod check;
+mod counts;
 mod hash;
 mod law;
 mod raise;
@@ -42,6 +43,7 @@ mod values;
 mod verify;
 
 pub(super) use alike::are_alike;
+pub(super) use counts::Counts;
 pub(super) use law::Trials;
 pub(super) use read::Reader;
 pub(crate) use touched::MARK;

@@ -86,7 +86,7 @@ impl Apply<'_, '_> {
     /// at the last run before it.
     fn run_of(&self, scope: &Scope, level: u8, item: &[u8]) -> Result<Vec<u8>, Error> {
         let rows = self.rows();
-        if self.shape.cuts(&scope.hashed(item), level)
+        if self.shape.cuts_in(scope, item, level)
             && rows.has_record(&scope.row(level, item))?
             && self.has_item(scope, level - 1, item)?
         {
@@ -121,7 +121,7 @@ impl Apply<'_, '_> {
             Run::of_results(from.to_vec())
         };
         self.items(scope, level - 1, from, |item, count, value| {
-            if *item != *run.start && self.shape.cuts(&scope.hashed(item), level) {
+            if *item != *run.start && self.shape.cuts_in(scope, item, level) {
                 if run.is_empty() {
                     run.start = item.to_vec();
                 } else {
@@ -132,6 +132,7 @@ impl Apply<'_, '_> {
                     return Ok(false);
                 }
             }
+            let value = value.filter(|_| !self.shape.is_counted);
             match item {
                 _ if scope.is_inner() => run.push(scope.key(), count, value)?,
                 [] => run.push(&self.sentinel_key(level - 1)?, count, value)?,

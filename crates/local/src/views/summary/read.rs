@@ -133,7 +133,9 @@ impl Reader<'_> {
 
     /// Whether the first stored runs, and the root, are what the reduce function of this program makes of their items.
     pub fn matches_function(&self) -> Result<bool, Error> {
-        if self.reducer.view.is_approximate() {
+        if self.reducer.view.is_approximate()
+            || self.meta.as_ref().is_some_and(|meta| meta.shape.is_counted)
+        {
             return Ok(true);
         }
         let matches =

@@ -17,6 +17,8 @@ use crate::views::summary::hash::Shape;
 pub(super) const META: [u8; 1] = [0];
 
 const FORMAT: u8 = 2;
+/// The same, of a [counted](super::counts) summary.
+const COUNTED: u8 = 3;
 /// The format in which what is touched in a lazy view had no numbers. Such a summary is built anew.
 const FORMAT_WITHOUT_NUMBERS: u8 = 1;
 /// The phase of a summary that former versions built piece by piece, with how far that was. Such a
@@ -96,7 +98,11 @@ pub(super) struct Meta {
 
 impl Meta {
     pub fn encode(&self) -> Vec<u8> {
-        let mut bytes = vec![FORMAT];
+        let mut bytes = vec![if self.shape.is_counted {
+            COUNTED
+        } else {
+            FORMAT
+        }];
         bytes.push(match self.phase {
             Phase::Stale => 0,
             Phase::Complete => 2,
@@ -115,7 +121,7 @@ impl Meta {
 
     /// Reads a meta row, or returns `None` if it is damaged.
     pub fn decode(bytes: &[u8]) -> Option<Self> {
-        let (&[format @ (FORMAT | FORMAT_WITHOUT_NUMBERS), phase], rest) =
+        let (&[format @ (FORMAT | COUNTED | FORMAT_WITHOUT_NUMBERS), phase], rest) =
             bytes.split_first_chunk()?
         else {
             return None;
@@ -135,7 +141,7 @@ impl Meta {
             2 => Phase::Complete,
             _ => return None,
         };
-        let phase = if format == FORMAT {
+        let phase = if format >= FORMAT {
             phase
         } else {
             Phase::Stale
@@ -152,6 +158,7 @@ impl Meta {
                 upper_bits,
                 heavy_min,
                 value_bytes_max,
+                is_counted: format == COUNTED,
             },
             applied: u64::from_le_bytes(*applied),
             root: match rest {

@@ -69,7 +69,9 @@ impl Run {
         shape: &Shape,
         reducer: &Reducer<'_>,
     ) -> Result<(Vec<u8>, Record), Error> {
-        let value = if self.hidden {
+        let value = if shape.is_counted {
+            super::counts::value(self.count)
+        } else if self.hidden {
             None
         } else {
             let value = if self.of_entries {

@@ -38,6 +38,8 @@ pub(crate) enum Noting {
     Appended,
     /// With this number.
     Numbered(u64),
+    /// The same, for what a [counted summary](super::counts) does not take at once.
+    Counted(u64),
 }
 
 /// Touched entries that are not taken in yet.
@@ -63,7 +65,12 @@ impl Touched {
         if meta.phase == Phase::Stale {
             return Ok(Noting::Nothing);
         }
-        Ok(Noting::Numbered(meta.applied.saturating_add(1)))
+        let noting = if meta.shape.is_counted {
+            Noting::Counted
+        } else {
+            Noting::Numbered
+        };
+        Ok(noting(meta.applied.saturating_add(1)))
     }
 
     /// Whether a plan that changes entries has to note them.
@@ -83,7 +90,7 @@ impl Touched {
         match noting {
             Noting::Nothing => {}
             Noting::Appended => plan.append(self.tables.touched, entry, Vec::new()),
-            Noting::Numbered(number) => {
+            Noting::Numbered(number) | Noting::Counted(number) => {
                 let row = [&number.to_be_bytes(), entry].concat();
                 plan.put(self.tables.touched, row, Vec::new());
             }

@@ -48,7 +48,7 @@ impl Default for Pace {
             few: 64,
             step: 32_768,
             written: 1_024,
-            gathered_bytes: 8 << 20,
+            gathered_bytes: 1 << 20,
             rebuild_min: 1_024,
         }
     }
@@ -313,7 +313,12 @@ impl<'a> Upkeep<'a> {
             return Ok(());
         };
         self.try_function(&snapshot)?; // Without it, there is no need to read much.
-        let shape = Shape::new();
+        let is_counted =
+            !self.touched.is_strict && self.reducer.view.kind() == view::ViewKind::CountingIndex;
+        let shape = Shape {
+            is_counted,
+            ..Shape::new()
+        };
         let meta = |phase, root| Meta {
             phase,
             shape: shape.clone(),

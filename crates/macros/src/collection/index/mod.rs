@@ -274,6 +274,10 @@ impl<'a> Index<'a> {
                 }
             }
         });
+        let kind = match self.arguments.values.as_deref() {
+            None | Some([Value { field: None, .. }]) => quote!(CountingIndex),
+            Some(_) => quote!(Index),
+        };
         // With another definition, the index is built anew.
         let definition = hash(&self.definition());
         let version = self.arguments.version.iter();
@@ -308,6 +312,10 @@ impl<'a> Index<'a> {
                 #policy
 
                 #distinct
+
+                fn kind(&self) -> #core::schema::view::ViewKind {
+                    #core::schema::view::ViewKind::#kind
+                }
 
                 fn version(&self) -> ::core::primitive::u64 {
                     let definition: ::core::primitive::u64 = #definition;

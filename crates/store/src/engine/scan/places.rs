@@ -1,7 +1,7 @@
-//! Where a file has its pages, for tests that damage them.
+//! The places of all pages of a file, for tests that damage them.
 
 use super::Scan;
-use crate::engine::layout::{Geometry, HEADER_BYTES, Page, Root, Tree, slots};
+use crate::engine::page::{BLOCK_BYTES, BRANCH, Branch, FREE_LIST, PACKED};
 
 /// A page of a file.
 #[derive(Clone, Copy, Debug)]
@@ -14,50 +14,34 @@ pub(crate) struct PagePlace {
 impl Scan<'_> {
     /// All pages that count.
     pub(crate) fn places(&self) -> Vec<PagePlace> {
-        let mut header = [0; HEADER_BYTES];
-        self.pages.file.read(0, &mut header).unwrap();
-        let slot = slots(&header)[0];
-        let mut places = Vec::new();
-        let kinds = ["branch", "leaf", "long value"];
-        self.add_places(Tree::ROWS, self.rows.unwrap().root, kinds, &mut places);
-        self.add_places(
-            Tree::TABLES,
-            slot.tables.unwrap(),
-            ["tables"; 3],
-            &mut places,
+        let commit = self.commit.unwrap();
+        let (mut pending, mut places) = (
+            vec![commit.root.unwrap(), commit.free_list.unwrap()],
+            Vec::new(),
         );
-        let own = slot.own_tables.unwrap();
-        self.add_places(Tree::TABLES, own, ["own tables"; 3], &mut places);
-        for table in self.tables(own).unwrap().into_values() {
-            self.add_places(table.tree, table.root, ["allocator"; 3], &mut places);
+        while let Some(at) = pending.pop() {
+            let page = self.read(at.block, at.blocks).unwrap();
+            let kind = match page[0] {
+                BRANCH => {
+                    let branch = Branch::new(&page);
+                    pending.extend(
+                        (0..=branch.separators)
+                            .rev()
+                            .map(|index| branch.child(index)),
+                    );
+                    "branch"
+                }
+                FREE_LIST => "free list",
+                PACKED => "packed",
+                _ if crate::engine::leaf::Leaf::new(&page).len == 1 => "long value",
+                _ => "leaf",
+            };
+            places.push(PagePlace {
+                kind,
+                offset: usize::try_from(at.block).unwrap() * BLOCK_BYTES,
+                bytes: page.len(),
+            });
         }
         places
-    }
-
-    fn add_places(
-        &self,
-        tree: Tree,
-        root: Root,
-        kinds: [&'static str; 3],
-        places: &mut Vec<PagePlace>,
-    ) {
-        let place = self.pages.geometry.place(root.number).unwrap();
-        let span = Geometry::span(root.number);
-        let page = self.pages.read(place, span).unwrap();
-        let kind = match tree.read(&page, &root.checksum).unwrap() {
-            Page::Leaf if span == 1 => kinds[1],
-            Page::Leaf => kinds[2],
-            Page::Branch(below) => {
-                for (root, _) in below {
-                    self.add_places(tree, root, kinds, places);
-                }
-                kinds[0]
-            }
-        };
-        places.push(PagePlace {
-            kind,
-            offset: place * (page.len() / span),
-            bytes: page.len(),
-        });
     }
 }

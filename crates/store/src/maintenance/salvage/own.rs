@@ -1,6 +1,6 @@
 //! The rows of this crate in a damaged file: which tables there are, and how far the file was.
 //!
-//! All of them are in a few pages. If these are damaged, former versions of the rows are as good, but for how far the file was.
+//! All of them are in a few pages, and copied behind the free list. If these are damaged too, former versions of the rows are as good, but for how far the file was.
 
 use std::collections::{BTreeMap, BTreeSet};
 

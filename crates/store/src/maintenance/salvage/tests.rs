@@ -29,7 +29,11 @@ type Entries = BTreeMap<(String, Vec<u8>), Vec<u8>>;
 fn filled() -> (Vec<u8>, Entries) {
     let folder: Arc<dyn Folder> = Arc::new(MemoryFolder::new());
     for round in 0..6 {
-        let store = Store::open(Arc::clone(&folder), Options::default()).unwrap();
+        let store = Store::open(
+            Arc::clone(&folder),
+            Options::default().packed_tables(|name| name == "node"),
+        )
+        .unwrap();
         let database = store.database(DATABASE).unwrap();
         database.transact(|plan| fill(plan, round)).unwrap();
         store.close().unwrap();
@@ -126,9 +130,9 @@ fn salvaged(bytes: &[u8]) -> (Salvaged, Entries) {
 fn places(bytes: &[u8]) -> Vec<PagePlace> {
     let folder = folder_with(bytes);
     let file = folder.open(&path(), OpenMode::Read).unwrap();
-    let header = Engine::sound_header().unwrap();
+
     let mut kinds = BTreeMap::<_, Vec<PagePlace>>::new();
-    for place in Scan::new(&*file, &header).unwrap().places() {
+    for place in Scan::new(&*file).unwrap().places() {
         kinds.entry(place.kind).or_default().push(place);
     }
     let parts = [(0, 4_096), (0, 64), (9, 1), (64, 128), (192, 128)];
@@ -176,13 +180,12 @@ fn every_kind_of_page_may_be_damaged() {
     let places = places(&bytes);
     let kinds = places.iter().map(|place| place.kind);
     let all = [
-        "allocator",
         "branch",
+        "free list",
         "header",
         "leaf",
         "long value",
-        "own tables",
-        "tables",
+        "packed",
     ];
     assert!(kinds.collect::<BTreeSet<_>>().into_iter().eq(all));
     let mut counts = BTreeMap::<_, [usize; 3]>::new();
@@ -211,7 +214,7 @@ fn every_kind_of_page_may_be_damaged() {
                 "{place:?}, {name}: {lost:?}, {salvaged:?}"
             );
             let may_lose = match place.kind {
-                "leaf" => 100 + nameless,
+                "leaf" | "packed" => 100 + nameless,
                 "long value" => 1,
                 _ => 0,
             };
@@ -240,7 +243,7 @@ fn several_pages_may_be_damaged_at_once() {
     let (bytes, expected) = filled();
     let places = places(&bytes);
     let mut damaged = bytes;
-    for kind in ["header", "own tables", "branch"] {
+    for kind in ["header", "free list", "branch"] {
         let place = places.iter().find(|place| place.kind == kind).unwrap();
         damaged[place.offset..][..place.bytes].fill(0);
     }

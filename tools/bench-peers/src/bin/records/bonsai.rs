@@ -27,10 +27,12 @@ pub trait Indexed:
 pub struct Bonsai(bonsaidb::local::Database);
 
 impl<R: Indexed> Database<R> for Bonsai {
-    fn open(folder: &Path) -> Result<Self> {
-        Ok(Self(bonsaidb::local::Database::open::<R>(
-            StorageConfiguration::new(folder),
-        )?))
+    fn open(folder: &Path, memory: Option<usize>) -> Result<Self> {
+        let mut configuration = StorageConfiguration::new(folder);
+        if let Some(bytes) = memory {
+            configuration = configuration.memory_bytes(bytes);
+        }
+        Ok(Self(bonsaidb::local::Database::open::<R>(configuration)?))
     }
 
     fn close(self) -> Result {

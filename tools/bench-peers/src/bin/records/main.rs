@@ -1,7 +1,7 @@
 //! Typed records with three indexes, beside SQLite and `native_db`: the work that is closest to what a program does.
 //!
 //! ```sh
-//! cargo run --release --manifest-path tools/bench-peers/Cargo.toml --bin records -- [--records N] [--rounds N] [--seconds S] [--only WORDS]
+//! cargo run --release --manifest-path tools/bench-peers/Cargo.toml --bin records -- [--records N] [--rounds N] [--seconds S] [--memory MIB] [--only WORDS]
 //! ```
 //!
 //! `--only tickets,bonsaidb,SQLite` selects shapes and databases. In each round the databases take turns, each in a process of its own.
@@ -39,6 +39,7 @@ fn main() -> Result {
         Scale {
             records: 500_000,
             time: Duration::from_secs(2),
+            memory: None,
         },
         3,
     );
@@ -50,11 +51,14 @@ fn main() -> Result {
             [name, value] if name == "--seconds" => {
                 scale.time = Duration::try_from_secs_f64(value.parse()?)?
             }
+            [name, value] if name == "--memory" => {
+                scale.memory = Some(value.parse::<usize>()? << 20)
+            }
             [name, value] if name == "--only" => only = value.to_lowercase(),
             [name, value] if name == "--one" => child = value.split_once(','),
             _ => {
                 return Err(
-                    "the options are --records N, --rounds N, --seconds S and --only WORDS".into(),
+                    "the options are --records N, --rounds N, --seconds S, --memory MIB and --only WORDS".into(),
                 );
             }
         }

@@ -79,11 +79,11 @@ pub(crate) use modelled;
 pub struct Native(native_db::Database<'static>);
 
 impl<R: Modelled> Database<R> for Native {
-    fn open(folder: &Path) -> Result<Self> {
+    fn open(folder: &Path, memory: Option<usize>) -> Result<Self> {
         let mut models = Models::new();
         models.define::<R::Model>()?;
         let mut builder = Builder::new();
-        builder.set_cache_size(128 << 20);
+        builder.set_cache_size(memory.unwrap_or(128 << 20));
         Ok(Self(builder.create(
             Box::leak(Box::new(models)),
             folder.join("records"),

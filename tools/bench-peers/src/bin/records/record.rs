@@ -26,7 +26,7 @@ pub trait Record: Sized + PartialEq + 'static {
 
 /// Writes are durable when they return. Ids are assigned from 1 on.
 pub trait Database<R>: Sized {
-    fn open(folder: &Path) -> Result<Self>;
+    fn open(folder: &Path, memory: Option<usize>) -> Result<Self>;
     fn close(self) -> Result;
     /// Inserts records in one transaction. `first` is the id that the first one gets.
     fn insert(&mut self, first: u64, records: Vec<R>) -> Result;

@@ -39,10 +39,11 @@ impl Sqlite {
 }
 
 impl<R: Columns> Database<R> for Sqlite {
-    fn open(folder: &Path) -> Result<Self> {
+    fn open(folder: &Path, memory: Option<usize>) -> Result<Self> {
+        let cache_kib = memory.unwrap_or(128 << 20) >> 10;
         let connection = Connection::open(folder.join("records.sqlite"))?;
         connection.execute_batch(&format!(
-            "PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA cache_size = -131072;
+            "PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA cache_size = -{cache_kib};
             CREATE TABLE IF NOT EXISTS records (id INTEGER PRIMARY KEY, {});
             CREATE INDEX IF NOT EXISTS by_author ON records (author, created_at);
             CREATE INDEX IF NOT EXISTS by_group ON records (project, status, priority);

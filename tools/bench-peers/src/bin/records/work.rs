@@ -30,6 +30,8 @@ pub struct Scale {
     pub records: u64,
     /// How long each kind of work is repeated.
     pub time: Duration,
+    /// The memory budget or cache size in bytes. With it, scans, gets and pages each begin with a cold page cache.
+    pub memory: Option<usize>,
 }
 
 /// The answers that a database has to give. It takes 12 bytes for each record.
@@ -102,10 +104,12 @@ fn check(is_right: bool, what: &str) -> Result {
 #[allow(clippy::cast_precision_loss)]
 pub fn measure<R: Record, D: Database<R>>(folder: &Path, scale: Scale) -> Result<Figures> {
     let (mut model, mut random, records) = (Model::default(), Random(1), scale.records);
-    let load = load::<R, D>(folder, records, &mut model)?;
+    let load = load::<R, D>(folder, scale, &mut model)?;
     let bytes = length(folder)? as f64 / records as f64;
-    let database = &mut D::open(folder)?;
+    let database = &mut D::open(folder, scale.memory)?;
 
+    let cool = || scale.memory.map_or(Ok(()), |_| evict(folder));
+    cool()?;
     let scans = rate(scale.time, || {
         let mut count = 0;
         database.scan(|record| {
@@ -117,11 +121,13 @@ pub fn measure<R: Record, D: Database<R>>(folder: &Path, scale: Scale) -> Result
         database.get(records)? == Some(R::generate(records)),
         "a record",
     )?;
+    cool()?;
     let gets = rate(scale.time, || {
         let id = 1 + random.below(records);
         let found = database.get(id)?.map(|record| record.author_and_time().0);
         check(found == Some(model.record(id)?.0), "a record")
     })?;
+    cool()?;
     let pages = rate(scale.time, || {
         model.check_page(database, random.below(AUTHORS))
     })?;
@@ -163,13 +169,13 @@ pub fn measure<R: Record, D: Database<R>>(folder: &Path, scale: Scale) -> Result
 /// Returns how long loading takes, without the making of the records.
 fn load<R: Record, D: Database<R>>(
     folder: &Path,
-    records: u64,
+    scale: Scale,
     model: &mut Model,
 ) -> Result<Duration> {
-    let (mut database, mut time) = (D::open(folder)?, Duration::ZERO);
-    while model.length() < records {
+    let (mut database, mut time) = (D::open(folder, scale.memory)?, Duration::ZERO);
+    while model.length() < scale.records {
         let first = model.length() + 1;
-        let batch = (first..=records)
+        let batch = (first..=scale.records)
             .take(1_000)
             .map(|_| model.generate())
             .collect();
@@ -206,6 +212,18 @@ fn length(path: &Path) -> Result<u64> {
     fs::read_dir(path)?
         .map(|entry| length(&entry?.path()))
         .sum()
+}
+
+/// Drops files from the page cache of the operating system, by GNU `dd`.
+fn evict(path: &Path) -> Result {
+    if path.is_dir() {
+        return fs::read_dir(path)?.try_for_each(|entry| evict(&entry?.path()));
+    }
+    let dd = std::process::Command::new("dd")
+        .arg(format!("if={}", path.display()))
+        .args(["iflag=nocache", "count=0", "status=none"])
+        .status()?;
+    check(dd.success(), "the exit status of dd")
 }
 
 fn peak_megabytes() -> f64 {

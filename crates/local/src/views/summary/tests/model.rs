@@ -72,6 +72,7 @@ pub(super) fn shape(random: &mut Random) -> Shape {
     seed[..8].copy_from_slice(&random.number().to_le_bytes());
     seed[8..].copy_from_slice(&random.number().to_le_bytes());
     Shape {
+        is_counted: false,
         seed,
         first_bits: 1 + u8::try_from(random.below(4)).unwrap(),
         upper_bits: 1 + u8::try_from(random.below(3)).unwrap(),

@@ -1,5 +1,4 @@
-//! Which rows are certainly not in a memtable, told without looking for them (a blocked Bloom
-//! filter). Most rows that are read were not written lately.
+//! A blocked Bloom filter of the rows in a memtable. Most rows that are read were not written lately.
 //!
 //! Invariants:
 //! 1. A row that was added is never said to be missing.

@@ -1,0 +1,96 @@
+//! The `reindex` command: brings all indexes of a database up to date, so that no request has to wait for one.
+
+use std::pin::pin;
+use std::time::{Duration, Instant};
+
+use bonsaidb_core::{Error, networking};
+use indicatif::{HumanBytes, HumanCount};
+use serde_json::{Value, json};
+use tokio::time::timeout;
+
+use super::output::Output;
+use super::target::{Target, get, whole};
+
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
+
+/// The names of a collection and of one of its views, and the description of that view.
+type Index = (String, String, Value);
+
+async fn indexes(target: &Target, database: &str) -> anyhow::Result<Vec<Index>> {
+    let described = target
+        .ask_json(get(["db", database]).with_query("brief", "true"))
+        .await?;
+    let name = |named: &Value| named["name"].as_str().unwrap_or_default().to_owned();
+    let mut indexes = Vec::new();
+    for collection in described["collections"].as_array().into_iter().flatten() {
+        let views = collection["views"].as_array().into_iter().flatten();
+        indexes.extend(views.map(|view| (name(collection), name(view), view.clone())));
+    }
+    Ok(indexes)
+}
+
+/// Waits until an index and its stored reductions are up to date.
+async fn update(target: &Target, path: [&str; 5]) -> anyhow::Result<()> {
+    let response = loop {
+        match target.ask(get(path).with_query("limit", "1")).await {
+            // The server goes on building.
+            Err(error)
+                if matches!(
+                    error.downcast_ref(),
+                    Some(Error::Networking(networking::Error::RequestTimeout))
+                ) => {}
+            response => break response?,
+        }
+    };
+    whole(response.body).await?;
+    // It is refused for a view without a reduce function.
+    let _ = target.ask(get(path).with_query("reduce", "true")).await;
+    Ok(())
+}
+
+/// An index that fails does not stop the others.
+pub(super) async fn reindex(
+    target: &Target,
+    database: &str,
+    output: &Output,
+) -> anyhow::Result<()> {
+    let mut failure = None;
+    for (place, (collection, view, _)) in indexes(target, database).await?.into_iter().enumerate() {
+        let figure = |indexes: Vec<Index>, name: &str| indexes.get(place)?.2[name].as_u64();
+        let begun = Instant::now();
+        let mut update = pin!(update(
+            target,
+            ["db", database, "views", &collection, &view]
+        ));
+        let outcome = loop {
+            if let Ok(outcome) = timeout(PROGRESS_INTERVAL, &mut update).await {
+                break outcome;
+            }
+            let behind = figure(indexes(target, database).await?, "behind");
+            let behind = behind.map_or_else(String::new, |behind| {
+                format!(", {} documents behind", HumanCount(behind))
+            });
+            eprintln!(
+                "{collection}/{view}: building for {} s{behind}",
+                begun.elapsed().as_secs()
+            );
+        };
+        if let Err(error) = outcome {
+            if let Some(earlier) = failure.replace(error) {
+                eprintln!("error: {earlier}");
+            }
+            continue;
+        }
+        let seconds = begun.elapsed().as_secs_f64();
+        let bytes = figure(indexes(target, database).await?, "bytes");
+        if output.is_for_programs() {
+            output.print(&json!({ "collection": collection, "view": view, "bytes": bytes, "seconds": seconds }));
+        } else {
+            let size = bytes.map_or_else(String::new, |bytes| format!(", {}", HumanBytes(bytes)));
+            output.line(&format!(
+                "{collection}/{view}: up to date after {seconds:.1} s{size}"
+            ));
+        }
+    }
+    failure.map_or(Ok(()), Err)
+}

@@ -1,0 +1,109 @@
+//! Bounds on the size of files and of memtables.
+
+use bonsaidb_core::connection::{Connection, StorageConnection};
+use bonsaidb_core::schema::{SerializedCollection, SerializedView};
+use bonsaidb_core::transaction::Transaction;
+use bonsaidb_local::config::{Builder, StorageConfiguration};
+use bonsaidb_local::{Database, Storage};
+
+use super::{Ticket, TicketByProject, file_bytes, open, push, ticket, tickets, wait_until};
+
+/// A ticket of 10 kB.
+fn long(reference: u32) -> Ticket {
+    Ticket {
+        long_description: format!("{reference:10}").repeat(1_000),
+        ..ticket(reference)
+    }
+}
+
+fn delete_all(db: &Database) {
+    let mut transaction = Transaction::new();
+    for document in Ticket::all(db).query().unwrap() {
+        document.delete_in_transaction(&mut transaction).unwrap();
+    }
+    transaction.apply(db).unwrap();
+}
+
+#[test]
+fn an_emptied_database_gives_its_space_back_unasked() {
+    let folder = tempfile::tempdir().unwrap();
+    let db = open::<Ticket>(folder.path());
+    Ticket::push_all((0..2_000).map(long), &db).unwrap();
+    db.storage().close().unwrap();
+    assert!(file_bytes(folder.path()) > 20_000_000);
+    let db = open::<Ticket>(folder.path());
+    delete_all(&db);
+    wait_until(|| file_bytes(folder.path()) < 1_000_000);
+}
+
+#[test]
+fn executed_transactions_take_no_space_for_consecutive_ids() {
+    let folder = tempfile::tempdir().unwrap();
+    let db = open::<Ticket>(folder.path());
+    push(&db, 0..20_000);
+    delete_all(&db);
+    db.compact().unwrap();
+    let executed = db.list_executed_transactions(None, None).unwrap();
+    let changes = executed
+        .iter()
+        .flat_map(|one| &one.changes.documents().unwrap().documents);
+    let changes = changes.map(|change| (change.id.deserialize::<u64>().unwrap(), change.deleted));
+    assert!(
+        changes.eq([false, true]
+            .into_iter()
+            .flat_map(|deleted| (1..=20_000).map(move |id| (id, deleted))))
+    );
+    let bytes = file_bytes(folder.path());
+    assert!(bytes < 50_000, "{bytes}");
+}
+
+#[test]
+fn an_earlier_query_does_not_make_the_file_grow() {
+    let folder = tempfile::tempdir().unwrap();
+    let db =
+        Database::open::<Ticket>(StorageConfiguration::new(folder.path()).memory_bytes(4 << 20))
+            .unwrap();
+    let mut documents = Ticket::push_all((0..100).map(long), &db).unwrap();
+    assert_eq!(TicketByProject::entries(&db).query().unwrap().len(), 100);
+    for _ in 0..20 {
+        for document in &mut documents {
+            document.contents.long_description.push('!');
+            document.update(&db).unwrap();
+        }
+    }
+    let bytes = file_bytes(folder.path());
+    assert!(bytes < 8_000_000, "{bytes}");
+}
+
+#[test]
+fn the_memtables_of_all_databases_share_the_budget() {
+    let folder = tempfile::tempdir().unwrap();
+    let configuration = StorageConfiguration::new(folder.path())
+        .memory_bytes(8 << 20)
+        .log_segment_bytes(64 << 20);
+    let storage = Storage::open(configuration.with_schema::<Ticket>().unwrap()).unwrap();
+    for number in 0..20 {
+        let db = storage
+            .create_database::<Ticket>(&format!("db{number}"), false)
+            .unwrap();
+        Ticket::push_all((0..100).map(long), &db).unwrap();
+        let databases = storage.statistics().unwrap().databases;
+        let bytes: u64 = databases
+            .iter()
+            .map(|database| database.memtable_bytes)
+            .sum();
+        assert!(bytes <= 8 << 20, "{bytes} with {number} databases");
+    }
+}
+
+#[test]
+fn a_stream_that_reads_ahead_keeps_its_order_and_lets_the_storage_close() {
+    let folder = tempfile::tempdir().unwrap();
+    let db = open::<Ticket>(folder.path());
+    Ticket::push_all((0..1_000).map(long), &db).unwrap();
+    assert!(tickets(&db).into_iter().eq((0..1_000).map(long)));
+    let stopped = Ticket::all(&db).descending().stream().unwrap().nth(700);
+    assert_eq!(stopped.unwrap().unwrap().contents, long(299));
+    drop(db);
+    open::<Ticket>(folder.path());
+}

@@ -1,0 +1,202 @@
+//! Entries without revisions, counts, and builds in the background.
+
+use std::sync::Arc;
+
+use bonsaidb_core::Error;
+use bonsaidb_core::connection::{AccessPolicy, Connection};
+use bonsaidb_core::schema::{Collection, SerializedCollection, SerializedView, View};
+use bonsaidb_core::transaction::Transaction;
+use bonsaidb_local::Database;
+use bonsaidb_local::config::{Builder, StorageConfiguration};
+use bonsaidb_testkit::disk::{FaultyFolder, Random};
+use bonsaidb_testkit::seeds::with_seeds;
+use serde::{Deserialize, Serialize};
+
+use super::{
+    Ticket, TicketByProject, TicketByReference, Unindexed, open, push, ticket, wait_until,
+};
+
+fn check(db: &Database, random: &mut Random) {
+    let documents = Ticket::all(db).query().unwrap();
+    let mut expected: Vec<_> = documents
+        .iter()
+        .map(|one| (one.contents.project, one.header))
+        .collect();
+    expected.sort_by_key(|(project, _)| *project);
+    for _ in 0..10 {
+        let first = u32::try_from(random.below(100)).unwrap();
+        let projects = first..first + 1 + u32::try_from(random.below(100)).unwrap();
+        let count = expected
+            .iter()
+            .filter(|(project, _)| projects.contains(project))
+            .count();
+        assert_eq!(
+            TicketByProject::entries(db)
+                .with_key_range(projects)
+                .count()
+                .unwrap(),
+            count as u64
+        );
+    }
+    let entries = TicketByProject::entries(db).query().unwrap();
+    assert!(
+        entries
+            .iter()
+            .map(|entry| (entry.key, entry.source))
+            .eq(expected)
+    );
+    let entries = TicketByReference::entries(db).query().unwrap();
+    assert!(
+        entries
+            .iter()
+            .map(|entry| entry.source)
+            .eq(documents.iter().map(|one| one.header))
+    );
+    assert_eq!(
+        TicketByReference::entries(db).count().unwrap(),
+        documents.len() as u64
+    );
+}
+
+#[test]
+fn entries_revisions_and_counts_follow_any_changes_and_power_losses() {
+    with_seeds(2, |seed| {
+        let (random, folder) = (&mut Random::new(seed), tempfile::tempdir().unwrap());
+        let open = |disk: &FaultyFolder| {
+            let configuration = StorageConfiguration::new(folder.path()).memory_bytes(2 << 20);
+            Database::open::<Ticket>(configuration.on_folder(Arc::new(disk.clone()))).unwrap()
+        };
+        let mut disk = FaultyFolder::new(seed);
+        let mut db = open(&disk);
+        for round in 0..12 {
+            push(
+                &db,
+                round * 2_000..round * 2_000 + [1, 40, 1_500][random.below(3)],
+            );
+            let (mut transaction, percent) = (Transaction::new(), [1, 10, 90][random.below(3)]);
+            for mut document in Ticket::all(&db).query().unwrap() {
+                match random.chance(percent).then(|| random.below(3)) {
+                    None => continue,
+                    Some(0) => {
+                        document.delete_in_transaction(&mut transaction).unwrap();
+                        continue;
+                    }
+                    Some(1) => document.contents.long_description.push('!'),
+                    Some(_) => document.contents.project = round,
+                }
+                document.update_in_transaction(&mut transaction).unwrap();
+            }
+            transaction.apply(&db).unwrap();
+            if random.chance(30) {
+                let acknowledged = super::tickets(&db);
+                disk.power_off();
+                drop(db);
+                disk = disk.restart(seed);
+                db = open(&disk);
+                assert_eq!(super::tickets(&db), acknowledged);
+            }
+            if random.chance(70) {
+                check(&db, random);
+            }
+        }
+        assert_eq!(db.verify().unwrap().len(), 0);
+    });
+}
+
+#[test]
+fn a_new_index_is_built_without_a_query_and_is_small() {
+    let folder = tempfile::tempdir().unwrap();
+    let db = open::<Unindexed>(folder.path());
+    Unindexed::push_all((0..5_000).map(ticket).map(Unindexed), &db).unwrap();
+    db.storage().close().unwrap();
+    let db = open::<Ticket>(folder.path());
+    let views = [TicketByProject.view_name(), TicketByReference.view_name()];
+    for view in &views {
+        wait_until(|| {
+            db.storage()
+                .inspect("default")
+                .unwrap()
+                .documents_behind(view)
+                .unwrap()
+                == Some(0)
+        });
+    }
+    check(&db, &mut Random::new(0));
+    db.storage().close().unwrap();
+    let inspection = open::<Ticket>(folder.path())
+        .storage()
+        .inspect("default")
+        .unwrap();
+    for view in &views {
+        let bytes = inspection.index_bytes(view).unwrap() / 5_000;
+        assert!(
+            (5..35).contains(&bytes),
+            "{view}: {bytes} bytes for each entry"
+        );
+    }
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize, Collection)]
+#[collection(name = "tickets", previous = [Ticket])]
+#[index(project)]
+#[index(reference, unique)]
+struct Second {
+    project: u32,
+    reference: u32,
+}
+
+impl From<Ticket> for Second {
+    fn from(old: Ticket) -> Self {
+        // Each reference is one that another document had.
+        Self {
+            project: old.project.max(9),
+            reference: old.reference + 1,
+        }
+    }
+}
+
+#[test]
+fn a_new_document_version_moves_the_entries_that_change() {
+    for count in [100, 3_000] {
+        let folder = tempfile::tempdir().unwrap();
+        let db = open::<Ticket>(folder.path());
+        push(&db, 0..count);
+        check(&db, &mut Random::new(0));
+        db.storage().close().unwrap();
+        let db = open::<Second>(folder.path());
+        assert_eq!(
+            SecondByProject::entries(&db)
+                .with_key_range(..9)
+                .count()
+                .unwrap(),
+            0
+        );
+        assert_eq!(
+            SecondByProject::entries(&db).with_key(&9).count().unwrap(),
+            u64::from(count / 10)
+        );
+        let entries = SecondByReference::entries(&db).query().unwrap();
+        assert!(entries.iter().map(|entry| entry.key).eq(1..=count));
+        assert_eq!(db.verify().unwrap().len(), 0);
+    }
+}
+
+#[test]
+fn a_write_that_relies_on_a_stale_entry_conflicts() {
+    let folder = tempfile::tempdir().unwrap();
+    let db = open::<Ticket>(folder.path());
+    let mut documents = Ticket::push_all([ticket(1), ticket(101)], &db).unwrap();
+    assert_eq!(TicketByProject::entries(&db).count().unwrap(), 2);
+    documents[0].contents.project = 2;
+    documents[0].update(&db).unwrap();
+    db.storage().close().unwrap();
+    let db = open::<Ticket>(folder.path());
+    let stale = TicketByProject::entries(&db)
+        .with_key(&1)
+        .with_access_policy(AccessPolicy::NoUpdate)
+        .query()
+        .unwrap();
+    let delete = |place: usize| db.collection::<Ticket>().delete(&stale[place].source);
+    assert!(matches!(delete(0), Err(Error::DocumentConflict(..))));
+    delete(1).unwrap();
+}

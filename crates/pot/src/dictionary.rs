@@ -1,0 +1,279 @@
+//! A dictionary of names, so that many values of one type store the names of their fields and variants once.
+//!
+//! The *stripped* form of a value is the number of its *shape* and its other atoms. A shape has all bytes up to the root, and if that
+//! is a struct, its header and the names of its fields. Each other name is replaced by the number of its entry.
+//!
+//! Invariants:
+//! 1. Restoring gives the same bytes, whatever they were.
+//! 2. Entries are only appended, so a dictionary restores all that an earlier state of it has stripped.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use crate::atom::{self, Header, MAGIC, ROOT};
+
+/// From this length on, a dictionary takes no further entries.
+const BYTES_MAX: usize = 32 << 10;
+/// From this length on, it takes no further structs: fields that are skipped can make very many shapes.
+const STRUCT_BYTES_MAX: usize = BYTES_MAX / 2;
+const ENTRY_BYTES_MAX: usize = 4 << 10;
+/// Copies up to this length are made with a fixed one, which takes no call.
+const SHORT: usize = 16;
+
+/// Shapes and names. An entry is a list of byte strings; that of a name has one.
+#[derive(Clone, Debug, Default)]
+pub struct Dictionary {
+    /// The entries as atoms, each closed by an end atom.
+    bytes: Vec<u8>,
+    entries: Vec<Vec<Range<usize>>>,
+    numbers: BTreeMap<Vec<u8>, usize>,
+}
+
+/// The reason why a value is not stripped.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Unstripped {
+    /// It can be after [`Dictionary::learn`].
+    Unknown,
+    /// It is not Pot, has no names, or the dictionary is full.
+    Unsuitable,
+}
+
+/// Returns the number of an entry, which may be added while the dictionary is shorter than so many bytes.
+type Lookup<'l> = dyn FnMut(&[u8], usize) -> Result<usize, Unstripped> + 'l;
+
+impl Dictionary {
+    /// Reads what [`as_bytes`](Self::as_bytes) has returned, or returns `None` for other bytes.
+    pub fn from_bytes(mut bytes: &[u8]) -> Option<Self> {
+        let mut dictionary = Self::default();
+        while !bytes.is_empty() {
+            bytes = dictionary.push(bytes)?;
+        }
+        Some(dictionary)
+    }
+
+    /// Returns the stored form, of at most 36 KiB. That of an earlier state is a prefix of it.
+    pub fn as_bytes(&self) -> &[u8] {
+        &self.bytes
+    }
+
+    /// Adds the entry at the start of `bytes`, and returns what follows it.
+    fn push<'b>(&mut self, bytes: &'b [u8]) -> Option<&'b [u8]> {
+        let (mut parts, mut rest) = (Vec::new(), bytes);
+        while *rest.first()? != atom::END {
+            let part;
+            (_, part, rest) = atom::split(rest)?;
+            let end = self.bytes.len() + bytes.len() - rest.len();
+            parts.push(end - part.len()..end);
+        }
+        let (entry, rest) = bytes.split_at(bytes.len() - rest.len() + 1);
+        self.numbers.insert(entry.to_vec(), self.entries.len());
+        self.entries.push(parts);
+        self.bytes.extend_from_slice(entry);
+        Some(rest)
+    }
+
+    fn find(&self, entry: &[u8], bytes_max: usize) -> Result<usize, Unstripped> {
+        let has_room = self.bytes.len() < bytes_max && entry.len() <= ENTRY_BYTES_MAX;
+        self.numbers.get(entry).copied().ok_or(if has_room {
+            Unstripped::Unknown
+        } else {
+            Unstripped::Unsuitable
+        })
+    }
+
+    /// Returns the stripped form of `value`, whose Pot begins at byte `start`.
+    ///
+    /// # Errors
+    ///
+    /// Says whether the value can be learned.
+    pub fn strip(&self, value: &[u8], start: usize) -> Result<Vec<u8>, Unstripped> {
+        strip(value, start, &mut |entry, bytes_max| {
+            self.find(entry, bytes_max)
+        })
+    }
+
+    /// Does what [`strip`](Self::strip) does, and adds the entries that are missing.
+    pub fn learn(&mut self, value: &[u8], start: usize) -> Option<Vec<u8>> {
+        let lookup = &mut |entry: &[u8], bytes_max| match self.find(entry, bytes_max) {
+            Err(Unstripped::Unknown) => self
+                .push(entry)
+                .map(|_| self.entries.len() - 1)
+                .ok_or(Unstripped::Unsuitable),
+            found => found,
+        };
+        strip(value, start, lookup).ok()
+    }
+
+    /// Appends the value of `length` bytes that was stripped. Returns false, and appends nothing, if the bytes are damaged or need a later
+    /// state of the dictionary.
+    pub fn restore(&self, stripped: &[u8], length: usize, target: &mut Vec<u8>) -> bool {
+        let start = target.len();
+        target.resize(start + length + SHORT, 0);
+        let is_restored = self.fill(stripped, &mut target[start..]) == Some(length);
+        target.truncate(if is_restored { start + length } else { start });
+        is_restored
+    }
+
+    /// Returns how much of `value` it has filled.
+    fn fill(&self, stripped: &[u8], value: &mut [u8]) -> Option<usize> {
+        let (shape, mut rest) = Header::split(stripped)?;
+        let (head, fields) = self
+            .entries
+            .get(usize::try_from(shape.argument).ok()?)?
+            .split_first()?;
+        let (mut end, mut next) = (0, 0);
+        end = copy_to(&self.bytes[head.start..], head.len(), value, end)?;
+        let (mut fields, mut open) = (fields.iter(), 0);
+        while !rest.is_empty() {
+            if open == 0
+                && let Some(name) = fields.next()
+            {
+                end = copy_to(&self.bytes[name.start..], name.len(), value, end)?;
+            }
+            let (header, after) = Header::split(rest)?;
+            if header.defines_symbol() {
+                let number = usize::try_from(header.argument >> 1)
+                    .ok()?
+                    .checked_sub(1)
+                    .unwrap_or(next);
+                let name = self.entries.get(number)?.first()?;
+                end = copy_to(&self.bytes[name.start..], name.len(), value, end)?;
+                (rest, next) = (after, number + 1);
+            } else {
+                let after = after.get(usize::try_from(header.content_length()).ok()?..)?;
+                end = copy_to(rest, rest.len() - after.len(), value, end)?;
+                rest = after;
+            }
+            open = still_open(open, header);
+        }
+        Some(end)
+    }
+}
+
+/// Returns how many atoms a value still lacks after one, given how many it lacked before.
+#[inline]
+const fn still_open(open: u64, header: Header) -> u64 {
+    open.saturating_sub(1).saturating_add(match header.kind {
+        atom::LIST => header.argument,
+        atom::MAP => header.argument.saturating_mul(2),
+        atom::SPECIAL if header.argument == atom::VARIANT as u64 => 2,
+        _ => 0,
+    })
+}
+
+/// Writes the first `count` bytes of `source` at `start`, and returns where they end. It may overwrite some behind them.
+#[inline]
+fn copy_to(source: &[u8], count: usize, target: &mut [u8], start: usize) -> Option<usize> {
+    let target = target.get_mut(start..)?;
+    match (source.first_chunk::<SHORT>(), target.first_chunk_mut()) {
+        (Some(chunk), Some(place)) if count <= SHORT => *place = *chunk,
+        _ => copy_long(&source[..count], target.get_mut(..count)?),
+    }
+    Some(start + count)
+}
+
+/// Inlined, it would be merged with the short copy into one call.
+#[inline(never)]
+fn copy_long(source: &[u8], target: &mut [u8]) {
+    target.copy_from_slice(source);
+}
+
+/// Appends the first `count` bytes of `source`.
+#[inline]
+fn copy(source: &[u8], count: usize, target: &mut Vec<u8>) {
+    target.extend_from_slice(&source[..count]);
+}
+
+fn strip(value: &[u8], start: usize, lookup: &mut Lookup<'_>) -> Result<Vec<u8>, Unstripped> {
+    let root = value
+        .get(start..)
+        .filter(|pot| pot.starts_with(&MAGIC))
+        .and_then(|pot| pot.get(ROOT..));
+    let root = root.ok_or(Unstripped::Unsuitable)?;
+    if let Some((
+        Header {
+            kind: atom::MAP,
+            argument: fields @ 1..,
+            ..
+        },
+        atoms,
+    )) = Header::split(root)
+    {
+        match strip_atoms(value, atoms, fields, lookup) {
+            Err(Unstripped::Unsuitable) => {}
+            stripped => return stripped,
+        }
+    }
+    strip_atoms(value, root, 0, lookup)
+}
+
+/// Strips the `rest` of a value, which begins with so many fields.
+fn strip_atoms(
+    value: &[u8],
+    mut rest: &[u8],
+    mut fields: u64,
+    lookup: &mut Lookup<'_>,
+) -> Result<Vec<u8>, Unstripped> {
+    let push_part = |source: &[u8], after: &[u8], entry: &mut Vec<u8>| {
+        Header::new(atom::BYTES, source.len() - after.len()).push(entry);
+        copy(source, source.len() - after.len(), entry);
+    };
+    let split = |atoms| atom::split(atoms).ok_or(Unstripped::Unsuitable);
+    let (mut stripped, mut shape, mut name) = (
+        Vec::with_capacity(rest.len() + SHORT),
+        Vec::with_capacity(256),
+        Vec::new(),
+    );
+    let (is_struct, mut open, mut next) = (fields > 0, 0, 0);
+    push_part(value, rest, &mut shape);
+    while !rest.is_empty() {
+        if open == 0 && fields > 0 {
+            // The keys of a map are data, which must not outlive its document.
+            let (
+                Header {
+                    kind: atom::SYMBOL, ..
+                },
+                _,
+                after,
+            ) = split(rest)?
+            else {
+                return Err(Unstripped::Unsuitable);
+            };
+            push_part(rest, after, &mut shape);
+            (rest, fields) = (after, fields - 1);
+        }
+        let (header, _, after) = split(rest)?;
+        if header.defines_symbol() {
+            name.clear();
+            push_part(rest, after, &mut name);
+            name.push(atom::END);
+            let number = lookup(&name, BYTES_MAX)?;
+            // Names mostly come in the order in which they were learned.
+            Header::new(
+                atom::SYMBOL,
+                if number == next { 0 } else { (number + 1) << 1 },
+            )
+            .push(&mut stripped);
+            next = number + 1;
+        } else {
+            copy(rest, rest.len() - after.len(), &mut stripped);
+        }
+        (rest, open) = (after, still_open(open, header));
+    }
+    if !is_struct && next == 0 {
+        return Err(Unstripped::Unsuitable);
+    }
+    shape.push(atom::END);
+    let number = lookup(
+        &shape,
+        if is_struct {
+            STRUCT_BYTES_MAX
+        } else {
+            BYTES_MAX
+        },
+    )?;
+    shape.clear();
+    Header::new(atom::SPECIAL, number).push(&mut shape);
+    stripped.splice(..0, shape);
+    Ok(stripped)
+}

@@ -1,0 +1,264 @@
+//! A cursor over a range of a tree, in either direction. It reads no page outside of the range, and can go on behind a damaged one.
+
+use std::ops::{Bound, Range};
+use std::sync::Arc;
+
+use super::Tree;
+use super::leaf::Leaf;
+use super::packed::PackedLeaf;
+use super::page::{
+    BLOCK_BYTES, BRANCH, Branch, Fences, LEAF, LEVELS_MAX, PACKED, PageRef, WIDE_LEAF, partition,
+};
+use super::page_file::Page;
+use super::row_buffer::RowBuffer;
+use super::rows::{KeyRange, is_less};
+use crate::error::Error;
+use crate::memory::{Reuse, prefetch};
+use crate::reading::read::Direction;
+
+/// After this many pages, a cursor counts as a scan for the cache.
+const SCAN_PAGES: usize = 32;
+
+pub(crate) struct Cursor<'t> {
+    tree: &'t Tree,
+    span: Span,
+    direction: Direction,
+    /// Until the first step.
+    root: Option<PageRef>,
+    /// From the root down.
+    path: Vec<Level>,
+    /// The current group of a packed leaf.
+    group: RowBuffer,
+    /// The current key of a plain leaf.
+    key: Vec<u8>,
+    pages_read: usize,
+    /// Whether the pages behind the first leaf stay out of the cache.
+    pub bypasses_cache: bool,
+}
+
+struct Level {
+    node: Node,
+    /// The children, groups or rows that are still to come.
+    rest: Range<usize>,
+    current: usize,
+}
+
+enum Node {
+    Branch(Page),
+    Leaf(Page),
+    Packed(Page, PageRef),
+    Group,
+}
+
+/// A half-open range of keys.
+pub(super) struct Span {
+    /// The start, then the end.
+    bytes: Vec<u8>,
+    start_bytes: usize,
+    has_end: bool,
+}
+
+impl Span {
+    pub fn new((start, end): KeyRange<'_>) -> Self {
+        let mut bytes = Vec::with_capacity(96);
+        if let Bound::Included(key) | Bound::Excluded(key) = start {
+            bytes.extend_from_slice(key);
+        }
+        // A key with a zero appended is the next one.
+        bytes.extend(matches!(start, Bound::Excluded(_)).then_some(0));
+        let start_bytes = bytes.len();
+        if let Bound::Included(key) | Bound::Excluded(key) = end {
+            bytes.extend_from_slice(key);
+        }
+        bytes.extend(matches!(end, Bound::Included(_)).then_some(0));
+        Self {
+            bytes,
+            start_bytes,
+            has_end: end != Bound::Unbounded,
+        }
+    }
+
+    fn start(&self) -> &[u8] {
+        &self.bytes[..self.start_bytes]
+    }
+
+    fn end(&self) -> Option<&[u8]> {
+        self.has_end.then(|| &self.bytes[self.start_bytes..])
+    }
+
+    pub fn starts_after(&self, key: &[u8]) -> bool {
+        is_less(key, self.start())
+    }
+
+    pub fn ends_after(&self, key: &[u8]) -> bool {
+        self.end().is_none_or(|end| is_less(key, end))
+    }
+
+    /// Whether it reaches a key that is greater than `fence`.
+    pub fn reaches_past(&self, fence: &[u8]) -> bool {
+        self.end()
+            .is_none_or(|end| is_less(fence, end.strip_suffix(&[0]).unwrap_or(end)))
+    }
+
+    pub fn children(&self, branch: Branch<'_>) -> Range<usize> {
+        let first = branch.find(self.start());
+        first..1 + end_of(first..branch.separators, |index| {
+            self.reaches_past(branch.separator(index))
+        })
+    }
+
+    fn rows<'k>(&self, count: usize, key: impl Fn(usize) -> &'k [u8]) -> Range<usize> {
+        let start = end_of(0..count, |row| self.starts_after(key(row)));
+        start..end_of(start..count, |row| self.ends_after(key(row)))
+    }
+}
+
+/// Does what [`partition`] does, and tries both ends first: most ranges end at once, or not on this page.
+fn end_of(range: Range<usize>, is_inside: impl Fn(usize) -> bool) -> usize {
+    if range.is_empty() || !is_inside(range.start) {
+        range.start
+    } else if is_inside(range.end - 1) {
+        range.end
+    } else {
+        partition(range, is_inside)
+    }
+}
+
+impl<'t> Cursor<'t> {
+    /// Returns a cursor in front of the first row.
+    pub fn new(tree: &'t Tree, range: KeyRange<'_>, direction: Direction) -> Self {
+        Self {
+            tree,
+            span: Span::new(range),
+            direction,
+            root: tree.commit.root,
+            path: Vec::with_capacity(6),
+            group: RowBuffer::default(),
+            key: Vec::new(),
+            pages_read: 0,
+            bypasses_cache: false,
+        }
+    }
+
+    /// Moves to the next row, and returns whether there is one. After an error, it goes on behind the page that failed.
+    #[inline]
+    pub fn advance(&mut self) -> Result<bool, Error> {
+        if let Some(root) = self.root.take() {
+            self.enter(root, Arc::clone(&self.tree.root(root)?.page))?;
+        }
+        while let Some(level) = self.path.last_mut() {
+            let next = match self.direction {
+                Direction::Ascending => level.rest.next(),
+                Direction::Descending => level.rest.next_back(),
+            };
+            let Some(next) = next else {
+                self.path.pop();
+                continue;
+            };
+            level.current = next;
+            match &level.node {
+                Node::Group => return Ok(true),
+                Node::Leaf(page) => {
+                    let leaf = Leaf::new(page);
+                    self.key.truncate(leaf.prefix.len());
+                    self.key.extend_from_slice(leaf.suffix(next));
+                    return Ok(true);
+                }
+                Node::Branch(page) => {
+                    let at = Branch::new(page).child(next);
+                    self.pages_read += 1;
+                    let reuse = if self.bypasses_cache && self.pages_read > self.path.len() {
+                        Reuse::Never
+                    } else if self.pages_read > SCAN_PAGES {
+                        Reuse::Unlikely
+                    } else {
+                        Reuse::Likely
+                    };
+                    self.enter(at, self.tree.file.page(at, reuse)?)?;
+                }
+                Node::Packed(page, at) => {
+                    let decoded = PackedLeaf::new(page).decode(next..next + 1, &mut self.group);
+                    decoded.ok_or_else(|| self.tree.file.damaged(*at))?;
+                    let rest = self.span.rows(self.group.len(), |row| self.group.key(row));
+                    self.path.push(Level {
+                        node: Node::Group,
+                        rest,
+                        current: 0,
+                    });
+                }
+            }
+        }
+        Ok(false)
+    }
+
+    fn enter(&mut self, at: PageRef, page: Page) -> Result<(), Error> {
+        let span = &self.span;
+        let (rest, node) = match page[0] {
+            BRANCH if self.path.len() < LEVELS_MAX => {
+                (span.children(Branch::new(&page)), Node::Branch(page))
+            }
+            LEAF | WIDE_LEAF => {
+                if self.pages_read > self.path.len() {
+                    prefetch(&page[..BLOCK_BYTES]);
+                }
+                let leaf = Leaf::new(&page);
+                self.key.reserve(32);
+                leaf.prefix.clone_into(&mut self.key);
+                (
+                    leaf.search(span.start()).0
+                        ..span.end().map_or(leaf.len, |end| leaf.search(end).0),
+                    Node::Leaf(page),
+                )
+            }
+            PACKED => {
+                let leaf = PackedLeaf::new(&page);
+                let first = leaf.find_group(span.start());
+                let end = end_of(first + 1..leaf.groups(), |group| {
+                    span.end().is_none_or(|end| leaf.begins_by(group, end))
+                });
+                (first..end, Node::Packed(page, at))
+            }
+            _ => return Err(self.tree.file.damaged(at)),
+        };
+        self.path.push(Level {
+            node,
+            rest,
+            current: 0,
+        });
+        Ok(())
+    }
+
+    /// The key of the current row.
+    #[inline]
+    pub fn key(&self) -> &[u8] {
+        match self.path.last() {
+            Some(Level {
+                node: Node::Group,
+                current,
+                ..
+            }) => self.group.key(*current),
+            _ => &self.key,
+        }
+    }
+
+    /// The value of the current row, or `None` if it is damaged.
+    #[inline]
+    pub fn value(&self) -> Option<&[u8]> {
+        let Level { node, current, .. } = self.path.last()?;
+        match node {
+            Node::Leaf(page) => Leaf::new(page).checked_value(*current, &self.key),
+            Node::Group => Some(self.group.value(*current)),
+            Node::Branch(_) | Node::Packed(..) => None,
+        }
+    }
+
+    /// The bounds of the page that has failed: its keys are after the first, up to and including the second.
+    pub fn fences(&self) -> Fences<'_> {
+        self.path
+            .iter()
+            .fold((None, None), |fences, level| match &level.node {
+                Node::Branch(page) => Branch::new(page).fences(level.current, fences),
+                _ => fences,
+            })
+    }
+}

@@ -1,0 +1,87 @@
+//! Pinned branches: the upper levels of a tree, which lookups pass without the cache and its locks.
+
+use std::sync::OnceLock;
+
+use super::packed::common_prefix;
+use super::page::{BRANCH, Branch, partition};
+use super::page_file::Page;
+use super::rows::is_less;
+
+/// A page that its tree holds: a branch, or the root.
+pub(super) struct Pinned {
+    pub page: Page,
+    /// What all separators begin with.
+    prefix: Box<[u8]>,
+    /// The next bytes of each. They take few cache lines, and decide most comparisons.
+    heads: Box<[u32]>,
+    /// Made when the first child is pinned: most branches are right above the leaves.
+    children: OnceLock<Box<[OnceLock<Box<Pinned>>]>>,
+}
+
+fn head(bytes: &[u8]) -> u32 {
+    u32::from_be_bytes(std::array::from_fn(|at| {
+        bytes.get(at).copied().unwrap_or(0)
+    }))
+}
+
+impl Pinned {
+    pub fn new(page: Page) -> Self {
+        let branch = Branch::new(&page);
+        let separators = (0..if page[0] == BRANCH {
+            branch.separators
+        } else {
+            0
+        })
+            .map(|index| branch.separator(index));
+        let prefix = separators
+            .clone()
+            .reduce(|prefix, next| &prefix[..common_prefix(prefix, next)])
+            .unwrap_or_default();
+        let heads = separators
+            .map(|separator| head(&separator[prefix.len()..]))
+            .collect();
+        Self {
+            prefix: prefix.into(),
+            heads,
+            children: OnceLock::new(),
+            page,
+        }
+    }
+
+    /// Does what [`Branch::find`] does.
+    #[inline]
+    pub fn find(&self, key: &[u8]) -> usize {
+        if common_prefix(key, &self.prefix) < self.prefix.len() {
+            return if *key < *self.prefix {
+                0
+            } else {
+                self.heads.len()
+            };
+        }
+        let wanted = head(&key[self.prefix.len()..]);
+        let same = self.heads.partition_point(|head| *head < wanted)
+            ..self.heads.partition_point(|head| *head <= wanted);
+        partition(same, |index| is_less(self.branch().separator(index), key))
+    }
+
+    /// Touches nothing of the page yet.
+    #[inline]
+    pub fn branch(&self) -> Branch<'_> {
+        Branch {
+            page: &self.page,
+            separators: self.heads.len(),
+        }
+    }
+
+    #[inline]
+    pub fn child(&self, index: usize) -> Option<&Self> {
+        Some(self.children.get()?[index].get()?)
+    }
+
+    pub fn pin_child(&self, index: usize, page: Page) -> &Self {
+        let children = self
+            .children
+            .get_or_init(|| (0..=self.heads.len()).map(|_| OnceLock::new()).collect());
+        children[index].get_or_init(|| Box::new(Self::new(page)))
+    }
+}

@@ -1,0 +1,62 @@
+//! Decoded rows in one buffer: those of a packed leaf, or those that wait to be written.
+
+/// Keys and values, one after the other.
+#[derive(Debug, Default)]
+pub(super) struct RowBuffer {
+    pub bytes: Vec<u8>,
+    /// For each row: where its key starts, where its value starts, and where that ends.
+    pub places: Vec<[usize; 3]>,
+}
+
+impl RowBuffer {
+    pub fn push(&mut self, key: &[u8], value: &[u8]) {
+        let start = self.bytes.len();
+        self.bytes.extend_from_slice(key);
+        self.bytes.extend_from_slice(value);
+        self.places
+            .push([start, start + key.len(), self.bytes.len()]);
+    }
+
+    pub const fn len(&self) -> usize {
+        self.places.len()
+    }
+
+    #[inline]
+    pub fn key(&self, row: usize) -> &[u8] {
+        let [start, end, _] = self.places[row];
+        &self.bytes[start..end]
+    }
+
+    #[inline]
+    pub fn value(&self, row: usize) -> &[u8] {
+        let [_, start, end] = self.places[row];
+        &self.bytes[start..end]
+    }
+
+    /// The length of a row's key and value.
+    pub fn row_bytes(&self, row: usize) -> usize {
+        let [start, _, end] = self.places[row];
+        end - start
+    }
+
+    /// The length of all rows from this one on.
+    pub fn bytes_from(&self, row: usize) -> usize {
+        self.places
+            .get(row)
+            .map_or(0, |[start, ..]| self.bytes.len() - start)
+    }
+
+    pub fn remove_first(&mut self, count: usize) {
+        let removed = self.bytes.len() - self.bytes_from(count);
+        self.bytes.drain(..removed);
+        self.places.drain(..count);
+        for offset in self.places.as_flattened_mut() {
+            *offset -= removed;
+        }
+    }
+
+    pub fn clear(&mut self) {
+        self.bytes.clear();
+        self.places.clear();
+    }
+}

@@ -1,0 +1,58 @@
+//! Space that deletions have left: tombstones in the memtable, free pages in the file, and old records in the WAL.
+
+use crate::checkpoint;
+use crate::database::Inner;
+use crate::error::Error;
+use crate::log::Client;
+use crate::shared::Shared;
+
+/// Fewer tombstones do not slow readers down.
+const TOMBSTONES_MIN: usize = 64;
+/// A shorter file is not worth compacting.
+const FILE_BYTES_MIN: u64 = 8 << 20;
+/// A shorter WAL is not worth another segment.
+const WAL_BYTES_MIN: u64 = 2 << 20;
+
+/// Checkpoints if there are many tombstones.
+pub(crate) fn drop_tombstones(inner: &Inner) -> Result<(), Error> {
+    if inner.pipeline.last_published().active.tombstones() >= TOMBSTONES_MIN {
+        let _maintenance = inner.maintain()?;
+        checkpoint::flush_locked(inner)?;
+    }
+    Ok(())
+}
+
+/// Returns the used bytes of a large file that was written since it was opened, if they are less than a third of it.
+pub(crate) fn sparse_bytes(inner: &Inner) -> Result<Option<u64>, Error> {
+    let engine = || std::sync::Arc::clone(&inner.pipeline.last_published().stored.engine);
+    if inner.read_only
+        || inner.pipeline.is_suspended()
+        || !engine().is_marked()
+        || inner.files.bytes()? < FILE_BYTES_MIN
+    {
+        return Ok(None);
+    }
+    let _maintenance = inner.maintain()?;
+    let published = inner.pipeline.last_published();
+    if published.frozen.is_some() || published.active.tombstones() > 0 {
+        checkpoint::flush_locked(inner)?;
+    }
+    let (used, all) = (engine().used_bytes()?, inner.files.bytes()?);
+    Ok((used < all / 3).then_some(used))
+}
+
+/// Begins another segment of a long WAL, and has all databases checkpointed, so that the earlier ones are removed.
+pub(crate) fn trim_wal(store: &Shared) {
+    // If it fails, the next write reports that.
+    if let Some(log) = store.log().filter(|log| log.bytes() > WAL_BYTES_MIN)
+        && let Ok(segment) = log.begin_anew()
+    {
+        for inner in store.open.all() {
+            inner.request_checkpoint();
+            inner
+                .pipeline
+                .wait_for_checkpoint(std::time::Duration::from_secs(1));
+        }
+        let _ = log.remove_before(segment);
+    }
+}

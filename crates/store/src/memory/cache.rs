@@ -1,0 +1,240 @@
+//! The page cache of all files of a store: sharded, with second-chance (CLOCK) eviction.
+//!
+//! An entry counts only for the checksum that it was verified against, so a reused page needs no invalidation.
+
+use std::collections::{HashMap, VecDeque};
+use std::hash::{BuildHasherDefault, Hasher};
+use std::sync::{Arc, Mutex, MutexGuard};
+
+use crate::sync::lock;
+
+const SHARDS: usize = 16;
+/// What an entry takes beside its page.
+const ENTRY_BYTES: usize = 128;
+const PREFETCHED_BYTES: usize = 112;
+
+/// The number of an open file, and that of a page in it.
+pub(crate) type CacheKey = (u64, u64);
+
+/// Whether a page is likely to be read again.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Reuse {
+    Likely,
+    /// It is evicted first, so that a long scan does not flush the cache.
+    Unlikely,
+    /// It is not cached.
+    Never,
+}
+
+#[derive(Default)]
+pub(crate) struct PageCache([Mutex<Shard>; SHARDS]);
+
+#[derive(Default)]
+struct Shard {
+    entries: HashMap<CacheKey, Entry, BuildHasherDefault<KeyHasher>>,
+    /// Each key once, the next candidate for eviction first.
+    clock: VecDeque<CacheKey>,
+    /// The buffers of retired pages.
+    spare: Vec<Arc<[u8]>>,
+    bytes: usize,
+}
+
+struct Entry {
+    /// `None` once it is retired.
+    page: Option<Arc<[u8]>>,
+    checksum: [u8; 7],
+    was_used: bool,
+}
+
+impl PageCache {
+    fn shard(&self, (file, page): CacheKey) -> MutexGuard<'_, Shard> {
+        lock(&self.0[usize::from((file ^ page).to_le_bytes()[0]) % SHARDS])
+    }
+
+    pub fn get(&self, key: CacheKey, checksum: &[u8; 16]) -> Option<Arc<[u8]>> {
+        let mut shard = self.shard(key);
+        let entry = shard
+            .entries
+            .get_mut(&key)
+            .filter(|entry| checksum.starts_with(&entry.checksum))?;
+        entry.was_used = true;
+        let page = entry.page.as_ref()?;
+        // Counting the reference waits for one line of the page. The lines with its offsets and keys can arrive meanwhile.
+        prefetch(&page[..PREFETCHED_BYTES]);
+        Some(Arc::clone(page))
+    }
+
+    /// Has the buffer of a page that a commit has replaced be reused next.
+    pub fn retire(&self, key: CacheKey) {
+        let Shard { entries, spare, .. } = &mut *self.shard(key);
+        spare.extend(entries.get_mut(&key).and_then(|entry| entry.page.take()));
+    }
+
+    /// Makes room for a page, and returns the buffer of an evicted one if that fits. Reusing it keeps allocators with an arena for each
+    /// thread from holding the cache once in each.
+    pub fn make_room(&self, key: CacheKey, length: usize, bytes_max: usize) -> Option<Arc<[u8]>> {
+        let bytes_max = bytes_left(length, bytes_max)?;
+        let mut shard = self.shard(key);
+        let evicted = shard.shrink_to(bytes_max).or_else(|| shard.take_spare())?;
+        (evicted.len() == length).then_some(evicted)
+    }
+
+    pub fn insert(
+        &self,
+        key: CacheKey,
+        checksum: [u8; 16],
+        page: &Arc<[u8]>,
+        reuse: Reuse,
+        bytes_max: usize,
+    ) {
+        if bytes_left(page.len(), bytes_max).is_none() {
+            return;
+        }
+        let mut shard = self.shard(key);
+        shard.bytes += ENTRY_BYTES + page.len();
+        let entry = Entry {
+            page: Some(Arc::clone(page)),
+            checksum: std::array::from_fn(|at| checksum[at]),
+            was_used: false,
+        };
+        match shard.entries.insert(key, entry) {
+            Some(replaced) => {
+                shard.bytes -= ENTRY_BYTES;
+                shard.spare.extend(replaced.page);
+            }
+            None if reuse == Reuse::Likely => shard.clock.push_back(key),
+            None => shard.clock.push_front(key),
+        }
+    }
+
+    pub fn shrink_to(&self, bytes_max: usize) {
+        for shard in &self.0 {
+            lock(shard).shrink_to(bytes_max / SHARDS);
+        }
+    }
+
+    /// Removes the pages of a file that is closed.
+    pub fn remove_file(&self, file: u64) {
+        for shard in &self.0 {
+            let shard = &mut *lock(shard);
+            shard.clock.retain(|key| key.0 != file);
+            for (_, entry) in shard.entries.extract_if(|key, _| key.0 == file) {
+                shard.bytes -= ENTRY_BYTES;
+                shard.spare.extend(entry.page);
+            }
+            while shard.take_spare().is_some() {}
+        }
+    }
+
+    pub fn bytes(&self) -> usize {
+        self.0.iter().map(|shard| lock(shard).bytes).sum()
+    }
+}
+
+/// The room that a shard has beside a page, unless that is too long to be cached.
+fn bytes_left(length: usize, bytes_max: usize) -> Option<usize> {
+    (bytes_max / SHARDS).checked_sub(ENTRY_BYTES + length)
+}
+
+/// Loads all cache lines of `bytes` at once, so that their reader does not wait for one after the other.
+#[inline]
+pub(crate) fn prefetch(bytes: &[u8]) {
+    std::hint::black_box(
+        bytes
+            .chunks(64)
+            .map(|line| &line[0])
+            .chain(bytes.last())
+            .fold(0, |all, byte| all | byte),
+    );
+}
+
+impl Shard {
+    fn take_spare(&mut self) -> Option<Arc<[u8]>> {
+        self.spare.pop().inspect(|spare| self.bytes -= spare.len())
+    }
+
+    /// Returns the last page that it evicts.
+    fn shrink_to(&mut self, bytes_max: usize) -> Option<Arc<[u8]>> {
+        let mut evicted = None;
+        while self.bytes > bytes_max {
+            if let Some(spare) = self.take_spare() {
+                evicted = Some(spare);
+                continue;
+            }
+            let key = self.clock.pop_front()?;
+            if std::mem::take(&mut self.entries.get_mut(&key)?.was_used) {
+                self.clock.push_back(key);
+            } else {
+                self.bytes -= ENTRY_BYTES;
+                self.spare.extend(self.entries.remove(&key)?.page);
+            }
+        }
+        evicted
+    }
+}
+
+impl std::fmt::Debug for PageCache {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("PageCache").finish_non_exhaustive()
+    }
+}
+
+/// Fibonacci hashing. Users do not choose the keys.
+#[derive(Default)]
+struct KeyHasher(u64);
+
+impl Hasher for KeyHasher {
+    fn write(&mut self, bytes: &[u8]) {
+        for byte in bytes {
+            self.write_u64((*byte).into());
+        }
+    }
+
+    fn write_u64(&mut self, number: u64) {
+        self.0 = (self.0 ^ number).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+    }
+
+    fn finish(&self) -> u64 {
+        self.0 ^ self.0 >> 32
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const BYTES_MAX: usize = 1 << 20;
+
+    /// Returns how many of the pages were cached.
+    fn read(cache: &PageCache, pages: std::ops::Range<u64>, reuse: Reuse) -> usize {
+        let is_hit = |page: &u64| {
+            let is_hit = cache.get((1, *page), &[0; 16]).is_some();
+            if !is_hit {
+                cache.make_room((1, *page), 4_096, BYTES_MAX);
+                cache.insert(
+                    (1, *page),
+                    [0; 16],
+                    &Arc::from([0; 4_096]),
+                    reuse,
+                    BYTES_MAX,
+                );
+            }
+            assert!(cache.bytes() <= BYTES_MAX);
+            is_hit
+        };
+        pages.filter(is_hit).count()
+    }
+
+    #[test]
+    fn a_scan_does_not_flush_the_cache() {
+        let cache = PageCache::default();
+        read(&cache, 0..100, Reuse::Likely);
+        read(&cache, 100..5_000, Reuse::Unlikely);
+        assert_eq!(read(&cache, 0..100, Reuse::Likely), 100);
+        read(&cache, 100..5_000, Reuse::Likely);
+        assert_eq!(read(&cache, 0..100, Reuse::Likely), 0);
+        assert!(cache.get((1, 99), &[1; 16]).is_none());
+        cache.remove_file(1);
+        assert_eq!(cache.bytes(), 0);
+    }
+}

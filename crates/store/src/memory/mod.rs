@@ -1,0 +1,128 @@
+//! The memory budget of a store. Memtables and other buffers reserve what they use, and the page cache gets the rest.
+//!
+//! The cache does not take back what a reservation has released. Allocators keep such memory, often for another thread, so the process
+//! would grow each time.
+
+mod cache;
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+pub(crate) use self::cache::{PageCache, Reuse, prefetch};
+
+/// Reservations are multiples of this, so that most changes touch nothing shared.
+const STEP_BYTES: usize = 32 << 10;
+/// The cache keeps one in so many bytes of the budget, whatever is reserved.
+const CACHE_SHARE_MIN: usize = 16;
+
+/// The memory that all databases of a store share.
+#[derive(Debug)]
+pub struct MemoryBudget {
+    bytes: usize,
+    reserved: [AtomicUsize; 4],
+    /// The most that was reserved for each purpose, up to a quarter of the budget.
+    peaks: [AtomicUsize; 4],
+    pub(crate) cache: PageCache,
+}
+
+/// The purpose of a [`Reservation`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Usage {
+    /// Committed rows that are not in their files yet.
+    Memtables,
+    /// Rows that are gathered for an [`Import`](crate::Import).
+    Imports,
+    /// Entries that the caller keeps in memory.
+    Entries,
+    /// The upper levels of the trees of files.
+    Branches,
+}
+
+impl MemoryBudget {
+    /// Returns a budget of so many bytes. A store makes its own.
+    pub fn new(bytes: usize) -> Arc<Self> {
+        Arc::new(Self {
+            bytes,
+            reserved: Default::default(),
+            peaks: Default::default(),
+            cache: PageCache::default(),
+        })
+    }
+
+    /// Returns the whole budget, in bytes.
+    pub fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    /// Returns the bytes that all databases have reserved for one purpose.
+    pub fn reserved_bytes(&self, usage: Usage) -> usize {
+        self.reserved[usage as usize].load(Ordering::Relaxed)
+    }
+
+    /// Returns the bytes that the page cache holds.
+    pub fn cached_bytes(&self) -> usize {
+        self.cache.bytes()
+    }
+
+    /// Returns an empty reservation.
+    pub fn reserve(self: &Arc<Self>, usage: Usage) -> Reservation {
+        Reservation {
+            budget: Arc::clone(self),
+            usage,
+            bytes: AtomicUsize::new(0),
+        }
+    }
+
+    pub(crate) fn cache_bytes_max(&self) -> usize {
+        let reserved = self.reserved.iter().zip(&self.peaks).map(|(now, peak)| {
+            now.load(Ordering::Relaxed)
+                .max(peak.load(Ordering::Relaxed))
+        });
+        reserved
+            .fold(self.bytes, usize::saturating_sub)
+            .max(self.bytes / CACHE_SHARE_MIN)
+    }
+}
+
+/// A part of a [`MemoryBudget`], which is given back when this is dropped. Its owner limits its size.
+#[derive(Debug)]
+pub struct Reservation {
+    budget: Arc<MemoryBudget>,
+    usage: Usage,
+    bytes: AtomicUsize,
+}
+
+impl Reservation {
+    /// Sets the size. The page cache shrinks as far as it grows.
+    #[inline]
+    pub fn resize(&self, bytes: usize) {
+        let bytes = bytes - bytes % STEP_BYTES;
+        if self.bytes.load(Ordering::Relaxed) != bytes {
+            self.replace(bytes);
+        }
+    }
+
+    fn replace(&self, bytes: usize) {
+        let (budget, before) = (&self.budget, self.bytes.swap(bytes, Ordering::Relaxed));
+        budget.reserved[self.usage as usize]
+            .fetch_add(bytes.wrapping_sub(before), Ordering::Relaxed);
+        let now = budget.reserved_bytes(self.usage);
+        if now
+            > budget.peaks[self.usage as usize]
+                .fetch_max(now.min(budget.bytes / 4), Ordering::Relaxed)
+        {
+            budget.cache.shrink_to(budget.cache_bytes_max());
+        }
+    }
+
+    /// Returns the budget that this is a part of.
+    pub fn budget(&self) -> &Arc<MemoryBudget> {
+        &self.budget
+    }
+}
+
+impl Drop for Reservation {
+    fn drop(&mut self) {
+        self.resize(0);
+    }
+}

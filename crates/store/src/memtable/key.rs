@@ -1,0 +1,53 @@
+//! The key of a memtable row. Most are inline, so that a search follows no pointers and allocates nothing.
+
+use std::cmp::Ordering;
+use std::sync::Arc;
+
+const INLINE_BYTES: usize = 40;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Key {
+    /// Padded with zeros, and with the length.
+    Inline([u8; INLINE_BYTES], u8),
+    Long(Arc<[u8]>),
+}
+
+impl Key {
+    pub fn new(bytes: &[u8]) -> Self {
+        let mut inline = [0; INLINE_BYTES];
+        let Some(start) = inline.get_mut(..bytes.len()) else {
+            return Self::Long(bytes.into());
+        };
+        start.copy_from_slice(bytes);
+        Self::Inline(inline, bytes.len().to_le_bytes()[0])
+    }
+
+    #[inline]
+    pub fn bytes(&self) -> &[u8] {
+        match self {
+            Self::Inline(bytes, length) => &bytes[..usize::from(*length)],
+            Self::Long(bytes) => bytes,
+        }
+    }
+}
+
+impl Ord for Key {
+    #[inline]
+    fn cmp(&self, other: &Self) -> Ordering {
+        let (Self::Inline(one, length), Self::Inline(other, other_length)) = (self, other) else {
+            return self.bytes().cmp(other.bytes());
+        };
+        for (one, other) in one.as_chunks().0.iter().zip(other.as_chunks().0) {
+            if one != other {
+                return u64::from_be_bytes(*one).cmp(&u64::from_be_bytes(*other));
+            }
+        }
+        length.cmp(other_length)
+    }
+}
+
+impl PartialOrd for Key {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}

@@ -1,0 +1,323 @@
+//! The memtable: committed rows that are not yet in the file of their database, in order.
+//!
+//! A row keeps each version, so that readers of an older state find what was there then. The version is the position of the write set
+//! in the chain of its database. Readers see it from when it is published; until then it may be withdrawn.
+//!
+//! Invariants:
+//! 1. The latch is held for a short batch of rows, and never during I/O or a call to other code.
+//! 2. What was published is never changed or removed.
+//! 3. `bytes` is about the memory taken, and 0 without rows.
+//! 4. The filter, once there is one, knows every row.
+
+mod filter;
+mod key;
+#[cfg(test)]
+mod tests;
+mod versions;
+
+use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, VecDeque};
+use std::ops::Bound;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::{Arc, OnceLock, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+
+use self::filter::Filter;
+use self::key::Key;
+use self::versions::{Version, Versions};
+use crate::engine::rows::{KeyRange, with_row_key};
+use crate::ids::TableId;
+use crate::memory::{MemoryBudget, Reservation, Usage};
+use crate::reading::read::Direction;
+use crate::transaction::writes::{Effect, Writes};
+use crate::value::Written;
+
+/// What a row takes beside the bytes of its key and value.
+const ROW_BYTES: usize = 144;
+/// How many rows are added or read under one hold of the latch.
+const BATCH_ROWS: usize = 64;
+/// From this many rows on, a filter is worth its memory.
+const FILTERED_ROWS_MIN: usize = 2_048;
+/// How much smaller the filter is than what the memtable may grow to.
+const FILTER_SHARE: usize = 128;
+/// A checkpoint costs as much as passing this many tombstones, and one more for each so many of its bytes.
+const CHECKPOINT_TOMBSTONES: (usize, usize) = (50_000, 8);
+
+type Rows = BTreeMap<Key, Versions>;
+
+#[derive(Debug)]
+pub(crate) struct Memtable {
+    rows: RwLock<Rows>,
+    filter: OnceLock<Filter>,
+    reservation: Reservation,
+    /// How large it is expected to get.
+    bytes_max: usize,
+    bytes: AtomicUsize,
+    tombstones: AtomicUsize,
+    /// How many tombstones readers have passed.
+    passed: AtomicUsize,
+}
+
+/// One version of one row.
+pub(crate) struct MemoryRow(Key, Version);
+
+impl MemoryRow {
+    #[inline]
+    pub(crate) fn row_key(&self) -> &[u8] {
+        self.0.bytes()
+    }
+
+    /// The value, or `None` for a tombstone.
+    #[inline]
+    pub(crate) fn value(&self) -> Option<&[u8]> {
+        self.1.value()
+    }
+}
+
+fn row_bytes(key: &Key, version: &Version) -> usize {
+    ROW_BYTES + key.bytes().len() + version.place.len()
+}
+
+impl Memtable {
+    /// Makes an empty one that is expected to take up to `bytes_max`.
+    pub(crate) fn new(bytes_max: usize, memory: &Arc<MemoryBudget>) -> Self {
+        let [bytes, tombstones, passed] = Default::default();
+        Self {
+            rows: RwLock::default(),
+            filter: OnceLock::new(),
+            reservation: memory.reserve(Usage::Memtables),
+            bytes_max,
+            bytes,
+            tombstones,
+            passed,
+        }
+    }
+
+    /// Makes an empty one of the same kind.
+    pub(crate) fn successor(&self) -> Self {
+        Self::new(self.bytes_max, self.reservation.budget())
+    }
+
+    fn read(&self) -> RwLockReadGuard<'_, Rows> {
+        self.rows.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn write(&self) -> RwLockWriteGuard<'_, Rows> {
+        self.rows.write().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Adds a write set, as of a version that readers do not know yet.
+    pub(crate) fn add(&self, writes: &Writes, version: u64) {
+        let mut rows = writes.tables().flat_map(|(table, rows)| {
+            rows.iter()
+                .map(move |(key, effect)| (table, &key[..], effect))
+        });
+        let mut batch = Vec::with_capacity(8);
+        loop {
+            batch.extend(rows.by_ref().take(BATCH_ROWS));
+            if batch.is_empty() {
+                return;
+            }
+            self.add_batch(&batch, version);
+            self.reservation.resize(self.bytes());
+            batch.clear();
+        }
+    }
+
+    #[allow(clippy::cast_possible_truncation)] // No value has 4 GiB.
+    fn add_batch(&self, batch: &[(TableId, &[u8], &Effect)], number: u64) {
+        let short = batch.iter().filter_map(|(.., effect)| match effect {
+            Effect::Put(Written::Own(value)) | Effect::Raise(Written::Own(value)) => Some(value),
+            _ => None,
+        });
+        let mut buffer = Vec::with_capacity(short.clone().map(Vec::len).sum());
+        short.for_each(|value| buffer.extend_from_slice(value));
+        let (buffer, mut end, mut bytes) = (Arc::new(buffer), 0, 0);
+
+        let mut rows = self.write();
+        let filter = self.filter(&rows);
+        for (table, key, effect) in batch {
+            let (buffer, place) = match effect {
+                Effect::Put(Written::Own(value)) | Effect::Raise(Written::Own(value)) => {
+                    end += value.len() as u32;
+                    (Some(&buffer), end - value.len() as u32..end)
+                }
+                Effect::Put(Written::Shared(value)) | Effect::Raise(Written::Shared(value)) => {
+                    (Some(value), 0..value.len() as u32)
+                }
+                Effect::Delete => {
+                    self.tombstones.fetch_add(1, Relaxed);
+                    (None, 0..0)
+                }
+            };
+            let (key, version) = (
+                with_row_key(*table, key, Key::new),
+                Version {
+                    number,
+                    buffer: buffer.cloned(),
+                    place,
+                },
+            );
+            bytes += row_bytes(&key, &version);
+            if let Some(filter) = filter {
+                filter.add(key.bytes());
+            }
+            match rows.entry(key) {
+                Entry::Vacant(entry) => drop(entry.insert(Versions::One(version))),
+                Entry::Occupied(entry) => entry.into_mut().insert(version),
+            }
+        }
+        self.bytes.fetch_add(bytes, Relaxed);
+    }
+
+    /// Returns the filter, which is made when there are many rows.
+    fn filter(&self, rows: &Rows) -> Option<&Filter> {
+        if rows.len() < FILTERED_ROWS_MIN {
+            return self.filter.get();
+        }
+        Some(self.filter.get_or_init(|| {
+            let filter = Filter::new(self.bytes_max / FILTER_SHARE);
+            for key in rows.keys() {
+                filter.add(key.bytes());
+            }
+            filter
+        }))
+    }
+
+    /// Removes a row that will never be published, if it was added.
+    pub(crate) fn withdraw(&self, table: TableId, key: &[u8], number: u64) {
+        if let Entry::Occupied(mut entry) = self.write().entry(with_row_key(table, key, Key::new))
+            && let Some(version) = entry
+                .get()
+                .at(number)
+                .filter(|version| version.number == number)
+        {
+            self.bytes
+                .fetch_sub(row_bytes(entry.key(), version), Relaxed);
+            if !entry.get_mut().remove(number) {
+                entry.remove();
+            }
+        }
+    }
+
+    pub(crate) fn bytes(&self) -> usize {
+        self.bytes.load(Relaxed)
+    }
+
+    pub(crate) fn tombstones(&self) -> usize {
+        self.tombstones.load(Relaxed)
+    }
+
+    /// Whether it should be written to the file: it is full, or its tombstones have cost readers more than that will.
+    pub(crate) fn is_large(&self, bytes_max: usize) -> bool {
+        let (fixed, bytes_each) = CHECKPOINT_TOMBSTONES;
+        self.bytes() >= bytes_max || self.passed.load(Relaxed) > fixed + self.bytes() / bytes_each
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.bytes() == 0
+    }
+
+    /// The newest row with this key up to `version`.
+    pub(crate) fn find(&self, row_key: &[u8], version: u64) -> Option<MemoryRow> {
+        if self
+            .filter
+            .get()
+            .is_some_and(|filter| !filter.may_hold(row_key))
+        {
+            return None;
+        }
+        let key = Key::new(row_key);
+        let version = self.read().get(&key)?.at(version)?.clone();
+        Some(MemoryRow(key, version))
+    }
+
+    /// The newest of each row up to `version`, within a range of keys.
+    pub(crate) fn range(
+        &self,
+        version: u64,
+        (start, end): KeyRange<'_>,
+        direction: Direction,
+    ) -> MemoryRange<'_> {
+        let rest = Some((start.map(Key::new), end.map(Key::new)));
+        MemoryRange {
+            memtable: self,
+            rest,
+            version,
+            direction,
+            batch: VecDeque::new(),
+            batch_rows: 2,
+        }
+    }
+}
+
+/// Rows of a memtable in the order of their keys, as of one version. They are read in growing batches.
+pub(crate) struct MemoryRange<'a> {
+    memtable: &'a Memtable,
+    /// The keys behind the batch.
+    rest: Option<(Bound<Key>, Bound<Key>)>,
+    version: u64,
+    direction: Direction,
+    batch: VecDeque<MemoryRow>,
+    batch_rows: usize,
+}
+
+impl MemoryRange<'_> {
+    /// Returns `None` at the end.
+    fn read_batch(&mut self) -> Option<()> {
+        let (mut rest, rows) = (self.rest.take()?, self.memtable.read());
+        let is_ascending = self.direction == Direction::Ascending;
+        // With both bounds, the map would search twice.
+        let mut range = rows.range::<Key, _>(if is_ascending {
+            (rest.0.as_ref(), Bound::Unbounded)
+        } else {
+            (Bound::Unbounded, rest.1.as_ref())
+        });
+        let mut last = None;
+        for _ in 0..self.batch_rows {
+            let next = if is_ascending {
+                range.next()
+            } else {
+                range.next_back()
+            };
+            let Some((key, versions)) =
+                next.filter(|(key, _)| std::ops::RangeBounds::contains(&rest, *key))
+            else {
+                return Some(());
+            };
+            self.batch.extend(
+                versions
+                    .at(self.version)
+                    .map(|version| MemoryRow(key.clone(), version.clone())),
+            );
+            last = Some(key);
+        }
+        if self.batch_rows == BATCH_ROWS {
+            self.memtable.passed.fetch_add(
+                self.batch
+                    .iter()
+                    .filter(|row| row.1.buffer.is_none())
+                    .count(),
+                Relaxed,
+            );
+        }
+        *if is_ascending {
+            &mut rest.0
+        } else {
+            &mut rest.1
+        } = Bound::Excluded(last?.clone());
+        (self.rest, self.batch_rows) = (Some(rest), BATCH_ROWS.min(4 * self.batch_rows));
+        Some(())
+    }
+}
+
+impl Iterator for MemoryRange<'_> {
+    type Item = MemoryRow;
+
+    #[inline]
+    fn next(&mut self) -> Option<MemoryRow> {
+        while self.batch.is_empty() {
+            self.read_batch()?;
+        }
+        self.batch.pop_front()
+    }
+}

@@ -1,0 +1,183 @@
+//! Versions, bounds and withdrawals of a memtable.
+
+use super::*;
+
+fn shown(memtable: &Memtable, version: u64, direction: Direction) -> String {
+    let rows = memtable.range(version, (Bound::Unbounded, Bound::Unbounded), direction);
+    let rows = rows.map(|row| format!("{}{:?}", row.row_key()[4], row.value().map(|v| v[0])));
+    rows.collect::<Vec<_>>().join(" ")
+}
+
+#[test]
+fn every_version_reads_what_was_there_then() {
+    let memtable = Memtable::new(1 << 20, &MemoryBudget::new(0));
+    assert!(memtable.is_empty());
+    add(&memtable, &[1], 1, Some(&[10]));
+    add(&memtable, &[2], 1, Some(&[20]));
+    add(&memtable, &[1], 3, None);
+    add(&memtable, &[0], 4, Some(&[0]));
+    add(&memtable, &[1], 5, Some(&[11]));
+    let (up, down) = (Direction::Ascending, Direction::Descending);
+    assert_eq!(shown(&memtable, 0, up), "");
+    assert_eq!(shown(&memtable, 0, down), "");
+    assert_eq!(shown(&memtable, 2, up), "1Some(10) 2Some(20)");
+    assert_eq!(shown(&memtable, 2, down), "2Some(20) 1Some(10)");
+    assert_eq!(shown(&memtable, 3, up), "1None 2Some(20)");
+    assert_eq!(shown(&memtable, 5, up), "0Some(0) 1Some(11) 2Some(20)");
+    assert_eq!(shown(&memtable, 5, down), "2Some(20) 1Some(11) 0Some(0)");
+    assert!(memtable.find(&row_key(&[1]), 0).is_none());
+    assert_eq!(memtable.find(&row_key(&[1]), 4).unwrap().value(), None);
+    assert_eq!(
+        memtable.find(&row_key(&[1]), 9).unwrap().value(),
+        Some(&[11][..])
+    );
+    assert!(memtable.find(&row_key(&[3]), 9).is_none());
+}
+
+#[test]
+fn keys_are_in_the_order_of_their_bytes_whatever_they_begin_with() {
+    let mut keys = vec![
+        vec![],
+        vec![0],
+        vec![0; 15],
+        vec![0; 16],
+        vec![0; 17],
+        vec![255; 20],
+    ];
+    for length in [1, 15, 16, 17, 30, 38, 39, 40, 60] {
+        for last in [0, 1, 255] {
+            let mut key = vec![7; length];
+            key.push(last);
+            keys.push(key);
+        }
+    }
+    for (a, b) in keys.iter().flat_map(|a| keys.iter().map(move |b| (a, b))) {
+        assert_eq!(Key::new(a).cmp(&Key::new(b)), a.cmp(b), "{a:?} {b:?}");
+    }
+}
+
+#[test]
+fn what_is_withdrawn_leaves_the_versions_beside_it() {
+    let memtable = Memtable::new(1 << 20, &MemoryBudget::new(0));
+    add(&memtable, &[1], 1, Some(&[10]));
+    let bytes = memtable.bytes();
+    add(&memtable, &[1], 2, None);
+    add(&memtable, &[2], 2, Some(&[20]));
+    memtable.withdraw(TABLE, &[1], 2);
+    memtable.withdraw(TABLE, &[2], 2);
+    memtable.withdraw(TABLE, &[3], 2);
+    assert_eq!(memtable.bytes(), bytes);
+    add(&memtable, &[2], 3, Some(&[21]));
+    assert_eq!(
+        shown(&memtable, 3, Direction::Ascending),
+        "1Some(10) 2Some(21)"
+    );
+}
+
+#[test]
+fn a_filter_that_is_made_while_threads_add_knows_every_row() {
+    let memtable = Memtable::new(1 << 20, &MemoryBudget::new(0));
+    let keys = |thread: u32| (0..2_000_u32).map(move |n| (thread * 2_000 + n).to_be_bytes());
+    std::thread::scope(|scope| {
+        for thread in 0..4 {
+            let memtable = &memtable;
+            scope.spawn(move || {
+                for key in keys(thread) {
+                    add(memtable, &key, 1, None);
+                }
+            });
+        }
+    });
+    assert!(memtable.filter.get().is_some());
+    for key in (0..4).flat_map(keys) {
+        assert!(memtable.find(&row_key(&key), 1).is_some());
+    }
+}
+
+#[test]
+fn bounds_hold_in_both_directions() {
+    let memtable = Memtable::new(1 << 20, &MemoryBudget::new(0));
+    for key in 0..5 {
+        for version in 1..4 {
+            add(&memtable, &[key], version, Some(&[key]));
+        }
+    }
+    let keys = |start: Bound<u8>, end: Bound<u8>, direction| -> Vec<u8> {
+        let (start, end) = (
+            start.map(|key| row_key(&[key])),
+            end.map(|key| row_key(&[key])),
+        );
+        let range = (
+            start.as_ref().map(Vec::as_slice),
+            end.as_ref().map(Vec::as_slice),
+        );
+        let rows = memtable.range(2, range, direction);
+        rows.map(|row| row.row_key()[4]).collect()
+    };
+    let (inside, outside) = (Bound::Included, Bound::Excluded);
+    for (start, end, expected) in [
+        (inside(1), inside(3), vec![1, 2, 3]),
+        (outside(1), outside(3), vec![2]),
+        (inside(3), Bound::Unbounded, vec![3, 4]),
+        (Bound::Unbounded, outside(1), vec![0]),
+    ] {
+        assert_eq!(keys(start, end, Direction::Ascending), expected);
+        let mut back = keys(start, end, Direction::Descending);
+        back.reverse();
+        assert_eq!(back, expected);
+    }
+}
+
+const TABLE: TableId = TableId::FIRST;
+
+fn row_key(key: &[u8]) -> Vec<u8> {
+    with_row_key(TABLE, key, <[u8]>::to_vec)
+}
+
+fn add(memtable: &Memtable, key: &[u8], version: u64, value: Option<&[u8]>) {
+    let mut writes = Writes::default();
+    writes.set(
+        TABLE,
+        key.to_vec(),
+        value.map_or(Effect::Delete, |value| Effect::Put(value.to_vec().into())),
+    );
+    memtable.add(&writes, version);
+}
+
+#[test]
+fn versions_may_be_added_out_of_order() {
+    let memtable = Memtable::new(1 << 20, &MemoryBudget::new(0));
+    for version in [2, 4, 1, 3] {
+        add(&memtable, &[1], version.into(), Some(&[version]));
+    }
+    memtable.withdraw(TABLE, &[1], 3);
+    let found = (1..=4).map(|version| {
+        memtable
+            .find(&row_key(&[1]), version)
+            .unwrap()
+            .value()
+            .unwrap()[0]
+    });
+    assert!(found.eq([1, 2, 2, 4]));
+}
+
+/// The head of a queue was found behind up to 8,192 tombstones, each time.
+#[test]
+fn tombstones_that_readers_keep_passing_make_it_large() {
+    let memtable = Memtable::new(1 << 20, &MemoryBudget::new(0));
+    (0..1_000_u32).for_each(|key| add(&memtable, &key.to_be_bytes(), 1, None));
+    let is_large_after_reading = |_: &u32| {
+        assert_eq!(
+            memtable
+                .range(
+                    1,
+                    (Bound::Unbounded, Bound::Unbounded),
+                    Direction::Ascending
+                )
+                .count(),
+            1_000
+        );
+        memtable.is_large(1 << 20)
+    };
+    assert!(matches!((0..200).find(is_large_after_reading), Some(10..)));
+}

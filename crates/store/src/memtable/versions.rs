@@ -1,0 +1,63 @@
+//! The versions of one memtable row.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+#[derive(Clone, Debug)]
+pub(super) struct Version {
+    pub number: u64,
+    /// The buffer that has the value, beside others of the same write set. `None` is a tombstone.
+    pub buffer: Option<Arc<Vec<u8>>>,
+    pub place: Range<u32>,
+}
+
+impl Version {
+    #[inline]
+    pub fn value(&self) -> Option<&[u8]> {
+        Some(&self.buffer.as_ref()?[self.place.start as usize..self.place.end as usize])
+    }
+}
+
+/// At least one, ascending.
+#[derive(Debug)]
+pub(super) enum Versions {
+    One(Version),
+    Many(Vec<Version>),
+}
+
+impl Versions {
+    /// Returns the newest one up to `number`.
+    #[inline]
+    pub fn at(&self, number: u64) -> Option<&Version> {
+        let all = match self {
+            Self::One(only) => std::slice::from_ref(only),
+            Self::Many(all) => all,
+        };
+        let newest = all.last().filter(|newest| newest.number <= number);
+        newest.or_else(|| all[..all.partition_point(|version| version.number <= number)].last())
+    }
+
+    /// Threads add their write sets in any order.
+    pub fn insert(&mut self, version: Version) {
+        if let Self::One(only) = self {
+            *self = Self::Many(vec![only.clone()]);
+        }
+        if let Self::Many(all) = self {
+            all.insert(
+                all.iter()
+                    .rposition(|older| older.number < version.number)
+                    .map_or(0, |at| at + 1),
+                version,
+            );
+        }
+    }
+
+    /// Removes a version that is there, and returns whether others are left.
+    pub fn remove(&mut self, number: u64) -> bool {
+        let Self::Many(all) = self else {
+            return false;
+        };
+        all.retain(|version| version.number != number);
+        !all.is_empty()
+    }
+}
