@@ -104,6 +104,8 @@ fn check(is_right: bool, what: &str) -> Result {
 #[allow(clippy::cast_precision_loss)]
 pub fn measure<R: Record, D: Database<R>>(folder: &Path, scale: Scale) -> Result<Figures> {
     let (mut model, mut random, records) = (Model::default(), Random(1), scale.records);
+    // Growing would leave copies of it in the heap.
+    model.records.reserve(usize::try_from(records)? + 1_000_000);
     let load = load::<R, D>(folder, scale, &mut model)?;
     let bytes = length(folder)? as f64 / records as f64;
     let database = &mut D::open(folder, scale.memory)?;
