@@ -116,7 +116,8 @@ fn names_damage(error: &Error) -> bool {
     }
 }
 
-/// Damages a file once for each seed. Most damage leaves it usable: a store that refused every damaged file would fail here.
+/// Damages a file once for each seed. Every leaf is written, so a destroyed page is harmless only if it is free. A store
+/// that refused every damaged file would fail here.
 fn damage_with_seeds(count: u64, damage: impl Fn(&mut [u8], &mut Random)) {
     let (original, content) = original();
     use_it(&original.fork(), &content).expect("the file is whole");
@@ -130,7 +131,7 @@ fn damage_with_seeds(count: u64, damage: impl Fn(&mut [u8], &mut Random)) {
         usable += u64::from(use_damaged(&folder, &content));
     });
     assert!(
-        tried == 1 || usable * 4 >= tried,
+        tried == 1 || usable * 10 >= tried,
         "{usable} of {tried} were usable"
     );
 }
