@@ -1,4 +1,4 @@
-//! What the rows of this crate say, when a file is opened, and what the log has on top of them.
+//! Loading a database: the metadata in its file, and the replay of the WAL.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;

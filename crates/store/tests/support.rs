@@ -1,4 +1,4 @@
-//! What several test files need: seeds, a model, and short forms of reading and writing.
+//! Test helpers: seeds, a model, and short forms of reading and writing.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;

@@ -1,4 +1,4 @@
-//! Who a node is. Each has a certificate that it signed itself, and the members of a cluster know the hashes of all: there is no authority that
+//! Node identities. Each node has a certificate that it signed itself, and the members of a cluster know the hashes of all: there is no authority that
 //! could be robbed, and nothing that expires.
 
 use std::io;

@@ -1,4 +1,4 @@
-//! When a lazy view looks at all documents again, instead of at those that changed.
+//! Rescans: a lazy view looks at all documents again, instead of at those that changed.
 //!
 //! It does so when that costs less, and when it is so far behind that its change records are not
 //! kept for it. The index stays as it is until another one is built beside it ([`renew`](super::renew)). So

@@ -1,4 +1,4 @@
-//! Where runs begin: a keyed hash decides, so the shape of a summary depends on its entries alone.
+//! Run boundaries: a keyed hash decides, so the shape of a summary depends on its entries alone.
 //!
 //! The function is written out because what it says is on disk.
 

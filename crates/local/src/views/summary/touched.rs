@@ -1,4 +1,4 @@
-//! Which entries changed since the summary took them in: one row for each, written with the entry.
+//! Entries changed since the last update of the summary: one row for each, written with the entry.
 //!
 //! The rows are numbered, so that what is taken in lies before what is not: readers pass over
 //! nothing, not even over what was removed. The meta row of the summary tells up to which number
