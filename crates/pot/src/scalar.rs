@@ -129,6 +129,24 @@ impl<'de> Reader<'de> {
         self.convert_to_text()
     }
 
+    /// Reads owned text. The copy is aligned and padded, so the standard library validates it in words instead of bytes.
+    #[inline]
+    pub fn string(&mut self) -> Result<String, Error> {
+        const STEP: usize = 16;
+        if let Some((content @ [_, ..], rest)) = self.plain(atom::BYTES) {
+            let mut padded = Vec::with_capacity(content.len() + STEP - 1);
+            padded.extend_from_slice(content);
+            padded.extend_from_slice(&[0; STEP - 1]);
+            padded.truncate(content.len().next_multiple_of(STEP));
+            if let Ok(mut text) = String::from_utf8(padded) {
+                text.truncate(content.len());
+                self.rest = rest;
+                return Ok(text);
+            }
+        }
+        self.text().map(Cow::into_owned)
+    }
+
     fn convert_to_text(&mut self) -> Result<Cow<'de, str>, Error> {
         let (is_key, token) = (self.is_at_key(), self.token()?);
         let text = match token {

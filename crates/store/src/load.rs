@@ -5,7 +5,7 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use crate::catalog::{Catalog, NEXT_TABLE_KEY};
-use crate::engine::rows::{split_row_key, with_row_key};
+use crate::engine::rows::with_row_key;
 use crate::engine::{Engine, meta_row};
 use crate::error::Error;
 use crate::files::Files;
@@ -235,17 +235,9 @@ fn replay(
                 version += 1;
             }
         }
-        let mut writes = Writes::default();
-        let added = for_each_write(&record.writes(files)?, |row_key, value| {
-            if let Some((table, key)) = split_row_key(row_key) {
-                writes.set(
-                    table,
-                    key.to_vec(),
-                    value.map_or(Effect::Delete, |value| Effect::Put(value.to_vec().into())),
-                );
-            }
-        });
-        active.add(&writes, version);
+        let (writes, mut rows) = (record.writes(files)?, Vec::new());
+        let added = for_each_write(&writes, |table, key, value| rows.push((table, key, value)));
+        active.add_logged(rows.into_iter(), version);
         if added.is_none() || after.index < before.index || after.sequence < before.sequence {
             return corrupted("a record of it in the log is unreadable");
         }

@@ -242,7 +242,7 @@ impl Default for StorageConfiguration {
             read_only: false,
             unique_id: None,
             lock_wait: Duration::from_secs(5),
-            memory_bytes: 144 << 20,
+            memory_bytes: 192 << 20,
             open_databases_max: 256,
             memtable_bytes: None,
             log_segment_bytes: None,

@@ -110,18 +110,6 @@ impl<R: Read> Documents<'_, R> {
         Ok(documents)
     }
 
-    /// Returns present documents, whose ids ascend, also those that are damaged.
-    pub fn get_all(&self, ids: &[DocumentId]) -> Result<Page, Error> {
-        let mut page = Page::default();
-        page.documents.reserve(ids.len());
-        for id in ids {
-            if let Some(document) = self.get(id).transpose() {
-                self.add(&mut page, id, document)?;
-            }
-        }
-        Ok(page)
-    }
-
     /// Returns the next documents of a list, as many as there is room for, also those that are damaged.
     pub fn list(&self, list: &mut List, room: &mut Room) -> Result<Page, Error> {
         let mut page = Page::default();
@@ -256,6 +244,25 @@ impl<R: Read> Documents<'_, R> {
             list.pass(found, next);
         }
         Ok(())
+    }
+}
+
+impl Documents<'_, store::Snapshot> {
+    /// Returns present documents, whose ids ascend, also those that are damaged.
+    pub fn get_all(&self, ids: &[DocumentId]) -> Result<Page, Error> {
+        let mut page = Page::default();
+        if self.collection.documents != ABSENT {
+            page.documents.reserve(ids.len());
+            let keys = ids.iter().map(|id| &id[..]).collect::<Vec<_>>();
+            self.reader
+                .look_at_each(self.collection.documents, &keys, |position, stored| {
+                    let document = stored
+                        .map_err(Error::from)
+                        .and_then(|stored| self.document(stored, ids[position].clone()));
+                    self.add(&mut page, keys[position], document)
+                })?;
+        }
+        Ok(page)
     }
 }
 

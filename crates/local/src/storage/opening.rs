@@ -66,7 +66,8 @@ impl Opening {
             &folder,
             read_only,
         )?;
-        let budget = configuration.memory_bytes;
+        // A quarter is left for short-lived buffers, and for memory that the allocator keeps.
+        let budget = configuration.memory_bytes / 4 * 3;
         let options = Options::default()
             .read_only(is_only_read)
             .memory_bytes(budget)

@@ -117,8 +117,8 @@ impl ViewIndex {
         room: &mut Room,
         mut measure: impl FnMut(&mut Serialized) -> Result<Option<usize>, Error>,
     ) -> Result<Vec<Serialized>, Error> {
-        let mut found = Vec::new();
         let limit = query.limit;
+        let mut found = Vec::with_capacity(if limit <= 100 { limit } else { 0 });
         if limit == 0 {
             return Ok(found);
         }

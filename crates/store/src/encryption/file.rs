@@ -98,6 +98,11 @@ impl Backing for EncryptedFile {
         Ok(())
     }
 
+    fn will_need(&self, bytes: std::ops::Range<u64>) {
+        self.file
+            .will_need(self.header_bytes + bytes.start..self.header_bytes + bytes.end);
+    }
+
     fn write(&self, offset: u64, bytes: &[u8]) -> io::Result<()> {
         let mut at = offset;
         for piece in bytes.chunks(PIECE_BYTES) {

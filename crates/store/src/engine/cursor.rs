@@ -5,15 +5,17 @@ use std::sync::Arc;
 
 use super::Tree;
 use super::leaf::Leaf;
-use super::packed::PackedLeaf;
+use super::packed::{GROUP_ROWS, PackedLeaf};
 use super::page::{
     BLOCK_BYTES, BRANCH, Branch, Fences, LEAF, LEVELS_MAX, PACKED, PageRef, WIDE_LEAF, partition,
 };
 use super::page_file::Page;
+use super::pinned::Pinned;
 use super::row_buffer::RowBuffer;
 use super::rows::{KeyRange, is_less};
+use super::tree::Child;
 use crate::error::Error;
-use crate::memory::{Reuse, prefetch};
+use crate::memory::{Reuse, prefetch_start};
 use crate::reading::read::Direction;
 
 /// After this many pages, a cursor counts as a scan for the cache.
@@ -26,24 +28,25 @@ pub(crate) struct Cursor<'t> {
     /// Until the first step.
     root: Option<PageRef>,
     /// From the root down.
-    path: Vec<Level>,
+    path: Vec<Level<'t>>,
     /// The current group of a packed leaf.
     group: RowBuffer,
     /// The current key of a plain leaf.
     key: Vec<u8>,
     pages_read: usize,
-    /// Whether the pages behind the first leaf stay out of the cache.
+    /// Whether its pages stay out of the cache.
     pub bypasses_cache: bool,
 }
 
-struct Level {
-    node: Node,
+struct Level<'t> {
+    node: Node<'t>,
     /// The children, groups or rows that are still to come.
     rest: Range<usize>,
     current: usize,
 }
 
-enum Node {
+enum Node<'t> {
+    Pinned(&'t Pinned),
     Branch(Page),
     Leaf(Page),
     Packed(Page, PageRef),
@@ -101,15 +104,29 @@ impl Span {
     }
 
     pub fn children(&self, branch: Branch<'_>) -> Range<usize> {
-        let first = branch.find(self.start());
+        self.children_from(branch.find(self.start()), branch)
+    }
+
+    #[inline]
+    fn children_from(&self, first: usize, branch: Branch<'_>) -> Range<usize> {
         first..1 + end_of(first..branch.separators, |index| {
             self.reaches_past(branch.separator(index))
         })
     }
 
-    fn rows<'k>(&self, count: usize, key: impl Fn(usize) -> &'k [u8]) -> Range<usize> {
-        let start = end_of(0..count, |row| self.starts_after(key(row)));
-        start..end_of(start..count, |row| self.ends_after(key(row)))
+    /// Replaces the content of `rows` by those of a group that are within this.
+    fn decode(&self, leaf: PackedLeaf<'_>, group: usize, rows: &mut RowBuffer) -> Option<()> {
+        rows.clear();
+        leaf.visit(group, |key, value| {
+            if rows.len() == 0 && self.starts_after(key) {
+                return true;
+            }
+            let is_within = self.ends_after(key);
+            if is_within {
+                rows.push(key, value);
+            }
+            is_within
+        })
     }
 }
 
@@ -144,9 +161,12 @@ impl<'t> Cursor<'t> {
     #[inline]
     pub fn advance(&mut self) -> Result<bool, Error> {
         if let Some(root) = self.root.take() {
-            self.enter(root, Arc::clone(&self.tree.root(root)?.page))?;
+            match self.tree.root(root)? {
+                pinned if pinned.page[0] == BRANCH => self.enter_pinned(pinned),
+                leaf => self.enter(root, Arc::clone(&leaf.page))?,
+            }
         }
-        while let Some(level) = self.path.last_mut() {
+        while let (depth, Some(level)) = (self.path.len(), self.path.last_mut()) {
             let next = match self.direction {
                 Direction::Ascending => level.rest.next(),
                 Direction::Descending => level.rest.next_back(),
@@ -164,10 +184,20 @@ impl<'t> Cursor<'t> {
                     self.key.extend_from_slice(leaf.suffix(next));
                     return Ok(true);
                 }
-                Node::Branch(page) => {
+                // Only the way to the first leaf is pinned.
+                Node::Pinned(parent)
+                    if self.pages_read < depth.min(LEVELS_MAX) && !self.bypasses_cache =>
+                {
+                    self.pages_read += 1;
+                    match self.tree.child(parent, next)? {
+                        Child::Pinned(child) => self.enter_pinned(child),
+                        Child::Page(at, page) => self.enter(at, page)?,
+                    }
+                }
+                Node::Branch(page) | Node::Pinned(Pinned { page, .. }) => {
                     let at = Branch::new(page).child(next);
                     self.pages_read += 1;
-                    let reuse = if self.bypasses_cache && self.pages_read > self.path.len() {
+                    let reuse = if self.bypasses_cache {
                         Reuse::Never
                     } else if self.pages_read > SCAN_PAGES {
                         Reuse::Unlikely
@@ -177,14 +207,11 @@ impl<'t> Cursor<'t> {
                     self.enter(at, self.tree.file.page(at, reuse)?)?;
                 }
                 Node::Packed(page, at) => {
-                    let decoded = PackedLeaf::new(page).decode(next..next + 1, &mut self.group);
+                    let decoded = self
+                        .span
+                        .decode(PackedLeaf::new(page), next, &mut self.group);
                     decoded.ok_or_else(|| self.tree.file.damaged(*at))?;
-                    let rest = self.span.rows(self.group.len(), |row| self.group.key(row));
-                    self.path.push(Level {
-                        node: Node::Group,
-                        rest,
-                        current: 0,
-                    });
+                    self.push(Node::Group, 0..self.group.len());
                 }
             }
         }
@@ -199,7 +226,7 @@ impl<'t> Cursor<'t> {
             }
             LEAF | WIDE_LEAF => {
                 if self.pages_read > self.path.len() {
-                    prefetch(&page[..BLOCK_BYTES]);
+                    prefetch_start::<{ BLOCK_BYTES / 64 }>(&page);
                 }
                 let leaf = Leaf::new(&page);
                 self.key.reserve(32);
@@ -211,6 +238,8 @@ impl<'t> Cursor<'t> {
                 )
             }
             PACKED => {
+                self.group.bytes.reserve(1_000);
+                self.group.places.reserve(GROUP_ROWS);
                 let leaf = PackedLeaf::new(&page);
                 let first = leaf.find_group(span.start());
                 let end = end_of(first + 1..leaf.groups(), |group| {
@@ -220,12 +249,24 @@ impl<'t> Cursor<'t> {
             }
             _ => return Err(self.tree.file.damaged(at)),
         };
+        self.push(node, rest);
+        Ok(())
+    }
+
+    fn enter_pinned(&mut self, pinned: &'t Pinned) {
+        let rest = self
+            .span
+            .children_from(pinned.find(self.span.start()), pinned.branch());
+        self.push(Node::Pinned(pinned), rest);
+    }
+
+    #[inline]
+    fn push(&mut self, node: Node<'t>, rest: Range<usize>) {
         self.path.push(Level {
             node,
             rest,
             current: 0,
         });
-        Ok(())
     }
 
     /// The key of the current row.
@@ -248,7 +289,7 @@ impl<'t> Cursor<'t> {
         match node {
             Node::Leaf(page) => Leaf::new(page).checked_value(*current, &self.key),
             Node::Group => Some(self.group.value(*current)),
-            Node::Branch(_) | Node::Packed(..) => None,
+            Node::Pinned(_) | Node::Branch(_) | Node::Packed(..) => None,
         }
     }
 
@@ -257,7 +298,9 @@ impl<'t> Cursor<'t> {
         self.path
             .iter()
             .fold((None, None), |fences, level| match &level.node {
-                Node::Branch(page) => Branch::new(page).fences(level.current, fences),
+                Node::Branch(page) | Node::Pinned(Pinned { page, .. }) => {
+                    Branch::new(page).fences(level.current, fences)
+                }
                 _ => fences,
             })
     }

@@ -152,9 +152,10 @@ impl<'p> Leaf<'p> {
     /// Returns the first row whose key is not less than `key`, and whether it is equal.
     #[inline]
     pub fn search(self, key: &[u8]) -> (usize, bool) {
-        let Some(suffix) = key.strip_prefix(self.prefix) else {
+        if common_prefix(key, self.prefix) < self.prefix.len() {
             return (if key < self.prefix { 0 } else { self.len }, false);
-        };
+        }
+        let suffix = &key[self.prefix.len()..];
         let row = partition(0..self.len, |row| self.suffix(row).iter().lt(suffix));
         (row, row < self.len && self.suffix(row).iter().eq(suffix))
     }
@@ -163,6 +164,14 @@ impl<'p> Leaf<'p> {
     #[inline]
     pub fn stored_value(self, row: usize) -> &'p [u8] {
         self.field(self.len + row).unwrap_or_default()
+    }
+
+    /// The place of a value that needs no check. It reads nothing of the value.
+    #[inline]
+    pub fn verified_value(self, row: usize) -> Option<std::ops::Range<usize>> {
+        let place =
+            self.field_start(self.len + row).checked_add(4)?..self.field_start(self.len + row + 1);
+        (self.page[1] == VERIFIED && self.page.get(place.clone()).is_some()).then_some(place)
     }
 
     /// The checksum and the value of the row with this key.

@@ -17,6 +17,7 @@ mod page;
 mod page_file;
 mod page_writer;
 mod pinned;
+mod read_ahead;
 mod row_buffer;
 pub(crate) mod rows;
 #[cfg(feature = "salvage")]

@@ -8,13 +8,14 @@ use std::ops::Range;
 
 use super::page::{BLOCK_BYTES, PACKED, partition, push_number, u16_at};
 use super::row_buffer::RowBuffer;
+use crate::memory::prefetch_start;
 use crate::varint;
 
 /// The longest key and value, together, of a packed row.
 pub(super) const ROW_BYTES_MAX: usize = 1_024;
 /// A page takes no further row when its rows have this length decoded.
 pub(super) const DECODED_BYTES_MAX: usize = 64 << 10;
-const GROUP_ROWS: usize = 16;
+pub(super) const GROUP_ROWS: usize = 16;
 /// The kind, the number of rows, the used length, and a CRC-32 by which salvage recognizes the page.
 const HEADER_BYTES: usize = 12;
 
@@ -131,6 +132,7 @@ impl<'p> PackedLeaf<'p> {
         let mut value_bytes = patch(&mut value, 0, self.first.1)?;
         patch(&mut key, 0, self.first.0)?;
         let (mut rest, mut lengths) = (self.group(group), Lengths::default());
+        prefetch_start::<8>(rest);
         for _ in 0..self.rows.checked_sub(group * GROUP_ROWS)?.min(GROUP_ROWS) {
             let (own_key, own_value) = split_row(&mut rest, &mut lengths)?;
             let [shared, _, front, own, back] = lengths;
@@ -148,11 +150,9 @@ impl<'p> PackedLeaf<'p> {
     }
 
     /// Replaces the content of `rows` by those of some groups.
+    #[cfg(any(test, feature = "salvage"))]
     pub fn decode(self, mut groups: Range<usize>, rows: &mut RowBuffer) -> Option<()> {
         rows.clear();
-        rows.places.reserve(GROUP_ROWS);
-        rows.bytes
-            .reserve(GROUP_ROWS * (self.first.0.len() + self.first.1.len() + 4));
         groups.try_for_each(|group| {
             self.visit(group, |key, value| {
                 rows.push(key, value);
@@ -172,14 +172,29 @@ fn patch(buffer: &mut [u8], start: usize, bytes: &[u8]) -> Option<usize> {
     let end = start + bytes.len();
     match (buffer.get_mut(start..end)?, bytes) {
         (_, []) => {}
-        ([place], [byte]) => *place = *byte,
+        // Two overlapping copies of a fixed length take no call.
+        (place, _) if bytes.len() < 4 => {
+            for at in [0, bytes.len() / 2, bytes.len() - 1] {
+                place[at] = bytes[at];
+            }
+        }
+        (place, _) if bytes.len() <= 8 => copy_ends::<4>(bytes, place),
+        (place, _) if bytes.len() <= 16 => copy_ends::<8>(bytes, place),
         (place, _) => place.copy_from_slice(bytes),
     }
     Some(end)
 }
 
-/// Reads the numbers of a row, and returns the own bytes of its key and value.
 #[inline]
+fn copy_ends<const N: usize>(bytes: &[u8], place: &mut [u8]) {
+    let last = bytes.len() - N;
+    place[..N].copy_from_slice(&bytes[..N]);
+    place[last..last + N].copy_from_slice(&bytes[last..]);
+}
+
+/// Reads the numbers of a row, and returns the own bytes of its key and value.
+#[inline(always)]
+#[allow(clippy::inline_always)] // The call costs as much as the rest.
 fn split_row<'p>(rest: &mut &'p [u8], lengths: &mut Lengths) -> Option<(&'p [u8], &'p [u8])> {
     let mut flags = *rest.split_off_first()?;
     while flags != 0 {

@@ -8,10 +8,11 @@ use std::sync::{Arc, Mutex};
 use super::Identity;
 use super::leaf::Leaf;
 use super::page::{PageRef, offset_of};
+use super::read_ahead::RandomReadAhead;
 use super::rows::open_row_value;
 use crate::error::Error;
 use crate::folder::Backing;
-use crate::memory::{MemoryBudget, Reuse};
+use crate::memory::{MemoryBudget, PREFETCH_KEYS, Reuse};
 use crate::options::VALUE_BYTES_MAX;
 use crate::sync::lock;
 
@@ -27,6 +28,7 @@ pub(super) struct PageFile {
     pub memory: Arc<MemoryBudget>,
     /// Tells its pages in the cache from those of other files.
     number: u64,
+    read_ahead: RandomReadAhead,
 }
 
 impl PageFile {
@@ -40,6 +42,7 @@ impl PageFile {
             identity,
             backing: Mutex::new(Some(backing)),
             memory,
+            read_ahead: RandomReadAhead::default(),
             number: NEXT.fetch_add(1, Ordering::Relaxed),
         }
     }
@@ -65,6 +68,15 @@ impl PageFile {
         }
     }
 
+    /// Returns those of up to [`PREFETCH_KEYS`] pages that are cached.
+    pub fn cached(&self, pages: &[PageRef]) -> [Option<Page>; PREFETCH_KEYS] {
+        self.memory.cache.get_many(
+            pages
+                .iter()
+                .map(|at| ((self.number, at.block), &at.checksum)),
+        )
+    }
+
     fn load(&self, at: PageRef, reuse: Reuse) -> Result<Page, Error> {
         let (backing, cache, key) = (self.backing()?, &self.memory.cache, (self.number, at.block));
         let bytes_max = if reuse == Reuse::Never {
@@ -72,6 +84,11 @@ impl PageFile {
         } else {
             self.memory.cache_bytes_max()
         };
+        if reuse == Reuse::Likely
+            && let Some(extent) = self.read_ahead.count(at.block)
+        {
+            backing.will_need(offset_of(extent.start)..offset_of(extent.end));
+        }
         let buffer = usize::try_from(offset_of(at.blocks))
             .ok()
             .and_then(|length| cache.make_room(key, length, bytes_max));

@@ -19,9 +19,8 @@ pub(super) struct Pinned {
 }
 
 fn head(bytes: &[u8]) -> u32 {
-    u32::from_be_bytes(std::array::from_fn(|at| {
-        bytes.get(at).copied().unwrap_or(0)
-    }))
+    let padded = || std::array::from_fn(|at| bytes.get(at).copied().unwrap_or(0));
+    u32::from_be_bytes(bytes.first_chunk().copied().unwrap_or_else(padded))
 }
 
 impl Pinned {
@@ -58,10 +57,28 @@ impl Pinned {
                 self.heads.len()
             };
         }
+        // A binary search would wait for one cache line after the other.
+        std::hint::black_box(
+            self.heads
+                .iter()
+                .step_by(16)
+                .fold(0, |all, head| all | head),
+        );
         let wanted = head(&key[self.prefix.len()..]);
-        let same = self.heads.partition_point(|head| *head < wanted)
-            ..self.heads.partition_point(|head| *head <= wanted);
+        let first = self.heads.partition_point(|head| *head < wanted);
+        if self.heads.get(first) != Some(&wanted) {
+            return first;
+        }
+        let same = first..self.heads.partition_point(|head| *head <= wanted);
         partition(same, |index| is_less(self.branch().separator(index), key))
+    }
+
+    /// Returns the last pinned branch on the way to a key, and the child that comes next.
+    #[inline]
+    pub fn descend(&self, key: &[u8]) -> (&Self, usize) {
+        let index = self.find(key);
+        self.child(index)
+            .map_or((self, index), |child| child.descend(key))
     }
 
     /// Touches nothing of the page yet.

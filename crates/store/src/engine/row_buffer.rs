@@ -9,6 +9,7 @@ pub(super) struct RowBuffer {
 }
 
 impl RowBuffer {
+    #[inline]
     pub fn push(&mut self, key: &[u8], value: &[u8]) {
         let start = self.bytes.len();
         self.bytes.extend_from_slice(key);

@@ -11,12 +11,41 @@ use super::packed::PackedLeaf;
 use super::page::{BRANCH, Branch, LEAF, LEVELS_MAX, PACKED, PageRef, WIDE_LEAF, offset_of};
 use super::page_file::{Page, PageFile};
 use super::pinned::Pinned;
-use super::rows::KeyRange;
+use super::rows::{KeyRange, with_row_key};
 use crate::error::Error;
-use crate::memory::{Reservation, Reuse, Usage, prefetch};
+use crate::ids::TableId;
+use crate::memory::{PREFETCH_KEYS, Reservation, Reuse, Usage, prefetch_start};
 
 /// All trees together pin branches of one in so many bytes of the memory budget.
 const PINNED_SHARE: usize = 32;
+
+/// How many cache lines of a value are prefetched. The processor finds the later ones by itself.
+const VALUE_LINES: usize = 6;
+
+/// A value within its page.
+pub(crate) struct CachedValue(Page, Range<usize>);
+
+impl CachedValue {
+    #[inline]
+    fn find(page: Page, key: &[u8]) -> Option<Self> {
+        let leaf = Leaf::new(&page);
+        let (row, true) = leaf.search(key) else {
+            return None;
+        };
+        let place = leaf.verified_value(row)?;
+        Some(Self(page, place))
+    }
+
+    #[inline]
+    pub fn bytes(&self) -> &[u8] {
+        &self.0[self.1.clone()]
+    }
+}
+
+pub(super) enum Child<'t> {
+    Pinned(&'t Pinned),
+    Page(PageRef, Page),
+}
 
 pub(crate) struct Tree {
     pub(super) file: Arc<PageFile>,
@@ -53,23 +82,65 @@ impl Tree {
             return Ok((root, Arc::clone(&pinned.page)));
         }
         for _ in 0..LEVELS_MAX {
-            let index = pinned.find(key);
-            if let Some(child) = pinned.child(index) {
-                pinned = child;
-                continue;
+            match self.child(pinned, pinned.find(key))? {
+                Child::Pinned(child) => pinned = child,
+                Child::Page(at, page) => return Ok((at, page)),
             }
-            let (at, memory) = (pinned.branch().child(index), &self.file.memory);
-            let page = self.file.page(at, Reuse::Likely)?;
-            if page[0] != BRANCH
-                || memory.reserved_bytes(Usage::Branches) >= memory.bytes() / PINNED_SHARE
-            {
-                return Ok((at, page));
-            }
-            self.reservation
-                .resize(self.pinned_bytes.fetch_add(page.len(), Ordering::Relaxed) + page.len());
-            pinned = pinned.pin_child(index, page);
         }
         Err(self.file.damaged(root))
+    }
+
+    /// Returns a child of a pinned branch. If that is a branch, it is pinned while there is room.
+    #[inline]
+    pub(super) fn child<'t>(&self, parent: &'t Pinned, index: usize) -> Result<Child<'t>, Error> {
+        if let Some(child) = parent.child(index) {
+            return Ok(Child::Pinned(child));
+        }
+        let (at, memory) = (parent.branch().child(index), &self.file.memory);
+        let page = self.file.page(at, Reuse::Likely)?;
+        if page[0] != BRANCH
+            || memory.reserved_bytes(Usage::Branches) >= memory.bytes() / PINNED_SHARE
+        {
+            return Ok(Child::Page(at, page));
+        }
+        self.reservation
+            .resize(self.pinned_bytes.fetch_add(page.len(), Ordering::Relaxed) + page.len());
+        Ok(Child::Pinned(parent.pin_child(index, page)))
+    }
+
+    /// Finds the rows of up to [`PREFETCH_KEYS`] keys, as far as they are intact and in cached plain leaves. Each step is done for all keys
+    /// before the next, so that the waits for memory overlap (group prefetching).
+    pub fn find_cached(
+        &self,
+        table: TableId,
+        keys: &[&[u8]],
+    ) -> [Option<CachedValue>; PREFETCH_KEYS] {
+        let mut values = [const { None }; PREFETCH_KEYS];
+        let Some((root, at)) = self
+            .root
+            .get()
+            .filter(|root| root.page[0] == BRANCH)
+            .zip(self.commit.root)
+        else {
+            return values;
+        };
+        let (mut parents, mut leaves) = ([(root, 0); PREFETCH_KEYS], [at; PREFETCH_KEYS]);
+        for (parent, key) in parents.iter_mut().zip(keys) {
+            *parent = with_row_key(table, key, |key| root.descend(key));
+        }
+        let leaves = &mut leaves[..keys.len()];
+        for (leaf, (parent, index)) in leaves.iter_mut().zip(parents) {
+            *leaf = parent.branch().child(index);
+        }
+        for ((value, page), key) in values.iter_mut().zip(self.file.cached(leaves)).zip(keys) {
+            *value =
+                page.and_then(|page| with_row_key(table, key, |key| CachedValue::find(page, key)));
+        }
+        values
+            .iter()
+            .flatten()
+            .for_each(|value| prefetch_start::<VALUE_LINES>(value.bytes()));
+        values
     }
 
     /// Calls `look` if there is a row with this key: with its value, or with `None` if that is damaged.
@@ -88,12 +159,7 @@ impl Tree {
                 LEAF | WIDE_LEAF => {
                     let leaf = Leaf::new(&page);
                     if let (row, true) = leaf.search(key) {
-                        prefetch(
-                            leaf.stored_value(row)
-                                .chunks(1_024)
-                                .next()
-                                .unwrap_or_default(),
-                        );
+                        prefetch_start::<VALUE_LINES>(leaf.stored_value(row));
                         look(leaf.checked_value(row, key));
                     }
                     return Ok(());

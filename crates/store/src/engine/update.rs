@@ -10,7 +10,7 @@ use super::leaf::Leaf;
 use super::packed::PackedLeaf;
 use super::page::{BRANCH, Branch, Fences, LEAF, PACKED, PageRef, WIDE_LEAF, is_within};
 use super::page_writer::PageWriter;
-use super::row_buffer::RowBuffer;
+
 use super::rows::{is_less, split_row_key};
 use super::{PackedTables, Tree};
 use crate::error::Error;
@@ -184,15 +184,23 @@ impl Update<'_, '_, '_> {
 
     fn leaf(&mut self, at: PageRef, page: &[u8]) -> Result<(), Abort> {
         if page[0] == PACKED {
-            let (leaf, mut rows) = (PackedLeaf::new(page), RowBuffer::default());
+            let leaf = PackedLeaf::new(page);
             for group in 0..leaf.groups() {
-                leaf.decode(group..group + 1, &mut rows)
-                    .ok_or_else(|| self.tree.file.damaged(at))?;
-                for (key, value) in (0..rows.len()).map(|row| (rows.key(row), rows.value(row))) {
-                    if self.reach(key, value)? {
-                        self.builder.push_row(key, value, None)?;
+                let mut kept = Ok(());
+                let visited = leaf.visit(group, |key, value| {
+                    match self.reach(key, value) {
+                        Ok(true) => {
+                            if let Err(error) = self.builder.push_row(key, value, None) {
+                                kept = Err(error.into());
+                            }
+                        }
+                        Ok(false) => {}
+                        Err(abort) => kept = Err(abort),
                     }
-                }
+                    kept.is_ok()
+                });
+                kept?;
+                visited.ok_or_else(|| self.tree.file.damaged(at))?;
             }
         }
         let leaf = Leaf::new(page);

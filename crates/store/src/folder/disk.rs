@@ -180,6 +180,17 @@ impl Backing for DiskFile {
         std::os::unix::fs::FileExt::read_exact_at(&self.file, buffer, offset)
     }
 
+    #[cfg(any(target_os = "linux", target_os = "android"))]
+    fn will_need(&self, bytes: std::ops::Range<u64>) {
+        let length = std::num::NonZero::new(bytes.end.saturating_sub(bytes.start).max(1));
+        let _ = rustix::fs::fadvise(
+            &self.file,
+            bytes.start,
+            length,
+            rustix::fs::Advice::WillNeed,
+        );
+    }
+
     fn write(&self, offset: u64, bytes: &[u8]) -> io::Result<()> {
         std::os::unix::fs::FileExt::write_all_at(&self.file, bytes, offset)
     }

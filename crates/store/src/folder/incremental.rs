@@ -32,6 +32,10 @@ impl Backing for IncrementalSync {
         self.file.read(offset, buffer)
     }
 
+    fn will_need(&self, bytes: std::ops::Range<u64>) {
+        self.file.will_need(bytes);
+    }
+
     fn write(&self, mut offset: u64, bytes: &[u8]) -> io::Result<()> {
         for piece in bytes.chunks(SYNC_BYTES) {
             if self.unsynced_bytes.load(Ordering::Relaxed) >= SYNC_BYTES {

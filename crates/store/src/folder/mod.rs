@@ -139,6 +139,9 @@ pub trait Backing: Debug + Send + Sync + 'static {
     /// What the medium reports; `UnexpectedEof` when the file ends before the buffer is full.
     fn read(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()>;
 
+    /// Hints that a range of bytes will be read soon. It may reach beyond the end.
+    fn will_need(&self, _bytes: std::ops::Range<u64>) {}
+
     /// Writes all of `bytes` at `offset`, extending the file when needed.
     ///
     /// # Errors

@@ -23,7 +23,7 @@ use std::sync::Arc;
 
 use super::segment::Format;
 use crate::encryption::{AROUND_BYTES as ENCRYPTION_BYTES, MasterKeys};
-use crate::engine::rows::with_row_key;
+
 use crate::error::Error;
 use crate::files::Files;
 use crate::ids::{LogIndex, Progress, Scope, Sequence, Stream, TableId};
@@ -349,11 +349,11 @@ impl Record {
     }
 }
 
-/// Calls `each` with the key of the row and the value of every write. Returns nothing when they are
+/// Calls `each` with the table, the key and the value of every write. Returns nothing when they are
 /// not what this crate writes.
-pub(crate) fn for_each_write(
-    writes: &[u8],
-    mut each: impl FnMut(&[u8], Option<&[u8]>),
+pub(crate) fn for_each_write<'w>(
+    writes: &'w [u8],
+    mut each: impl FnMut(TableId, &'w [u8], Option<&'w [u8]>),
 ) -> Option<()> {
     let mut rest = writes;
     while !rest.is_empty() {
@@ -366,7 +366,7 @@ pub(crate) fn for_each_write(
             length => Some(take_slice(length - 1, &mut rest)?),
         };
         let table = TableId::new(u32::from_le_bytes(*table));
-        with_row_key(table, key, |row_key| each(row_key, value));
+        each(table, key, value);
     }
     Some(())
 }
@@ -413,8 +413,11 @@ mod tests {
 
     fn rows(record: &Record) -> Option<Vec<Row>> {
         let mut rows = Vec::new();
-        for_each_write(&record.content, |key, value| {
-            rows.push((key.to_vec(), value.map(<[u8]>::to_vec)));
+        for_each_write(&record.content, |table, key, value| {
+            rows.push((
+                [&table.as_u32().to_be_bytes(), key].concat(),
+                value.map(<[u8]>::to_vec),
+            ));
         })?;
         Some(rows)
     }

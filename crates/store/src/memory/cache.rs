@@ -4,14 +4,17 @@
 
 use std::collections::{HashMap, VecDeque};
 use std::hash::{BuildHasherDefault, Hasher};
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::{Arc, RwLock};
 
-use crate::sync::lock;
+use super::prefetch::{PREFETCH_KEYS, prefetch_start};
+use crate::sync::{read, write};
 
 const SHARDS: usize = 16;
 /// What an entry takes beside its page.
 const ENTRY_BYTES: usize = 128;
-const PREFETCHED_BYTES: usize = 112;
+/// The cache lines with the offsets and keys of a usual leaf.
+const HEAD_LINES: usize = 3;
 
 /// The number of an open file, and that of a page in it.
 pub(crate) type CacheKey = (u64, u64);
@@ -27,9 +30,10 @@ pub(crate) enum Reuse {
 }
 
 #[derive(Default)]
-pub(crate) struct PageCache([Mutex<Shard>; SHARDS]);
+pub(crate) struct PageCache([RwLock<Shard>; SHARDS]);
 
 #[derive(Default)]
+#[repr(align(64))] // A cache line has one lock.
 struct Shard {
     entries: HashMap<CacheKey, Entry, BuildHasherDefault<KeyHasher>>,
     /// Each key once, the next candidate for eviction first.
@@ -43,30 +47,50 @@ struct Entry {
     /// `None` once it is retired.
     page: Option<Arc<[u8]>>,
     checksum: [u8; 7],
-    was_used: bool,
+    was_used: AtomicBool,
+}
+
+const fn shard_of((file, page): CacheKey) -> usize {
+    (file ^ page).to_le_bytes()[0] as usize % SHARDS
 }
 
 impl PageCache {
-    fn shard(&self, (file, page): CacheKey) -> MutexGuard<'_, Shard> {
-        lock(&self.0[usize::from((file ^ page).to_le_bytes()[0]) % SHARDS])
+    pub fn get(&self, key: CacheKey, checksum: &[u8; 16]) -> Option<Arc<[u8]>> {
+        let shard = read(&self.0[shard_of(key)]);
+        let page = shard.get(key, checksum)?;
+        // Counting the reference waits for one line of the page. The others can arrive meanwhile.
+        prefetch_start::<HEAD_LINES>(page);
+        Some(Arc::clone(page))
     }
 
-    pub fn get(&self, key: CacheKey, checksum: &[u8; 16]) -> Option<Arc<[u8]>> {
-        let mut shard = self.shard(key);
-        let entry = shard
-            .entries
-            .get_mut(&key)
-            .filter(|entry| checksum.starts_with(&entry.checksum))?;
-        entry.was_used = true;
-        let page = entry.page.as_ref()?;
-        // Counting the reference waits for one line of the page. The lines with its offsets and keys can arrive meanwhile.
-        prefetch(&page[..PREFETCHED_BYTES]);
-        Some(Arc::clone(page))
+    /// Does what [`get`](Self::get) does for several pages at once. A page counts as missing while its shard is being written.
+    pub fn get_many<'c>(
+        &self,
+        wanted: impl Iterator<Item = (CacheKey, &'c [u8; 16])> + Clone,
+    ) -> [Option<Arc<[u8]>>; PREFETCH_KEYS] {
+        // An atomic write waits for all earlier loads, so locking comes first and counting references last.
+        let mut shards = [const { None }; SHARDS];
+        for index in wanted.clone().map(|(key, _)| shard_of(key)) {
+            shards[index] = shards[index]
+                .take()
+                .or_else(|| self.0[index].try_read().ok());
+        }
+        let mut pages = [None; PREFETCH_KEYS];
+        for (page, (key, checksum)) in pages.iter_mut().zip(wanted) {
+            *page = shards[shard_of(key)]
+                .as_ref()
+                .and_then(|shard| shard.get(key, checksum));
+        }
+        pages
+            .iter()
+            .flatten()
+            .for_each(|page| prefetch_start::<HEAD_LINES>(page));
+        pages.map(Option::<&_>::cloned)
     }
 
     /// Has the buffer of a page that a commit has replaced be reused next.
     pub fn retire(&self, key: CacheKey) {
-        let Shard { entries, spare, .. } = &mut *self.shard(key);
+        let Shard { entries, spare, .. } = &mut *write(&self.0[shard_of(key)]);
         spare.extend(entries.get_mut(&key).and_then(|entry| entry.page.take()));
     }
 
@@ -74,7 +98,7 @@ impl PageCache {
     /// thread from holding the cache once in each.
     pub fn make_room(&self, key: CacheKey, length: usize, bytes_max: usize) -> Option<Arc<[u8]>> {
         let bytes_max = bytes_left(length, bytes_max)?;
-        let mut shard = self.shard(key);
+        let mut shard = write(&self.0[shard_of(key)]);
         let evicted = shard.shrink_to(bytes_max).or_else(|| shard.take_spare())?;
         (evicted.len() == length).then_some(evicted)
     }
@@ -90,12 +114,12 @@ impl PageCache {
         if bytes_left(page.len(), bytes_max).is_none() {
             return;
         }
-        let mut shard = self.shard(key);
+        let mut shard = write(&self.0[shard_of(key)]);
         shard.bytes += ENTRY_BYTES + page.len();
         let entry = Entry {
             page: Some(Arc::clone(page)),
             checksum: std::array::from_fn(|at| checksum[at]),
-            was_used: false,
+            was_used: AtomicBool::new(false),
         };
         match shard.entries.insert(key, entry) {
             Some(replaced) => {
@@ -109,14 +133,14 @@ impl PageCache {
 
     pub fn shrink_to(&self, bytes_max: usize) {
         for shard in &self.0 {
-            lock(shard).shrink_to(bytes_max / SHARDS);
+            write(shard).shrink_to(bytes_max / SHARDS);
         }
     }
 
     /// Removes the pages of a file that is closed.
     pub fn remove_file(&self, file: u64) {
         for shard in &self.0 {
-            let shard = &mut *lock(shard);
+            let shard = &mut *write(shard);
             shard.clock.retain(|key| key.0 != file);
             for (_, entry) in shard.entries.extract_if(|key, _| key.0 == file) {
                 shard.bytes -= ENTRY_BYTES;
@@ -127,7 +151,7 @@ impl PageCache {
     }
 
     pub fn bytes(&self) -> usize {
-        self.0.iter().map(|shard| lock(shard).bytes).sum()
+        self.0.iter().map(|shard| read(shard).bytes).sum()
     }
 }
 
@@ -136,19 +160,19 @@ fn bytes_left(length: usize, bytes_max: usize) -> Option<usize> {
     (bytes_max / SHARDS).checked_sub(ENTRY_BYTES + length)
 }
 
-/// Loads all cache lines of `bytes` at once, so that their reader does not wait for one after the other.
-#[inline]
-pub(crate) fn prefetch(bytes: &[u8]) {
-    std::hint::black_box(
-        bytes
-            .chunks(64)
-            .map(|line| &line[0])
-            .chain(bytes.last())
-            .fold(0, |all, byte| all | byte),
-    );
-}
-
 impl Shard {
+    #[inline]
+    fn get(&self, key: CacheKey, checksum: &[u8; 16]) -> Option<&Arc<[u8]>> {
+        let entry = self
+            .entries
+            .get(&key)
+            .filter(|entry| checksum.starts_with(&entry.checksum))?;
+        if !entry.was_used.load(Relaxed) {
+            entry.was_used.store(true, Relaxed);
+        }
+        entry.page.as_ref()
+    }
+
     fn take_spare(&mut self) -> Option<Arc<[u8]>> {
         self.spare.pop().inspect(|spare| self.bytes -= spare.len())
     }
@@ -162,7 +186,7 @@ impl Shard {
                 continue;
             }
             let key = self.clock.pop_front()?;
-            if std::mem::take(&mut self.entries.get_mut(&key)?.was_used) {
+            if std::mem::take(self.entries.get_mut(&key)?.was_used.get_mut()) {
                 self.clock.push_back(key);
             } else {
                 self.bytes -= ENTRY_BYTES;

@@ -4,11 +4,14 @@
 //! would grow each time.
 
 mod cache;
+mod prefetch;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-pub(crate) use self::cache::{PageCache, Reuse, prefetch};
+pub(crate) use self::cache::{PageCache, Reuse};
+pub(crate) use self::prefetch::PREFETCH_KEYS;
+pub(crate) use self::prefetch::prefetch_start;
 
 /// Reservations are multiples of this, so that most changes touch nothing shared.
 const STEP_BYTES: usize = 32 << 10;

@@ -19,7 +19,7 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Bound;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
-use std::sync::{Arc, OnceLock, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use std::sync::{Arc, OnceLock, RwLock};
 
 use self::filter::Filter;
 use self::key::Key;
@@ -28,6 +28,7 @@ use crate::engine::rows::{KeyRange, with_row_key};
 use crate::ids::TableId;
 use crate::memory::{MemoryBudget, Reservation, Usage};
 use crate::reading::read::Direction;
+use crate::sync::{read, write};
 use crate::transaction::writes::{Effect, Writes};
 use crate::value::Written;
 
@@ -35,6 +36,8 @@ use crate::value::Written;
 const ROW_BYTES: usize = 144;
 /// How many rows are added or read under one hold of the latch.
 const BATCH_ROWS: usize = 64;
+/// A longer value ends its batch, whose buffer must stay below 4 GiB.
+const LONG_VALUE_BYTES: usize = 1 << 20;
 /// From this many rows on, a filter is worth its memory.
 const FILTERED_ROWS_MIN: usize = 2_048;
 /// How much smaller the filter is than what the memtable may grow to.
@@ -73,6 +76,27 @@ impl MemoryRow {
     }
 }
 
+/// The value of a row that is being added.
+enum Added<'w> {
+    Copied(&'w [u8]),
+    Shared(&'w Arc<Vec<u8>>),
+    Tombstone,
+}
+
+impl<'w> Added<'w> {
+    fn of(effect: &'w Effect) -> Self {
+        match effect {
+            Effect::Put(Written::Own(value)) | Effect::Raise(Written::Own(value)) => {
+                Self::Copied(value)
+            }
+            Effect::Put(Written::Shared(value)) | Effect::Raise(Written::Shared(value)) => {
+                Self::Shared(value)
+            }
+            Effect::Delete => Self::Tombstone,
+        }
+    }
+}
+
 fn row_bytes(key: &Key, version: &Version) -> usize {
     ROW_BYTES + key.bytes().len() + version.place.len()
 }
@@ -97,23 +121,44 @@ impl Memtable {
         Self::new(self.bytes_max, self.reservation.budget())
     }
 
-    fn read(&self) -> RwLockReadGuard<'_, Rows> {
-        self.rows.read().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn write(&self) -> RwLockWriteGuard<'_, Rows> {
-        self.rows.write().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Adds a write set, as of a version that readers do not know yet.
     pub(crate) fn add(&self, writes: &Writes, version: u64) {
-        let mut rows = writes.tables().flat_map(|(table, rows)| {
+        let rows = writes.tables().flat_map(|(table, rows)| {
             rows.iter()
-                .map(move |(key, effect)| (table, &key[..], effect))
+                .map(move |(key, effect)| (table, &key[..], Added::of(effect)))
         });
+        self.add_rows(rows, version);
+    }
+
+    /// Does the same with the rows of a WAL record, whose keys differ.
+    pub(crate) fn add_logged<'w>(
+        &self,
+        rows: impl Iterator<Item = (TableId, &'w [u8], Option<&'w [u8]>)>,
+        version: u64,
+    ) {
+        self.add_rows(
+            rows.map(|(table, key, value)| {
+                (table, key, value.map_or(Added::Tombstone, Added::Copied))
+            }),
+            version,
+        );
+    }
+
+    fn add_rows<'w>(
+        &self,
+        mut rows: impl Iterator<Item = (TableId, &'w [u8], Added<'w>)>,
+        version: u64,
+    ) {
         let mut batch = Vec::with_capacity(8);
         loop {
-            batch.extend(rows.by_ref().take(BATCH_ROWS));
+            for row in rows.by_ref().take(BATCH_ROWS) {
+                let is_long =
+                    matches!(row.2, Added::Copied(value) if value.len() > LONG_VALUE_BYTES);
+                batch.push(row);
+                if is_long {
+                    break;
+                }
+            }
             if batch.is_empty() {
                 return;
             }
@@ -124,27 +169,25 @@ impl Memtable {
     }
 
     #[allow(clippy::cast_possible_truncation)] // No value has 4 GiB.
-    fn add_batch(&self, batch: &[(TableId, &[u8], &Effect)], number: u64) {
+    fn add_batch(&self, batch: &[(TableId, &[u8], Added<'_>)], number: u64) {
         let short = batch.iter().filter_map(|(.., effect)| match effect {
-            Effect::Put(Written::Own(value)) | Effect::Raise(Written::Own(value)) => Some(value),
+            Added::Copied(value) => Some(value),
             _ => None,
         });
-        let mut buffer = Vec::with_capacity(short.clone().map(Vec::len).sum());
+        let mut buffer = Vec::with_capacity(short.clone().map(|value| value.len()).sum());
         short.for_each(|value| buffer.extend_from_slice(value));
         let (buffer, mut end, mut bytes) = (Arc::new(buffer), 0, 0);
 
-        let mut rows = self.write();
+        let mut rows = write(&self.rows);
         let filter = self.filter(&rows);
         for (table, key, effect) in batch {
             let (buffer, place) = match effect {
-                Effect::Put(Written::Own(value)) | Effect::Raise(Written::Own(value)) => {
+                Added::Copied(value) => {
                     end += value.len() as u32;
                     (Some(&buffer), end - value.len() as u32..end)
                 }
-                Effect::Put(Written::Shared(value)) | Effect::Raise(Written::Shared(value)) => {
-                    (Some(value), 0..value.len() as u32)
-                }
-                Effect::Delete => {
+                Added::Shared(value) => (Some(*value), 0..value.len() as u32),
+                Added::Tombstone => {
                     self.tombstones.fetch_add(1, Relaxed);
                     (None, 0..0)
                 }
@@ -185,7 +228,8 @@ impl Memtable {
 
     /// Removes a row that will never be published, if it was added.
     pub(crate) fn withdraw(&self, table: TableId, key: &[u8], number: u64) {
-        if let Entry::Occupied(mut entry) = self.write().entry(with_row_key(table, key, Key::new))
+        if let Entry::Occupied(mut entry) =
+            write(&self.rows).entry(with_row_key(table, key, Key::new))
             && let Some(version) = entry
                 .get()
                 .at(number)
@@ -227,7 +271,7 @@ impl Memtable {
             return None;
         }
         let key = Key::new(row_key);
-        let version = self.read().get(&key)?.at(version)?.clone();
+        let version = read(&self.rows).get(&key)?.at(version)?.clone();
         Some(MemoryRow(key, version))
     }
 
@@ -245,7 +289,7 @@ impl Memtable {
             version,
             direction,
             batch: VecDeque::new(),
-            batch_rows: 2,
+            batch_rows: 3,
         }
     }
 }
@@ -264,7 +308,7 @@ pub(crate) struct MemoryRange<'a> {
 impl MemoryRange<'_> {
     /// Returns `None` at the end.
     fn read_batch(&mut self) -> Option<()> {
-        let (mut rest, rows) = (self.rest.take()?, self.memtable.read());
+        let (mut rest, rows) = (self.rest.take()?, read(&self.memtable.rows));
         let is_ascending = self.direction == Direction::Ascending;
         // With both bounds, the map would search twice.
         let mut range = rows.range::<Key, _>(if is_ascending {
@@ -272,6 +316,11 @@ impl MemoryRange<'_> {
         } else {
             (Bound::Unbounded, rest.1.as_ref())
         });
+        let far = if is_ascending {
+            (Bound::Unbounded, rest.1.as_ref())
+        } else {
+            (rest.0.as_ref(), Bound::Unbounded)
+        };
         let mut last = None;
         for _ in 0..self.batch_rows {
             let next = if is_ascending {
@@ -280,15 +329,15 @@ impl MemoryRange<'_> {
                 range.next_back()
             };
             let Some((key, versions)) =
-                next.filter(|(key, _)| std::ops::RangeBounds::contains(&rest, *key))
+                next.filter(|(key, _)| std::ops::RangeBounds::<Key>::contains(&far, *key))
             else {
                 return Some(());
             };
-            self.batch.extend(
-                versions
-                    .at(self.version)
-                    .map(|version| MemoryRow(key.clone(), version.clone())),
-            );
+            if let Some(version) = versions.at(self.version) {
+                self.batch.reserve(self.batch_rows - self.batch.len());
+                self.batch
+                    .push_back(MemoryRow(key.clone(), version.clone()));
+            }
             last = Some(key);
         }
         if self.batch_rows == BATCH_ROWS {
@@ -307,6 +356,18 @@ impl MemoryRange<'_> {
         } = Bound::Excluded(last?.clone());
         (self.rest, self.batch_rows) = (Some(rest), BATCH_ROWS.min(4 * self.batch_rows));
         Some(())
+    }
+
+    /// Goes to the next row, or at first to the first one. Unlike the iterator, it moves no row.
+    #[inline]
+    pub(crate) fn advance(&mut self) {
+        self.batch.pop_front();
+        while self.batch.is_empty() && self.read_batch().is_some() {}
+    }
+
+    #[inline]
+    pub(crate) fn current(&self) -> Option<&MemoryRow> {
+        self.batch.front()
     }
 }
 

@@ -13,7 +13,7 @@ use std::ops::{Bound, ControlFlow};
 use crate::engine::rows::{KeyRange, is_void};
 use crate::error::Error;
 
-use crate::memtable::{MemoryRange, MemoryRow};
+use crate::memtable::MemoryRange;
 use crate::reading::published::Published;
 use crate::reading::read::Direction;
 use crate::reading::stored_range::{Row, StoredRange};
@@ -29,7 +29,7 @@ pub(crate) enum Layer<'a> {
     },
     Memory {
         range: MemoryRange<'a>,
-        head: Option<MemoryRow>,
+
         /// How much in front of the key of a row is not part of the key that is merged by.
         prefix_bytes: usize,
     },
@@ -48,7 +48,6 @@ impl<'a> Layer<'a> {
     pub(crate) fn of_memory(range: MemoryRange<'a>, prefix_bytes: usize) -> Self {
         Self::Memory {
             range,
-            head: None,
             prefix_bytes,
         }
     }
@@ -63,8 +62,9 @@ impl<'a> Layer<'a> {
         match self {
             Self::Writes { head, .. } => head.map(|(key, _)| key.as_slice()),
             Self::Memory {
-                head, prefix_bytes, ..
-            } => head.as_ref()?.row_key().get(*prefix_bytes..),
+                range,
+                prefix_bytes,
+            } => range.current()?.row_key().get(*prefix_bytes..),
         }
     }
 
@@ -76,7 +76,7 @@ impl<'a> Layer<'a> {
                     Direction::Descending => range.next_back(),
                 };
             }
-            Self::Memory { range, head, .. } => *head = range.next(),
+            Self::Memory { range, .. } => range.advance(),
         }
     }
 }
@@ -202,13 +202,14 @@ impl<'a> Merge<'a> {
         let layers = &self.layers[first..];
         let key = layers[0].key()?;
         let mut value = Resolution::Open(None);
-        for layer in layers.iter().filter(|layer| layer.key() == Some(key)) {
+        let others = layers[1..].iter().filter(|layer| layer.key() == Some(key));
+        for layer in layers[..1].iter().chain(others) {
             value = match layer {
                 Layer::Writes { head, .. } => match head {
                     Some((_, effect)) => value.under(effect),
                     None => value,
                 },
-                Layer::Memory { head, .. } => match head {
+                Layer::Memory { range, .. } => match range.current() {
                     Some(row) => value.under_row(row.value()),
                     None => value,
                 },

@@ -116,6 +116,13 @@ impl Published {
         }
     }
 
+    /// Whether a memtable has a row or a tombstone with this key.
+    pub(crate) fn is_in_memtables(&self, table: TableId, key: &[u8]) -> bool {
+        self.memtables().any(|memtable| {
+            with_row_key(table, key, |key| memtable.find(key, self.version)).is_some()
+        })
+    }
+
     /// Reads one row of any table, also of a dropped one.
     pub(crate) fn row(&self, table: TableId, key: &[u8]) -> Result<Option<Value>, Error> {
         self.look_at_row(table, key, Value::copied)

@@ -99,7 +99,7 @@ impl<'a> Entries<'a> {
         }
     }
 
-    /// Adds no pages to the cache but for the first ones: this is a part of a long scan.
+    /// Adds no pages to the cache: this is a part of a long scan.
     pub fn bypass_cache(&mut self) {
         if let Some(cursor) = &mut self.merge.stored.cursor {
             cursor.bypasses_cache = true;

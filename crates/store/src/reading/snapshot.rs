@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use crate::error::Error;
 use crate::ids::{LogIndex, Scope, Sequence, TableId};
+use crate::memory::PREFETCH_KEYS;
 use crate::reading::published::Published;
 use crate::reading::read::{Direction, Entries, Read};
 use crate::shared::Shared;
@@ -52,6 +53,38 @@ impl Snapshot {
     /// Those of [`Read::get`].
     pub fn table_bytes(&self, table: TableId) -> Result<u64, Error> {
         self.published.table_bytes(table)
+    }
+
+    /// Calls `look` with the position and the value of each of the `keys` that has one, or with the error of [`Read::get`] for it. With
+    /// scattered keys, this is faster than getting each.
+    ///
+    /// # Errors
+    ///
+    /// The first one of `look`, [`Error::TableMissing`], [`Error::Closed`] and [`Error::DatabaseDeleted`].
+    pub fn look_at_each<E: From<Error>>(
+        &self,
+        table: TableId,
+        keys: &[&[u8]],
+        mut look: impl FnMut(usize, Result<&[u8], Error>) -> Result<(), E>,
+    ) -> Result<(), E> {
+        let published = &*self.published;
+        published.check_table(table)?;
+        for (keys, first) in keys.chunks(PREFETCH_KEYS).zip((0..).step_by(PREFETCH_KEYS)) {
+            let cached = published.stored.tree()?.find_cached(table, keys);
+            for ((key, cached), position) in keys.iter().zip(&cached).zip(first..) {
+                match cached {
+                    Some(value) if !published.is_in_memtables(table, key) => {
+                        look(position, Ok(value.bytes()))?
+                    }
+                    _ => match published.look_at_row(table, key, |value| look(position, Ok(value)))
+                    {
+                        Ok(looked) => looked.unwrap_or(Ok(()))?,
+                        Err(error) => look(position, Err(error))?,
+                    },
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Whether the table was there.

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use crate::engine::meta_row;
-use crate::engine::rows::split_row_key;
+
 use crate::ids::{LogIndex, Sequence, TableId};
 use crate::log::{EMPTY_ENTRY, ENTRY, MEMBERS_ENTRY, Record, for_each_write};
 use crate::transaction::writes::{Effect, Writes};
@@ -106,10 +106,8 @@ impl Entry {
     /// What cannot be read is left out; [`apply`](super::Replica::apply) reports it.
     pub fn visit(&self, mut visit: impl FnMut(TableId, &[u8], Option<&[u8]>)) {
         if let Content::Writes(set) = &self.content {
-            let _ = for_each_write(&set.writes, |row_key, value| {
-                if let Some((table, key)) = split_row_key(row_key)
-                    && table >= TableId::FIRST
-                {
+            let _ = for_each_write(&set.writes, |table, key, value| {
+                if table >= TableId::FIRST {
                     visit(table, key, value);
                 }
             });
@@ -130,18 +128,13 @@ impl Entry {
         let term = self.id.term.to_be_bytes();
         match &self.content {
             Content::Writes(set) => {
-                let mut is_readable = true;
-                for_each_write(&set.writes, |row_key, value| {
-                    let Some((table, key)) = split_row_key(row_key) else {
-                        is_readable = false;
-                        return;
-                    };
+                for_each_write(&set.writes, |table, key, value| {
                     let effect =
                         value.map_or(Effect::Delete, |value| Effect::Put(value.to_vec().into()));
                     writes.set(table, key.to_vec(), effect);
                 })?;
                 // One without any would have no place.
-                return (is_readable && !writes.is_empty()).then_some(writes);
+                return (!writes.is_empty()).then_some(writes);
             }
             Content::Empty => {}
             Content::Members(members) => set_members(&mut writes, self.id, members),

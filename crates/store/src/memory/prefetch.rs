@@ -1,0 +1,12 @@
+//! Software prefetching in safe Rust: loads whose values nothing waits for.
+
+/// How many keys are looked up at once. Their rows fit the processor's first-level cache.
+pub(crate) const PREFETCH_KEYS: usize = 32;
+
+/// Loads the first cache lines of `bytes` at once, so that their reader does not wait for one after the other.
+#[inline]
+pub(crate) fn prefetch_start<const LINES: usize>(bytes: &[u8]) {
+    if let Some(last) = bytes.len().checked_sub(1) {
+        std::hint::black_box((0..LINES).fold(0, |all, line| all | bytes[last.min(64 * line)]));
+    }
+}
