@@ -241,8 +241,9 @@ pub enum Error {
     /// [`AccessPolicy::NoUpdate`](core::connection::AccessPolicy::NoUpdate) a lazy view answers
     /// from what is indexed.
     #[error(
-        "view `{view}` is not up to date, and nothing can be indexed in a storage that is opened read-only: ask with \
-         `AccessPolicy::NoUpdate` (in commands and by HTTP: `stale`), or open it for writing once"
+        "view `{view}` is not up to date, and nothing can be indexed in a storage that is opened read-only: run the command \
+         `reindex`, or query it with write access. `AccessPolicy::NoUpdate` (in commands and by HTTP: `stale`) returns the entries that \
+         it has; their documents may need the program's types"
     )]
     OutdatedView {
         /// The view.

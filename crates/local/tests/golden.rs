@@ -369,7 +369,7 @@ fn check_and_use(folder: &Path, version: usize) {
     check(&Storage::open(read_only).unwrap(), 3);
 }
 
-fn golden(name: &str) -> PathBuf {
+pub(crate) fn golden(name: &str) -> PathBuf {
     let tests = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden");
     tests.join(format!("{name}.golden"))
 }
@@ -527,7 +527,7 @@ fn pack(folder: &Path) -> Vec<u8> {
     packed
 }
 
-fn unpack(mut packed: &[u8], folder: &Path) {
+pub(crate) fn unpack(mut packed: &[u8], folder: &Path) {
     let mut take = |count: usize| {
         let (taken, rest) = packed.split_at_checked(count)?;
         packed = rest;

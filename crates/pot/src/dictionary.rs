@@ -178,12 +178,6 @@ fn copy_long(source: &[u8], target: &mut [u8]) {
     target.copy_from_slice(source);
 }
 
-/// Appends the first `count` bytes of `source`.
-#[inline]
-fn copy(source: &[u8], count: usize, target: &mut Vec<u8>) {
-    target.extend_from_slice(&source[..count]);
-}
-
 fn strip(value: &[u8], start: usize, lookup: &mut Lookup<'_>) -> Result<Vec<u8>, Unstripped> {
     let root = value
         .get(start..)
@@ -216,7 +210,7 @@ fn strip_atoms(
 ) -> Result<Vec<u8>, Unstripped> {
     let push_part = |source: &[u8], after: &[u8], entry: &mut Vec<u8>| {
         Header::new(atom::BYTES, source.len() - after.len()).push(entry);
-        copy(source, source.len() - after.len(), entry);
+        entry.extend_from_slice(&source[..source.len() - after.len()]);
     };
     let split = |atoms| atom::split(atoms).ok_or(Unstripped::Unsuitable);
     let (mut stripped, mut shape, mut name) = (
@@ -256,7 +250,7 @@ fn strip_atoms(
             .push(&mut stripped);
             next = number + 1;
         } else {
-            copy(rest, rest.len() - after.len(), &mut stripped);
+            stripped.extend_from_slice(&rest[..rest.len() - after.len()]);
         }
         (rest, open) = (after, still_open(open, header));
     }

@@ -116,9 +116,14 @@ pub(super) async fn info(
                 other => other.to_string(),
             };
             output.line(&format!(
-                "  {:<24} {:>12} documents, by {}",
+                "  {:<24} {:>12} {}, by {}",
                 text("name"),
                 text("documents"),
+                if collection["documents"] == 1 {
+                    "document"
+                } else {
+                    "documents"
+                },
                 text("id")
             ));
             for view in collection["views"].as_array().into_iter().flatten() {

@@ -229,7 +229,8 @@ impl Filling<'_> {
 
     fn added(&mut self, bytes: usize) -> Result<(), Error> {
         self.bytes += bytes + OPERATION_BYTES;
-        if (self.is_new || self.database.sharded().is_some()) && self.bytes >= BATCH_BYTES {
+        let batch_bytes = BATCH_BYTES.min(self.database.data.store.memory().bytes() / 16);
+        if (self.is_new || self.database.sharded().is_some()) && self.bytes >= batch_bytes {
             self.insert()
         } else if self.bytes > TRANSACTION_BYTES_MAX {
             let database = self.database.data.name.clone();

@@ -84,7 +84,7 @@ pub struct StorageConfiguration {
     /// unless set.
     pub lock_wait: Duration,
     /// The memory budget of the storage, in bytes: for the page cache, the memtables of all databases, index builds and entries of the
-    /// key-value store together. 144 MiB unless set, of which only what is needed is taken. 32 MiB work well.
+    /// key-value store together. 192 MiB unless set, of which only what is needed is taken. 32 MiB work well.
     ///
     /// Not part of it are what the caller holds, transactions in flight, password hashing, and the data of a storage in memory.
     pub memory_bytes: usize,

@@ -298,7 +298,7 @@ impl Data {
     /// the background.
     pub fn changed(self: &Arc<Self>, documents: u64) {
         self.count_changes(documents);
-        self.tidy_when_idle();
+        self.tidy_when_idle(self.change_count().saturating_sub(documents));
         let before = self
             .changed_documents
             .fetch_add(documents, Ordering::Relaxed);

@@ -10,6 +10,12 @@ use crate::Error;
 
 /// A database without commits for this long is idle.
 const IDLE: Duration = Duration::from_secs(3);
+/// A database that is never idle is tidied up after this long.
+const POSTPONED_MAX: Duration = Duration::from_secs(120);
+/// The backoff after a failure: each attempt to compact may fill the disk for a while.
+const BACKOFF: Duration = Duration::from_secs(60 * 60);
+/// Fewer changes leave little to trim.
+const TRIMMED_CHANGES_MIN: u64 = 1_024;
 /// Closing waits for a compaction that copies up to this much.
 const COPIED_AT_CLOSE_MAX: u64 = 128 << 20;
 /// A shorter file is not compacted after its conversion.
@@ -39,31 +45,81 @@ impl Data {
         });
     }
 
-    /// Has the database tidied up when it is idle next.
-    pub fn tidy_when_idle(self: &Arc<Self>) {
-        if self.is_tidying_due.load(Ordering::Relaxed)
-            || self.is_tidying_due.swap(true, Ordering::Relaxed)
+    /// Has the database tidied up when it is idle next. The [number of changes](Self::change_count) was `changes_before` before this one.
+    pub fn tidy_when_idle(self: &Arc<Self>, changes_before: u64) {
+        if !self.is_tidying_due.load(Ordering::Relaxed)
+            && !self.is_tidying_due.swap(true, Ordering::Relaxed)
         {
-            return;
+            self.wait_until_idle(Instant::now() + POSTPONED_MAX, changes_before);
         }
-        let (data, commits) = (Arc::downgrade(self), self.store.commits());
-        self.jobs.spawn_long(Instant::now() + IDLE, move || {
-            let Some(data) = data.upgrade() else { return };
-            data.is_tidying_due.store(false, Ordering::Relaxed);
-            if data.store.commits() != commits {
-                data.tidy_when_idle();
-            } else if matches!(data.store.snapshot_if_open(), Ok(Some(_))) {
-                data.warn_if_failed("giving space back", data.newest().tidy());
+    }
+
+    fn wait_until_idle(self: &Arc<Self>, deadline: Instant, changes_before: u64) {
+        let commits = self.store.commits();
+        self.after(IDLE, move |data| {
+            if data.store.commits() != commits && Instant::now() < deadline {
+                return data.wait_until_idle(deadline, changes_before);
+            }
+            let changes = data.change_count();
+            let trims = changes >= changes_before + TRIMMED_CHANGES_MIN;
+            if trims {
+                data.after(data.transactions_kept.recent.saturating_add(IDLE), |data| {
+                    data.tidy(Self::trim);
+                });
+            }
+            if !data.tidy(if trims {
+                Self::remove_garbage
+            } else {
+                |_| Ok(())
+            }) {
+                return data.after(BACKOFF, move |data| {
+                    data.wait_until_idle(deadline, changes_before);
+                });
+            }
+            data.is_tidying_due.store(false, Ordering::SeqCst);
+            // The pages of a replaced index become free a little later.
+            if trims || data.change_count() != changes {
+                data.tidy_when_idle(changes);
             }
         });
     }
 
-    fn tidy(&self) -> Result<(), Error> {
-        self.store.drop_tombstones()?;
+    /// Runs a job after a delay, unless the database is gone by then.
+    fn after(self: &Arc<Self>, delay: Duration, job: impl FnOnce(&Arc<Self>) + Send + 'static) {
+        let data = Arc::downgrade(self);
+        if let Some(due) = Instant::now().checked_add(delay) {
+            self.jobs
+                .spawn_long(due, move || data.upgrade().as_ref().map_or((), job));
+        }
+    }
 
-        self.store
-            .sparse_bytes()?
-            .map_or(Ok(()), |_| self.compact())
+    /// Runs `remove`, and compacts the file if it is mostly free then. Returns false after a failure.
+    fn tidy(self: &Arc<Self>, remove: fn(&Self) -> Result<(), Error>) -> bool {
+        if !matches!(self.store.snapshot_if_open(), Ok(Some(_))) {
+            return true;
+        }
+        let data = self.newest();
+        let tidied = remove(&data).and_then(|()| {
+            data.store.drop_tombstones()?;
+            data.store
+                .sparse_bytes()?
+                .map_or(Ok(()), |_| data.compact())
+        });
+        let is_tidy = tidied.is_ok();
+        self.warn_if_failed("giving space back", tidied);
+        is_tidy
+    }
+
+    /// Trims old records, and rebuilds the indexes whose documents are mostly gone.
+    fn remove_garbage(&self) -> Result<(), Error> {
+        self.trim()?;
+        for view in self
+            .views()
+            .filter(|view| view.is_mostly_deleted(self).unwrap_or(false))
+        {
+            self.warn_if_failed("building an index", view.check(self));
+        }
+        Ok(())
     }
 
     /// Compacts a file that is mostly free, if that is quick. A program that ends after its deletions is never idle.
@@ -80,13 +136,7 @@ impl Data {
 
     /// Removes what is not needed any more, and copies the rest into a new file. It ends early when the storage is closed.
     pub fn compact(&self) -> Result<(), Error> {
-        self.trim()?;
-        for view in self
-            .views()
-            .filter(|view| view.is_mostly_deleted(self).unwrap_or(false))
-        {
-            self.warn_if_failed("building an index", view.check(self));
-        }
+        self.remove_garbage()?;
         self.compaction.follow(&self.name, |progress| {
             self.store.compact_with(&mut |rows| {
                 self.jobs

@@ -10,7 +10,7 @@ use std::sync::{PoisonError, RwLock, RwLockReadGuard};
 
 use bonsaidb_core::schema::{CollectionName, Qualified, versions};
 use bonsaidb_pot::{Dictionary, Unstripped};
-use bonsaidb_store::{Database, Plan, Read, TableId};
+use bonsaidb_store::{Database, Plan, Read, TableId, Value};
 
 use super::META_TABLE;
 use crate::Error;
@@ -96,8 +96,19 @@ impl Names {
                 Err(Unstripped::Unknown) if self.tables.len() == 2 => {}
                 stripped => return stripped.ok(),
             }
-            let committed = self.load(&store.snapshot().ok()?).ok()?;
-            plan.guard(self.tables[0], &self.key);
+            let snapshot = store.snapshot().ok()?;
+            // Copies that differ would be replicated, and on another node the shorter one could replace the longer.
+            if !self
+                .tables
+                .iter()
+                .all(|table| is_writable(&snapshot.get(*table, &self.key)))
+            {
+                return None;
+            }
+            let committed = self.load(&snapshot).ok()?;
+            for table in &self.tables {
+                plan.guard(*table, &self.key);
+            }
             // If the committed one is longer, the plan will conflict. Until then it must agree with the cache.
             *own = [committed, self.load(plan).ok()?]
                 .into_iter()
@@ -107,26 +118,87 @@ impl Names {
         let before = dictionary.as_bytes().len();
         let stripped = dictionary.learn(contents, start);
         if dictionary.as_bytes().len() > before {
-            self.store(plan, dictionary);
+            for table in &self.tables {
+                plan.put(*table, self.key.clone(), dictionary.as_bytes().to_vec());
+            }
         }
         stripped
     }
 
     /// Replaces a copy that is damaged or lost by the other one.
     pub fn mend(&self, plan: &mut Plan<'_>) {
-        if let Ok(dictionary) = self.load(plan) {
-            self.store(plan, &dictionary);
-        }
-    }
-
-    fn store(&self, plan: &mut Plan<'_>, dictionary: &Dictionary) {
+        let Ok(dictionary) = self.load(plan) else {
+            return;
+        };
         for table in &self.tables {
             match plan.get_guarded(*table, &self.key) {
                 Ok(copy) if copy.as_deref().unwrap_or_default() == dictionary.as_bytes() => {}
-                // A write into a damaged page would stop all checkpoints.
-                Err(bonsaidb_store::Error::Corrupted { .. }) => {}
+                copy if !is_writable(&copy) => {}
                 _ => plan.put(*table, self.key.clone(), dictionary.as_bytes().to_vec()),
             }
         }
+    }
+}
+
+/// Whether the page of a copy could be read. A write into any other would stop all checkpoints.
+const fn is_writable(copy: &Result<Option<Value>, bonsaidb_store::Error>) -> bool {
+    matches!(copy, Ok(_) | Err(bonsaidb_store::Error::Damaged { .. }))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use bonsaidb_store::{Options, Store};
+    use bonsaidb_testkit::disk::FaultyFolder;
+
+    use super::*;
+
+    #[derive(serde::Serialize)]
+    struct Note {
+        text: u8,
+    }
+
+    #[test]
+    fn nothing_is_learned_while_a_copy_is_in_a_damaged_page() {
+        let (disk, collection) = (FaultyFolder::new(0), CollectionName::private("notes"));
+        let open = || {
+            Store::open(Arc::new(disk.clone()), Options::default())
+                .unwrap()
+                .database("db")
+                .unwrap()
+        };
+        let store = open();
+        let tables = [META_TABLE, &names_name(&collection)].map(|name| store.table(name).unwrap());
+        let separate = |plan: &mut Plan<'_>| {
+            plan.put(tables[1], vec![0], vec![0; 20_000]);
+            plan.put(tables[1], vec![1], b"a neighbour".to_vec());
+            Ok::<_, Error>(())
+        };
+        store.transact(separate).unwrap();
+        drop(store);
+        let mut file = disk.content("db/data.redb").unwrap();
+        let is_of_copy = |page: &&mut [u8]| page.windows(11).any(|bytes| bytes == b"a neighbour");
+        file.chunks_mut(4_096).find(is_of_copy).unwrap().fill(0);
+        disk.set_content("db/data.redb", file);
+
+        let store = open();
+        let names = Names::new(&collection, |name| {
+            Some(tables[usize::from(name != META_TABLE)])
+        });
+        let mut first = Dictionary::default();
+        first
+            .learn(&bonsaidb_pot::to_vec(&(0..1)).unwrap(), 0)
+            .unwrap();
+        let put = |plan: &mut Plan<'_>| {
+            plan.put(tables[0], names.key.clone(), first.as_bytes().to_vec());
+            Ok::<_, Error>(())
+        };
+        store.transact(put).unwrap();
+        let contents = bonsaidb_pot::to_vec(&Note { text: 1 }).unwrap();
+        let (stripped, _) = store
+            .transact(|plan| Ok::<_, Error>(names.strip(&store, plan, &mut None, &contents)))
+            .unwrap();
+        assert_eq!(stripped, None);
     }
 }

@@ -1,12 +1,15 @@
 //! The connection trait of a storage, behind the guard.
 
+use std::sync::Arc;
+use std::time::Instant;
+
 use bonsaidb_core::admin::{self, ADMIN_DATABASE_NAME};
 #[cfg(any(feature = "password-hashing", feature = "token-authentication"))]
 use bonsaidb_core::connection::Authentication;
 use bonsaidb_core::connection::{IdentityReference, StorageConnection};
 #[allow(clippy::wildcard_imports)] // the names in the table's rows
 use bonsaidb_core::operations::*;
-use bonsaidb_core::schema::{NamedCollection, Schema};
+use bonsaidb_core::schema::{NamedCollection, Schema, SerializedCollection};
 
 use crate::guard::guarded;
 use crate::shards::refusals;
@@ -97,6 +100,29 @@ impl Storage {
         }
         let data = self.shared.data(name, || self.stored_schema(name))?;
         Ok(Database::new(data, self.clone()))
+    }
+
+    /// Opens up to `open_databases_max` databases in the background, so that their indexes are built before the first request.
+    #[doc(hidden)] // for servers
+    pub fn open_databases_in_background(&self) {
+        let count_max = self.shared.open_databases_max;
+        let listed = admin::Database::all(&self.internal_admin())
+            .limit(count_max.try_into().unwrap_or(u32::MAX))
+            .query();
+        for admin::Database { name, .. } in
+            listed.into_iter().flatten().map(|listed| listed.contents)
+        {
+            let shared = Arc::downgrade(&self.shared);
+            self.shared
+                .admin()
+                .jobs
+                .spawn_long(Instant::now(), move || {
+                    if let Some(shared) = shared.upgrade() {
+                        // The first request reports a failure.
+                        drop(Self::of(&shared).named(&name));
+                    }
+                });
+        }
     }
 
     fn stored_schema(&self, name: &str) -> Result<SchemaName, crate::Error> {

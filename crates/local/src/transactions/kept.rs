@@ -29,7 +29,7 @@ const STRETCH_BYTES: u64 = 1 << 20;
 pub(crate) struct Kept {
     count: u64,
     bytes: u64,
-    recent: Duration,
+    pub recent: Duration,
     recent_bytes: u64,
 }
 

@@ -14,6 +14,9 @@ use crate::pages::Room;
 use crate::views::entry::UNKNOWN;
 use crate::views::{Query, ViewIndex, ViewSnapshot};
 
+/// How many change records are searched for each mapping, where the view cannot be run.
+const SEARCHED_CHANGES_MAX: usize = 4_096;
+
 /// Fills in a revision that is unknown. It stays so if the document is damaged. Returns false if the document is gone.
 pub(super) fn fill(
     reader: &impl Read,
@@ -84,17 +87,27 @@ impl ViewIndex {
                 .any(|now| now.key == mapping.key && now.value == mapping.value));
         }
         // A tool without the program's types can only tell whether the document has changed.
+        let outdated = || Error::OutdatedView {
+            view: self.name.clone(),
+        };
         let state = self.state(snapshot, data.view_states.lazy)?;
         let Some(state) = state.filter(|state| state.has_scanned(&document.header.id)) else {
-            // Without a record of changes, a stale answer is better than none.
-            return Ok(data.is_read_only);
+            return if data.is_read_only {
+                Err(outdated())
+            } else {
+                Ok(false)
+            };
         };
-        let mut has_changed = false;
+        let (mut has_changed, mut searched) = (false, 0);
         changes::visit(
             snapshot,
             data.collection(&self.name.collection)?.changes,
             state.next_change,
             |_, id| {
+                searched += 1;
+                if searched > SEARCHED_CHANGES_MAX && data.is_read_only {
+                    return Err(outdated());
+                }
                 has_changed = *id == *document.header.id;
                 Ok(if has_changed {
                     ControlFlow::Break(())

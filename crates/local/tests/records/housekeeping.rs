@@ -1,10 +1,13 @@
 //! Bounds on the size of files and of memtables.
 
+use std::time::Duration;
+
 use bonsaidb_core::connection::{Connection, StorageConnection};
-use bonsaidb_core::schema::{SerializedCollection, SerializedView};
+use bonsaidb_core::schema::{Collection, SerializedCollection, SerializedView};
 use bonsaidb_core::transaction::Transaction;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use bonsaidb_local::{Database, Storage};
+use serde::{Deserialize, Serialize};
 
 use super::{Ticket, TicketByProject, file_bytes, open, push, ticket, tickets, wait_until};
 
@@ -106,4 +109,55 @@ fn a_stream_that_reads_ahead_keeps_its_order_and_lets_the_storage_close() {
     assert_eq!(stopped.unwrap().unwrap().contents, long(299));
     drop(db);
     open::<Ticket>(folder.path());
+}
+
+#[derive(Debug, Serialize, Deserialize, Collection)]
+#[collection(name = "labels")]
+#[index(text)]
+struct Label {
+    text: String,
+}
+
+#[test]
+fn space_is_given_back_when_a_stale_index_has_most_of_it() {
+    let folder = tempfile::tempdir().unwrap();
+    let db = open::<Label>(folder.path());
+    let labels = (0..17_000).map(|number| Label {
+        text: format!("{number:5}").repeat(60),
+    });
+    let labels = Label::push_all(labels, &db).unwrap();
+    assert_eq!(LabelByText::entries(&db).count().unwrap(), 17_000);
+    db.storage().close().unwrap();
+    let db = open::<Label>(folder.path());
+    let mut transaction = Transaction::new();
+    for label in labels {
+        label.delete_in_transaction(&mut transaction).unwrap();
+    }
+    transaction.apply(&db).unwrap();
+    wait_until(|| file_bytes(folder.path()) < 1_000_000);
+}
+
+#[derive(Debug, Serialize, Deserialize, Collection)]
+#[collection(name = "named", primary_key = String)]
+struct Named;
+
+#[test]
+fn an_idle_database_trims_transactions_that_are_no_longer_recent() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut configuration = StorageConfiguration::new(folder.path());
+    configuration.transactions_kept_bytes = 0;
+    configuration.transactions_recent = Duration::from_secs(4);
+    let db = Database::open::<Named>(configuration).unwrap();
+    let mut transaction = Transaction::new();
+    for number in 0..2_000 {
+        Named
+            .insert_in_transaction(&format!("{number:4}").repeat(200), &mut transaction)
+            .unwrap();
+    }
+    transaction.apply(&db).unwrap();
+    wait_until(|| {
+        db.list_executed_transactions(None, None)
+            .unwrap()
+            .is_empty()
+    });
 }

@@ -6,15 +6,17 @@ use bonsaidb_core::Error;
 use bonsaidb_core::connection::{AccessPolicy, Connection};
 use bonsaidb_core::schema::{Collection, SerializedCollection, SerializedView, View};
 use bonsaidb_core::transaction::Transaction;
-use bonsaidb_local::Database;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
+use bonsaidb_local::{Database, Storage};
 use bonsaidb_testkit::disk::{FaultyFolder, Random};
 use bonsaidb_testkit::seeds::with_seeds;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Ticket, TicketByProject, TicketByReference, Unindexed, open, push, ticket, wait_until,
+    Ticket, TicketByProject, TicketByReference, Unindexed, file_bytes, open, push, ticket,
+    wait_until,
 };
+use crate::golden::{golden, unpack};
 
 fn check(db: &Database, random: &mut Random) {
     let documents = Ticket::all(db).query().unwrap();
@@ -199,4 +201,115 @@ fn a_write_that_relies_on_a_stale_entry_conflicts() {
     let delete = |place: usize| db.collection::<Ticket>().delete(&stale[place].source);
     assert!(matches!(delete(0), Err(Error::DocumentConflict(..))));
     delete(1).unwrap();
+}
+
+#[test]
+fn a_page_has_the_newest_state_of_cached_documents() {
+    let folder = tempfile::tempdir().unwrap();
+    push(&open::<Ticket>(folder.path()), 0..4_000);
+    let db = open::<Ticket>(folder.path());
+    let page = || {
+        TicketByProject::entries(&db)
+            .with_key(&7)
+            .documents()
+            .unwrap()
+    };
+    let mut expected = page();
+    assert!(
+        expected
+            .iter()
+            .map(|one| one.contents.reference)
+            .eq((7..4_000).step_by(100))
+    );
+    assert_eq!(page(), expected);
+    for place in [3, 35] {
+        expected[place].contents.long_description.push('!');
+        expected[place].update(&db).unwrap();
+    }
+    expected.remove(9).delete(&db).unwrap();
+    assert_eq!(page(), expected);
+}
+
+/// It returned documents under keys that they no longer had.
+#[cfg(feature = "async")]
+#[tokio::test]
+async fn a_tool_without_types_gets_no_documents_from_an_index_that_is_far_behind() {
+    use bonsaidb_core::connection::{LowLevelConnection, Sort};
+
+    let folder = tempfile::tempdir().unwrap();
+    let db = open::<Ticket>(folder.path());
+    let mut moved = ticket(1).push_into(&db).unwrap();
+    assert_eq!(TicketByProject::entries(&db).count().unwrap(), 1);
+    drop(db);
+    let db = open::<Ticket>(folder.path());
+    moved.contents.project = 2;
+    let mut transaction = Transaction::new();
+    moved.update_in_transaction(&mut transaction).unwrap();
+    for reference in 2..17_000 {
+        ticket(reference)
+            .push_in_transaction(&mut transaction)
+            .unwrap();
+    }
+    transaction.apply(&db).unwrap();
+    db.compact().unwrap();
+    drop(db);
+    let storage = Storage::open(StorageConfiguration::new(folder.path()).read_only()).unwrap();
+    let db = storage
+        .to_async()
+        .database_by_name("default")
+        .await
+        .unwrap()
+        .to_blocking();
+    let found = db.query_by_name_with_docs(
+        &TicketByProject.view_name(),
+        None,
+        Sort::Ascending,
+        None,
+        AccessPolicy::NoUpdate,
+    );
+    let error = found.unwrap_err().to_string();
+    assert!(error.contains("`reindex`"), "{error}");
+}
+
+#[test]
+fn the_indexes_of_a_server_are_built_before_its_databases_are_asked_for() {
+    let folder = tempfile::tempdir().unwrap();
+    Unindexed::push_all(
+        (0..2_000).map(ticket).map(Unindexed),
+        &open::<Unindexed>(folder.path()),
+    )
+    .unwrap();
+    let (sender, progress) = std::sync::mpsc::channel();
+    let configuration =
+        StorageConfiguration::new(folder.path()).on_indexing_progress(move |progress| {
+            let _ = sender.send(progress.is_complete);
+        });
+    let storage = Storage::open(configuration.with_schema::<Ticket>().unwrap()).unwrap();
+    storage.open_databases_in_background();
+    wait_until(|| progress.try_recv() == Ok(true));
+}
+
+/// The fixture has the tickets 0 to 1,099 with both indexes. Then ticket 1 went to project 2, and ticket 2 was deleted.
+#[test]
+fn indexes_of_the_format_with_revisions_answer_before_and_after_their_conversion() {
+    let (folder, random) = (tempfile::tempdir().unwrap(), &mut Random::new(0));
+    unpack(&std::fs::read(golden("v8-indexes")).unwrap(), folder.path());
+    let (mut expected, before): (Vec<_>, _) =
+        ((0..1_100).map(ticket).collect(), file_bytes(folder.path()));
+    expected[1].project = 2;
+    expected.remove(2);
+    for round in 0..2 {
+        let db = open::<Ticket>(folder.path());
+        let taken = ticket(5).push_into(&db).unwrap_err().error;
+        assert!(matches!(taken, Error::UniqueKeyViolation { .. }));
+        let mut changed = Ticket::get(&1, &db).unwrap().unwrap();
+        changed.contents.long_description = format!("round {round}");
+        changed.update(&db).unwrap();
+        expected[0] = changed.contents;
+        assert_eq!(super::tickets(&db), expected);
+        check(&db, random);
+        db.compact().unwrap();
+        assert_eq!(db.verify().unwrap().len(), 0);
+    }
+    assert!(file_bytes(folder.path()) < before / 2);
 }

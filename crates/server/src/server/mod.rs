@@ -243,6 +243,7 @@ impl<B: Backend> CustomServer<B> {
         let keeps_vault_key_elsewhere = false;
         #[cfg(feature = "cluster")]
         let folder = configuration.storage.path.clone();
+
         let storage = AsyncStorage::open(configuration.storage).await;
         #[cfg(feature = "cluster")]
         let storage = storage.map_err(|error| crate::cluster::advise(folder.as_deref(), error));
@@ -324,6 +325,9 @@ impl<B: Backend> CustomServer<B> {
             server.upgrade_storage();
         }
         server.backend().initialize(&server).await?;
+        if node.is_none() {
+            server.storage.as_blocking().open_databases_in_background();
+        }
         Ok(server)
     }
 

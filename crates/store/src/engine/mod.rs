@@ -12,6 +12,7 @@ mod free_list;
 mod header;
 mod identity;
 mod leaf;
+mod multi_get;
 mod packed;
 mod page;
 mod page_file;

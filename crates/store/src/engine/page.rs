@@ -8,6 +8,7 @@ use twox_hash::XxHash3_128;
 
 use super::leaf::Leaf;
 use super::rows::is_less;
+use crate::memory::prefetch_start;
 
 /// The unit of the file. A page takes one or more blocks.
 pub(super) const BLOCK_BYTES: usize = 4_096;
@@ -193,6 +194,7 @@ impl<'p> Branch<'p> {
     /// Returns the child that has `key`, if any has.
     #[inline]
     pub fn find(self, key: &[u8]) -> usize {
+        prefetch_start::<28>(self.page.get(24 * self.separators..).unwrap_or_default());
         partition(0..self.separators, |index| {
             is_less(self.separator(index), key)
         })

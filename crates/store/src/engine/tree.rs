@@ -11,36 +11,16 @@ use super::packed::PackedLeaf;
 use super::page::{BRANCH, Branch, LEAF, LEVELS_MAX, PACKED, PageRef, WIDE_LEAF, offset_of};
 use super::page_file::{Page, PageFile};
 use super::pinned::Pinned;
-use super::rows::{KeyRange, with_row_key};
+use super::rows::KeyRange;
 use crate::error::Error;
-use crate::ids::TableId;
-use crate::memory::{PREFETCH_KEYS, Reservation, Reuse, Usage, prefetch_start};
+
+use crate::memory::{Reservation, Reuse, Usage, prefetch_start};
 
 /// All trees together pin branches of one in so many bytes of the memory budget.
 const PINNED_SHARE: usize = 32;
 
 /// How many cache lines of a value are prefetched. The processor finds the later ones by itself.
-const VALUE_LINES: usize = 6;
-
-/// A value within its page.
-pub(crate) struct CachedValue(Page, Range<usize>);
-
-impl CachedValue {
-    #[inline]
-    fn find(page: Page, key: &[u8]) -> Option<Self> {
-        let leaf = Leaf::new(&page);
-        let (row, true) = leaf.search(key) else {
-            return None;
-        };
-        let place = leaf.verified_value(row)?;
-        Some(Self(page, place))
-    }
-
-    #[inline]
-    pub fn bytes(&self) -> &[u8] {
-        &self.0[self.1.clone()]
-    }
-}
+pub(super) const VALUE_LINES: usize = 6;
 
 pub(super) enum Child<'t> {
     Pinned(&'t Pinned),
@@ -106,41 +86,6 @@ impl Tree {
         self.reservation
             .resize(self.pinned_bytes.fetch_add(page.len(), Ordering::Relaxed) + page.len());
         Ok(Child::Pinned(parent.pin_child(index, page)))
-    }
-
-    /// Finds the rows of up to [`PREFETCH_KEYS`] keys, as far as they are intact and in cached plain leaves. Each step is done for all keys
-    /// before the next, so that the waits for memory overlap (group prefetching).
-    pub fn find_cached(
-        &self,
-        table: TableId,
-        keys: &[&[u8]],
-    ) -> [Option<CachedValue>; PREFETCH_KEYS] {
-        let mut values = [const { None }; PREFETCH_KEYS];
-        let Some((root, at)) = self
-            .root
-            .get()
-            .filter(|root| root.page[0] == BRANCH)
-            .zip(self.commit.root)
-        else {
-            return values;
-        };
-        let (mut parents, mut leaves) = ([(root, 0); PREFETCH_KEYS], [at; PREFETCH_KEYS]);
-        for (parent, key) in parents.iter_mut().zip(keys) {
-            *parent = with_row_key(table, key, |key| root.descend(key));
-        }
-        let leaves = &mut leaves[..keys.len()];
-        for (leaf, (parent, index)) in leaves.iter_mut().zip(parents) {
-            *leaf = parent.branch().child(index);
-        }
-        for ((value, page), key) in values.iter_mut().zip(self.file.cached(leaves)).zip(keys) {
-            *value =
-                page.and_then(|page| with_row_key(table, key, |key| CachedValue::find(page, key)));
-        }
-        values
-            .iter()
-            .flatten()
-            .for_each(|value| prefetch_start::<VALUE_LINES>(value.bytes()));
-        values
     }
 
     /// Calls `look` if there is a row with this key: with its value, or with `None` if that is damaged.

@@ -33,7 +33,7 @@ pub struct MemoryBudget {
 pub enum Usage {
     /// Committed rows that are not in their files yet.
     Memtables,
-    /// Rows that are gathered for an [`Import`](crate::Import).
+    /// Rows that are gathered for an [`Import`](crate::Import), and the buffers of other bulk work.
     Imports,
     /// Entries that the caller keeps in memory.
     Entries,

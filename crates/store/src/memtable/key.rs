@@ -37,7 +37,18 @@ impl Ord for Key {
         let (Self::Inline(one, length), Self::Inline(other, other_length)) = (self, other) else {
             return self.bytes().cmp(other.bytes());
         };
-        for (one, other) in one.as_chunks().0.iter().zip(other.as_chunks().0) {
+        // The table and a numeric id decide most comparisons, without a branch for each.
+        let head =
+            |bytes: &[u8; INLINE_BYTES]| u128::from_be_bytes(std::array::from_fn(|at| bytes[at]));
+        if head(one) != head(other) {
+            return head(one).cmp(&head(other));
+        }
+        for (one, other) in one[16..]
+            .as_chunks()
+            .0
+            .iter()
+            .zip(other[16..].as_chunks().0)
+        {
             if one != other {
                 return u64::from_be_bytes(*one).cmp(&u64::from_be_bytes(*other));
             }

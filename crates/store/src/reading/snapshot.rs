@@ -70,11 +70,11 @@ impl Snapshot {
         let published = &*self.published;
         published.check_table(table)?;
         for (keys, first) in keys.chunks(PREFETCH_KEYS).zip((0..).step_by(PREFETCH_KEYS)) {
-            let cached = published.stored.tree()?.find_cached(table, keys);
+            let cached = published.stored.tree()?.find_many(table, keys);
             for ((key, cached), position) in keys.iter().zip(&cached).zip(first..) {
                 match cached {
                     Some(value) if !published.is_in_memtables(table, key) => {
-                        look(position, Ok(value.bytes()))?
+                        look(position, Ok(value.bytes()))?;
                     }
                     _ => match published.look_at_row(table, key, |value| look(position, Ok(value)))
                     {

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use bonsaidb_core::schema::Qualified;
 use bonsaidb_core::transaction::Changes;
+use bonsaidb_store::{Reservation, Usage};
 
 use crate::Error;
 use crate::backup::source::Source;
@@ -11,26 +12,35 @@ use crate::changeset::{KEYS, key_of};
 use crate::keyvalue::row_key_of;
 use crate::transactions::{self, follow};
 
-/// How much memory the keys may take. If there are more, to copy everything does not take much longer.
-const BYTES_MAX: usize = 64 << 20;
+/// The keys may take one in so many bytes of the memory budget. If there are more, to copy everything does not take much longer.
+const SHARE: usize = 4;
 /// What a key takes beside its bytes.
 const KEY_BYTES: usize = 40;
 
 /// The [keys](crate::changeset) of documents and entries, as many as there is room for.
-#[derive(Default)]
 pub(super) struct Changed {
     pub keys: BTreeSet<Vec<u8>>,
     bytes: usize,
+    reservation: Reservation,
 }
 
 impl Changed {
+    pub fn new(source: &Source) -> Self {
+        Self {
+            keys: BTreeSet::new(),
+            bytes: 0,
+            reservation: source.data().store.memory().reserve(Usage::Imports),
+        }
+    }
+
     /// Adds a key. Returns whether there is room for more.
     pub fn add(&mut self, key: Vec<u8>) -> bool {
         let bytes = KEY_BYTES + key.len();
         if self.keys.insert(key) {
             self.bytes += bytes;
         }
-        self.bytes <= BYTES_MAX
+        self.reservation.resize(self.bytes);
+        self.bytes <= self.reservation.budget().bytes() / SHARE
     }
 
     /// Adds what a transaction has changed.
@@ -59,7 +69,7 @@ impl Changed {
 /// Returns the keys of all that has changed after a transaction. Nothing if the record does not reach back, or they are too many.
 pub(super) fn after(source: &Source, mut id: u64) -> Result<Option<Changed>, Error> {
     let snapshot = source.snapshot();
-    let mut changed = Changed::default();
+    let mut changed = Changed::new(source);
     while id < snapshot.sequence().as_u64() {
         let page = follow::after(snapshot, source.data(), id, None)?;
         if page.last_id <= id {
@@ -86,7 +96,7 @@ pub(super) fn by(source: &Source, id: u64) -> Result<Option<Changed>, Error> {
         Err(error) if error.is_damaged_value() => return Ok(None),
         executed => executed?,
     };
-    let mut changed = Changed::default();
+    let mut changed = Changed::new(source);
     let Some(executed) = executed.first().filter(|executed| executed.id == id) else {
         return Ok(None);
     };

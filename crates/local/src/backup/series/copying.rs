@@ -61,7 +61,7 @@ impl<'a, 'b> Copying<'a, 'b> {
             missing,
             reporter,
             copied: 0,
-            damaged: Changed::default(),
+            damaged: Changed::new(source),
             has_room: true,
         }
     }

@@ -70,6 +70,7 @@ pub(super) struct Shared {
     key_value_persistence: KeyValuePersistence,
     compression: Option<Compression>,
     check_views_on_open: bool,
+    pub open_databases_max: usize,
     schemas: Mutex<HashMap<SchemaName, Arc<Schematic>>>,
     /// By names in lower case: there is one database at most for all that differ in case alone.
     databases: Mutex<HashMap<String, Arc<Slot>>>,
@@ -153,6 +154,7 @@ impl Shared {
             counters: Counters::default(),
             key_value_persistence: configuration.key_value_persistence,
             compression,
+            open_databases_max: configuration.open_databases_max,
             check_views_on_open: configuration.views.check_integrity_on_open,
             schemas: Mutex::new(schemas),
             databases: Mutex::default(),
