@@ -91,10 +91,10 @@ pub struct StorageConfiguration {
     /// How many databases have their files open at most, as long as no more are in use at once. 256 unless
     /// set. The others are opened again when they are asked something; handles to them stay valid.
     pub open_databases_max: usize,
-    /// The part of the budget for what is in the WAL and not yet in the files of the databases. A quarter unless set. Writers wait when
+    /// The part of the budget for what is in the WAL and not yet in the files of the databases. About a fifth unless set. Writers wait when
     /// it is full, and opening after a crash takes longer the larger it is.
     pub memtable_bytes: Option<usize>,
-    /// The greatest length of a file of the WAL. An eighth of the budget unless set, from 1 to 64 MiB.
+    /// The greatest length of a file of the WAL. About a tenth of the budget unless set, from 1 to 64 MiB.
     pub log_segment_bytes: Option<usize>,
     /// Whether to open a storage that was not closed, as after a crash, although its folder `_log`,
     /// or a file in it, is missing, which has what was written last. Off unless set.

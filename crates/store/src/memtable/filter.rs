@@ -24,10 +24,10 @@ impl Filter {
         }
     }
 
-    /// Adds a row, before a reader can see it.
+    /// Adds a row, before a reader can see it. The latch of the memtable keeps other writers out.
     pub(crate) fn add(&self, row_key: &[u8]) {
         let (word, bits) = self.place(row_key);
-        word.fetch_or(bits, Ordering::Relaxed);
+        word.store(word.load(Ordering::Relaxed) | bits, Ordering::Relaxed);
     }
 
     /// Whether a row may have been added.

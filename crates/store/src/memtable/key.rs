@@ -32,23 +32,13 @@ impl Key {
 }
 
 impl Ord for Key {
-    #[inline]
+    #[inline(always)]
+    #[allow(clippy::inline_always)] // The call costs more than most comparisons.
     fn cmp(&self, other: &Self) -> Ordering {
         let (Self::Inline(one, length), Self::Inline(other, other_length)) = (self, other) else {
             return self.bytes().cmp(other.bytes());
         };
-        // The table and a numeric id decide most comparisons, without a branch for each.
-        let head =
-            |bytes: &[u8; INLINE_BYTES]| u128::from_be_bytes(std::array::from_fn(|at| bytes[at]));
-        if head(one) != head(other) {
-            return head(one).cmp(&head(other));
-        }
-        for (one, other) in one[16..]
-            .as_chunks()
-            .0
-            .iter()
-            .zip(other[16..].as_chunks().0)
-        {
+        for (one, other) in one.as_chunks().0.iter().zip(other.as_chunks().0) {
             if one != other {
                 return u64::from_be_bytes(*one).cmp(&u64::from_be_bytes(*other));
             }

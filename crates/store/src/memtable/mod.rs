@@ -179,7 +179,12 @@ impl Memtable {
         let (buffer, mut end, mut bytes) = (Arc::new(buffer), 0, 0);
 
         let mut rows = write(&self.rows);
-        let filter = self.filter(&rows);
+        // In a loop of its own, the waits for memory overlap.
+        if let Some(filter) = self.filter(&rows) {
+            for (table, key, _) in batch {
+                with_row_key(*table, key, |key| filter.add(key));
+            }
+        }
         for (table, key, effect) in batch {
             let (buffer, place) = match effect {
                 Added::Copied(value) => {
@@ -201,9 +206,7 @@ impl Memtable {
                 },
             );
             bytes += row_bytes(&key, &version);
-            if let Some(filter) = filter {
-                filter.add(key.bytes());
-            }
+
             match rows.entry(key) {
                 Entry::Vacant(entry) => drop(entry.insert(Versions::One(version))),
                 Entry::Occupied(entry) => entry.into_mut().insert(version),

@@ -156,15 +156,13 @@ where
     }
 
     fn reduce(&self, mappings: &[(&[u8], &[u8])], rereduce: bool) -> Result<Vec<u8>, Error> {
-        let mappings = mappings
-            .iter()
-            .map(|(key, value)| {
-                let key = S::MappedKey::from_ord_bytes(ByteSource::Borrowed(key))
-                    .map_err(Error::key_serialization)?;
-                Ok(map::MappedValue::new(key, V::deserialize(value)?))
-            })
-            .collect::<Result<Vec<_>, Error>>()?;
-        Ok(V::serialize(&self.schema.reduce(&mappings, rereduce)?)?)
+        let mut decoded = Vec::with_capacity(mappings.len());
+        for (key, value) in mappings {
+            let key = S::MappedKey::from_ord_bytes(ByteSource::Borrowed(key))
+                .map_err(Error::key_serialization)?;
+            decoded.push(map::MappedValue::new(key, V::deserialize(value)?));
+        }
+        Ok(V::serialize(&self.schema.reduce(&decoded, rereduce)?)?)
     }
 }
 

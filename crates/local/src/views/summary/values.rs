@@ -35,6 +35,11 @@ impl Values {
         values: impl Into<EntryValues<'v>>,
     ) -> Result<(), Error> {
         let values = values.into();
+        if self.ends.capacity() == 0 {
+            // Growing in small steps would take a twentieth of a short reduction.
+            self.ends.reserve(40);
+            self.bytes.reserve(1_000);
+        }
         push_view_key(key, &mut self.bytes).ok_or_else(damaged_entry)?;
         let key_end = self.bytes.len();
         self.bytes.extend_from_slice(&values.bytes);
