@@ -74,7 +74,7 @@ impl Import {
         value: impl FnOnce(&mut Vec<u8>),
     ) {
         let start = self.bytes.len();
-        self.bytes.extend_from_slice(&table.as_u32().to_be_bytes());
+        reserve_mapped(&mut self.bytes).extend_from_slice(&table.as_u32().to_be_bytes());
         key(&mut self.bytes);
         let value_start = self.bytes.len();
         value(&mut self.bytes);
@@ -87,7 +87,7 @@ impl Import {
                     key_bytes,
                     value_bytes,
                 };
-                self.tables.entry(table).or_default().push(place);
+                reserve_mapped(self.tables.entry(table).or_default()).push(place);
             }
             Err(error) => {
                 self.refused.get_or_insert(error);
@@ -99,13 +99,13 @@ impl Import {
     /// Adds the rows of another one behind those of this one.
     pub fn append(&mut self, other: Self) {
         let moved = self.bytes.len();
-        self.bytes.extend_from_slice(&other.bytes);
+        reserve_mapped(&mut self.bytes).extend_from_slice(&other.bytes);
         for (table, places) in other.tables {
             let places = places.into_iter().map(|place| Place {
                 start: place.start + moved,
                 ..place
             });
-            self.tables.entry(table).or_default().extend(places);
+            reserve_mapped(self.tables.entry(table).or_default()).extend(places);
         }
         if let Some(error) = other.refused {
             self.refused.get_or_insert(error);
@@ -171,6 +171,20 @@ impl Import {
             Some((*table, key(places.first()?), key(places.last()?)))
         })
     }
+}
+
+/// Gives a buffer that is getting long a mapping of its own, whose unused part takes no memory. Below 32 MiB, glibc may keep it and each
+/// of its earlier sizes in the arena of this thread for good (`M_MMAP_THRESHOLD` in `mallopt(3)`).
+#[inline]
+fn reserve_mapped<T>(buffer: &mut Vec<T>) -> &mut Vec<T> {
+    const MAPPED_BYTES: usize = 32 << 20;
+    if cfg!(target_env = "gnu")
+        && (384 << 10..MAPPED_BYTES).contains(&(buffer.capacity() * size_of::<T>()))
+    {
+        // Without it, the buffer grows as usual.
+        let _ = buffer.try_reserve_exact(MAPPED_BYTES / size_of::<T>() + 1);
+    }
+    buffer
 }
 
 /// The first bytes of a key as a number that sorts as they do.

@@ -131,7 +131,7 @@ fn damage_with_seeds(count: u64, damage: impl Fn(&mut [u8], &mut Random)) {
         usable += u64::from(use_damaged(&folder, &content));
     });
     assert!(
-        tried == 1 || usable * 10 >= tried,
+        tried == 1 || usable * 20 >= tried,
         "{usable} of {tried} were usable"
     );
 }

@@ -192,7 +192,7 @@ impl Data {
         }
     }
 
-    pub(super) fn warn_if_failed(&self, work: &str, outcome: Result<(), Error>) {
+    pub fn warn_if_failed(&self, work: &str, outcome: Result<(), Error>) {
         if let (Err(error), Ok(())) = (outcome, self.jobs.check_open()) {
             tracing::warn!(db.namespace = %self.name, %error, "{work} failed");
         }

@@ -24,9 +24,9 @@ impl Data {
     /// more, and executed transactions over what is to be kept.
     pub fn trim(&self) -> Result<(), Error> {
         let _trimming = lock(&self.trimming);
-        let snapshot = self.store.snapshot()?;
+        let index = self.store.snapshot()?.index();
         for collection in self.collections.values() {
-            let mut needed = ChangePosition::after(snapshot.index());
+            let mut needed = ChangePosition::after(index);
             let lazy = self
                 .views
                 .values()
@@ -60,7 +60,8 @@ impl Data {
         loop {
             self.jobs.check_open()?;
             let snapshot = self.store.snapshot()?;
-            let expired = once::expired(&snapshot, self.outcomes, &after, now_ms, TRIM_BATCH)?;
+            let expired =
+                once::expired(&snapshot, self.outcomes, &after, now_ms, self.trim_batch())?;
             drop(snapshot);
             let Some(last) = expired.last().cloned() else {
                 return Ok(());
@@ -71,6 +72,11 @@ impl Data {
             })?;
             after = last;
         }
+    }
+
+    /// A removal takes some 400 bytes until it is checkpointed, so a batch takes a twentieth of the memory budget.
+    fn trim_batch(&self) -> usize {
+        (self.store.memory().bytes() >> 13).clamp(1_024, TRIM_BATCH)
     }
 
     fn trim_transactions(&self) -> Result<(), Error> {
@@ -156,12 +162,14 @@ impl Data {
             let mut rows = snapshot.range(table, range, Direction::Ascending)?;
             rows.visit_all(|key, _| {
                 keys.push(key.to_vec());
-                Ok::<_, Error>(if keys.len() < TRIM_BATCH {
+                Ok::<_, Error>(if keys.len() < self.trim_batch() {
                     ControlFlow::Continue(())
                 } else {
                     ControlFlow::Break(())
                 })
             })?;
+            drop(rows);
+            drop(snapshot);
             let Some(last) = keys.last().cloned() else {
                 return Ok(());
             };

@@ -260,6 +260,21 @@ impl Memory {
         self.set_clean(slot);
     }
 
+    /// Frees the tables that a burst has left mostly empty, unless a slot is in use.
+    pub fn shrink(&mut self) {
+        let is_cached = |one: &Cached| one.status == Status::Clean && !one.is_claimed;
+        if self.free.len() > 2 * self.slots.len() + 64
+            && self.changed.is_empty()
+            && self.in_flight == 0
+            && !self.is_planning
+            && self.entries.iter().flatten().all(is_cached)
+        {
+            (self.slots, self.entries, self.free) = Default::default();
+            (self.changed, self.clean, self.clean_bytes) = Default::default();
+            self.reservation.resize(0);
+        }
+    }
+
     /// Forgets an entry: one that could not be read, or is stored.
     pub fn forget(&mut self, slot: Slot) {
         if let Some(cached) = self.entries.get_mut(slot.0).and_then(Option::take) {

@@ -386,6 +386,7 @@ impl KeyValueStore {
         while self.memory.lock().make_room(bytes_max) && looks > 0 {
             looks = looks.saturating_sub(STEP);
         }
+        self.memory.lock().shrink();
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Instant;
 
 use bonsaidb_core::schema::view::ViewKind;
 
@@ -66,7 +67,11 @@ impl ViewIndex {
             })
             .is_ok()
         {
-            self.refresh_later(data);
+            // One at a time: each run pins memtables, and each thread has an arena of the allocator.
+            let (view, later) = (Arc::clone(self), Arc::clone(data));
+            data.jobs.spawn_long(Instant::now(), move || {
+                later.warn_if_failed("indexing", view.check(&later))
+            });
         }
     }
 }

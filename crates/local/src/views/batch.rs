@@ -12,7 +12,10 @@ use crate::documents::{Collection, packed};
 use crate::views::mapping::Changed;
 use crate::views::{State, UNKNOWN, multi_get};
 
-const DOCUMENTS_MAX: usize = 8_192;
+/// The entries of a short or deleted document take memory too.
+fn documents_max(collection: &Collection) -> usize {
+    (collection.batch_bytes / 256).min(8_192)
+}
 
 /// How many changed documents are read at once; fewer if they are large.
 const AT_ONCE_MAX: usize = 1_024;
@@ -51,7 +54,7 @@ impl Batch {
         let mut entries = snapshot.range(collection.documents, range, Direction::Ascending)?;
         entries.bypass_cache();
         entries.visit_all(|key, value| {
-            if documents.len() >= DOCUMENTS_MAX || bytes >= collection.batch_bytes {
+            if documents.len() >= documents_max(collection) || bytes >= collection.batch_bytes {
                 next.scan_from = Some(key.to_vec());
                 return Ok::<_, Error>(ControlFlow::Break(()));
             }
@@ -84,7 +87,7 @@ impl Batch {
         for (count, row) in rows.enumerate() {
             let (key, _) = row?;
             let id = DocumentId::try_from(&key[..])?;
-            if count >= 2 * DOCUMENTS_MAX {
+            if count >= 2 * self.documents.len().max(AT_ONCE_MAX) {
                 self.documents.retain(|document| *document.id() < id);
                 self.next.scan_from = Some(key);
                 break;
@@ -114,7 +117,7 @@ impl Batch {
             if found.is_full(collection) {
                 found.read(snapshot, collection)?;
             }
-            if ids.len() >= DOCUMENTS_MAX || found.bytes >= collection.batch_bytes {
+            if ids.len() >= documents_max(collection) || found.bytes >= collection.batch_bytes {
                 next.next_change = at;
                 is_last = false;
                 return Ok(ControlFlow::Break(()));
@@ -156,7 +159,9 @@ pub(super) fn read_left_out(
         if found.is_full(collection) {
             found.read(snapshot, collection)?;
         }
-        if found.documents.len() >= DOCUMENTS_MAX || found.bytes >= collection.batch_bytes {
+        if found.documents.len() >= documents_max(collection)
+            || found.bytes >= collection.batch_bytes
+        {
             next = Some(key);
             break;
         }

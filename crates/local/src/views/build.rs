@@ -33,19 +33,20 @@ const GATHERED_SHARE: usize = 5;
 
 impl Indexer<'_> {
     /// Indexes the next of the documents that `state` has not done, as they are in `snapshot`.
-    pub fn build_step(&mut self, snapshot: &Snapshot, state: State) -> Result<(), Error> {
+    pub fn build_step(&mut self, snapshot: Snapshot, state: State) -> Result<(), Error> {
         let tables = self.index.tables()?;
         let scan_from = state.scan_from.clone().unwrap_or_default();
-        let is_left_over = has_rows(snapshot, tables, &scan_from)?;
-        let is_noting = self.index.touched()?.is_noting(snapshot)?;
-        let mut batch = Batch::read(snapshot, self.collection, state)?;
+        let is_left_over = has_rows(&snapshot, tables, &scan_from)?;
+        let is_noting = self.index.touched()?.is_noting(&snapshot)?;
+        let mut batch = Batch::read(&snapshot, self.collection, state)?;
         if is_left_over {
-            batch.add_gone(snapshot, tables.emitted, &scan_from)?;
+            batch.add_gone(&snapshot, tables.emitted, &scan_from)?;
         }
         let is_small = batch.next.scan_from.is_none() && batch.documents.len() < IMPORTED_MIN;
         // An import does not reach other nodes.
         let is_replicated = self.index.policy.is_eager() && self.data.store.is_replicated();
         if is_left_over || is_noting || is_small || is_replicated {
+            drop(snapshot);
             return self.write(batch, is_left_over);
         }
         let (done, outcome) = self.import(tables, snapshot, batch)?;
@@ -80,7 +81,7 @@ impl Indexer<'_> {
     pub fn import(
         &mut self,
         tables: Tables,
-        snapshot: &Snapshot,
+        mut snapshot: Snapshot,
         mut batch: Batch,
     ) -> Result<(Option<State>, Result<(), Error>), Error> {
         // Nothing is gathered that cannot be written; and what the state says is never older than
@@ -91,7 +92,11 @@ impl Indexer<'_> {
         let (reservation, mut done) = (memory.reserve(Usage::Imports), None);
         let jobs = &self.data.jobs;
         let outcome = loop {
-            let (state, following) = match self.gather(tables, &mut rows, snapshot, batch) {
+            // An old snapshot pins memtables. A lazy view follows the changes afterwards in any case.
+            if !self.index.policy.is_eager() {
+                snapshot = self.data.store.snapshot()?;
+            }
+            let (state, following) = match self.gather(tables, &mut rows, &snapshot, batch) {
                 Ok(gathered) => gathered,
                 // What comes before a document that cannot be mapped is not mapped again.
                 Err(error) => break Err(error),
@@ -106,8 +111,9 @@ impl Indexer<'_> {
                 _ => break Ok(()),
             }
         };
+        drop(snapshot);
         match self.data.store.import(&mut rows)? {
-            Some(taken) => Err(self.violation(snapshot, &taken)),
+            Some(taken) => Err(self.violation(&self.data.store.snapshot()?, &taken)),
             None => Ok((done, outcome)),
         }
     }

@@ -67,7 +67,7 @@ impl Indexer<'_> {
             self.data.jobs.check_open()?;
             let snapshot = self.data.store.snapshot()?;
             let batch = Batch::read(&snapshot, self.collection, state.clone())?;
-            let (done, outcome) = self.import(tables, &snapshot, batch)?;
+            let (done, outcome) = self.import(tables, snapshot, batch)?;
             outcome?;
             state = done.unwrap_or(state);
         }

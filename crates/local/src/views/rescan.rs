@@ -18,7 +18,7 @@ use crate::views::{State, ViewIndex};
 /// How many documents are indexed anew in the time in which one that changed is replaced: random changes of
 /// the index go through the log and a memtable. The rows of the old index are removed later, which takes time,
 /// too.
-const ANEW_PER_CHANGE: usize = 3;
+const ANEW_PER_CHANGE: usize = 10;
 /// Up to this many change records are kept for a view, however few documents there are.
 const CHANGES_KEPT_MIN: usize = 16_384;
 

@@ -70,7 +70,7 @@ impl<'a> Indexer<'a> {
         loop {
             let (snapshot, state) = self.next()?;
             if state.scan_from.is_some() {
-                self.build_step(&snapshot, state)?;
+                self.build_step(snapshot, state)?;
             } else if !self.rescan_if_stale()? {
                 self.index.note_built(&snapshot)?;
                 break;
@@ -118,7 +118,7 @@ impl<'a> Indexer<'a> {
                     drop(snapshot); // It takes space.
                     self.renew(state)?;
                 } else {
-                    self.build_step(&snapshot, state)?;
+                    self.build_step(snapshot, state)?;
                 }
                 continue;
             }
@@ -130,13 +130,14 @@ impl<'a> Indexer<'a> {
                     drop(snapshot);
                     self.renew(state)?;
                 } else {
-                    self.build_step(&snapshot, state)?;
+                    self.build_step(snapshot, state)?;
                 }
                 continue;
             }
-            let is_last = batch.is_last;
-            self.replace(batch, upkeep.filter(|_| is_last))?;
-            if is_last {
+            // A snapshot pins memtables, and writing may wait for a checkpoint.
+            let last = batch.is_last.then_some(snapshot);
+            self.replace(batch, upkeep.filter(|_| last.is_some()))?;
+            if let Some(snapshot) = last {
                 return Ok(ViewSnapshot {
                     documents: snapshot,
                     index: self.data.store.snapshot()?,

@@ -1,8 +1,10 @@
 //! Bounds on the size of files and of memtables.
 
+use std::path::Path;
 use std::time::Duration;
 
 use bonsaidb_core::connection::{Connection, StorageConnection};
+use bonsaidb_core::document::CollectionDocument;
 use bonsaidb_core::schema::{Collection, SerializedCollection, SerializedView};
 use bonsaidb_core::transaction::Transaction;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
@@ -16,6 +18,19 @@ fn long(reference: u32) -> Ticket {
     Ticket {
         long_description: format!("{reference:10}").repeat(1_000),
         ..ticket(reference)
+    }
+}
+
+fn open_small(folder: &Path) -> Database {
+    Database::open::<Ticket>(StorageConfiguration::new(folder).memory_bytes(4 << 20)).unwrap()
+}
+
+fn rewrite_often(db: &Database, documents: &mut [CollectionDocument<Ticket>]) {
+    for _ in 0..20 {
+        for document in &mut *documents {
+            document.contents.long_description.push('!');
+            document.update(db).unwrap();
+        }
     }
 }
 
@@ -63,17 +78,10 @@ fn executed_transactions_take_no_space_for_consecutive_ids() {
 #[test]
 fn an_earlier_query_does_not_make_the_file_grow() {
     let folder = tempfile::tempdir().unwrap();
-    let db =
-        Database::open::<Ticket>(StorageConfiguration::new(folder.path()).memory_bytes(4 << 20))
-            .unwrap();
+    let db = open_small(folder.path());
     let mut documents = Ticket::push_all((0..100).map(long), &db).unwrap();
     assert_eq!(TicketByProject::entries(&db).query().unwrap().len(), 100);
-    for _ in 0..20 {
-        for document in &mut documents {
-            document.contents.long_description.push('!');
-            document.update(&db).unwrap();
-        }
-    }
+    rewrite_often(&db, &mut documents);
     let bytes = file_bytes(folder.path());
     assert!(bytes < 8_000_000, "{bytes}");
 }
@@ -160,4 +168,22 @@ fn an_idle_database_trims_transactions_that_are_no_longer_recent() {
             .unwrap()
             .is_empty()
     });
+}
+
+#[test]
+fn an_open_stream_pins_only_the_pages_of_its_own_state() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut documents =
+        Ticket::push_all((0..100).map(long), &open::<Ticket>(folder.path())).unwrap();
+    let db = open_small(folder.path());
+    let mut stream = Ticket::all(&db).stream().unwrap();
+    stream.next().unwrap().unwrap();
+    rewrite_often(&db, &mut documents);
+    let bytes = file_bytes(folder.path());
+    assert!(bytes < 8_000_000, "{bytes}");
+    assert!(
+        stream
+            .map(|one| one.unwrap().contents)
+            .eq((1..100).map(long))
+    );
 }

@@ -73,7 +73,7 @@ impl<'w, 'a> Builder<'w, 'a> {
             && stored.is_none_or(|stored| stored.matches);
         self.checksums.push((!is_packed).then(checksum));
         self.rows.push(key, value);
-        if self.rows.bytes.len() > 4 * LOOKAHEAD_BYTES {
+        if self.rows.bytes.len() > 3 * LOOKAHEAD_BYTES {
             self.write_leaves(None)?;
         }
         Ok(())

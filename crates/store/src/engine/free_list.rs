@@ -89,7 +89,7 @@ impl FreeList {
     }
 
     /// Returns false unless all of the extent was free.
-    fn remove(&mut self, extent: Range<u64>) -> bool {
+    pub fn remove(&mut self, extent: Range<u64>) -> bool {
         let found = self.0.range(..=extent.start).next_back();
         let Some((&start, &end)) = found.filter(|(_, end)| extent.end <= **end) else {
             return false;
@@ -101,6 +101,20 @@ impl FreeList {
                 .filter(|(start, end)| start < end),
         );
         true
+    }
+
+    /// Returns the blocks that are free in both.
+    pub fn intersection(&self, other: &Self) -> Self {
+        let overlaps = self.0.iter().flat_map(|(start, end)| {
+            let others = other
+                .0
+                .range(..end)
+                .rev()
+                .take_while(move |(_, other_end)| *other_end > start);
+            others
+                .map(move |(other_start, other_end)| (*start.max(other_start), *end.min(other_end)))
+        });
+        Self(overlaps.collect())
     }
 
     pub fn insert(&mut self, extent: &Range<u64>) {

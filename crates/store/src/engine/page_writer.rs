@@ -13,7 +13,10 @@ const BUFFER_BYTES: usize = 128 << 10;
 pub(super) struct PageWriter<'a> {
     file: &'a dyn Backing,
     identity: &'a Identity,
+    /// The blocks that the new tree does not use.
     pub free: FreeList,
+    /// Those of them that no earlier tree needs.
+    pub writable: FreeList,
     /// For each size, the block below which no free extent is as long.
     searched: BTreeMap<u64, u64>,
     buffer: Vec<u8>,
@@ -22,11 +25,17 @@ pub(super) struct PageWriter<'a> {
 }
 
 impl<'a> PageWriter<'a> {
-    pub const fn new(file: &'a dyn Backing, identity: &'a Identity, free: FreeList) -> Self {
+    pub const fn new(
+        file: &'a dyn Backing,
+        identity: &'a Identity,
+        free: FreeList,
+        writable: FreeList,
+    ) -> Self {
         Self {
             file,
             identity,
             free,
+            writable,
             searched: BTreeMap::new(),
             buffer: Vec::new(),
             offset: 0,
@@ -39,7 +48,8 @@ impl<'a> PageWriter<'a> {
         page.resize(page.len().next_multiple_of(BLOCK_BYTES), 0);
         let blocks = (page.len() / BLOCK_BYTES) as u64;
         let searched = self.searched.entry(blocks).or_default();
-        let block = self.free.allocate(blocks, *searched);
+        let block = self.writable.allocate(blocks, *searched);
+        self.free.remove(block..block + blocks);
         *searched = block;
         if offset_of(block) != self.offset + self.buffer.len() as u64
             || self.buffer.len() + page.len() > BUFFER_BYTES

@@ -7,7 +7,6 @@
 //! 2. A commit that fails changes nothing here. If its header may have reached the disk, the old one is restored before any other write.
 //! 3. After a failed sync, nothing is written.
 
-use std::collections::VecDeque;
 use std::io;
 use std::ops::{Bound, Range};
 use std::sync::{Arc, Weak};
@@ -39,10 +38,10 @@ pub(super) struct Writer {
     has_failed_sync: bool,
     /// Whether the next commit marks the file as closed.
     pub is_ending: bool,
-    /// Read when it is first needed.
+    /// The blocks that the last commit does not use. They are read when they are first needed.
     free: Option<FreeList>,
-    /// Earlier trees, the oldest first, each with the blocks that the next one does not use.
-    retired: VecDeque<(Weak<Tree>, Vec<Range<u64>>)>,
+    /// Earlier trees that may still be held, each with the blocks that it does not use.
+    retired: Vec<(Weak<Tree>, FreeList)>,
 }
 
 impl Writer {
@@ -79,7 +78,7 @@ impl Writer {
             has_failed_sync: false,
             is_ending: false,
             free: None,
-            retired: VecDeque::new(),
+            retired: Vec::new(),
         })
     }
 
@@ -148,19 +147,24 @@ impl Writer {
             let commit = self.tree.commit;
             self.activate(backing, &commit, true)?;
         }
-        let mut pages = PageWriter::new(backing, &file.identity, self.free()?.clone());
-        let end = pages.free.end();
+        let before = self.free()?.clone();
+        self.retired.retain(|(tree, _)| tree.strong_count() > 0);
+        let writable = self
+            .retired
+            .iter()
+            .fold(before.clone(), |all, (_, free)| all.intersection(free));
+        let end = writable.end();
+        let mut pages = PageWriter::new(backing, &file.identity, before.clone(), writable);
         // On a full disk, the pages would take what the WAL needs.
         let (commit, replaced) = self
             .write_pages(batch, &mut pages)
             .inspect_err(|_| truncate(backing, end, 0))?;
 
         self.activate(backing, &commit, !self.is_ending)?;
-        truncate(backing, pages.free.end(), SLACK_BYTES);
+        truncate(backing, pages.writable.end(), SLACK_BYTES);
         self.free = Some(pages.free);
         file.retire(replaced.iter().cloned().flatten());
-        self.retired
-            .push_back((Arc::downgrade(&self.tree), replaced));
+        self.retired.push((Arc::downgrade(&self.tree), before));
         self.tree = Arc::new(Tree::new(&file, commit));
         Ok(())
     }
@@ -175,49 +179,28 @@ impl Writer {
         pages.flush()?;
         replaced.extend(self.tree.commit.free_list.map(super::page::PageRef::extent));
         // No reader survives the process, so the stored list has what readers hold now.
-        let mut free = pages.free.clone();
-        self.retired_blocks()
-            .chain(&replaced)
-            .for_each(|extent| free.insert(extent));
-        let mut page = free.encode(&commit);
+        for extent in &replaced {
+            pages.free.insert(extent);
+        }
+        let mut page = pages.free.encode(&commit);
         push_own_rows(&Tree::new(&self.tree.file, commit), &mut page)?;
         let free_list = pages.write(&mut page)?;
         pages.flush()?;
-        (commit.free_list, commit.blocks) =
-            (Some(free_list), free.end().max(free_list.extent().end));
+        (commit.free_list, commit.blocks) = (Some(free_list), pages.free.end());
         Ok((commit, replaced))
     }
 
-    fn retired_blocks(&self) -> impl Iterator<Item = &Range<u64>> {
-        self.retired.iter().flat_map(|(_, blocks)| blocks)
-    }
-
-    /// Returns the blocks that may be written.
     fn free(&mut self) -> Result<&FreeList, Error> {
-        let mut free = self
+        let free = self
             .free
             .take()
             .map_or_else(|| FreeList::of(&self.tree), Ok)?;
-        let unread = self
-            .retired
-            .iter()
-            .take_while(|(tree, _)| tree.strong_count() == 0)
-            .count();
-        self.retired
-            .drain(..unread)
-            .flat_map(|(_, blocks)| blocks)
-            .for_each(|extent| free.insert(&extent));
         Ok(self.free.insert(free))
     }
 
     /// Returns the bytes of all pages of the last commit.
     pub fn used_bytes(&mut self) -> Result<u64, Error> {
-        let used = self.free()?.used_blocks();
-        Ok(offset_of(
-            self.retired_blocks().fold(used, |used, extent| {
-                used.saturating_sub(extent.end - extent.start)
-            }),
-        ))
+        Ok(offset_of(self.free()?.used_blocks()))
     }
 
     /// Marks the file as closed, and cuts off its free end if it was written.

@@ -11,6 +11,8 @@ use super::prefetch::{PREFETCH_KEYS, prefetch_start};
 use crate::sync::{read, write};
 
 const SHARDS: usize = 16;
+/// How many pages one eviction passes over because readers hold them: their buffers cannot be reused.
+const SKIPS_MAX: usize = 16;
 /// What an entry takes beside its page.
 const ENTRY_BYTES: usize = 128;
 /// The cache lines with the offsets and keys of a usual leaf.
@@ -40,7 +42,10 @@ struct Shard {
     clock: VecDeque<CacheKey>,
     /// The buffers of retired pages.
     spare: Vec<Arc<[u8]>>,
+    /// The cost of all buffers. Reusing one does not change it, so a full cache neither frees nor allocates.
     bytes: usize,
+    /// How many entries were retired since such entries were last removed.
+    retired: usize,
 }
 
 struct Entry {
@@ -90,8 +95,18 @@ impl PageCache {
 
     /// Has the buffer of a page that a commit has replaced be reused next.
     pub fn retire(&self, key: CacheKey) {
-        let Shard { entries, spare, .. } = &mut *write(&self.0[shard_of(key)]);
-        spare.extend(entries.get_mut(&key).and_then(|entry| entry.page.take()));
+        let shard = &mut *write(&self.0[shard_of(key)]);
+        if let Some(page) = shard
+            .entries
+            .get_mut(&key)
+            .and_then(|entry| entry.page.take())
+        {
+            shard.spare.push(page);
+            shard.retired += 1;
+        }
+        if shard.retired > shard.entries.len() / 4 {
+            shard.remove_if(|_| false);
+        }
     }
 
     /// Makes room for a page, and returns the buffer of an evicted one if that fits. Reusing it keeps allocators with an arena for each
@@ -122,10 +137,7 @@ impl PageCache {
             was_used: AtomicBool::new(false),
         };
         match shard.entries.insert(key, entry) {
-            Some(replaced) => {
-                shard.bytes -= ENTRY_BYTES;
-                shard.spare.extend(replaced.page);
-            }
+            Some(replaced) => shard.spare.extend(replaced.page),
             None if reuse == Reuse::Likely => shard.clock.push_back(key),
             None => shard.clock.push_front(key),
         }
@@ -137,16 +149,10 @@ impl PageCache {
         }
     }
 
-    /// Removes the pages of a file that is closed.
+    /// Retires the pages of a file that is closed.
     pub fn remove_file(&self, file: u64) {
         for shard in &self.0 {
-            let shard = &mut *write(shard);
-            shard.clock.retain(|key| key.0 != file);
-            for (_, entry) in shard.entries.extract_if(|key, _| key.0 == file) {
-                shard.bytes -= ENTRY_BYTES;
-                shard.spare.extend(entry.page);
-            }
-            while shard.take_spare().is_some() {}
+            write(shard).remove_if(|key| key.0 == file);
         }
     }
 
@@ -173,23 +179,38 @@ impl Shard {
         entry.page.as_ref()
     }
 
+    /// Removes some entries, and all that are retired.
+    fn remove_if(&mut self, is_removed: impl Fn(&CacheKey) -> bool) {
+        let removed = self
+            .entries
+            .extract_if(|key, entry| entry.page.is_none() || is_removed(key));
+        self.spare
+            .extend(removed.filter_map(|(_, entry)| entry.page));
+        self.clock.retain(|key| self.entries.contains_key(key));
+        self.retired = 0;
+    }
+
     fn take_spare(&mut self) -> Option<Arc<[u8]>> {
-        self.spare.pop().inspect(|spare| self.bytes -= spare.len())
+        self.spare
+            .pop()
+            .inspect(|spare| self.bytes -= ENTRY_BYTES + spare.len())
     }
 
     /// Returns the last page that it evicts.
     fn shrink_to(&mut self, bytes_max: usize) -> Option<Arc<[u8]>> {
-        let mut evicted = None;
+        let (mut evicted, mut skips) = (None, 0..SKIPS_MAX);
         while self.bytes > bytes_max {
             if let Some(spare) = self.take_spare() {
                 evicted = Some(spare);
                 continue;
             }
             let key = self.clock.pop_front()?;
-            if std::mem::take(self.entries.get_mut(&key)?.was_used.get_mut()) {
+            let entry = self.entries.get_mut(&key)?;
+            let is_held = |page| Arc::strong_count(page) > 1 && skips.next().is_some();
+            if std::mem::take(entry.was_used.get_mut()) || entry.page.as_ref().is_some_and(is_held)
+            {
                 self.clock.push_back(key);
             } else {
-                self.bytes -= ENTRY_BYTES;
                 self.spare.extend(self.entries.remove(&key)?.page);
             }
         }
@@ -259,6 +280,21 @@ mod tests {
         assert_eq!(read(&cache, 0..100, Reuse::Likely), 0);
         assert!(cache.get((1, 99), &[1; 16]).is_none());
         cache.remove_file(1);
+        assert_eq!(read(&cache, 0..100, Reuse::Likely), 0);
+        cache.shrink_to(0);
         assert_eq!(cache.bytes(), 0);
+    }
+
+    #[test]
+    fn a_full_cache_reuses_its_buffers() {
+        let cache = PageCache::default();
+        read(&cache, 0..1_000, Reuse::Likely);
+        for page in 1_000..20_000 {
+            if page / 1_000 % 2 == 0 {
+                cache.retire((1, page - 16));
+            }
+            let buffer = cache.make_room((1, page), 4_096, BYTES_MAX).unwrap();
+            cache.insert((1, page), [0; 16], &buffer, Reuse::Likely, BYTES_MAX);
+        }
     }
 }

@@ -77,12 +77,7 @@ impl MemoryBudget {
     }
 
     pub(crate) fn cache_bytes_max(&self) -> usize {
-        let reserved = self.reserved.iter().zip(&self.peaks).map(|(now, peak)| {
-            now.load(Ordering::Relaxed)
-                .max(peak.load(Ordering::Relaxed))
-        });
-        reserved
-            .fold(self.bytes, usize::saturating_sub)
+        self.peaks.iter().map(|peak| peak.load(Ordering::Relaxed)).fold(self.bytes, usize::saturating_sub)
             .max(self.bytes / CACHE_SHARE_MIN)
     }
 }
@@ -109,10 +104,10 @@ impl Reservation {
         let (budget, before) = (&self.budget, self.bytes.swap(bytes, Ordering::Relaxed));
         budget.reserved[self.usage as usize]
             .fetch_add(bytes.wrapping_sub(before), Ordering::Relaxed);
-        let now = budget.reserved_bytes(self.usage);
+        let now = budget.reserved_bytes(self.usage).min(budget.bytes / 4);
         if now
             > budget.peaks[self.usage as usize]
-                .fetch_max(now.min(budget.bytes / 4), Ordering::Relaxed)
+                .fetch_max(now, Ordering::Relaxed)
         {
             budget.cache.shrink_to(budget.cache_bytes_max());
         }

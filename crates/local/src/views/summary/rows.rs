@@ -104,9 +104,11 @@ impl<'a> Rows<'a> {
     /// All entries, to be looked at.
     pub fn entries_to_visit(&self) -> Result<Entries<'a>, Error> {
         let all = bounds(&[], None);
-        Ok(self
+        let mut entries = self
             .reader
-            .range(self.tables.entries, all, Direction::Ascending)?)
+            .range(self.tables.entries, all, Direction::Ascending)?;
+        entries.bypass_cache();
+        Ok(entries)
     }
 
     pub fn has_entry(&self, key: &[u8]) -> Result<bool, Error> {
