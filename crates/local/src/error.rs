@@ -109,6 +109,11 @@ pub enum Error {
         "there is no backup in this place: give the folder that one was made to, and not one above or below it"
     )]
     NoBackup,
+    /// A single backup was to be restored from the place of a series.
+    #[error(
+        "this place has a series of backups: restore it with `BackupSeries::restore`, or the command `backups restore`"
+    )]
+    IsBackupSeries,
     /// A backup ended before it was whole: the program or the machine stopped, or its place failed.
     #[error(
         "the backup was not finished: make it again, or restore another one. To restore what it has all the same, remove the \

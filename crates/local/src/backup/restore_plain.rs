@@ -27,6 +27,13 @@ pub(super) fn restore(
     options: &RestoreOptions,
 ) -> Result<(), Error> {
     let backup = List::of(objects).read()?;
+    if backup
+        .databases
+        .iter()
+        .any(|(schema, _)| *schema == SchemaName::new("bonsaidb", "backups"))
+    {
+        return Err(Error::IsBackupSeries);
+    }
     let Contents {
         is_staged,
         is_published,

@@ -66,8 +66,7 @@ impl Opening {
             &folder,
             read_only,
         )?;
-        // A quarter is left for short-lived buffers, and for memory that the allocator keeps.
-        let budget = configuration.memory_bytes / 4 * 3;
+        let budget = configuration.memory_bytes - headroom(configuration.memory_bytes);
         let options = Options::default()
             .read_only(is_only_read)
             .memory_bytes(budget)
@@ -104,6 +103,11 @@ impl Opening {
             vault,
         })
     }
+}
+
+/// The part of a memory budget that is left for short-lived buffers, and for memory that the allocator keeps.
+fn headroom(memory_bytes: usize) -> usize {
+    (10 << 20).clamp(memory_bytes / 4, memory_bytes / 3)
 }
 
 /// Creates the folder unless it is only read, locks it, and returns the id of its storage.

@@ -70,7 +70,7 @@ impl ViewIndex {
             // One at a time: each run pins memtables, and each thread has an arena of the allocator.
             let (view, later) = (Arc::clone(self), Arc::clone(data));
             data.jobs.spawn_long(Instant::now(), move || {
-                later.warn_if_failed("indexing", view.check(&later))
+                later.warn_if_failed("indexing", view.check(&later));
             });
         }
     }

@@ -15,7 +15,7 @@ fn a_backup_that_is_not_there_is_an_error() {
     let storage = open(&folder.path().join("one"));
     let series = BackupSeries::new(&storage, folder.path().join("missing"));
     assert_eq!(series.list().unwrap(), []);
-    assert!(matches!(series.restore().unwrap_err(), Error::Backup(_)));
+    assert!(matches!(series.restore().unwrap_err(), Error::NoBackup));
     series.add().unwrap();
     let missing = series.restore_backup(2, &RestoreOptions::default());
     assert!(matches!(missing.unwrap_err(), Error::Backup(_)));

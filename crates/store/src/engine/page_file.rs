@@ -79,34 +79,31 @@ impl PageFile {
 
     fn load(&self, at: PageRef, reuse: Reuse) -> Result<Page, Error> {
         let (backing, cache, key) = (self.backing()?, &self.memory.cache, (self.number, at.block));
-        let bytes_max = if reuse == Reuse::Never {
-            0
-        } else {
-            self.memory.cache_bytes_max()
-        };
+
         if reuse == Reuse::Likely
             && let Some(extent) = self.read_ahead.count(at.block)
         {
             backing.will_need(offset_of(extent.start)..offset_of(extent.end));
         }
-        let buffer = usize::try_from(offset_of(at.blocks))
-            .ok()
-            .and_then(|length| cache.make_room(key, length, bytes_max));
-        match read_page(&*backing, at.extent(), buffer) {
-            Ok(page) if at.matches(&page) => {
-                cache.insert(key, at.checksum, &page, reuse, bytes_max);
-                Ok(page)
-            }
+        let length = usize::try_from(offset_of(at.blocks)).unwrap_or(usize::MAX);
+        let read = |buffer| match read_page(&*backing, at.extent(), buffer) {
+            Ok(page) if at.matches(&page) => Ok((page, true)),
             // In an encrypted page the key of another row may be random, and that row seem not to be there.
             Ok(mut page) if !backing.is_encrypted() && has_damaged_row(&page) => {
                 Leaf::distrust(Arc::make_mut(&mut page));
-                Ok(page)
+                Ok((page, false))
             }
             Err(source) if source.kind() != ErrorKind::UnexpectedEof => {
                 Err(self.identity.io("read", source))
             }
             _ => Err(self.damaged(at)),
-        }
+        };
+        cache.load(
+            (key, at.checksum),
+            length,
+            (reuse, self.memory.cache_bytes_max()),
+            read,
+        )
     }
 
     /// Drops pages from the cache that a commit has replaced.

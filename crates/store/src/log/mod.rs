@@ -53,7 +53,7 @@ use crate::sync::lock;
 /// The least length of a segment.
 const SEGMENT_BYTES_MIN: usize = 1024;
 /// How much that need not be durable is held back for the next write.
-const UNWRITTEN_BYTES_MAX: usize = 4 << 20;
+const UNWRITTEN_BYTES_MAX: usize = 512 << 10;
 
 pub(crate) struct Log {
     folder: Arc<dyn Folder>,

@@ -25,7 +25,7 @@ use crate::maintenance::sweep;
 use crate::reading::published::{Frozen, Published, Stored};
 use crate::transaction::writes::Writes;
 
-/// How many bytes of keys and values are copied with one sync.
+/// How many bytes of keys and values are copied with one sync, at most.
 const PIECE_BYTES: usize = 4 << 20;
 
 /// Compacts the file of one database.
@@ -73,6 +73,7 @@ fn fill_and_exchange(
         fresh: inner.files.create_fresh(is_encrypted)?,
         cursor: Cursor::Start,
         copied: 0,
+        piece_bytes: (inner.open_databases.memory.bytes() / 16).clamp(PIECE_BYTES / 4, PIECE_BYTES),
     };
     loop {
         inner.pipeline.check_usable()?;
@@ -129,6 +130,7 @@ struct Copy {
     cursor: Cursor,
     /// How many rows were copied.
     copied: u64,
+    piece_bytes: usize,
 }
 
 impl Copy {
@@ -147,7 +149,7 @@ impl Copy {
                 let (key, value) = (copy_of(key), copy_of(value));
                 piece.put(table, key, value);
             }
-            if piece.bytes() < PIECE_BYTES {
+            if piece.bytes() < self.piece_bytes {
                 return Ok::<_, Error>(ControlFlow::Continue(()));
             }
             last = Some(row_key.to_vec());

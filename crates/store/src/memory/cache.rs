@@ -96,11 +96,9 @@ impl PageCache {
     /// Has the buffer of a page that a commit has replaced be reused next.
     pub fn retire(&self, key: CacheKey) {
         let shard = &mut *write(&self.0[shard_of(key)]);
-        if let Some(page) = shard
-            .entries
-            .get_mut(&key)
-            .and_then(|entry| entry.page.take())
-        {
+        // A page that a reader holds is left to the clock.
+        let unshared = |entry: &mut Entry| entry.page.take_if(|page| Arc::strong_count(page) == 1);
+        if let Some(page) = shard.entries.get_mut(&key).and_then(unshared) {
             shard.spare.push(page);
             shard.retired += 1;
         }
@@ -109,38 +107,33 @@ impl PageCache {
         }
     }
 
-    /// Makes room for a page, and returns the buffer of an evicted one if that fits. Reusing it keeps allocators with an arena for each
-    /// thread from holding the cache once in each.
-    pub fn make_room(&self, key: CacheKey, length: usize, bytes_max: usize) -> Option<Arc<[u8]>> {
-        let bytes_max = bytes_left(length, bytes_max)?;
-        let mut shard = write(&self.0[shard_of(key)]);
-        let evicted = shard.shrink_to(bytes_max).or_else(|| shard.take_spare())?;
-        (evicted.len() == length).then_some(evicted)
-    }
-
-    pub fn insert(
+    /// Returns the page that `read` returns, and caches it if that says so. `read` gets the buffer of an evicted page if that has the `length`:
+    /// reusing it keeps allocators with an arena for each thread from holding the cache once in each.
+    pub fn load<E>(
         &self,
-        key: CacheKey,
-        checksum: [u8; 16],
-        page: &Arc<[u8]>,
-        reuse: Reuse,
-        bytes_max: usize,
-    ) {
-        if bytes_left(page.len(), bytes_max).is_none() {
-            return;
-        }
-        let mut shard = write(&self.0[shard_of(key)]);
-        shard.bytes += ENTRY_BYTES + page.len();
-        let entry = Entry {
-            page: Some(Arc::clone(page)),
-            checksum: std::array::from_fn(|at| checksum[at]),
-            was_used: AtomicBool::new(false),
+        (key, checksum): (CacheKey, [u8; 16]),
+        length: usize,
+        (reuse, bytes_max): (Reuse, usize),
+        read: impl FnOnce(Option<Arc<[u8]>>) -> Result<(Arc<[u8]>, bool), E>,
+    ) -> Result<Arc<[u8]>, E> {
+        let (lock, cost) = (&self.0[shard_of(key)], length.saturating_add(ENTRY_BYTES));
+        let Some(bytes_left) = (bytes_max / SHARDS)
+            .checked_sub(cost)
+            .filter(|_| reuse != Reuse::Never)
+        else {
+            return read(None).map(|(page, _)| page);
         };
-        match shard.entries.insert(key, entry) {
-            Some(replaced) => shard.spare.extend(replaced.page),
-            None if reuse == Reuse::Likely => shard.clock.push_back(key),
-            None => shard.clock.push_front(key),
+        let mut shard = write(lock);
+        let evicted = shard.shrink_to(bytes_left).or_else(|| shard.take_spare());
+        // From now on, or another thread would take the room with a new buffer.
+        shard.bytes += cost;
+        drop(shard);
+        let loaded = read(evicted.filter(|buffer| buffer.len() == length));
+        match &loaded {
+            Ok((page, true)) => write(lock).insert(key, checksum, page, reuse),
+            _ => write(lock).bytes -= cost,
         }
+        loaded.map(|(page, _)| page)
     }
 
     pub fn shrink_to(&self, bytes_max: usize) {
@@ -161,12 +154,20 @@ impl PageCache {
     }
 }
 
-/// The room that a shard has beside a page, unless that is too long to be cached.
-fn bytes_left(length: usize, bytes_max: usize) -> Option<usize> {
-    (bytes_max / SHARDS).checked_sub(ENTRY_BYTES + length)
-}
-
 impl Shard {
+    fn insert(&mut self, key: CacheKey, checksum: [u8; 16], page: &Arc<[u8]>, reuse: Reuse) {
+        let entry = Entry {
+            page: Some(Arc::clone(page)),
+            checksum: std::array::from_fn(|at| checksum[at]),
+            was_used: AtomicBool::new(false),
+        };
+        match self.entries.insert(key, entry) {
+            Some(replaced) => self.spare.extend(replaced.page),
+            None if reuse == Reuse::Likely => self.clock.push_back(key),
+            None => self.clock.push_front(key),
+        }
+    }
+
     #[inline]
     fn get(&self, key: CacheKey, checksum: &[u8; 16]) -> Option<&Arc<[u8]>> {
         let entry = self
@@ -250,19 +251,25 @@ mod tests {
 
     const BYTES_MAX: usize = 1 << 20;
 
+    fn load(
+        cache: &PageCache,
+        page: u64,
+        reuse: Reuse,
+        read: impl FnOnce(Option<Arc<[u8]>>) -> Arc<[u8]>,
+    ) {
+        cache
+            .load(((1, page), [0; 16]), 4_096, (reuse, BYTES_MAX), |buffer| {
+                Ok::<_, ()>((read(buffer), true))
+            })
+            .unwrap();
+    }
+
     /// Returns how many of the pages were cached.
     fn read(cache: &PageCache, pages: std::ops::Range<u64>, reuse: Reuse) -> usize {
         let is_hit = |page: &u64| {
             let is_hit = cache.get((1, *page), &[0; 16]).is_some();
             if !is_hit {
-                cache.make_room((1, *page), 4_096, BYTES_MAX);
-                cache.insert(
-                    (1, *page),
-                    [0; 16],
-                    &Arc::from([0; 4_096]),
-                    reuse,
-                    BYTES_MAX,
-                );
+                load(cache, *page, reuse, |_| Arc::from([0; 4_096]));
             }
             assert!(cache.bytes() <= BYTES_MAX);
             is_hit
@@ -293,8 +300,11 @@ mod tests {
             if page / 1_000 % 2 == 0 {
                 cache.retire((1, page - 16));
             }
-            let buffer = cache.make_room((1, page), 4_096, BYTES_MAX).unwrap();
-            cache.insert((1, page), [0; 16], &buffer, Reuse::Likely, BYTES_MAX);
+            load(&cache, page, Reuse::Likely, |buffer| {
+                // As another thread would meanwhile.
+                load(&cache, page + 160_000, Reuse::Likely, Option::unwrap);
+                buffer.unwrap()
+            });
         }
     }
 }

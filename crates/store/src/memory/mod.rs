@@ -77,7 +77,10 @@ impl MemoryBudget {
     }
 
     pub(crate) fn cache_bytes_max(&self) -> usize {
-        self.peaks.iter().map(|peak| peak.load(Ordering::Relaxed)).fold(self.bytes, usize::saturating_sub)
+        self.peaks
+            .iter()
+            .map(|peak| peak.load(Ordering::Relaxed))
+            .fold(self.bytes, usize::saturating_sub)
             .max(self.bytes / CACHE_SHARE_MIN)
     }
 }
@@ -105,10 +108,7 @@ impl Reservation {
         budget.reserved[self.usage as usize]
             .fetch_add(bytes.wrapping_sub(before), Ordering::Relaxed);
         let now = budget.reserved_bytes(self.usage).min(budget.bytes / 4);
-        if now
-            > budget.peaks[self.usage as usize]
-                .fetch_max(now, Ordering::Relaxed)
-        {
+        if now > budget.peaks[self.usage as usize].fetch_max(now, Ordering::Relaxed) {
             budget.cache.shrink_to(budget.cache_bytes_max());
         }
     }

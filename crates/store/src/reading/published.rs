@@ -226,12 +226,14 @@ impl Published {
     fn stored_rows_after(&self, after: Option<&[u8]>) -> Result<StoredRange<'_>, Error> {
         let tree = self.stored.tree()?;
         let start = after.map_or(Bound::Unbounded, Bound::Excluded);
-        let range = Some(Cursor::new(
-            tree,
-            (start, Bound::Unbounded),
+        let mut cursor = Cursor::new(tree, (start, Bound::Unbounded), Direction::Ascending);
+        cursor.bypasses_cache = true;
+        Ok(StoredRange::new(
+            self,
+            None,
+            Some(cursor),
             Direction::Ascending,
-        ));
-        Ok(StoredRange::new(self, None, range, Direction::Ascending))
+        ))
     }
 
     /// Reads every row there is behind `after`, in ascending order. Keys are returned with their table's number.

@@ -214,7 +214,7 @@ impl<L: AnyBackupLocation> BackupSeries<L> {
     /// Those of [`restore_backup`](Self::restore_backup).
     pub fn restore(&self) -> Result<(), Error> {
         let last = self.read(|archive| Ok(archive.backups()?.last().copied()))?;
-        self.restore_backup(last.unwrap_or(1), &RestoreOptions::default())
+        self.restore_backup(last.ok_or(Error::NoBackup)?, &RestoreOptions::default())
     }
 
     /// Restores databases of any backup, given by its number.
