@@ -2,13 +2,14 @@
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Debug};
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, TryLockError, Weak};
 
 use bonsaidb_core as core;
 use bonsaidb_core::schema::{CollectionName, Schematic, ViewName};
 use bonsaidb_store::{self as store, Scope, TableId};
 
+use super::housekeeping::Tidying;
 use crate::Error;
 use crate::config::{
     CompactionProgress, Compression, IndexingProgress, KeyValuePersistence, ProgressListener,
@@ -86,8 +87,7 @@ pub(crate) struct Data {
     pub is_read_only: bool,
     pub(super) observed: Observed,
     changed_documents: AtomicU64,
-    /// Set while a job waits for the database to be idle.
-    pub(super) is_tidying_due: AtomicBool,
+    pub(super) tidying: Tidying,
     /// How reads of single documents go.
     #[cfg(feature = "async")]
     pub pace: Pace,
@@ -216,7 +216,7 @@ impl Data {
             // The first change trims what was left by programs that did not run for long.
             changed_documents: AtomicU64::new(TRIM_EVERY - 1),
             change_count: AtomicU64::new(0),
-            is_tidying_due: AtomicBool::new(false),
+            tidying: Tidying::default(),
             #[cfg(feature = "async")]
             pace: Pace::default(),
         })
@@ -298,7 +298,7 @@ impl Data {
     /// the background.
     pub fn changed(self: &Arc<Self>, documents: u64) {
         self.count_changes(documents);
-        self.tidy_when_idle(self.change_count().saturating_sub(documents));
+        self.tidy_when_idle();
         let before = self
             .changed_documents
             .fetch_add(documents, Ordering::Relaxed);

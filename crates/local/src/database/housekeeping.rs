@@ -1,12 +1,13 @@
 //! Background work of a database: building indexes and converting documents after opening, and giving space back when it is idle.
 
 use std::ops::ControlFlow;
-use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use super::Data;
 use crate::Error;
+use crate::sync::lock;
 
 /// A database without commits for this long is idle.
 const IDLE: Duration = Duration::from_secs(3);
@@ -18,12 +19,36 @@ const BACKOFF: Duration = Duration::from_secs(60 * 60);
 const TRIMMED_CHANGES_MIN: u64 = 1_024;
 /// Closing waits for a compaction that copies up to this much.
 const COPIED_AT_CLOSE_MAX: u64 = 128 << 20;
-/// A shorter file is not compacted after its conversion.
-const CONVERTED_BYTES_MIN: u64 = 8 << 20;
+/// A shorter file is not compacted unasked.
+const COMPACTED_BYTES_MIN: u64 = 8 << 20;
+
+/// The schedule of the work on an idle database.
+#[derive(Debug, Default)]
+pub(super) struct Tidying {
+    /// Set while a job waits for the database to be idle.
+    is_due: AtomicBool,
+    /// The [number of changes](Data::change_count) from which garbage is removed again.
+    trim_at: AtomicU64,
+    /// When a compaction has last failed.
+    failed_at: Mutex<Option<Instant>>,
+}
 
 impl Data {
     /// Begins what has to be done after opening.
     pub fn start_housekeeping(self: &Arc<Self>) {
+        if !self.is_read_only
+            && self
+                .store
+                .file_bytes()
+                .is_ok_and(|bytes| bytes >= COMPACTED_BYTES_MIN)
+        {
+            // The last process may have ended right after its deletions.
+            self.tidy_when_idle();
+        } else {
+            self.tidying
+                .trim_at
+                .store(TRIMMED_CHANGES_MIN, Ordering::Relaxed);
+        }
         let mut views = self
             .views()
             .filter(|view| !self.is_read_only && view.needs_long_build(self).unwrap_or(false))
@@ -45,41 +70,33 @@ impl Data {
         });
     }
 
-    /// Has the database tidied up when it is idle next. The [number of changes](Self::change_count) was `changes_before` before this one.
-    pub fn tidy_when_idle(self: &Arc<Self>, changes_before: u64) {
-        if !self.is_tidying_due.load(Ordering::Relaxed)
-            && !self.is_tidying_due.swap(true, Ordering::Relaxed)
-        {
-            self.wait_until_idle(Instant::now() + POSTPONED_MAX, changes_before);
+    /// Has the database tidied up when it is idle next.
+    pub fn tidy_when_idle(self: &Arc<Self>) {
+        let is_due = &self.tidying.is_due;
+        if !is_due.load(Ordering::Relaxed) && !is_due.swap(true, Ordering::Relaxed) {
+            self.wait_until_idle(Instant::now() + POSTPONED_MAX);
         }
     }
 
-    fn wait_until_idle(self: &Arc<Self>, deadline: Instant, changes_before: u64) {
+    fn wait_until_idle(self: &Arc<Self>, deadline: Instant) {
         let commits = self.store.commits();
         self.after(IDLE, move |data| {
             if data.store.commits() != commits && Instant::now() < deadline {
-                return data.wait_until_idle(deadline, changes_before);
+                return data.wait_until_idle(deadline);
             }
-            let changes = data.change_count();
-            let trims = changes >= changes_before + TRIMMED_CHANGES_MIN;
+            let Tidying {
+                is_due, trim_at, ..
+            } = &data.tidying;
+            is_due.store(false, Ordering::Relaxed);
+            let trims = data.change_count() >= trim_at.load(Ordering::Relaxed);
+            data.tidy(trims);
             if trims {
+                trim_at.store(data.change_count() + TRIMMED_CHANGES_MIN, Ordering::Relaxed);
+                // The pages of a replaced index become free a little later.
+                data.tidy_when_idle();
                 data.after(data.transactions_kept.recent.saturating_add(IDLE), |data| {
-                    data.tidy(Self::trim);
+                    data.tidy(true);
                 });
-            }
-            if !data.tidy(if trims {
-                Self::remove_garbage
-            } else {
-                |_| Ok(())
-            }) {
-                return data.after(BACKOFF, move |data| {
-                    data.wait_until_idle(deadline, changes_before);
-                });
-            }
-            data.is_tidying_due.store(false, Ordering::SeqCst);
-            // The pages of a replaced index become free a little later.
-            if trims || data.change_count() != changes {
-                data.tidy_when_idle(changes);
             }
         });
     }
@@ -93,21 +110,27 @@ impl Data {
         }
     }
 
-    /// Runs `remove`, and compacts the file if it is mostly free then. Returns false after a failure.
-    fn tidy(self: &Arc<Self>, remove: fn(&Self) -> Result<(), Error>) -> bool {
+    /// Compacts the file if it is mostly free, after removing garbage if it `trims`.
+    fn tidy(self: &Arc<Self>, trims: bool) {
         if !matches!(self.store.snapshot_if_open(), Ok(Some(_))) {
-            return true;
+            return;
         }
-        let data = self.newest();
-        let tidied = remove(&data).and_then(|()| {
-            data.store.drop_tombstones()?;
-            data.store
-                .sparse_bytes()?
-                .map_or(Ok(()), |_| data.compact())
-        });
-        let is_tidy = tidied.is_ok();
+        let (data, failed_at) = (self.newest(), &self.tidying.failed_at);
+        if trims {
+            self.warn_if_failed("trimming", data.remove_garbage());
+        }
+        let may_compact = lock(failed_at).is_none_or(|at| at.elapsed() > BACKOFF);
+        let tidied = match data
+            .store
+            .drop_tombstones()
+            .and_then(|()| data.store.sparse_bytes())
+        {
+            Ok(Some(_)) if may_compact => data
+                .compact()
+                .inspect_err(|_| *lock(failed_at) = Some(Instant::now())),
+            other => other.map(drop).map_err(Error::from),
+        };
         self.warn_if_failed("giving space back", tidied);
-        is_tidy
     }
 
     /// Trims old records, and rebuilds the indexes whose documents are mostly gone.
@@ -185,7 +208,7 @@ impl Data {
     fn convert_and_compact(&self) -> Result<(), Error> {
         let was_needed = self.needs_conversion();
         self.convert()?;
-        if was_needed && self.store.file_bytes()? >= CONVERTED_BYTES_MIN {
+        if was_needed && self.store.file_bytes()? >= COMPACTED_BYTES_MIN {
             self.compact()
         } else {
             Ok(())

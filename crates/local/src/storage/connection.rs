@@ -1,8 +1,5 @@
 //! The connection trait of a storage, behind the guard.
 
-use std::sync::Arc;
-use std::time::Instant;
-
 use bonsaidb_core::admin::{self, ADMIN_DATABASE_NAME};
 #[cfg(any(feature = "password-hashing", feature = "token-authentication"))]
 use bonsaidb_core::connection::Authentication;
@@ -102,9 +99,9 @@ impl Storage {
         Ok(Database::new(data, self.clone()))
     }
 
-    /// Opens up to `open_databases_max` databases in the background, so that their indexes are built before the first request.
+    /// Opens up to `open_databases_max` databases, so that their indexes are built before the first request.
     #[doc(hidden)] // for servers
-    pub fn open_databases_in_background(&self) {
+    pub fn open_databases(&self) {
         let count_max = self.shared.open_databases_max;
         let listed = admin::Database::all(&self.internal_admin())
             .limit(count_max.try_into().unwrap_or(u32::MAX))
@@ -112,16 +109,8 @@ impl Storage {
         for admin::Database { name, .. } in
             listed.into_iter().flatten().map(|listed| listed.contents)
         {
-            let shared = Arc::downgrade(&self.shared);
-            self.shared
-                .admin()
-                .jobs
-                .spawn_long(Instant::now(), move || {
-                    if let Some(shared) = shared.upgrade() {
-                        // The first request reports a failure.
-                        drop(Self::of(&shared).named(&name));
-                    }
-                });
+            // The first request reports a failure.
+            drop(self.named(&name));
         }
     }
 

@@ -142,6 +142,8 @@ fn space_is_given_back_when_a_stale_index_has_most_of_it() {
         label.delete_in_transaction(&mut transaction).unwrap();
     }
     transaction.apply(&db).unwrap();
+    drop(db);
+    let _reopened = open::<Label>(folder.path());
     wait_until(|| file_bytes(folder.path()) < 1_000_000);
 }
 
@@ -186,4 +188,12 @@ fn an_open_stream_pins_only_the_pages_of_its_own_state() {
             .map(|one| one.unwrap().contents)
             .eq((1..100).map(long))
     );
+}
+
+#[test]
+fn a_program_that_ends_after_its_deletions_leaves_a_small_file() {
+    let folder = tempfile::tempdir().unwrap();
+    Ticket::push_all((0..1_000).map(long), &open::<Ticket>(folder.path())).unwrap();
+    delete_all(&open::<Ticket>(folder.path()));
+    assert!(file_bytes(folder.path()) < 1_000_000);
 }

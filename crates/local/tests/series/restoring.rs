@@ -17,6 +17,8 @@ fn a_backup_that_is_not_there_is_an_error() {
     assert_eq!(series.list().unwrap(), []);
     assert!(matches!(series.restore().unwrap_err(), Error::NoBackup));
     series.add().unwrap();
+    let single = storage.restore(&folder.path().join("missing"));
+    assert!(matches!(single, Err(Error::IsBackupSeries)), "{single:?}");
     let missing = series.restore_backup(2, &RestoreOptions::default());
     assert!(matches!(missing.unwrap_err(), Error::Backup(_)));
 }

@@ -33,6 +33,7 @@ impl<B: Backend> CustomServer<B> {
     ) -> Result<(), Error> {
         let config = config.into();
         self.check_serving()?;
+        self.open_databases();
         let read_secret = || async {
             self.certificate_chain().await?; // QUIC is always encrypted.
             self.shared.certificates.secret().await

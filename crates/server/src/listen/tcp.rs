@@ -142,6 +142,7 @@ impl<B: Backend> CustomServer<B> {
         serve: impl Fn(Self, TcpStream, SocketAddr, Progress) -> F + Send,
     ) -> Result<(), Error> {
         self.check_serving()?;
+        self.open_databases();
         let listener = TcpListener::bind(address).await?;
         let half_open = HalfOpen::default();
         loop {

@@ -325,9 +325,7 @@ impl<B: Backend> CustomServer<B> {
             server.upgrade_storage();
         }
         server.backend().initialize(&server).await?;
-        if node.is_none() {
-            server.storage.as_blocking().open_databases_in_background();
-        }
+
         Ok(server)
     }
 
@@ -341,6 +339,16 @@ impl<B: Backend> CustomServer<B> {
             #[cfg(feature = "encryption")]
             storage.encrypt_databases();
         });
+    }
+
+    /// Opens the databases of a single server in the background, which starts the builds of their indexes.
+    pub(crate) fn open_databases(&self) {
+        #[cfg(feature = "cluster")]
+        if self.shared.cluster.node().is_some() {
+            return;
+        }
+        let storage = self.shared.storage.to_blocking();
+        tokio::task::spawn_blocking(move || storage.open_databases());
     }
 
     /// Takes a step towards serving. A node of a cluster repeats it until it reaches a leader.

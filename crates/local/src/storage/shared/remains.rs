@@ -37,6 +37,8 @@ impl Drop for Remains {
             {
                 tracing::warn!(db.namespace = %data.name, %error, "keys were not written");
             }
+            data.close();
+            data.tidy_at_close();
         }
     }
 }
