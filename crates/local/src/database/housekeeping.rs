@@ -88,10 +88,11 @@ impl Data {
                 is_due, trim_at, ..
             } = &data.tidying;
             is_due.store(false, Ordering::Relaxed);
-            let trims = data.change_count() >= trim_at.load(Ordering::Relaxed);
+            let changes = data.change_count();
+            let trims = changes >= trim_at.load(Ordering::Relaxed);
             data.tidy(trims);
             if trims {
-                trim_at.store(data.change_count() + TRIMMED_CHANGES_MIN, Ordering::Relaxed);
+                trim_at.store(changes + TRIMMED_CHANGES_MIN, Ordering::Relaxed);
                 // The pages of a replaced index become free a little later.
                 data.tidy_when_idle();
                 data.after(data.transactions_kept.recent.saturating_add(IDLE), |data| {
@@ -125,9 +126,10 @@ impl Data {
             .drop_tombstones()
             .and_then(|()| data.store.sparse_bytes())
         {
-            Ok(Some(_)) if may_compact => data
-                .compact()
-                .inspect_err(|_| *lock(failed_at) = Some(Instant::now())),
+            Ok(Some(_)) if may_compact => data.compact().inspect_err(|_| {
+                *lock(failed_at) = Some(Instant::now());
+                self.after(BACKOFF, Self::tidy_when_idle);
+            }),
             other => other.map(drop).map_err(Error::from),
         };
         self.warn_if_failed("giving space back", tidied);

@@ -101,7 +101,7 @@ impl Storage {
 
     /// Opens up to `open_databases_max` databases, so that their indexes are built before the first request.
     #[doc(hidden)] // for servers
-    pub fn open_databases(&self) {
+    pub fn open_databases(&self, is_stopping: impl Fn() -> bool) {
         let count_max = self.shared.open_databases_max;
         let listed = admin::Database::all(&self.internal_admin())
             .limit(count_max.try_into().unwrap_or(u32::MAX))
@@ -111,6 +111,9 @@ impl Storage {
         {
             // The first request reports a failure.
             drop(self.named(&name));
+            if is_stopping() {
+                return;
+            }
         }
     }
 

@@ -285,7 +285,7 @@ fn the_indexes_of_a_server_are_built_before_its_databases_are_asked_for() {
             let _ = sender.send(progress.is_complete);
         });
     let storage = Storage::open(configuration.with_schema::<Ticket>().unwrap()).unwrap();
-    storage.open_databases();
+    storage.open_databases(|| false);
     wait_until(|| progress.try_recv() == Ok(true));
 }
 

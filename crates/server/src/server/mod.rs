@@ -348,7 +348,8 @@ impl<B: Backend> CustomServer<B> {
             return;
         }
         let storage = self.shared.storage.to_blocking();
-        tokio::task::spawn_blocking(move || storage.open_databases());
+        let shutdown = Arc::clone(&self.shared.shutdown);
+        tokio::task::spawn_blocking(move || storage.open_databases(|| shutdown.has_begun()));
     }
 
     /// Takes a step towards serving. A node of a cluster repeats it until it reaches a leader.

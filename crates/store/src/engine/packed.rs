@@ -16,6 +16,8 @@ pub(super) const ROW_BYTES_MAX: usize = 1_024;
 /// A page takes no further row when its rows have this length decoded.
 pub(super) const DECODED_BYTES_MAX: usize = 64 << 10;
 pub(super) const GROUP_ROWS: usize = 16;
+/// Up to this many groups are prefetched for a binary search, which would wait for one after the other.
+const PREFETCHED_GROUPS_MAX: usize = 32;
 /// The kind, the number of rows, the used length, and a CRC-32 by which salvage recognizes the page.
 const HEADER_BYTES: usize = 12;
 
@@ -122,6 +124,9 @@ impl<'p> PackedLeaf<'p> {
 
     /// Returns the group that has `key`, if any has.
     pub fn find_group(self, key: &[u8]) -> usize {
+        if self.groups() <= PREFETCHED_GROUPS_MAX {
+            (1..self.groups()).for_each(|group| prefetch_start::<1>(self.group(group)));
+        }
         partition(1..self.groups(), |group| self.begins_by(group, key)) - 1
     }
 
@@ -132,7 +137,7 @@ impl<'p> PackedLeaf<'p> {
         let mut value_bytes = patch(&mut value, 0, self.first.1)?;
         patch(&mut key, 0, self.first.0)?;
         let (mut rest, mut lengths) = (self.group(group), Lengths::default());
-        prefetch_start::<8>(rest);
+        prefetch_start::<12>(rest);
         for _ in 0..self.rows.checked_sub(group * GROUP_ROWS)?.min(GROUP_ROWS) {
             let (own_key, own_value) = split_row(&mut rest, &mut lengths)?;
             let [shared, _, front, own, back] = lengths;

@@ -62,7 +62,17 @@ impl PageFile {
     /// Returns a page, or [`Error::Corrupted`] if it is damaged.
     #[inline]
     pub fn page(&self, at: PageRef, reuse: Reuse) -> Result<Page, Error> {
-        match self.memory.cache.get((self.number, at.block), &at.checksum) {
+        self.page_near(at, 0, reuse)
+    }
+
+    /// Does the same, and prefetches the bytes in front of `offset`.
+    #[inline]
+    pub fn page_near(&self, at: PageRef, offset: usize, reuse: Reuse) -> Result<Page, Error> {
+        match self
+            .memory
+            .cache
+            .get((self.number, at.block), &at.checksum, offset)
+        {
             Some(page) => Ok(page),
             None => self.load(at, reuse),
         }

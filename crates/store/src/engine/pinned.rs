@@ -3,7 +3,7 @@
 use std::sync::OnceLock;
 
 use super::packed::common_prefix;
-use super::page::{BRANCH, Branch, partition};
+use super::page::{BLOCK_BYTES, BRANCH, Branch, partition};
 use super::page_file::Page;
 use super::rows::is_less;
 
@@ -71,6 +71,22 @@ impl Pinned {
         }
         let same = first..self.heads.partition_point(|head| *head <= wanted);
         partition(same, |index| is_less(self.branch().separator(index), key))
+    }
+
+    /// Guesses where the row of a key ends in a child of one block, as if the keys were evenly spread (interpolation).
+    #[inline]
+    pub fn guess_offset(&self, index: usize, key: &[u8]) -> usize {
+        let (Some(&[lower, upper]), Some(rest)) = (
+            self.heads.get(index.wrapping_sub(1)..=index),
+            key.get(self.prefix.len()..),
+        ) else {
+            return 0;
+        };
+        let scaled = u64::from(head(rest).wrapping_sub(lower)) * BLOCK_BYTES as u64;
+        scaled
+            .checked_div(upper.wrapping_sub(lower).into())
+            .and_then(|offset| offset.try_into().ok())
+            .unwrap_or(0)
     }
 
     /// Returns the last pinned branch on the way to a key, and the child that comes next.

@@ -62,7 +62,7 @@ impl Tree {
             return Ok((root, Arc::clone(&pinned.page)));
         }
         for _ in 0..LEVELS_MAX {
-            match self.child(pinned, pinned.find(key))? {
+            match self.child(pinned, pinned.find(key), key)? {
                 Child::Pinned(child) => pinned = child,
                 Child::Page(at, page) => return Ok((at, page)),
             }
@@ -70,14 +70,21 @@ impl Tree {
         Err(self.file.damaged(root))
     }
 
-    /// Returns a child of a pinned branch. If that is a branch, it is pinned while there is room.
+    /// Returns a child of a pinned branch. If that is a branch, it is pinned while there is room. `key` is read next.
     #[inline]
-    pub(super) fn child<'t>(&self, parent: &'t Pinned, index: usize) -> Result<Child<'t>, Error> {
+    pub(super) fn child<'t>(
+        &self,
+        parent: &'t Pinned,
+        index: usize,
+        key: &[u8],
+    ) -> Result<Child<'t>, Error> {
         if let Some(child) = parent.child(index) {
             return Ok(Child::Pinned(child));
         }
         let (at, memory) = (parent.branch().child(index), &self.file.memory);
-        let page = self.file.page(at, Reuse::Likely)?;
+        let page = self
+            .file
+            .page_near(at, parent.guess_offset(index, key), Reuse::Likely)?;
         if page[0] != BRANCH
             || memory.reserved_bytes(Usage::Branches) >= memory.bytes() / PINNED_SHARE
         {

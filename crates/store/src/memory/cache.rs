@@ -17,6 +17,8 @@ const SKIPS_MAX: usize = 16;
 const ENTRY_BYTES: usize = 128;
 /// The cache lines with the offsets and keys of a usual leaf.
 const HEAD_LINES: usize = 3;
+/// With those, about as many as a processor loads at once.
+const GUESSED_LINES: usize = 9;
 
 /// The number of an open file, and that of a page in it.
 pub(crate) type CacheKey = (u64, u64);
@@ -60,11 +62,19 @@ const fn shard_of((file, page): CacheKey) -> usize {
 }
 
 impl PageCache {
-    pub fn get(&self, key: CacheKey, checksum: &[u8; 16]) -> Option<Arc<[u8]>> {
+    /// Returns a page, of which the start and the bytes in front of `offset` are read next.
+    #[inline]
+    pub fn get(&self, key: CacheKey, checksum: &[u8; 16], offset: usize) -> Option<Arc<[u8]>> {
         let shard = read(&self.0[shard_of(key)]);
         let page = shard.get(key, checksum)?;
         // Counting the reference waits for one line of the page. The others can arrive meanwhile.
         prefetch_start::<HEAD_LINES>(page);
+        if offset > 0 {
+            prefetch_start::<GUESSED_LINES>(
+                page.get(offset.saturating_sub(64 * (GUESSED_LINES - 2))..)
+                    .unwrap_or_default(),
+            );
+        }
         Some(Arc::clone(page))
     }
 
@@ -267,7 +277,7 @@ mod tests {
     /// Returns how many of the pages were cached.
     fn read(cache: &PageCache, pages: std::ops::Range<u64>, reuse: Reuse) -> usize {
         let is_hit = |page: &u64| {
-            let is_hit = cache.get((1, *page), &[0; 16]).is_some();
+            let is_hit = cache.get((1, *page), &[0; 16], 0).is_some();
             if !is_hit {
                 load(cache, *page, reuse, |_| Arc::from([0; 4_096]));
             }
@@ -285,7 +295,7 @@ mod tests {
         assert_eq!(read(&cache, 0..100, Reuse::Likely), 100);
         read(&cache, 100..5_000, Reuse::Likely);
         assert_eq!(read(&cache, 0..100, Reuse::Likely), 0);
-        assert!(cache.get((1, 99), &[1; 16]).is_none());
+        assert!(cache.get((1, 99), &[1; 16], 0).is_none());
         cache.remove_file(1);
         assert_eq!(read(&cache, 0..100, Reuse::Likely), 0);
         cache.shrink_to(0);

@@ -94,7 +94,7 @@ pub struct Reservation {
 }
 
 impl Reservation {
-    /// Sets the size. The page cache shrinks as far as it grows.
+    /// Sets the size. The page cache shrinks as far as it grows, by up to a quarter of the budget for each purpose.
     #[inline]
     pub fn resize(&self, bytes: usize) {
         let bytes = bytes - bytes % STEP_BYTES;

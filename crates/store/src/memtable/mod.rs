@@ -11,23 +11,25 @@
 
 mod filter;
 mod key;
+mod range;
 #[cfg(test)]
 mod tests;
 mod versions;
 
+use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
-use std::collections::{BTreeMap, VecDeque};
-use std::ops::Bound;
+
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock, RwLock};
 
 use self::filter::Filter;
 use self::key::Key;
+pub(crate) use self::range::MemoryRange;
 use self::versions::{Version, Versions};
-use crate::engine::rows::{KeyRange, with_row_key};
+use crate::engine::rows::with_row_key;
 use crate::ids::TableId;
 use crate::memory::{MemoryBudget, Reservation, Usage};
-use crate::reading::read::Direction;
+
 use crate::sync::{read, write};
 use crate::transaction::writes::{Effect, Writes};
 use crate::value::Written;
@@ -276,112 +278,5 @@ impl Memtable {
         let key = Key::new(row_key);
         let version = read(&self.rows).get(&key)?.at(version)?.clone();
         Some(MemoryRow(key, version))
-    }
-
-    /// The newest of each row up to `version`, within a range of keys.
-    pub(crate) fn range(
-        &self,
-        version: u64,
-        (start, end): KeyRange<'_>,
-        direction: Direction,
-    ) -> MemoryRange<'_> {
-        let rest = Some((start.map(Key::new), end.map(Key::new)));
-        MemoryRange {
-            memtable: self,
-            rest,
-            version,
-            direction,
-            batch: VecDeque::new(),
-            batch_rows: 3,
-        }
-    }
-}
-
-/// Rows of a memtable in the order of their keys, as of one version. They are read in growing batches.
-pub(crate) struct MemoryRange<'a> {
-    memtable: &'a Memtable,
-    /// The keys behind the batch.
-    rest: Option<(Bound<Key>, Bound<Key>)>,
-    version: u64,
-    direction: Direction,
-    batch: VecDeque<MemoryRow>,
-    batch_rows: usize,
-}
-
-impl MemoryRange<'_> {
-    /// Returns `None` at the end.
-    fn read_batch(&mut self) -> Option<()> {
-        let (mut rest, rows) = (self.rest.take()?, read(&self.memtable.rows));
-        let is_ascending = self.direction == Direction::Ascending;
-        // With both bounds, the map would search twice.
-        let mut range = rows.range::<Key, _>(if is_ascending {
-            (rest.0.as_ref(), Bound::Unbounded)
-        } else {
-            (Bound::Unbounded, rest.1.as_ref())
-        });
-        let far = if is_ascending {
-            (Bound::Unbounded, rest.1.as_ref())
-        } else {
-            (rest.0.as_ref(), Bound::Unbounded)
-        };
-        let mut last = None;
-        for _ in 0..self.batch_rows {
-            let next = if is_ascending {
-                range.next()
-            } else {
-                range.next_back()
-            };
-            let Some((key, versions)) =
-                next.filter(|(key, _)| std::ops::RangeBounds::<Key>::contains(&far, *key))
-            else {
-                return Some(());
-            };
-            if let Some(version) = versions.at(self.version) {
-                self.batch.reserve(self.batch_rows - self.batch.len());
-                self.batch
-                    .push_back(MemoryRow(key.clone(), version.clone()));
-            }
-            last = Some(key);
-        }
-        if self.batch_rows == BATCH_ROWS {
-            self.memtable.passed.fetch_add(
-                self.batch
-                    .iter()
-                    .filter(|row| row.1.buffer.is_none())
-                    .count(),
-                Relaxed,
-            );
-        }
-        *if is_ascending {
-            &mut rest.0
-        } else {
-            &mut rest.1
-        } = Bound::Excluded(last?.clone());
-        (self.rest, self.batch_rows) = (Some(rest), BATCH_ROWS.min(4 * self.batch_rows));
-        Some(())
-    }
-
-    /// Goes to the next row, or at first to the first one. Unlike the iterator, it moves no row.
-    #[inline]
-    pub(crate) fn advance(&mut self) {
-        self.batch.pop_front();
-        while self.batch.is_empty() && self.read_batch().is_some() {}
-    }
-
-    #[inline]
-    pub(crate) fn current(&self) -> Option<&MemoryRow> {
-        self.batch.front()
-    }
-}
-
-impl Iterator for MemoryRange<'_> {
-    type Item = MemoryRow;
-
-    #[inline]
-    fn next(&mut self) -> Option<MemoryRow> {
-        while self.batch.is_empty() {
-            self.read_batch()?;
-        }
-        self.batch.pop_front()
     }
 }

@@ -1,6 +1,9 @@
 //! Versions, bounds and withdrawals of a memtable.
 
+use std::ops::Bound;
+
 use super::*;
+use crate::reading::read::Direction;
 
 fn shown(memtable: &Memtable, version: u64, direction: Direction) -> String {
     let rows = memtable.range(version, (Bound::Unbounded, Bound::Unbounded), direction);

@@ -64,7 +64,7 @@ impl<'a> Layer<'a> {
             Self::Memory {
                 range,
                 prefix_bytes,
-            } => range.current()?.row_key().get(*prefix_bytes..),
+            } => range.row_key()?.get(*prefix_bytes..),
         }
     }
 
@@ -209,10 +209,7 @@ impl<'a> Merge<'a> {
                     Some((_, effect)) => value.under(effect),
                     None => value,
                 },
-                Layer::Memory { range, .. } => match range.current() {
-                    Some(row) => value.under_row(row.value()),
-                    None => value,
-                },
+                Layer::Memory { range, .. } => value.under_row(range.value()),
             };
         }
         let below = match (&value, below) {

@@ -198,6 +198,8 @@ impl Shared {
             data.wait_for_runs(); // They end soon, and call code that may want a database.
             written = written.and(data.key_value.close(data));
             data.close();
+        }
+        for data in open.iter().chain(&admin) {
             data.tidy_at_close();
         }
         let closed = self.store.close();

@@ -38,7 +38,11 @@ impl Drop for Remains {
                 tracing::warn!(db.namespace = %data.name, %error, "keys were not written");
             }
             data.close();
-            data.tidy_at_close();
+        }
+        if !std::thread::panicking() {
+            for data in &self.databases {
+                data.tidy_at_close();
+            }
         }
     }
 }

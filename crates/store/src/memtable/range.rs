@@ -1,0 +1,155 @@
+//! A cursor over a range of a memtable.
+
+use std::collections::VecDeque;
+use std::ops::Bound;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+
+use super::key::Key;
+use super::versions::Version;
+use super::{BATCH_ROWS, MemoryRow, Memtable};
+use crate::engine::rows::KeyRange;
+use crate::reading::read::Direction;
+use crate::sync::read;
+
+impl Memtable {
+    /// The newest of each row up to `version`, within a range of keys.
+    pub(crate) fn range(
+        &self,
+        version: u64,
+        (start, end): KeyRange<'_>,
+        direction: Direction,
+    ) -> MemoryRange<'_> {
+        let rest = Some((start.map(Key::new), end.map(Key::new)));
+        MemoryRange {
+            memtable: self,
+            rest,
+            version,
+            direction,
+            batch: VecDeque::new(),
+            buffers: Vec::new(),
+            batch_rows: 3,
+        }
+    }
+}
+
+/// The number of a buffer, and a range in it.
+type ValuePlace = (usize, std::ops::Range<u32>);
+
+/// Rows of a memtable in the order of their keys, as of one version. They are read in growing batches.
+pub(crate) struct MemoryRange<'a> {
+    memtable: &'a Memtable,
+    /// The keys behind the batch.
+    rest: Option<(Bound<Key>, Bound<Key>)>,
+    version: u64,
+    direction: Direction,
+    /// Keys, and unless they are tombstones, the places of their values.
+    batch: VecDeque<(Key, Option<ValuePlace>)>,
+    /// Neighbours mostly share one, so few references are counted.
+    buffers: Vec<Arc<Vec<u8>>>,
+    batch_rows: usize,
+}
+
+impl MemoryRange<'_> {
+    /// Returns `None` at the end.
+    fn read_batch(&mut self) -> Option<()> {
+        let (mut rest, rows) = (self.rest.take()?, read(&self.memtable.rows));
+        let is_ascending = self.direction == Direction::Ascending;
+        // With both bounds, the map would search twice.
+        let mut range = rows.range::<Key, _>(if is_ascending {
+            (rest.0.as_ref(), Bound::Unbounded)
+        } else {
+            (Bound::Unbounded, rest.1.as_ref())
+        });
+        let far = if is_ascending {
+            (Bound::Unbounded, rest.1.as_ref())
+        } else {
+            (rest.0.as_ref(), Bound::Unbounded)
+        };
+        self.buffers.clear();
+        let mut last = None;
+        for _ in 0..self.batch_rows {
+            let next = if is_ascending {
+                range.next()
+            } else {
+                range.next_back()
+            };
+            let Some((key, versions)) =
+                next.filter(|(key, _)| std::ops::RangeBounds::<Key>::contains(&far, *key))
+            else {
+                return Some(());
+            };
+            if let Some(version) = versions.at(self.version) {
+                let place = version.buffer.as_ref().map(|buffer| {
+                    if !self
+                        .buffers
+                        .last()
+                        .is_some_and(|last| Arc::ptr_eq(last, buffer))
+                    {
+                        self.buffers.push(Arc::clone(buffer));
+                    }
+                    (self.buffers.len() - 1, version.place.clone())
+                });
+                self.batch
+                    .reserve(self.batch_rows.max(12) - self.batch.len());
+                self.batch.push_back((key.clone(), place));
+            }
+            last = Some(key);
+        }
+        if self.batch_rows == BATCH_ROWS {
+            self.memtable.passed.fetch_add(
+                self.batch.iter().filter(|row| row.1.is_none()).count(),
+                Relaxed,
+            );
+        }
+        *if is_ascending {
+            &mut rest.0
+        } else {
+            &mut rest.1
+        } = Bound::Excluded(last?.clone());
+        (self.rest, self.batch_rows) = (Some(rest), BATCH_ROWS.min(4 * self.batch_rows));
+        Some(())
+    }
+
+    /// Goes to the next row, or at first to the first one. Unlike the iterator, it moves no row.
+    #[inline]
+    pub(crate) fn advance(&mut self) {
+        self.batch.pop_front();
+        while self.batch.is_empty() && self.read_batch().is_some() {}
+    }
+
+    #[inline]
+    pub(crate) fn row_key(&self) -> Option<&[u8]> {
+        Some(self.batch.front()?.0.bytes())
+    }
+
+    /// The value of the current row, or `None` for a tombstone.
+    #[inline]
+    pub(crate) fn value(&self) -> Option<&[u8]> {
+        let (buffer, place) = self.batch.front()?.1.as_ref()?;
+        Some(&self.buffers[*buffer][place.start as usize..place.end as usize])
+    }
+}
+
+impl Iterator for MemoryRange<'_> {
+    type Item = MemoryRow;
+
+    #[inline]
+    fn next(&mut self) -> Option<MemoryRow> {
+        while self.batch.is_empty() {
+            self.read_batch()?;
+        }
+        let (key, place) = self.batch.pop_front()?;
+        let (buffer, place) = place.map_or((None, 0..0), |(buffer, place)| {
+            (Some(Arc::clone(&self.buffers[buffer])), place)
+        });
+        Some(MemoryRow(
+            key,
+            Version {
+                number: self.version,
+                buffer,
+                place,
+            },
+        ))
+    }
+}
