@@ -14,6 +14,8 @@ pub(super) struct Pinned {
     prefix: Box<[u8]>,
     /// The next bytes of each. They take few cache lines, and decide most comparisons.
     heads: Box<[u32]>,
+    /// The first and the last of them.
+    ends: [u32; 2],
     /// Made when the first child is pinned: most branches are right above the leaves.
     children: OnceLock<Box<[OnceLock<Box<Pinned>>]>>,
 }
@@ -21,6 +23,13 @@ pub(super) struct Pinned {
 fn head(bytes: &[u8]) -> u32 {
     let padded = || std::array::from_fn(|at| bytes.get(at).copied().unwrap_or(0));
     u32::from_be_bytes(bytes.first_chunk().copied().unwrap_or_else(padded))
+}
+
+/// Returns where a head lies between two others, on a scale from 0 to `scale`.
+#[inline]
+fn interpolate(head: u32, [lower, upper]: [u32; 2], scale: usize) -> usize {
+    let scaled = u64::from(head.min(upper).saturating_sub(lower)) * scale as u64;
+    usize::try_from(scaled / u64::from(upper.saturating_sub(lower).max(1))).unwrap_or(0)
 }
 
 impl Pinned {
@@ -36,11 +45,12 @@ impl Pinned {
             .clone()
             .reduce(|prefix, next| &prefix[..common_prefix(prefix, next)])
             .unwrap_or_default();
-        let heads = separators
+        let heads: Box<[u32]> = separators
             .map(|separator| head(&separator[prefix.len()..]))
             .collect();
         Self {
             prefix: prefix.into(),
+            ends: [heads.first(), heads.last()].map(|head| head.copied().unwrap_or(0)),
             heads,
             children: OnceLock::new(),
             page,
@@ -57,15 +67,21 @@ impl Pinned {
                 self.heads.len()
             };
         }
-        // A binary search would wait for one cache line after the other.
-        std::hint::black_box(
-            self.heads
-                .iter()
-                .step_by(16)
-                .fold(0, |all, head| all | head),
-        );
         let wanted = head(&key[self.prefix.len()..]);
-        let first = self.heads.partition_point(|head| *head < wanted);
+        if self.children.get().is_none() {
+            // Such branches are many, and seldom in the processor's cache. The likely child arrives during the search.
+            std::hint::black_box(self.branch().child(interpolate(
+                wanted,
+                self.ends,
+                self.heads.len(),
+            )));
+        }
+        // Counting loads all cache lines at once, where a binary search would wait for one after the other.
+        let first = self
+            .heads
+            .iter()
+            .map(|head| u32::from(*head < wanted))
+            .sum::<u32>() as usize;
         if self.heads.get(first) != Some(&wanted) {
             return first;
         }
@@ -82,11 +98,7 @@ impl Pinned {
         ) else {
             return 0;
         };
-        let scaled = u64::from(head(rest).wrapping_sub(lower)) * BLOCK_BYTES as u64;
-        scaled
-            .checked_div(upper.wrapping_sub(lower).into())
-            .and_then(|offset| offset.try_into().ok())
-            .unwrap_or(0)
+        interpolate(head(rest), [lower, upper], BLOCK_BYTES)
     }
 
     /// Returns the last pinned branch on the way to a key, and the child that comes next.
