@@ -37,7 +37,7 @@ pub struct Import {
     refused: Option<Error>,
 }
 
-/// Where a row lies, and how its key begins: few comparisons need more.
+/// Where a row lies, and the 8 bytes of its key that it was last sorted by.
 #[derive(Clone, Copy, Debug)]
 struct Place {
     prefix: u64,
@@ -82,7 +82,7 @@ impl Import {
         match check(table, key.len(), self.bytes.len() - value_start) {
             Ok((key_bytes, value_bytes)) => {
                 let place = Place {
-                    prefix: prefix(key),
+                    prefix: 0,
                     start,
                     key_bytes,
                     value_bytes,
@@ -130,13 +130,31 @@ impl Import {
     fn sort(&mut self) {
         let mut tables = std::mem::take(&mut self.tables);
         for places in tables.values_mut() {
-            places.sort_unstable_by(|one, other| {
-                (one.prefix.cmp(&other.prefix))
-                    .then_with(|| self.row(one).row_key.cmp(self.row(other).row_key))
-                    .then_with(|| one.start.cmp(&other.start))
-            });
+            self.sort_from(0, places);
         }
         self.tables = tables;
+    }
+
+    /// Sorts rows whose keys agree up to byte `depth`, 8 bytes at a time (multikey sort), so that few comparisons read a key.
+    fn sort_from(&self, depth: usize, places: &mut [Place]) {
+        const DEPTH_MAX: usize = 32;
+        const SHORT_RUN: usize = 4;
+        for place in &mut *places {
+            place.prefix = prefix(
+                self.row(place)
+                    .row_key
+                    .get(TABLE_BYTES + depth..)
+                    .unwrap_or_default(),
+            );
+        }
+        places.sort_unstable_by_key(|place| place.prefix);
+        for run in places.chunk_by_mut(|one, next| one.prefix == next.prefix) {
+            if run.len() <= SHORT_RUN || depth == DEPTH_MAX {
+                run.sort_unstable_by_key(|place| (self.row(place).row_key, place.start));
+            } else {
+                self.sort_from(depth + 8, run);
+            }
+        }
     }
 
     /// The earliest row whose key another one had before it; of rows that are sorted.
@@ -189,9 +207,11 @@ fn reserve_mapped<T>(buffer: &mut Vec<T>) -> &mut Vec<T> {
 
 /// The first bytes of a key as a number that sorts as they do.
 fn prefix(key: &[u8]) -> u64 {
+    if let Some(first) = key.first_chunk() {
+        return u64::from_be_bytes(*first);
+    }
     let mut prefix = [0; 8];
-    let length = key.len().min(8);
-    prefix[..length].copy_from_slice(&key[..length]);
+    prefix[..key.len()].copy_from_slice(key);
     u64::from_be_bytes(prefix)
 }
 
@@ -328,6 +348,21 @@ mod tests {
         assert_eq!(rows.twice(), None);
         let tables = rows.tables().collect::<Vec<_>>();
         assert_eq!(tables, TABLES.map(|table| (table, &b""[..], &b"b"[..])));
+    }
+
+    #[test]
+    fn keys_that_differ_late_or_in_trailing_zeros_are_sorted() {
+        let mut rows = Import::default();
+        for number in (0..300_usize).map(|number| number * 7 % 300) {
+            let key = [vec![0; number / 5], vec![1; number % 5]].concat();
+            put(&mut rows, TABLES[0], &key, b"");
+        }
+        rows.sort();
+        assert!(
+            rows.rows()
+                .is_sorted_by(|one, next| one.row_key < next.row_key)
+        );
+        assert_eq!(rows.twice(), None);
     }
 
     #[test]

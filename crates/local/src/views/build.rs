@@ -47,7 +47,7 @@ impl Indexer<'_> {
         let is_replicated = self.index.policy.is_eager() && self.data.store.is_replicated();
         if is_left_over || is_noting || is_small || is_replicated {
             drop(snapshot);
-            return self.write(batch, is_left_over);
+            return self.write(&batch, is_left_over);
         }
         let (done, outcome) = self.import(tables, snapshot, batch)?;
         if let Some(state) = done {
@@ -58,10 +58,10 @@ impl Indexer<'_> {
     }
 
     /// Writes what the documents of one batch emit, with the state.
-    fn write(&mut self, batch: Batch, is_left_over: bool) -> Result<(), Error> {
+    fn write(&mut self, batch: &Batch, is_left_over: bool) -> Result<(), Error> {
         let (index, data) = (self.index, self.data);
         let documents = batch.documents.len() as u64;
-        let mapped = map_all(self.view, index, batch.documents, data.parallelization)?;
+        let mapped = map_all(self.view, index, &batch.documents, data.parallelization)?;
         self.write_state(&batch.next, |plan| {
             let mut changes = index.changes(plan)?;
             if is_left_over {
@@ -138,7 +138,7 @@ impl Indexer<'_> {
             has_more.then(|| Batch::read(snapshot, collection, next.clone()))
         };
         let map = || {
-            map_shares(view, index, documents, threads, |rows, id, emissions| {
+            map_shares(view, index, &documents, threads, |rows, id, emissions| {
                 put_rows(rows, tables, index, &id, &emissions);
             })
         };

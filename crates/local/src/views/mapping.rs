@@ -139,7 +139,7 @@ impl Changed {
 pub(crate) fn map_all(
     view: &dyn view::Serialized,
     index: &ViewIndex,
-    documents: Vec<Changed>,
+    documents: &[Changed],
     threads: usize,
 ) -> Result<Vec<(DocumentId, Emissions)>, Error> {
     let push = |mapped: &mut Vec<_>, id, emissions| mapped.push((id, emissions));
@@ -148,15 +148,16 @@ pub(crate) fn map_all(
 }
 
 /// Maps all of `documents`, on up to `threads` threads, each of which adds what its share of them
-/// emits to something of its own. Returns these in the order of the documents.
+/// emits to something of its own. Returns these in the order of the documents. They are borrowed, because freeing them on other
+/// threads would contend for the allocator.
 pub(crate) fn map_shares<T: Default + Send>(
     view: &dyn view::Serialized,
     index: &ViewIndex,
-    documents: Vec<Changed>,
+    documents: &[Changed],
     threads: usize,
     add: impl Fn(&mut T, DocumentId, Emissions) + Sync,
 ) -> Result<Vec<T>, Error> {
-    let map_share = |share: Vec<Changed>| {
+    let map_share = |share: &[Changed]| {
         let mut mapped = T::default();
         for document in share {
             let (id, emissions) = map_changed(view, index, document)?;
@@ -171,13 +172,9 @@ pub(crate) fn map_shares<T: Default + Send>(
         return Ok(vec![map_share(documents)?]);
     }
     let share = documents.len().div_ceil(threads);
-    let mut documents = documents.into_iter();
-    let shares = (0..threads)
-        .map(|_| documents.by_ref().take(share).collect::<Vec<_>>())
-        .collect::<Vec<_>>();
     thread::scope(|scope| {
-        let running = shares
-            .into_iter()
+        let running = documents
+            .chunks(share)
             .map(|share| {
                 let map_share = &map_share;
                 scope.spawn(move || map_share(share))
@@ -193,19 +190,19 @@ pub(crate) fn map_shares<T: Default + Send>(
 fn map_changed(
     view: &dyn view::Serialized,
     index: &ViewIndex,
-    document: Changed,
+    document: &Changed,
 ) -> Result<(DocumentId, Emissions), Error> {
     match document {
-        Changed::Gone(id) => Ok((id, Emissions::default())),
+        Changed::Gone(id) => Ok((id.clone(), Emissions::default())),
         Changed::Damaged(header) => {
             index.counters.add_error();
-            let emissions = index.leave_out_damaged(&header);
-            Ok((header.id, emissions))
+            let emissions = index.leave_out_damaged(header);
+            Ok((header.id.clone(), emissions))
         }
         Changed::Present(document) => {
             let document = BorrowedDocument {
-                header: document.header,
-                contents: document.contents.into(),
+                header: document.header.clone(),
+                contents: document.contents[..].into(),
             };
             let emissions = map(view, &index.name, &document)
                 .inspect_err(|_| index.counters.add_error())

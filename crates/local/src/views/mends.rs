@@ -59,7 +59,7 @@ impl ViewIndex {
             let mut batch = Batch::read(&snapshot, collection, state)?;
             let documents = &mut batch.documents;
             documents.retain(|document| !changed.contains_key(document.id()));
-            for (_, emissions) in map_all(view, self, batch.documents, data.parallelization)? {
+            for (_, emissions) in map_all(view, self, &batch.documents, data.parallelization)? {
                 for other in emissions.iter() {
                     if let Some(document) = keys.get(other.key.as_slice()) {
                         return Err(self.taken(&snapshot, document, &other.source));

@@ -131,7 +131,7 @@ impl Indexer<'_> {
             }
             let left_out = index.tables()?.left_out;
             let (documents, next) = read_left_out(&snapshot, self.collection, left_out, &first)?;
-            let mut mapped = map_all(self.view, index, documents, data.parallelization)?;
+            let mut mapped = map_all(self.view, index, &documents, data.parallelization)?;
             mapped.retain(|(_, emissions)| emissions.unreadable().is_none());
             if !mapped.is_empty() {
                 let replace = |plan: &mut Plan<'_>| index.changes(plan)?.replace_all(plan, &mapped);

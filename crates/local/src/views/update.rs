@@ -136,7 +136,7 @@ impl<'a> Indexer<'a> {
             }
             // A snapshot pins memtables, and writing may wait for a checkpoint.
             let last = batch.is_last.then_some(snapshot);
-            self.replace(batch, upkeep.filter(|_| last.is_some()))?;
+            self.replace(&batch, upkeep.filter(|_| last.is_some()))?;
             if let Some(snapshot) = last {
                 return Ok(ViewSnapshot {
                     documents: snapshot,
@@ -159,11 +159,11 @@ impl<'a> Indexer<'a> {
     }
 
     /// Replaces what changed documents emitted before.
-    fn replace(&mut self, batch: Batch, upkeep: Option<&Upkeep<'_>>) -> Result<(), Error> {
+    fn replace(&mut self, batch: &Batch, upkeep: Option<&Upkeep<'_>>) -> Result<(), Error> {
         let (index, data) = (self.index, self.data);
         let documents = batch.documents.len() as u64;
         let threads = data.parallelization;
-        let mapped = map_all(self.view, index, batch.documents, threads)?;
+        let mapped = map_all(self.view, index, &batch.documents, threads)?;
         let state = batch.next.encode();
         let write = |plan: &mut Plan<'_>| {
             index.changes(plan)?.replace_all(plan, &mapped)?;

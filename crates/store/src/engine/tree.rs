@@ -11,7 +11,7 @@ use super::packed::PackedLeaf;
 use super::page::{BRANCH, Branch, LEAF, LEVELS_MAX, PACKED, PageRef, WIDE_LEAF, offset_of};
 use super::page_file::{Page, PageFile};
 use super::pinned::Pinned;
-use super::rows::KeyRange;
+use super::rows::{KeyRange, is_less};
 use crate::error::Error;
 
 use crate::memory::{Reservation, Reuse, Usage, prefetch_start};
@@ -119,11 +119,11 @@ impl Tree {
                 PACKED => {
                     let leaf = PackedLeaf::new(&page);
                     let visited = leaf.visit(leaf.find_group(key), |found, value| {
-                        let order = found.cmp(key);
-                        if order.is_eq() {
+                        let is_before = is_less(found, key);
+                        if !is_before && found == key {
                             look(Some(value));
                         }
-                        order.is_lt()
+                        is_before
                     });
                     return visited.ok_or_else(|| self.file.damaged(at));
                 }
