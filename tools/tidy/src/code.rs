@@ -8,14 +8,73 @@ pub(crate) fn code_of(text: &str) -> String {
     let mut at = 0;
     while at < text.len() {
         let length = not_code(&text[at..], text[..at].chars().next_back());
-        for byte in &mut blanked[at..at + length] {
-            if *byte != b'\n' {
-                *byte = b' ';
-            }
-        }
+        blank(&mut blanked[at..at + length]);
         at += length.max(text[at..].chars().next().map_or(1, char::len_utf8));
     }
     String::from_utf8(blanked).expect("whole characters were replaced by spaces")
+}
+
+/// An identifier, a number, `::`, or a single other character.
+pub(crate) struct Token<'a> {
+    pub text: &'a str,
+    pub line: usize,
+}
+
+/// Splits the result of [`code_of`] into tokens.
+pub(crate) fn tokens(code: &str) -> Vec<Token<'_>> {
+    let mut tokens = Vec::new();
+    for (line, text) in (1..).zip(code.lines()) {
+        let mut rest = text.trim_start();
+        while let Some(first) = rest.chars().next() {
+            let length = match rest.find(|c| !is_part_of_name(c)) {
+                Some(0) if rest.starts_with("::") => 2,
+                Some(0) => first.len_utf8(),
+                end => end.unwrap_or(rest.len()),
+            };
+            tokens.push(Token {
+                text: &rest[..length],
+                line,
+            });
+            rest = rest[length..].trim_start();
+        }
+    }
+    tokens
+}
+
+/// Returns `text` with the items and fields under `#[cfg(test)]` replaced by spaces.
+pub(crate) fn without_tests(text: &str) -> String {
+    let code = code_of(text);
+    let mut blanked = text.as_bytes().to_vec();
+    for attribute in ["#[cfg(test)]", "#[cfg(all(test,"] {
+        for (at, _) in code.match_indices(attribute) {
+            blank(&mut blanked[at..at + item_length(&code[at..])]);
+        }
+    }
+    String::from_utf8(blanked).expect("whole characters were replaced by spaces")
+}
+
+/// Returns the length of the item or field that `code` begins with.
+fn item_length(code: &str) -> usize {
+    let mut depth = 0;
+    for (at, character) in code.char_indices() {
+        match (character, depth) {
+            ('}', 1) | (';', 0) => return at + 1,
+            (',', 0) if code[..at].matches('<').count() <= code[..at].matches('>').count() => {
+                return at + 1;
+            }
+            (')' | ']' | '}', 0) => return at,
+            (')' | ']' | '}', _) => depth -= 1,
+            ('(' | '[' | '{', _) => depth += 1,
+            _ => {}
+        }
+    }
+    code.len()
+}
+
+fn blank(bytes: &mut [u8]) {
+    for byte in bytes.iter_mut().filter(|byte| **byte != b'\n') {
+        *byte = b' ';
+    }
 }
 
 /// Returns the length of the comment or literal that `rest` begins with, or 0.

@@ -1,4 +1,4 @@
-//! What the files of the console keep to: they stay small, load nothing from elsewhere, and show what the database has as text.
+//! Rules for the web console's files: a size limit, no external resources, and no markup built from data.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -36,7 +36,13 @@ const NAMESPACE: &str = "http://www.w3.org/2000/svg";
 /// Checks the files together.
 pub(crate) fn check(workspace: &Workspace) -> io::Result<Vec<Finding>> {
     let mut files = BTreeMap::new();
-    for entry in fs::read_dir(workspace.root.join(FOLDER))? {
+    let Ok(entries) = fs::read_dir(workspace.root.join(FOLDER)) else {
+        return Ok(vec![Finding::new(
+            "console",
+            format!("cannot list {FOLDER}"),
+        )]);
+    };
+    for entry in entries {
         let entry = entry?;
         let name = entry.file_name().to_string_lossy().into_owned();
         files.insert(name, fs::read_to_string(entry.path())?);

@@ -86,6 +86,7 @@ mod tests {
             name: name.to_owned(),
             manifest: format!("/repository/{folder}/{name}/Cargo.toml").into(),
             targets: Vec::new(),
+            layers: Vec::new(),
             dependencies: vec![Dependency {
                 name: on.to_owned(),
                 only_for_development,

@@ -1,4 +1,4 @@
-//! Rules about the repository itself: who may depend on whom, and what every source file keeps to.
+//! Repository lints: dependencies between crates, layers within them, vocabulary, links, and rules for each file.
 //!
 //! Each rule is a function from what it judges to a list of [`Finding`]s, so that its tests can hand it something
 //! made up. `tests/repository.rs` applies all of them to this repository; `cargo run -p bonsaidb-tidy` prints them,
@@ -7,19 +7,24 @@
 mod code;
 mod console;
 mod dependencies;
+mod imports;
+mod layers;
 mod links;
 mod modules;
 mod paths;
 mod rules;
+mod vocabulary;
 mod workspace;
 
 use std::fmt::{self, Display};
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
+pub use self::layers::report;
+use self::vocabulary::Vocabulary;
 pub use self::workspace::Workspace;
 
-/// Something to mend.
+/// A violation of a rule.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Finding {
     /// The file or package it is about.
@@ -43,17 +48,32 @@ impl Display for Finding {
     }
 }
 
-/// Applies every rule.
+/// Applies every rule, except where `tools/tidy/exemptions.txt` exempts a path.
 ///
 /// # Errors
 ///
 /// If a file cannot be read.
 pub fn check(workspace: &Workspace) -> io::Result<Vec<Finding>> {
+    let list = |name| std::fs::read_to_string(workspace.root.join("tools/tidy").join(name));
+    let (retired, exemptions) = (list("retired-words.txt")?, list("exemptions.txt")?);
+    let vocabulary = Vocabulary::parse(&retired)?;
+    let mut words = Vec::new();
     let mut findings = dependencies::check(&workspace.packages);
     findings.extend(rules::manifests(workspace)?);
     for source in workspace.sources()? {
         let text = std::fs::read_to_string(workspace.root.join(&source))?;
         findings.extend(rules::source(&source.to_string_lossy(), &text));
+        words.extend(vocabulary.check(&source, &text));
+    }
+    for (page, text) in links::pages(workspace)? {
+        words.extend(vocabulary.check(&page, &text));
+    }
+    for (rule, found) in [("words", words), ("layers", layers::check(workspace))] {
+        findings.extend(
+            found
+                .into_iter()
+                .filter(|finding| !is_exempt(&exemptions, rule, &finding.place)),
+        );
     }
     findings.extend(modules::check(workspace)?);
     findings.extend(links::check(workspace)?);
@@ -75,4 +95,28 @@ pub fn sizes(workspace: &Workspace) -> io::Result<Vec<(usize, PathBuf)>> {
     }
     sizes.sort_by(|a, b| b.cmp(a));
     Ok(sizes)
+}
+
+/// Returns the lines of a list that are neither empty nor comments.
+fn entries(list: &str) -> impl Iterator<Item = &str> {
+    list.lines()
+        .filter(|line| !line.is_empty() && !line.starts_with('#'))
+}
+
+fn is_exempt(exemptions: &str, rule: &str, path: &str) -> bool {
+    let mut exemptions = entries(exemptions).filter_map(|line| line.split_once(' '));
+    exemptions.any(|(name, folder)| name == rule && Path::new(path).starts_with(folder))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::is_exempt;
+
+    #[test]
+    fn an_exemption_covers_one_rule_in_one_folder() {
+        let list = "words crates/cli";
+        assert!(is_exempt(list, "words", "crates/cli/src/lib.rs"));
+        assert!(!is_exempt(list, "words", "crates/client/src/lib.rs"));
+        assert!(!is_exempt(list, "layers", "crates/cli/src/lib.rs"));
+    }
 }

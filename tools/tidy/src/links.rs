@@ -14,8 +14,8 @@ use crate::workspace::Workspace;
 
 const SUMMARY: &str = "docs/SUMMARY.md";
 
-/// Checks the links of all pages.
-pub(crate) fn check(workspace: &Workspace) -> io::Result<Vec<Finding>> {
+/// Reads the Markdown pages of the root, `docs` and `examples`, by relative path.
+pub(crate) fn pages(workspace: &Workspace) -> io::Result<BTreeMap<PathBuf, String>> {
     let mut pages = BTreeMap::new();
     for entry in fs::read_dir(&workspace.root)? {
         let path = entry?.path();
@@ -26,6 +26,12 @@ pub(crate) fn check(workspace: &Workspace) -> io::Result<Vec<Finding>> {
     for folder in ["docs", "examples"] {
         collect(&workspace.root, &workspace.root.join(folder), &mut pages)?;
     }
+    Ok(pages)
+}
+
+/// Checks the links of all pages.
+pub(crate) fn check(workspace: &Workspace) -> io::Result<Vec<Finding>> {
+    let pages = pages(workspace)?;
     let mut findings = judge(&pages, &|path| workspace.root.join(path).exists());
     let sources = workspace.sources()?;
     for (page, text) in &pages {

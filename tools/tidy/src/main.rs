@@ -1,4 +1,4 @@
-//! Prints what is untidy in the repository, and which files are the longest. Fails if anything is untidy.
+//! The `tidy` program: prints all violations and the longest files, or with `graph CRATE` a crate's module graph.
 
 use std::error::Error;
 use std::process::ExitCode;
@@ -9,6 +9,15 @@ const LONGEST: usize = 10;
 
 fn main() -> Result<ExitCode, Box<dyn Error>> {
     let workspace = Workspace::load()?;
+    match &std::env::args().skip(1).collect::<Vec<_>>()[..] {
+        [] => {}
+        [command, name] if command == "graph" => {
+            let report = bonsaidb_tidy::report(&workspace, name);
+            println!("{}", report.ok_or("no such folder in crates/")?);
+            return Ok(ExitCode::SUCCESS);
+        }
+        _ => return Err("usage: bonsaidb-tidy [graph CRATE]".into()),
+    }
     let findings = bonsaidb_tidy::check(&workspace)?;
     for finding in &findings {
         println!("{finding}");

@@ -51,17 +51,17 @@ fn reachable(targets: Vec<PathBuf>) -> io::Result<BTreeSet<PathBuf>> {
 
 /// A module of which a file is said to be elsewhere.
 #[derive(Debug, PartialEq)]
-struct Module {
+pub(crate) struct Module {
     /// The modules around it in the same file.
-    within: Vec<String>,
-    name: String,
+    pub within: Vec<String>,
+    pub name: String,
     /// The path that an attribute gives.
     path: Option<String>,
 }
 
 impl Module {
     /// Returns where the file may be, and whether that file's own modules are beside it.
-    fn candidates(&self, file: &Path, owns_folder: bool) -> Vec<(PathBuf, bool)> {
+    pub fn candidates(&self, file: &Path, owns_folder: bool) -> Vec<(PathBuf, bool)> {
         let beside = file.parent().unwrap_or(Path::new(""));
         if let (Some(path), true) = (&self.path, self.within.is_empty()) {
             return vec![(normal(&beside.join(path)), true)];
@@ -96,7 +96,7 @@ fn normal(path: &Path) -> PathBuf {
 }
 
 /// Finds the lines `mod name;` in a file.
-fn modules(text: &str) -> Vec<Module> {
+pub(crate) fn modules(text: &str) -> Vec<Module> {
     let code = code_of(text);
     let mut modules = Vec::new();
     // For each open brace, the module that it opens, if it does.

@@ -127,7 +127,7 @@ fn after_arguments(call: &str) -> Option<&str> {
     None
 }
 
-fn line(code: &str, at: usize) -> usize {
+pub(crate) fn line(code: &str, at: usize) -> usize {
     code[..at].matches('\n').count() + 1
 }
 

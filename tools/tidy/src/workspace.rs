@@ -37,6 +37,8 @@ pub(crate) struct Package {
     /// The first file of each library, program, test, example and build script.
     pub targets: Vec<PathBuf>,
     pub dependencies: Vec<Dependency>,
+    /// `package.metadata.tidy.layers` of the manifest.
+    pub layers: Vec<String>,
 }
 
 /// A dependency of one package of this workspace on another one.
@@ -47,14 +49,21 @@ pub(crate) struct Dependency {
 }
 
 impl Workspace {
-    /// Asks Cargo about the workspace that this program was built in.
+    /// Loads the repository that contains the current directory.
     ///
     /// # Errors
     ///
-    /// If Cargo cannot be asked or does not answer.
+    /// If there is none, or `cargo metadata` fails.
     pub fn load() -> Result<Self, Box<dyn Error>> {
-        let manifest = concat!(env!("CARGO_MANIFEST_DIR"), "/Cargo.toml");
-        let (root, mut packages) = metadata(Path::new(manifest))?;
+        let current = env::current_dir()?;
+        let root = current
+            .ancestors()
+            .find(|folder| folder.join("tools/tidy").is_dir());
+        let (root, mut packages) = metadata(
+            &root
+                .ok_or("run this inside the repository")?
+                .join("Cargo.toml"),
+        )?;
         let mut manifests = vec![root.join("Cargo.toml")];
         for folder in APART {
             let manifest = root.join(folder).join("Cargo.toml");
@@ -83,7 +92,7 @@ impl Workspace {
     }
 }
 
-/// Asks Cargo about the workspace that `manifest` belongs to.
+/// Runs `cargo metadata` for the workspace that `manifest` belongs to.
 fn metadata(manifest: &Path) -> Result<(PathBuf, Vec<Package>), Box<dyn Error>> {
     let cargo = env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let output = Command::new(cargo)
@@ -113,6 +122,9 @@ fn package(package: &Value) -> Result<Package, String> {
         name: text(&package["name"])?.to_owned(),
         manifest: text(&package["manifest_path"])?.into(),
         targets: paths.collect::<Result<_, String>>()?,
+        layers: array(&package["metadata"]["tidy"]["layers"])
+            .map(|layer| text(layer).map(str::to_owned))
+            .collect::<Result<_, _>>()?,
         dependencies: ours
             .map(|dependency| {
                 Ok(Dependency {
