@@ -18,7 +18,11 @@ fuzz_target!(|input: &[u8]| {
         assert!(reopened.restore(&stripped, value.len(), &mut restored));
         assert_eq!(restored, value);
     }
-    for dictionary in parts.clone().filter_map(Dictionary::from_bytes).chain([reopened]) {
+    for dictionary in parts
+        .clone()
+        .filter_map(Dictionary::from_bytes)
+        .chain([reopened])
+    {
         for part in parts.clone() {
             dictionary.restore(part, input.len(), &mut Vec::new());
         }
