@@ -22,6 +22,7 @@ use crate::sync::lock;
 use crate::transaction::lease::Leases;
 use crate::transaction::pending::Pending;
 use crate::transaction::plan::Plan;
+use crate::transaction::wal_writer::WalWriter;
 use crate::worker::Worker;
 
 /// What is told how many rows were copied or read, and may end it.
@@ -47,6 +48,7 @@ pub(crate) struct Inner {
     pub(crate) maintenance: Mutex<()>,
     /// Held while rows are imported. Taken before `maintenance`.
     pub(crate) importing: Mutex<()>,
+    pub(crate) wal_writer: Arc<WalWriter>,
     pub(crate) sweeper: Worker,
     pub(crate) checkpointer: Worker,
     pub(crate) open_databases: Arc<OpenDatabases>,
@@ -206,6 +208,20 @@ impl Database {
         mut plan: impl FnMut(&mut Plan<'_>) -> Result<T, E>,
     ) -> Result<Pending<(T, Option<LogIndex>), E>, Error> {
         self.inner.submit(Kind::Transaction, &mut plan)
+    }
+
+    /// Returns whether [`submit`](Self::submit) is likely to block now, so that an async caller should call it on a
+    /// blocking thread. Takes one short lock.
+    ///
+    /// The causes are back-pressure from full memtables, another transaction's lease, a suspended file, the first write
+    /// since opening, and a pending election. It is a hint: it cannot foresee the plan's cache misses or conflicts.
+    pub fn submit_would_block(&self) -> bool {
+        let pipeline = &self.inner.pipeline;
+        self.inner.leases.is_held()
+            || pipeline.would_block()
+            || pipeline.group().is_some_and(Group::is_lead_expected)
+            || self.memory().reserved_bytes(crate::Usage::Memtables)
+                > pipeline.limits.memtable / 16 * 15
     }
 
     /// Like [`transact`](Self::transact), for writes to tables of this node, which can be made again

@@ -27,6 +27,7 @@ use crate::replica::{Entries, Group};
 use crate::statistics::Counters;
 use crate::sync::lock;
 use crate::transaction::lease::Leases;
+use crate::transaction::wal_writer::WalWriter;
 use crate::worker::Worker;
 
 pub(crate) struct Shared {
@@ -38,6 +39,7 @@ pub(crate) struct Shared {
     pub(crate) open: Arc<OpenDatabases>,
     /// How long transactions took.
     pub(crate) commits: Arc<Histogram>,
+    wal_writer: Arc<WalWriter>,
     is_closed: AtomicBool,
     pub(crate) process: Process,
     /// The databases that have files of a [journal](crate::journal).
@@ -86,6 +88,7 @@ impl Shared {
             databases: Mutex::new(BTreeMap::new()),
             open,
             commits: Arc::default(),
+            wal_writer: Arc::default(),
             is_closed: AtomicBool::new(false),
             lock,
         })
@@ -219,6 +222,7 @@ impl Shared {
             counters: Counters::new(&self.commits),
             maintenance: Mutex::new(()),
             importing: Mutex::new(()),
+            wal_writer: Arc::clone(&self.wal_writer),
             sweeper: Worker::new("bonsaidb-sweep"),
             checkpointer: Worker::new("bonsaidb-checkpoint"),
             open_databases: Arc::clone(&self.open),
@@ -281,6 +285,7 @@ impl Shared {
         if let Some(log) = self.log.as_ref().filter(|_| !self.options.read_only) {
             log.close();
         }
+        self.wal_writer.stop();
         held.take();
         result
     }
@@ -290,7 +295,7 @@ impl Drop for Shared {
     fn drop(&mut self) {
         if let (Err(Error::Forked), Ok(databases)) = (self.close(), self.databases.get_mut()) {
             // Dropping them would write to the files of the parent.
-            std::mem::forget(std::mem::take(databases));
+            std::mem::forget((std::mem::take(databases), Arc::clone(&self.wal_writer)));
         }
     }
 }

@@ -8,6 +8,7 @@ mod faults;
 mod folders;
 mod full_disk;
 mod full_disk_files;
+mod futures;
 mod gate;
 mod groups;
 mod import;

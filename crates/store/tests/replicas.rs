@@ -812,3 +812,35 @@ fn entries_that_replaced_others_survive_the_removal_of_segments() {
         replica.entries().last()
     );
 }
+
+#[test]
+fn every_outcome_of_a_proposal_wakes_its_future() {
+    let outcome = |decide: &dyn Fn(&Up)| {
+        let up = alone(&Arc::new(FaultyFolder::new(1)), 1);
+        let task =
+            crate::futures::Task::spawn(up.database.submit(|plan| transact(plan, 1)).unwrap());
+        up.replica.apply(LogIndex::from(2), &own).unwrap();
+        task.assert_asleep();
+        decide(&up);
+        task.join().map(|_| marks(&up.database, "marks"))
+    };
+    let committed = outcome(&|up| {
+        let step = Step::Proposed(up.proposals.lock().unwrap().pop_front().unwrap());
+        let index = LogIndex::from(3);
+        up.replica
+            .entries()
+            .append([(EntryId { term: 1, index }, step)])
+            .unwrap();
+        up.replica.apply(index, &own).unwrap();
+    });
+    assert_eq!(committed.unwrap(), [0, 1]);
+    let displaced = outcome(&|up| {
+        let index = append_empty(up.replica.entries(), 2, 3);
+        up.replica.apply(index, &own).unwrap();
+    });
+    assert!(matches!(displaced, Err(Error::Displaced { .. })));
+    let abandoned = outcome(&|up| up.replica.abandon());
+    assert!(matches!(abandoned, Err(Error::Undecided { .. })));
+    let closed = outcome(&|up| up.store.close().unwrap());
+    assert!(matches!(closed, Err(Error::Undecided { .. })));
+}

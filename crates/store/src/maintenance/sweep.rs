@@ -105,7 +105,7 @@ fn step(inner: &Inner) -> Result<bool, Error> {
     let draft = Draft::internal(Kind::Swept, writes, Some(change));
     let admission = inner.admit(draft, &head)?;
     match admission {
-        Admission::Admitted(ticket) => match inner.finish(&ticket) {
+        Admission::Admitted(ticket) => match inner.finish(&ticket.node, ticket.changes_tables) {
             Err(Error::Displaced { .. }) => return Ok(true),
             finished => finished?,
         },

@@ -229,7 +229,7 @@ impl Draft {
 
 /// What became of a draft.
 pub(crate) enum Admission {
-    /// It has a place; its thread now owes a call of [`Pipeline::finish`].
+    /// It has a place; its thread now owes a call of [`Pipeline::wait_for`].
     Admitted(Ticket),
     /// It changes nothing, but was right as of this node.
     Nothing(Arc<Node>),
@@ -245,13 +245,7 @@ pub(crate) struct Ticket {
     pub(crate) index: LogIndex,
     /// Whether tables were created or dropped.
     pub(crate) changes_tables: bool,
-    pub(super) node: Arc<Node>,
-}
-
-impl Ticket {
-    pub(crate) fn node(&self) -> &Node {
-        &self.node
-    }
+    pub(crate) node: Arc<Node>,
 }
 
 /// The right to admit, held by one thread at a time.

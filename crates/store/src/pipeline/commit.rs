@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use super::{Pipeline, State, Ticket};
+use super::{Pipeline, State};
 use crate::chain::{self, Node};
 use crate::error::Error;
 use crate::log::{Failure, encode, encode_own};
@@ -14,9 +14,14 @@ use crate::sync::lock;
 const KEPT_BYTES_MAX: usize = 4_096;
 
 impl Pipeline {
-    /// Waits until an admitted write set is durable and published.
-    pub(crate) fn finish(&self, ticket: &Ticket) -> Result<(), Error> {
-        self.wait_for(&ticket.node)
+    /// Returns whether [`wait_for`](Self::wait_for) would return without waiting or I/O. Once true, it stays true.
+    pub(crate) fn is_ready(&self, node: &Node) -> bool {
+        self.commits() >= node.position
+            || match (self.group(), &self.log) {
+                (Some(group), _) => group.is_ready(node),
+                (None, Some((log, _))) => node.undone().is_some() || log.has_failed(),
+                (None, None) => true,
+            }
     }
 
     /// Waits until everything up to `node` is durable and published.
@@ -154,6 +159,8 @@ impl Pipeline {
             }
             self.changed.notify_all();
             state.check();
+            drop(state);
+            self.group().inspect(|group| group.tell());
             return;
         }
     }

@@ -392,6 +392,15 @@ impl Pipeline {
             && state.filling.bytes() > self.limits.freeze_bytes()
     }
 
+    /// Returns whether a write needs the file opened or marked first, or back-pressure is near.
+    pub(crate) fn would_block(&self) -> bool {
+        let state = lock(&self.state);
+        let is_checkpointing = state.published.frozen.is_some() || state.cut.is_some();
+        state.is_suspended || !state.published.stored.engine.is_marked()
+// The margin covers what other threads write before the caller does.
+|| (is_checkpointing && state.filling.bytes() > self.limits.freeze_bytes() / 8 * 7)
+    }
+
     /// Whether memtables take so much memory that writers must wait.
     pub(crate) fn is_full(&self) -> bool {
         let mut state = lock(&self.state);

@@ -6,7 +6,8 @@
 //! 2. What is queued is undone only when it is known that the group has something else in its place, or that the database is closed.
 
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Condvar, Mutex, PoisonError};
+use std::sync::{Arc, Condvar, Mutex, PoisonError};
+use std::task::Waker;
 use std::time::Instant;
 
 use super::entries::Proposal;
@@ -29,7 +30,8 @@ pub(crate) struct Group {
     lead: Mutex<Lead>,
     /// Told when more is committed, and when something was undone.
     changed: Condvar,
-    waiting: Mutex<()>,
+    /// The tasks that await a proposal.
+    waiting: Mutex<Vec<(Arc<Node>, Waker)>>,
 }
 
 /// What this node has to say.
@@ -121,8 +123,6 @@ impl Group {
         let mut lead = lock(&self.lead);
         lead.proposed = 0;
         self.abandoned.store(0, Ordering::Release);
-        drop(lead);
-        self.tell();
     }
 
     pub(crate) fn is_leading(&self) -> bool {
@@ -177,9 +177,28 @@ impl Group {
     }
 
     /// Has all who wait look again.
-    pub(super) fn tell(&self) {
-        drop(lock(&self.waiting));
+    pub(crate) fn tell(&self) {
+        let ready: Vec<_> = lock(&self.waiting)
+            .extract_if(.., |(node, _)| self.is_ready(node))
+            .collect();
         self.changed.notify_all();
+        for (_, waker) in ready {
+            waker.wake();
+        }
+    }
+
+    /// Registers a task to wake when `node` becomes ready. The caller must check readiness afterwards.
+    pub(crate) fn register(&self, node: &Arc<Node>, waker: &Waker) {
+        let mut waiting = lock(&self.waiting);
+        if !self.is_ready(node) {
+            waiting.push((Arc::clone(node), waker.clone()));
+        }
+    }
+
+    /// Returns whether a transaction would wait for this node to become the leader.
+    pub(crate) fn is_lead_expected(&self) -> bool {
+        let lead = lock(&self.lead);
+        lead.is_awaited && !lead.is_leading
     }
 
     /// Whether it is known what has become of a node.

@@ -40,7 +40,7 @@ use crate::log::Client;
 use crate::pipeline::Kind;
 use crate::reading::published::Published;
 use crate::shared::Shared;
-use crate::transaction::pending::{Awaited, Pending};
+
 use crate::transaction::plan::Plan;
 
 /// What a node adds to an entry in tables of its own.
@@ -245,19 +245,13 @@ impl Replica {
                 own(plan, entry)
             });
         // It is known to be committed, so there is nothing to wait for.
-        let Pending {
-            answer, awaited, ..
-        } = taken_in?;
-        answer?;
+        let mut pending = taken_in?;
+        pending.take_result()?;
         if matches!(entry.content, Content::Writes(_)) {
             self.group().note_other();
         }
         self.group().commit(entry.id.index);
-        pipeline.publish();
-        if matches!(awaited, Awaited::Writes(ticket) if ticket.changes_tables) {
-            self.inner.start_sweep();
-        }
-        Ok(())
+        pending.commit.wait()
     }
 
     /// Gives up entries up to `index`, as far as the file of the database has them. A node that lacks them needs a copy of the

@@ -84,7 +84,7 @@ impl Inner {
         writes.set(TableId::NODE_META, ENTRIES_KEY.to_vec(), stream);
         let draft = Draft::internal(Kind::Swept, writes, None);
         match self.admit(draft, &head)? {
-            Admission::Admitted(ticket) => self.finish(&ticket),
+            Admission::Admitted(ticket) => self.finish(&ticket.node, ticket.changes_tables),
             _ => Err(Error::Closed),
         }
     }

@@ -80,9 +80,13 @@ impl<'a> Attempts<'a> {
 }
 
 impl Leases {
+    pub(crate) fn is_held(&self) -> bool {
+        self.is_any.load(Ordering::Acquire)
+    }
+
     /// Waits until no other transaction has a lease.
     pub(crate) fn wait(&self) {
-        if self.is_any.load(Ordering::Acquire) {
+        if self.is_held() {
             drop(self.wait_for_end());
         }
     }

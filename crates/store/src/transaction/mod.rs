@@ -4,4 +4,5 @@ pub(crate) mod lease;
 pub(crate) mod pending;
 pub(crate) mod plan;
 pub(crate) mod transact;
+pub(crate) mod wal_writer;
 pub(crate) mod writes;

@@ -11,15 +11,16 @@ use std::cell::RefCell;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use crate::chain::Node;
 use crate::checkpoint;
 use crate::database::Inner;
 use crate::engine::Engine;
 use crate::error::Error;
 use crate::ids::LogIndex;
-use crate::pipeline::{Admission, Draft, Head, Kind, Ticket};
+use crate::pipeline::{Admission, Draft, Head, Kind};
 use crate::reading::published::Published;
 use crate::transaction::lease::Attempts;
-use crate::transaction::pending::{Awaited, Pending};
+use crate::transaction::pending::{Pending, PendingCommit};
 use crate::transaction::plan::Plan;
 
 /// For how long transactions wait for a node that is about to admit them. The founder of a group needs one election.
@@ -88,10 +89,10 @@ impl Inner {
     }
 
     /// Waits until an admitted write set is committed.
-    pub(crate) fn finish(&self, ticket: &Ticket) -> Result<(), Error> {
-        let finished = self.pipeline.finish(ticket);
+    pub(crate) fn finish(&self, node: &Node, changes_tables: bool) -> Result<(), Error> {
+        let finished = self.pipeline.wait_for(node);
         self.start_due_checkpoint();
-        if finished.is_ok() && ticket.changes_tables {
+        if finished.is_ok() && changes_tables {
             self.start_sweep();
         }
         finished
@@ -105,9 +106,11 @@ impl Inner {
         plan: &mut dyn FnMut(&mut Plan<'_>) -> Result<T, E>,
     ) -> Result<(T, Option<LogIndex>), E> {
         loop {
-            match self.submit(kind, plan)?.settle() {
+            let mut pending = self.submit(kind, plan)?;
+            match pending.commit.wait() {
                 Err(Error::Displaced { .. }) => {}
-                settled => return settled?,
+                Err(error) => return Err(error.into()),
+                Ok(()) => return pending.take_result(),
             }
         }
     }
@@ -124,12 +127,7 @@ impl Inner {
             last.insert(plan(planned)).is_ok()
         })?;
         let last = last.expect("the plan runs at least once");
-        Ok(Pending {
-            answer: last.and_then(|value| Ok((value, submitted.answer?))),
-            database: submitted.database,
-            awaited: submitted.awaited,
-            since: submitted.since,
-        })
+        Ok(submitted.map(|index| Ok((last?, index?))))
     }
 
     /// What is the same for all plans, compiled once. `plan` returns whether it has succeeded.
@@ -140,11 +138,9 @@ impl Inner {
     ) -> Result<Pending<Option<LogIndex>, Error>, Error> {
         self.check_write()?;
         self.make_room()?;
-        let pending = |answer, awaited, since| Pending {
-            answer,
-            database: Arc::clone(self),
-            awaited,
-            since,
+        let pending = |result, node| Pending {
+            result: Some(result),
+            commit: PendingCommit::new(self, node),
         };
         let mut attempts = Attempts::new(&self.leases);
         let mut patience = None;
@@ -154,13 +150,7 @@ impl Inner {
             let draft = match self.draft(&head, kind, plan) {
                 Ok(Some(draft)) => draft,
                 // The failure may rest on a write that is not durable yet.
-                failed => {
-                    return Ok(pending(
-                        failed.map(|_| None),
-                        Awaited::State(head.tail),
-                        None,
-                    ));
-                }
+                failed => return Ok(pending(failed.map(|_| None), head.tail)),
             };
             let since = (kind == Kind::Transaction).then(Instant::now);
             let admission = match self.admit(draft, &head) {
@@ -169,10 +159,13 @@ impl Inner {
             };
             return Ok(match admission {
                 Admission::Admitted(ticket) => {
-                    pending(Ok(Some(ticket.index)), Awaited::Writes(ticket), since)
+                    let mut pending = pending(Ok(Some(ticket.index)), ticket.node);
+                    pending.commit.changes_tables = ticket.changes_tables;
+                    pending.commit.since = since;
+                    pending
                 }
-                Admission::Nothing(node) => pending(Ok(None), Awaited::State(node), None),
-                Admission::Refused(node, error) => pending(Err(error), Awaited::State(node), None),
+                Admission::Nothing(node) => pending(Ok(None), node),
+                Admission::Refused(node, error) => pending(Err(error), node),
                 Admission::Conflict => {
                     self.counters.add_conflict();
                     continue;
