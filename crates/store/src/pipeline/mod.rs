@@ -21,11 +21,9 @@ mod admission;
 mod commit;
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 
-pub(crate) use self::admission::{
-    Admission, Append, CatalogChange, Draft, Kind, Raise, Section, Ticket,
-};
+pub(crate) use self::admission::{Admission, Append, CatalogChange, Draft, Kind, Raise, Section};
 use crate::catalog::Catalog;
 use crate::chain::{self, Node};
 use crate::encryption::MasterKeys;
@@ -84,6 +82,8 @@ struct State {
     committed: Arc<Node>,
     /// The last node admitted.
     tail: Arc<Node>,
+    /// The last result of `last_in_active`, where the next search starts.
+    entered: Weak<Node>,
     /// Where the writes of the next node go.
     filling: Arc<Memtable>,
     /// The last node whose writes go into the active memtable, when that is to be frozen.
@@ -151,6 +151,7 @@ impl Pipeline {
                 published,
                 committed: Arc::clone(&origin),
                 tail: origin,
+                entered: Weak::new(),
                 cut: None,
                 has_rotated: false,
                 poison: None,
@@ -254,11 +255,17 @@ impl Pipeline {
         if state.is_suspended {
             return Ok(None);
         }
-        let published = Arc::clone(&state.published);
-        let committed = Arc::clone(&state.committed);
+        let mut published = Arc::clone(&state.published);
+        let entered = state.last_in_active();
+        let is_ahead = entered.position > state.committed.position;
         let tail = Arc::clone(&state.tail);
         drop(state);
-        let mut queued = chain::between(&committed, &tail);
+        if is_ahead {
+            // One memtable lookup replaces a lookup in each of these write sets. A rollback may remove them under the
+            // plan, but it rolls back `tail` too, which discards the plan's result.
+            Arc::make_mut(&mut published).version = entered.position;
+        }
+        let mut queued = chain::between(&entered, &tail);
         queued.reverse();
         Ok(Some(Head {
             published,
@@ -549,6 +556,24 @@ impl Pipeline {
 }
 
 impl State {
+    /// Returns the last write set up to which all queued ones are in the active memtable. Amortized O(1).
+    fn last_in_active(&mut self) -> Arc<Node> {
+        let known = self
+            .entered
+            .upgrade()
+            .filter(|known| known.position > self.committed.position);
+        let end = self.cut.as_ref().unwrap_or(&self.tail).position;
+        let mut last = known.as_ref().unwrap_or(&self.committed);
+        while let Some(next) = last
+            .next()
+            .filter(|next| next.position <= end && next.is_entered())
+        {
+            self.entered = Arc::downgrade(next);
+            last = next;
+        }
+        Arc::clone(last)
+    }
+
     fn is_in_use(&self) -> bool {
         self.is_suspended
             || self.stop.is_some()
