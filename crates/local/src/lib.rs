@@ -24,22 +24,15 @@ extern crate self as bonsaidb_local;
 mod asynchronous;
 #[cfg(feature = "backup")]
 mod backup;
-mod changeset;
 #[cfg(feature = "cli")]
 pub mod cli;
-mod compression;
 pub mod config;
 mod database;
-mod description;
 #[cfg(feature = "async")]
 mod dispatch;
-mod documents;
-mod error;
+mod fold;
 mod guard;
-mod ids;
 pub mod inspect;
-mod jobs;
-mod keyvalue;
 mod pages;
 #[cfg(feature = "password-hashing")]
 mod passwords;
@@ -50,19 +43,13 @@ mod recovery;
 #[doc(hidden)]
 pub mod replication;
 mod shards;
-mod sort;
 mod span;
 pub mod statistics;
 mod storage;
-mod sync;
-mod transactions;
-mod user_code;
 
 #[cfg(feature = "encryption")]
 pub mod vault;
 mod verify;
-mod views;
-mod watch;
 
 #[cfg(feature = "password-hashing")]
 pub use argon2;
@@ -82,10 +69,31 @@ pub use backup::{BackupLocation, RestoreOptions};
 #[cfg(feature = "backup-series")]
 pub use backup::{BackupSeries, SeriesBackup, UnreadableBackup};
 pub use bonsaidb_core as core;
+/// Reports the progress of one backup, restore, verification or compaction, and can cancel it.
+///
+/// [Listeners](crate::config::Builder::on_backup_progress) of a storage are told of all of them.
+///
+/// ```
+/// # fn main() -> Result<(), bonsaidb_local::Error> {
+/// # let folder = tempfile::tempdir()?;
+/// use bonsaidb_local::config::{Builder, StorageConfiguration};
+/// use bonsaidb_local::{Storage, Watch};
+///
+/// let storage = Storage::open(StorageConfiguration::new(folder.path()).with_schema::<()>()?)?;
+/// let watch = Watch::default();
+/// assert!(watch.during(|| storage.verify())?.is_empty());
+/// assert_eq!(watch.position().database, "_admin");
+///
+/// watch.cancel(); // as another thread may do meanwhile
+/// assert!(watch.during(|| storage.verify()).is_err());
+/// # Ok(())
+/// # }
+/// ```
+pub use bonsaidb_engine::Watch;
+pub use bonsaidb_engine::{Error, Position};
 #[doc(hidden)]
 pub use bonsaidb_store::write_secret;
 pub use database::{Database, DatabaseNonBlocking, Subscriber};
-pub use error::Error;
 pub use pages::Pages;
 #[cfg(feature = "recovery")]
 pub use recovery::{RecoveredCollection, RecoveredDatabase};
@@ -96,6 +104,9 @@ pub use storage::delete_with_references_async;
 pub use storage::{Proof, delete_with_references};
 pub use storage::{Storage, StorageId, StorageNonBlocking};
 pub use verify::Problem;
-pub use watch::{Position, Watch};
 
+use bonsaidb_engine::{
+    changeset, compression, description, documents, jobs, keyvalue, sort, sync, transactions,
+    user_code, views,
+};
 use bonsaidb_store::varint;

@@ -3,25 +3,6 @@
 use bonsaidb_core::document::KeyId;
 use bonsaidb_core::schema::Schematic;
 
-use crate::Error;
-
-/// Refuses the documents of a collection that asks for a key which cannot be had: rather nothing at all than in the clear
-/// what was to be kept secret.
-pub(crate) fn check(key: &KeyId) -> Result<(), Error> {
-    match key {
-        KeyId::None => Ok(()),
-        #[cfg(feature = "encryption")]
-        KeyId::Master => Ok(()),
-        #[cfg(feature = "encryption")]
-        KeyId::Id(id) => Err(crate::vault::Error::Encryption(format!(
-            "there is no key `{id}`: `KeyId::Master` is the one that there is"
-        ))
-        .into()),
-        #[cfg(not(feature = "encryption"))]
-        KeyId::Master | KeyId::Id(_) => Err(Error::EncryptionDisabled),
-    }
-}
-
 /// Which databases of a storage are encrypted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(not(feature = "encryption"), allow(dead_code))]

@@ -9,20 +9,25 @@ use crate::Finding;
 use crate::workspace::Package;
 
 /// (package, rank, packages of a lower rank that it knows nothing of)
-const RANKS: [(&str, u8, &[&str]); 22] = [
+const RANKS: [(&str, u8, &[&str]); 23] = [
     ("bonsaidb-macros", 0, &[]),
     ("bonsaidb-pot", 0, &[]),
     ("bonsaidb-store", 0, &[]),
     ("bonsaidb-core", 1, &["bonsaidb-store"]),
-    ("bonsaidb-local", 2, &[]),
-    ("bonsaidb-wire", 2, &["bonsaidb-store"]),
-    ("bonsaidb-files", 2, &["bonsaidb-store"]),
-    ("bonsaidb-client", 3, &["bonsaidb-local", "bonsaidb-store"]),
-    ("bonsaidb-cluster", 3, &["bonsaidb-wire"]),
-    ("bonsaidb-gateway", 3, &["bonsaidb-store"]),
-    ("bonsaidb-server", 4, &["bonsaidb-store"]),
-    ("bonsaidb-keystorage-s3", 3, &["bonsaidb-store"]),
-    ("bonsaidb", 5, &["bonsaidb-store"]),
+    ("bonsaidb-engine", 2, &[]),
+    ("bonsaidb-local", 3, &[]),
+    ("bonsaidb-wire", 3, &["bonsaidb-engine", "bonsaidb-store"]),
+    ("bonsaidb-files", 3, &["bonsaidb-engine", "bonsaidb-store"]),
+    (
+        "bonsaidb-client",
+        4,
+        &["bonsaidb-engine", "bonsaidb-local", "bonsaidb-store"],
+    ),
+    ("bonsaidb-cluster", 4, &["bonsaidb-wire"]),
+    ("bonsaidb-gateway", 4, &["bonsaidb-store"]),
+    ("bonsaidb-server", 5, &["bonsaidb-store"]),
+    ("bonsaidb-keystorage-s3", 4, &["bonsaidb-store"]),
+    ("bonsaidb", 6, &["bonsaidb-store"]),
     ("bonsaidb-examples", EXAMPLES, &[]),
     ("small-examples", EXAMPLES, &["bonsaidb-store"]),
     ("bonsaidb-todo", EXAMPLES, &["bonsaidb-store"]),
@@ -34,10 +39,10 @@ const RANKS: [(&str, u8, &[&str]); 22] = [
     ("bonsaidb-fuzz", TOOLS, &[]),
 ];
 
-const EXAMPLES: u8 = 6;
-const TOOLS: u8 = 7;
+const EXAMPLES: u8 = 7;
+const TOOLS: u8 = 8;
 /// What is built on a tool.
-const PEERS: u8 = 8;
+const PEERS: u8 = 9;
 
 /// Checks the dependencies of all packages.
 pub(crate) fn check(packages: &[Package]) -> Vec<Finding> {

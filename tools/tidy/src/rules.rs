@@ -11,7 +11,12 @@ use crate::workspace::Workspace;
 const UNFINISHED: [&str; 3] = ["todo", "unimplemented", "dbg"];
 
 /// The crates whose debug assertions are on in the profiles of `Cargo.toml`.
-const ASSERTING: [&str; 3] = ["crates/local/", "crates/store/", "crates/wire/"];
+const ASSERTING: [&str; 4] = [
+    "crates/engine/",
+    "crates/local/",
+    "crates/store/",
+    "crates/wire/",
+];
 
 /// Checks one Rust file.
 pub(crate) fn source(path: &str, text: &str) -> Vec<Finding> {

@@ -302,9 +302,9 @@ fn tell(
     copied: u64,
     is_complete: bool,
 ) {
-    reporter.tell(BackupProgress {
-        database: database.to_owned(),
+    reporter.tell(BackupProgress::new(
+        database.to_owned(),
         copied,
         is_complete,
-    });
+    ));
 }

@@ -71,7 +71,7 @@ pub(super) fn select<T>(
         // A storage in memory has no disk to protect.
         database.is_encrypted &= !storage.is_memory_only();
         if database.is_encrypted && name != core::admin::ADMIN_DATABASE_NAME {
-            crate::protection::check(&core::document::KeyId::Master)?;
+            bonsaidb_engine::encryption::check_key(&core::document::KeyId::Master)?;
         }
         storage.check_database_name(name)?;
         let schematic = storage.schematic(&database.schema)?;

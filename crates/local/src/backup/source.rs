@@ -15,7 +15,7 @@ use bonsaidb_core::schema::{CollectionName, SchemaName};
 use bonsaidb_store::{self as store, Read, Snapshot};
 
 use super::location::Container;
-use crate::database::Data;
+use crate::database::OpenDatabase;
 use crate::documents::IdCounters;
 use crate::documents::{Documents, List, collection_of, has_rows};
 use crate::keyvalue::{Entry, Moment};
@@ -141,7 +141,7 @@ impl Source {
         &self.database.data.schematic.name
     }
 
-    pub fn data(&self) -> &Arc<Data> {
+    pub fn data(&self) -> &Arc<OpenDatabase> {
         &self.database.data
     }
 

@@ -197,10 +197,10 @@ impl Writer<'_> {
         if self.is_staged {
             return;
         }
-        self.reporter.tell(BackupProgress {
-            database: source.name().to_owned(),
+        self.reporter.tell(BackupProgress::new(
+            source.name().to_owned(),
             copied,
             is_complete,
-        });
+        ));
     }
 }

@@ -3,22 +3,8 @@
 use std::io::{self, BufRead, IsTerminal};
 
 use bonsaidb_core::connection::SensitiveString;
+pub use bonsaidb_engine::ReadPasswordError;
 use console::{Key, Term};
-
-/// Why there is no password.
-#[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
-pub enum ReadPasswordError {
-    /// Escape or Ctrl+C was pressed, or the input ended.
-    #[error("no password was entered")]
-    Cancelled,
-    /// The second one was another.
-    #[error("the passwords are not the same")]
-    PasswordConfirmationFailed,
-    /// The terminal failed.
-    #[error("the terminal cannot be used: {0}")]
-    Io(#[from] io::Error),
-}
 
 /// Asks for a password, of which the terminal shows stars alone. Enter ends it; Escape and Ctrl+C give it up. With `confirm`, it has to be
 /// typed twice.

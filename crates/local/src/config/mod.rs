@@ -3,8 +3,6 @@
 #[cfg(feature = "password-hashing")]
 mod argon;
 mod builder;
-mod persistence;
-mod progress;
 
 use std::collections::HashMap;
 use std::fmt::{self, Debug};
@@ -18,11 +16,14 @@ pub use argon::{ArgonConfiguration, ArgonParams, TimedArgonParams};
 use bonsaidb_core::document::KeyId;
 use bonsaidb_core::permissions::Permissions;
 use bonsaidb_core::schema::{Schema, SchemaName, Schematic};
+pub use bonsaidb_engine::Compression;
+pub use bonsaidb_engine::keyvalue::{KeyValuePersistence, PersistenceThreshold};
+pub use bonsaidb_engine::progress::{
+    BackupProgress, CompactionProgress, IndexingProgress, VerificationProgress,
+};
+pub(crate) use bonsaidb_engine::progress::{ProgressListener, ProgressReporter};
 use bonsaidb_store::Folder;
 pub use builder::Builder;
-pub use persistence::{KeyValuePersistence, PersistenceThreshold};
-pub use progress::{BackupProgress, CompactionProgress, IndexingProgress, VerificationProgress};
-pub(crate) use progress::{ProgressListener, ProgressReporter};
 
 use crate::Error;
 #[cfg(feature = "encryption")]
@@ -134,6 +135,22 @@ pub struct StorageConfiguration {
     /// and each time that it has doubled, a warning is logged. Opening a database without this option removes what was kept.
     pub keep_history: bool,
     /// When changes of the key-value store are written. At once unless set.
+    ///
+    /// ```
+    /// use std::time::Duration;
+    ///
+    /// use bonsaidb_local::config::{
+    ///     Builder, KeyValuePersistence, PersistenceThreshold, StorageConfiguration,
+    /// };
+    ///
+    /// // After a minute, or when a thousand changes have come together.
+    /// let persistence = KeyValuePersistence::lazy([
+    ///     PersistenceThreshold::after_changes(1).and_duration(Duration::from_secs(60)),
+    ///     PersistenceThreshold::after_changes(1_000),
+    /// ]);
+    /// let configuration = StorageConfiguration::new("db.bonsaidb").key_value_persistence(persistence);
+    /// # drop(configuration);
+    /// ```
     pub key_value_persistence: KeyValuePersistence,
     /// How documents, values of views and values of the key-value store are compressed that are written from now on. Not at
     /// all unless set. What is there already can be read whatever this says.
@@ -284,13 +301,6 @@ impl Debug for StorageConfiguration {
             .field("schemas", &self.schemas.keys())
             .finish_non_exhaustive()
     }
-}
-
-/// How what is stored is compressed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Compression {
-    /// LZ4: little work. What has fewer than 128 bytes, or hardly gets shorter, stays as it is.
-    Lz4 = 1,
 }
 
 /// How much works in the background.

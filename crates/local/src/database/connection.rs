@@ -11,7 +11,7 @@ use bonsaidb_core::transaction::{Command, Operation};
 #[cfg(feature = "async")]
 use bonsaidb_store::Pending;
 
-use crate::database::access::Access;
+use crate::database::Access;
 use crate::guard::seen;
 use crate::replication::{REPLICATION, Read, Routed, encode};
 use crate::shards::SHARDING;
@@ -23,7 +23,7 @@ impl Database {
     pub(crate) fn access(&self) -> Access<'_> {
         Access {
             data: &self.data,
-            session: self.session(),
+            policy: self,
         }
     }
 
@@ -104,7 +104,11 @@ impl Database {
     /// Reduces the mappings of a query that has a limit or a position.
     fn reduce_partial(&self, query: ViewQuery) -> Result<Vec<u8>, Error> {
         let (view, order) = (self.data.schematic.view_by_name(&query.view)?, query.order);
-        Ok(views::fold(view, self.mappings_in_pages(query)?, order)?)
+        Ok(crate::fold::fold(
+            view,
+            self.mappings_in_pages(query)?,
+            order,
+        )?)
     }
 }
 

@@ -1,31 +1,30 @@
 //! A database: a connection, and what all connections to it share.
 
-mod access;
 mod connection;
-mod data;
-pub(crate) mod described;
-mod housekeeping;
+mod key_expiration;
+mod open;
 mod pages;
 mod pubsub;
 mod redact;
 mod relays;
-mod replica;
-mod schema;
-mod trim;
-pub(crate) mod unrepaired;
 
 use std::fmt::{self, Debug};
 use std::sync::Arc;
 
-pub(crate) use access::{Access, DELETE_ATTEMPTS_MAX};
 use bonsaidb_core::connection::{HasSchema, HasSession, Session, StorageConnection};
+use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::opaque::Opaque;
+use bonsaidb_core::operations::{DocumentAction, Needs};
 use bonsaidb_core::permissions::Permissions;
-use bonsaidb_core::schema::{Schema, Schematic};
-pub(crate) use data::{Data, DataOptions, update_tables};
+use bonsaidb_core::schema::{CollectionName, Schema, Schematic};
+use bonsaidb_engine::Policy;
+use bonsaidb_engine::limits::Budget;
+pub(crate) use bonsaidb_engine::{
+    Access, DELETE_ATTEMPTS_MAX, EngineOptions, described, stored_schema, unrepaired, update_tables,
+};
+pub(crate) use open::OpenDatabase;
 pub use pubsub::Subscriber;
 pub(crate) use relays::{OpenRelay, Relays};
-pub(crate) use schema::stored_schema;
 
 use crate::config::{Builder, StorageConfiguration};
 use crate::replication::Routing;
@@ -61,7 +60,7 @@ use crate::{Error, Storage};
 /// ```
 #[derive(Clone)]
 pub struct Database {
-    pub(crate) data: Opaque<Arc<Data>>,
+    pub(crate) data: Opaque<Arc<OpenDatabase>>,
     pub(crate) storage: Storage,
     pub(crate) routing: Routing,
 }
@@ -87,7 +86,7 @@ impl Database {
         Ok(storage.create_database::<DB>("default", true)?)
     }
 
-    pub(crate) fn new(data: Arc<Data>, storage: Storage) -> Self {
+    pub(crate) fn new(data: Arc<OpenDatabase>, storage: Storage) -> Self {
         Self {
             data: Opaque::new(data),
             storage,
@@ -124,6 +123,22 @@ impl DatabaseNonBlocking for Database {
 impl HasSession for Database {
     fn session(&self) -> Option<&Session> {
         self.storage.session()
+    }
+}
+
+impl Policy for Database {
+    fn check_documents(
+        &self,
+        action: DocumentAction,
+        collection: &CollectionName,
+        ids: &[DocumentId],
+    ) -> Result<(), bonsaidb_core::Error> {
+        Needs::Documents(action, collection, ids).check(self.session(), self.name())
+    }
+
+    fn response_budget(&self) -> Budget {
+        self.session()
+            .map_or(Budget::UNLIMITED, |_| Budget::RESPONSE)
     }
 }
 

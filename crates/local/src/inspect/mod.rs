@@ -39,7 +39,6 @@
 //!
 #![doc = include_str!("json.md")]
 
-mod json;
 mod unreadable;
 
 use std::ops::Bound;
@@ -55,6 +54,7 @@ use bonsaidb_core::permissions::bonsai::{
 use bonsaidb_core::schema::reductions::Shape;
 use bonsaidb_core::schema::view::ViewUpdatePolicy;
 use bonsaidb_core::schema::{CollectionName, SchemaName, ViewName, versions};
+use bonsaidb_engine::json;
 use bonsaidb_store::{Direction, Read, Scope, Snapshot};
 use serde_json::Value;
 pub use unreadable::UnreadableDocument;

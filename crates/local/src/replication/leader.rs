@@ -13,7 +13,7 @@ use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 
 use super::routed::Routed;
 use super::{Call, Request, Response, Write, deadline};
-use crate::database::Data;
+use crate::database::OpenDatabase;
 use crate::{Error, Storage, documents};
 
 #[cfg(feature = "replication")]
@@ -52,7 +52,7 @@ impl Routed<'_> {
         response
     }
 
-    fn prepared(&self) -> Result<Arc<Data>, Error> {
+    fn prepared(&self) -> Result<Arc<OpenDatabase>, Error> {
         // Once to make tables, once to open them.
         for _ in 0..2 {
             let data = self.database.here()?.data;
@@ -64,7 +64,7 @@ impl Routed<'_> {
         Err(core::Error::unavailable("the leader cannot open the tables of the database").into())
     }
 
-    fn decide(&self, data: &Arc<Data>, write: &Write) -> Response {
+    fn decide(&self, data: &Arc<OpenDatabase>, write: &Write) -> Response {
         let writes_of_others = data.store.writes_of_others();
         let refusal = match documents::apply_replicated(data, write).map_err(told) {
             Ok(Some(applied)) => return Ok(Some(applied)),

@@ -20,24 +20,24 @@ mod listing;
 mod routed;
 mod tokens;
 
-use crate::documents::Restored;
+pub use bonsaidb_engine::documents::Write;
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::{Bookmark, ReadLevel};
-use bonsaidb_core::keyvalue::{AppliedWithKeys, KeyTransaction, Timestamp};
-use bonsaidb_core::transaction::{Transaction, WriteToken};
+use bonsaidb_core::keyvalue::{AppliedWithKeys, Timestamp};
+use bonsaidb_core::transaction::WriteToken;
 use serde::{Deserialize, Serialize};
 
-#[cfg(feature = "replication")]
-pub use self::follower::note_entry;
 pub use self::forwarded::{Answered, ForwardedRead};
 pub(crate) use self::forwarded::{Read, encode};
 pub use self::listing::Listed;
 pub(crate) use self::routed::Routed;
 pub(crate) use self::tokens::Tokens;
+#[cfg(feature = "replication")]
+pub use bonsaidb_engine::note_entry;
 
 /// Whether this build can be a node of a cluster. Unoptimized builds generate no code for a branch that tests this constant first.
 pub(crate) const REPLICATION: bool = cfg!(feature = "replication");
@@ -123,18 +123,6 @@ pub enum Request {
     Write(Write),
     /// Create the tables of the schema, and build its strict views.
     Prepare,
-}
-
-/// A transaction that is applied once, however often it is sent.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Write {
-    pub(crate) token: WriteToken,
-    /// Whether an earlier attempt may still be on its way.
-    pub(crate) is_repeated: bool,
-    pub(crate) documents: Transaction,
-    pub(crate) keys: Option<KeyTransaction>,
-    /// Set if the write is part of a restore.
-    pub(crate) restored: Option<Restored>,
 }
 
 /// What became of a request: `None` if a condition of its keys does not hold, or if it was no write.

@@ -10,7 +10,7 @@ use bonsaidb_core::document::Header;
 use bonsaidb_core::schema::View;
 
 use super::{Part, name};
-use crate::database::{Access, Data};
+use crate::database::{Access, OpenDatabase};
 use crate::sync::lock;
 use crate::{Database, Error, Storage};
 
@@ -20,12 +20,12 @@ pub(crate) struct Layout {
     /// The document of one shard on the list. The next database of the name has another one.
     listed: Header,
     /// Each shard is opened by itself, so that one that is unavailable holds up no other.
-    opened: Vec<Mutex<Weak<Data>>>,
+    opened: Vec<Mutex<Weak<OpenDatabase>>>,
 }
 
 impl Layout {
     /// Returns nothing if the database is not sharded.
-    pub fn read(admin: &Arc<Data>, database: &str) -> Result<Option<Self>, Error> {
+    pub fn read(admin: &Arc<OpenDatabase>, database: &str) -> Result<Option<Self>, Error> {
         Ok(listed_shards(admin, database)?
             .pop()
             .map(|(part, listed)| Self {
@@ -63,7 +63,7 @@ impl Layout {
 
 /// Returns the shards of a database, each with its document on the list.
 pub(crate) fn listed_shards(
-    admin: &Arc<Data>,
+    admin: &Arc<OpenDatabase>,
     database: &str,
 ) -> Result<Vec<(Part, Header)>, Error> {
     // `:` follows the digits.
@@ -71,7 +71,7 @@ pub(crate) fn listed_shards(
         ['1', ':'].map(|next| Bytes::from(format!("{database}_{next}").into_bytes()));
     let found = Access {
         data: admin,
-        session: None,
+        policy: &bonsaidb_engine::Unrestricted,
     }
     .query_by_name(
         &ByName.view_name(),

@@ -15,11 +15,11 @@ use serde_json::Value;
 
 use super::Sharded;
 use super::merge::merge;
+use crate::fold::fold;
 use crate::inspect::Contents;
 use crate::pages::PAGE_BYTES;
 use crate::pages::Pages;
 use crate::user_code;
-use crate::views::fold;
 
 /// A partial result, and the first key that it covers.
 type Partial = MappedSerializedValue;

@@ -88,10 +88,6 @@ pub(crate) fn incomplete_backup(database: &str, missing: &str) -> Error {
     ))
 }
 
-pub(crate) fn no_id() -> Error {
-    refusal("none of the next values of the primary key belongs to the shard: insert the document with an id".to_owned())
-}
-
 impl Sharded<'_> {
     /// Fails unless these changes can commit together with keys.
     pub fn check_with_keys(&self, documents: &Transaction) -> Result<(), Error> {

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use bonsaidb_core::schema::SchemaName;
 
-use crate::database::{Data, update_tables};
+use crate::database::{OpenDatabase, update_tables};
 use crate::replication::{Call, Listed, REPLICATION};
 use crate::shards::Part;
 use crate::storage::found;
@@ -20,7 +20,7 @@ use crate::{Database, Error, Storage};
 struct Filled<'a> {
     storage: &'a Storage,
     place: Place<'a>,
-    data: Arc<Data>,
+    data: Arc<OpenDatabase>,
     is_finished: bool,
 }
 

@@ -42,7 +42,7 @@ pub use references::delete_with_references_async;
 #[cfg(feature = "backup")]
 use crate::backup::{Turn, Turns, resolved};
 use crate::config::{BackupProgress, ProgressReporter, StorageConfiguration};
-use crate::database::{Data, Relays};
+use crate::database::{OpenDatabase, Relays};
 #[cfg(feature = "async")]
 use crate::dispatch::Committers;
 use crate::replication::{Cluster, Routing, Tokens};
@@ -253,7 +253,7 @@ impl Storage {
     }
 
     /// Whom the handle acts for, for a subscriber that is made by it.
-    pub(crate) fn acting_for(&self, data: &Data, subscriber: u64) -> Option<Arc<Acting>> {
+    pub(crate) fn acting_for(&self, data: &OpenDatabase, subscriber: u64) -> Option<Arc<Acting>> {
         let session = self.session.as_ref()?;
         session.add_subscriber(&self.shared.sessions, data, subscriber);
         Some(Arc::clone(session.acting()))
@@ -358,7 +358,7 @@ impl Storage {
     }
 
     /// Returns a database that was used since the storage was opened.
-    pub(crate) fn data_in_use(&self, name: &str) -> Option<Arc<Data>> {
+    pub(crate) fn data_in_use(&self, name: &str) -> Option<Arc<OpenDatabase>> {
         if name == ADMIN_DATABASE_NAME {
             return Some(self.shared.admin());
         }

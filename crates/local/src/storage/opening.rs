@@ -137,7 +137,7 @@ fn lock_folder(
 fn protection(configuration: &StorageConfiguration) -> Result<Protection, Error> {
     let key = configuration.default_encryption_key.as_ref();
     let key = key.unwrap_or(&KeyId::None);
-    crate::protection::check(key)?;
+    bonsaidb_engine::encryption::check_key(key)?;
     Ok(match key {
         _ if configuration.memory_only => Protection::Nowhere,
         KeyId::None => Protection::WhereAsked,

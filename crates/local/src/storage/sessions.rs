@@ -21,7 +21,7 @@ use super::grants::{Grants, grants_of};
 use super::proof::has_passed;
 use super::shared::Shared;
 use crate::Error;
-use crate::database::Data;
+use crate::database::OpenDatabase;
 use crate::jobs::Jobs;
 use crate::sync::lock;
 
@@ -284,7 +284,7 @@ impl SessionHandle {
     }
 
     /// Has a subscriber hear of the end of the session, and lose what the session may not do any more.
-    pub fn add_subscriber(&self, sessions: &Sessions, data: &Data, subscriber: u64) {
+    pub fn add_subscriber(&self, sessions: &Sessions, data: &OpenDatabase, subscriber: u64) {
         let listener = Arc::new(Listener {
             acting: Arc::clone(&self.acting),
             database: data.name.clone(),

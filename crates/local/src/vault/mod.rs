@@ -37,6 +37,7 @@ mod vault_keys;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
 
+pub use bonsaidb_engine::VaultError as Error;
 use bonsaidb_store::{Folder, MasterKeys, Store, find_encrypted};
 
 pub use self::key_pair::{KeyPair, P256PrivateKey, P256PublicKey, PublicKey};
@@ -50,40 +51,12 @@ use crate::sync::lock;
 /// Where the vault key is kept unless the configuration says otherwise, below the folder of the storage.
 const VAULT_KEYS: &str = "vault-keys";
 
-/// Why encrypted data, or the keys for it, cannot be used.
-#[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
-pub enum Error {
-    /// A key does not fit, or cannot be used.
-    #[error("the vault cannot be used: {0}")]
-    Encryption(String),
-    /// The place of the vault key failed.
-    #[error("the vault key cannot be read or written: {0}")]
-    VaultKeyStorage(String),
-    /// The vault could not be made, or a file of it is missing.
-    #[error("the vault cannot be opened: {0}")]
-    Initializing(String),
-    /// There is no vault key for this storage where it should be.
-    #[error(
-        "there is no vault key for this storage: give the configuration the `vault_key_storage` that it was made with"
-    )]
-    VaultKeyNotFound,
-    /// An encrypted backup would be lost together with the storage.
-    #[error(
-        "the vault key is in the folder of the storage, and encrypted backups cannot be read without it: give the configuration a \
-         `vault_key_storage` elsewhere, or make the backups `plain`"
-    )]
-    VaultKeyBeside,
-}
-
-impl Error {
-    fn missing_master_keys(files: &dyn Folder, encrypted: &Path) -> Self {
-        Self::Initializing(format!(
-            "{} is missing, which has the keys for {}: restore it from a copy of the file, or restore a backup into a new folder",
-            files.locate(master_keys::NAME).display(),
-            encrypted.display()
-        ))
-    }
+fn missing_master_keys(files: &dyn Folder, encrypted: &Path) -> Error {
+    Error::Initializing(format!(
+        "{} is missing, which has the keys for {}: restore it from a copy of the file, or restore a backup into a new folder",
+        files.locate(master_keys::NAME).display(),
+        encrypted.display()
+    ))
 }
 
 /// The keys of an open storage.
@@ -138,7 +111,7 @@ impl Vault {
         } else {
             // Other keys would be of no use for what is there.
             if let Some(file) = find_encrypted(&**data, |_| true)? {
-                return Err(Error::missing_master_keys(&*files, &file).into());
+                return Err(missing_master_keys(&*files, &file).into());
             }
             if read_only {
                 return Ok(None);

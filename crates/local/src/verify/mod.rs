@@ -143,11 +143,8 @@ fn verify(
 ) -> Result<Vec<Problem>, Error> {
     let mut reporter = listener.reporter();
     reporter.check()?;
-    let progress = |rows, is_complete| VerificationProgress {
-        database: name.to_owned(),
-        rows,
-        is_complete,
-    };
+    let progress =
+        |rows, is_complete| VerificationProgress::new(name.to_owned(), rows, is_complete);
     let found = stored.verify_with(&mut |rows| {
         reporter.tell(progress(rows, false));
         reporter.flow()
@@ -244,11 +241,11 @@ impl Check<'_> {
         let before = self.rows;
         self.rows += rows;
         if before / ROWS_TOLD != self.rows / ROWS_TOLD {
-            self.reporter.tell(VerificationProgress {
-                database: self.database.to_owned(),
-                rows: self.rows,
-                is_complete: false,
-            });
+            self.reporter.tell(VerificationProgress::new(
+                self.database.to_owned(),
+                self.rows,
+                false,
+            ));
             self.reporter.check()?;
         }
         Ok(())

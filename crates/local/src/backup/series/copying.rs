@@ -183,10 +183,10 @@ impl<'a, 'b> Copying<'a, 'b> {
     }
 
     fn tell(&mut self, is_complete: bool) {
-        self.reporter.tell(BackupProgress {
-            database: self.source.name().to_owned(),
-            copied: self.copied,
+        self.reporter.tell(BackupProgress::new(
+            self.source.name().to_owned(),
+            self.copied,
             is_complete,
-        });
+        ));
     }
 }

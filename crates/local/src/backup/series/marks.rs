@@ -13,7 +13,7 @@ use bonsaidb_store::{Read, Scope, Snapshot};
 
 use super::manifest::StoredDatabase;
 use crate::Error;
-use crate::database::Data;
+use crate::database::OpenDatabase;
 
 /// The table of the marks: what a series is called in its manifests -> its marks, with a space between them.
 const MARKS_TABLE: &str = "backups";
@@ -47,7 +47,7 @@ pub(super) fn is_successor(
 /// Returns the mark of the state of a snapshot. The next backup finds it after a crash as well, and then everything that the state had. `last`
 /// is what the last backup has, if that is a former state.
 pub(super) fn make(
-    data: &Arc<Data>,
+    data: &Arc<OpenDatabase>,
     snapshot: &Snapshot,
     series: &str,
     last: Option<&StoredDatabase>,

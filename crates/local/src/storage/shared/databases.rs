@@ -7,12 +7,13 @@ use bonsaidb_core as core;
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_core::circulate::Relay;
 use bonsaidb_core::schema::{SchemaName, Schematic};
+use bonsaidb_engine::{Engine, IdPartition};
 use bonsaidb_store as store;
 
 use super::Shared;
 use crate::Error;
 use crate::config::ProgressListener;
-use crate::database::{Data, DataOptions, OpenRelay, update_tables};
+use crate::database::{EngineOptions, OpenDatabase, OpenRelay, update_tables};
 use crate::replication::ELSEWHERE_FILE;
 use crate::shards::{self, Layout, refusals};
 use crate::sync::lock;
@@ -25,7 +26,7 @@ impl Shared {
         &self,
         name: &str,
         schema: impl Fn() -> Result<SchemaName, Error>,
-    ) -> Result<Arc<Data>, Error> {
+    ) -> Result<Arc<OpenDatabase>, Error> {
         let place = self.place(name);
         let mut slot = lock(&place.slot);
         if let Some(data) = slot.as_ref().filter(|data| data.name == name)
@@ -60,7 +61,7 @@ impl Shared {
     }
 
     /// Returns the database `name` if it is open and none of that name is being created or deleted.
-    pub fn opened(&self, name: &str) -> Option<Arc<Data>> {
+    pub fn opened(&self, name: &str) -> Option<Arc<OpenDatabase>> {
         let slot = lock(&self.databases).get(&name.to_lowercase()).cloned()?;
         let data = slot.try_lock().ok()?;
         data.as_ref().filter(|data| data.name == name).cloned()
@@ -86,17 +87,21 @@ impl Shared {
         Ok(self.store.database(name)?)
     }
 
-    pub fn open_data(&self, name: &str, schematic: &Arc<Schematic>) -> Result<Arc<Data>, Error> {
+    pub fn open_data(
+        &self,
+        name: &str,
+        schematic: &Arc<Schematic>,
+    ) -> Result<Arc<OpenDatabase>, Error> {
         self.open_data_after(None, name, schematic)
     }
 
     /// Opens a database in the place of what is outdated. Those who follow its changes go on.
     pub(super) fn open_data_after(
         &self,
-        outdated: Option<&Arc<Data>>,
+        outdated: Option<&Arc<OpenDatabase>>,
         name: &str,
         schematic: &Arc<Schematic>,
-    ) -> Result<Arc<Data>, Error> {
+    ) -> Result<Arc<OpenDatabase>, Error> {
         // Databases are created and deleted in the administration database, and a listener that uses
         // another one would wait for that.
         let progress = match name {
@@ -111,15 +116,17 @@ impl Shared {
         let update = |store: &_| update_tables(store, schematic);
         let store = self.store.database_or_create(name, is_encrypted, update)?;
         let relay = outdated.map_or_else(|| self.open_relay(name), |data| Arc::clone(&data.relay));
-        let data = Arc::new(Data::open(
+        let engine = Arc::new(Engine::open(
             name,
             Arc::clone(schematic),
             store,
-            DataOptions {
-                shards,
+            EngineOptions {
+                id_partition: shards::name::shard(name).map(|part| IdPartition {
+                    number: part.number,
+                    count: part.shards,
+                }),
                 jobs: Arc::clone(&self.jobs),
                 key_writer: Arc::clone(&self.key_writer),
-                relay,
                 key_value_persistence: self.key_value_persistence.clone(),
                 parallelization: self.workers.parallelization,
                 transactions_kept: self.transactions_kept,
@@ -130,36 +137,31 @@ impl Shared {
                 read_only: self.read_only,
                 compression: self.compression,
             },
-            outdated.map(|data| &**data),
+            outdated.map(|data| &*data.engine),
         )?);
-        *lock(&data.in_use) = Arc::downgrade(&data);
-        // Only the first of these counts for the files, so both have to serve what comes after it.
-        let in_use = Arc::clone(&data.in_use);
-        data.store.on_idle(move || {
-            let data = lock(&in_use).upgrade();
-            if let Some(data) = data {
-                data.release_snapshots();
-                data.key_value.release();
-                #[cfg(feature = "async")]
-                data.pace.note_closed();
-            }
+        let data = Arc::new(OpenDatabase {
+            engine,
+            shards,
+            relay,
+            #[cfg(feature = "async")]
+            pace: outdated
+                .map(|data| Arc::clone(&data.pace))
+                .unwrap_or_default(),
         });
-        let in_use = Arc::clone(&data.in_use);
-        data.store.on_checkpoint(move || {
-            let data = lock(&in_use).upgrade();
-            data.inspect(|data| data.release_snapshots());
-        });
-        let commits = Arc::clone(&data.commits);
+        #[cfg(feature = "async")]
+        let pace = Arc::clone(&data.pace);
+        let on_idle = move || {
+            #[cfg(feature = "async")]
+            pace.note_closed();
+        };
         // Users, groups and roles are there.
         let sessions = (name == ADMIN_DATABASE_NAME).then(|| self.sessions.clone());
         let jobs = Arc::clone(&self.jobs);
-        data.store.on_commit(move || {
-            commits.notify();
+        data.start(on_idle, move || {
             if let Some(sessions) = &sessions {
                 sessions.changed(&jobs);
             }
-        });
-        data.key_value.begin(&data)?;
+        })?;
         // After the journal, whose records are plain.
         let store = &data.store;
         if is_encrypted && !store.is_encrypted() && !self.read_only {
@@ -222,7 +224,7 @@ impl Shared {
     }
 
     /// Checks all views of `data` in the background, if the configuration asks for it.
-    pub fn check_views(&self, data: &Arc<Data>) {
+    pub fn check_views(&self, data: &Arc<OpenDatabase>) {
         if !self.check_views_on_open {
             return;
         }
@@ -233,7 +235,7 @@ impl Shared {
     }
 }
 
-fn check_view(data: &Data, view: &ViewIndex) {
+fn check_view(data: &OpenDatabase, view: &ViewIndex) {
     if let Err(error) = view.check(data) {
         tracing::warn!(view = %view.name, %error, "checking a view failed");
     }

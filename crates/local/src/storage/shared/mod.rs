@@ -22,7 +22,7 @@ use crate::config::{
     BackupProgress, CompactionProgress, Compression, IndexingProgress, KeyValuePersistence,
     ProgressListener, StorageConfiguration, Tasks, VerificationProgress,
 };
-use crate::database::{Data, Relays, described};
+use crate::database::{OpenDatabase, Relays, described};
 #[cfg(feature = "async")]
 use crate::dispatch::Committers;
 use crate::jobs::Jobs;
@@ -35,7 +35,7 @@ use crate::storage::StorageId;
 use crate::storage::sessions::Sessions;
 use crate::storage::{Opening, found};
 use crate::sync::lock;
-use crate::transactions::kept::Kept;
+use crate::transactions::kept::Retention;
 #[cfg(feature = "encryption")]
 use crate::vault::Vault;
 
@@ -56,7 +56,7 @@ pub(super) struct Shared {
     pub protection: Protection,
     jobs: Arc<Jobs>,
     workers: Tasks,
-    transactions_kept: Kept,
+    transactions_kept: Retention,
     keeps_history: bool,
     progress: ProgressListener<IndexingProgress>,
     pub verification: ProgressListener<VerificationProgress>,
@@ -77,9 +77,9 @@ pub(super) struct Shared {
     /// The names, in lower case, of databases that are being [filled](super::filled).
     pub filled: Mutex<HashSet<String>>,
     /// Opened with the storage.
-    admin: OnceLock<Arc<Data>>,
+    admin: OnceLock<Arc<OpenDatabase>>,
     /// What took its place, in a cluster.
-    admin_anew: Mutex<Option<Arc<Data>>>,
+    admin_anew: Mutex<Option<Arc<OpenDatabase>>>,
     /// How often that has happened.
     admin_changes: AtomicU64,
     /// The other nodes, while this storage is one of a cluster that runs.
@@ -94,7 +94,7 @@ pub(super) struct Shared {
 }
 
 /// The place of one database, locked while it is opened, created or deleted.
-pub(super) type Slot = Mutex<Option<Arc<Data>>>;
+pub(super) type Slot = Mutex<Option<Arc<OpenDatabase>>>;
 
 /// The place of a database that was asked for. One that stays empty is removed, since programs may ask
 /// for any name.
@@ -120,7 +120,12 @@ impl Shared {
         mut configuration: StorageConfiguration,
         may_lack_list: bool,
     ) -> Result<Arc<Self>, Error> {
-        let transactions_kept = Kept::new(&configuration);
+        let transactions_kept = Retention {
+            count: configuration.transactions_kept,
+            bytes: configuration.transactions_kept_bytes,
+            recent: configuration.transactions_recent,
+            recent_bytes: configuration.transactions_recent_bytes,
+        };
         let compression = configuration.compression();
         let opening = Opening::new(&mut configuration)?;
         let mut schemas = configuration.schemas;
@@ -242,7 +247,7 @@ impl Shared {
     }
 
     /// The administration database. It is opened with the storage, and in a cluster again when it is outdated.
-    pub fn admin(&self) -> Arc<Data> {
+    pub fn admin(&self) -> Arc<OpenDatabase> {
         let first = self.first_admin();
         if !first.is_outdated() {
             return Arc::clone(first);
@@ -266,7 +271,7 @@ impl Shared {
         }
     }
 
-    fn first_admin(&self) -> &Arc<Data> {
+    fn first_admin(&self) -> &Arc<OpenDatabase> {
         self.admin
             .get()
             .expect("the administration database is opened before any handle exists")

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bonsaidb_store::Store;
 
 use super::Shared;
-use crate::database::Data;
+use crate::database::OpenDatabase;
 use crate::jobs::Jobs;
 #[cfg(feature = "password-hashing")]
 use crate::passwords::Passwords;
@@ -19,7 +19,7 @@ struct Remains {
     key_writer: Arc<Jobs>,
     #[cfg(feature = "password-hashing")]
     passwords: Arc<Passwords>,
-    databases: Vec<Arc<Data>>,
+    databases: Vec<Arc<OpenDatabase>>,
     /// Closed with its last handle.
     _store: Store,
 }

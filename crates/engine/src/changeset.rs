@@ -1,0 +1,145 @@
+//! Changesets: what has become of documents and keys, as bytes. Backups consist of them, and so does the
+//! [history](crate::transactions::history) of a database.
+//!
+//! A *key* is the encoded name of a collection, `00`, and the id of a document; or [`KEYS`], `00`, and the key of a row of the
+//! key-value store. Each change is a key and its value, or that it has none:
+//!
+//! | | |
+//! |---|---|
+//! | varint | how many bytes the key has in common with the one before it |
+//! | varint; that many | how many others it has; these |
+//! | varint; that many | 0 if it has no value, or the length of that and 1; the value |
+
+use crate::varint;
+
+/// Stands in the place of a collection, and after all of them.
+pub const KEYS: &str = "~keys";
+
+/// What there was under a key at some moment.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum State<T> {
+    Nothing,
+    /// It could not be read.
+    Damaged,
+    Value(T),
+}
+
+impl<T> State<T> {
+    pub fn map<U>(self, map: impl FnOnce(T) -> U) -> State<U> {
+        match self {
+            Self::Nothing => State::Nothing,
+            Self::Damaged => State::Damaged,
+            Self::Value(value) => State::Value(map(value)),
+        }
+    }
+}
+
+impl<T> From<Option<T>> for State<T> {
+    fn from(value: Option<T>) -> Self {
+        value.map_or(Self::Nothing, Self::Value)
+    }
+}
+
+/// Returns the key of what has an id in a container.
+pub fn key_of(container: &str, id: &[u8]) -> Vec<u8> {
+    [container.as_bytes(), &[0], id].concat()
+}
+
+/// Returns the container and the id.
+pub fn split_key(key: &[u8]) -> Option<(&str, &[u8])> {
+    let end = key.iter().position(|byte| *byte == 0)?;
+    Some((std::str::from_utf8(&key[..end]).ok()?, &key[end + 1..]))
+}
+
+/// Changes that are being put together.
+#[derive(Debug, Default)]
+pub struct Changeset {
+    pub bytes: Vec<u8>,
+    /// The last key.
+    key: Vec<u8>,
+}
+
+impl Changeset {
+    pub fn push(&mut self, key: &[u8], value: Option<&[u8]>) {
+        let common = self.key.iter().zip(key).take_while(|(a, b)| a == b).count();
+        push(&mut self.bytes, common, &key[common..], value);
+        self.key.truncate(common);
+        self.key.extend_from_slice(&key[common..]);
+    }
+
+    pub fn clear(&mut self) {
+        self.bytes.clear();
+        self.key.clear();
+    }
+}
+
+/// Appends a change whose key shares nothing with the one before it.
+pub fn push_whole(bytes: &mut Vec<u8>, key: &[u8], value: Option<&[u8]>) {
+    push(bytes, 0, key, value);
+}
+
+fn push(bytes: &mut Vec<u8>, common: usize, rest: &[u8], value: Option<&[u8]>) {
+    varint::push(common as u64, bytes);
+    varint::push(rest.len() as u64, bytes);
+    bytes.extend_from_slice(rest);
+    varint::push(value.map_or(0, |value| value.len() as u64 + 1), bytes);
+    bytes.extend_from_slice(value.unwrap_or_default());
+}
+
+/// Takes a change off the front of a changeset, and returns its value. `key` is the one before it, and becomes that of the change.
+#[allow(clippy::option_option)] // whether it can be read, and whether there is a value
+pub fn take<'b>(rest: &mut &'b [u8], key: &mut Vec<u8>) -> Option<Option<&'b [u8]>> {
+    let common = usize::try_from(varint::split(rest)?).ok()?;
+    if common > key.len() {
+        return None;
+    }
+    key.truncate(common);
+    let others = varint::split(rest)?;
+    key.extend_from_slice(take_bytes(rest, others)?);
+    let length = varint::split(rest)?;
+    Some(match length.checked_sub(1) {
+        None => None,
+        Some(length) => Some(take_bytes(rest, length)?),
+    })
+}
+
+fn take_bytes<'b>(rest: &mut &'b [u8], length: u64) -> Option<&'b [u8]> {
+    let (bytes, after) = rest.split_at_checked(usize::try_from(length).ok()?)?;
+    *rest = after;
+    Some(bytes)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn changes_read_back_and_cut_ones_do_not() {
+        let changes = [
+            (key_of("a", b""), Some(&b""[..])),
+            (key_of("a", b"1"), None),
+            (key_of("a", b"12"), Some(b"value")),
+            (key_of(KEYS, b"12"), Some(b"value")),
+        ];
+        let mut changeset = Changeset::default();
+        let mut ends = Vec::new();
+        for (key, value) in &changes {
+            changeset.push(key, *value);
+            ends.push(changeset.bytes.len());
+        }
+        for end in 0..=changeset.bytes.len() {
+            let (mut rest, mut key) = (&changeset.bytes[..end], Vec::new());
+            let mut read = 0;
+            while !rest.is_empty() {
+                let Some(value) = take(&mut rest, &mut key) else {
+                    break;
+                };
+                assert_eq!((&key, value), (&changes[read].0, changes[read].1));
+                read += 1;
+            }
+            assert_eq!(read, ends.iter().filter(|whole| **whole <= end).count());
+        }
+        assert_eq!(split_key(&changes[2].0), Some(("a", &b"12"[..])));
+        assert_eq!(split_key(b"a"), None);
+    }
+}

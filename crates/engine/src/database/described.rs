@@ -1,0 +1,120 @@
+//! Databases whose schema the program does not have, as they describe themselves. They can be read, and not written.
+
+use bonsaidb_core as core;
+use bonsaidb_core::document::BorrowedDocument;
+use bonsaidb_core::key::{KeyDescription, KeyLayout};
+use bonsaidb_core::schema::reductions::Shape;
+use bonsaidb_core::schema::view::{self, ViewUpdatePolicy, map};
+use bonsaidb_core::schema::{CollectionName, DescribedCollection, SchemaName, Schematic, ViewName};
+use bonsaidb_store::Snapshot;
+
+use crate::Error;
+use crate::description::Description;
+use crate::documents::collection_of;
+use crate::views::stored_views;
+
+/// The format that is known by its name.
+const POT: &str = "pot";
+
+/// Makes a schema of what a database says of its collections and views.
+pub fn schematic(name: SchemaName, snapshot: &Snapshot) -> Result<Schematic, Error> {
+    let names = snapshot
+        .tables()
+        .filter_map(|(table, _)| collection_of(table));
+    let collections = names.map(|name| {
+        let description = Description::of_stored(snapshot, &name)?;
+        Ok(DescribedCollection {
+            layout: layout(description.as_ref(), &name),
+            format: format(description.as_ref()),
+            version: description.and_then(|of| of.documents).unwrap_or(1),
+            name,
+        })
+    });
+    let collections = collections.collect::<Result<Vec<_>, Error>>()?;
+    let views = stored_views(snapshot)?.into_iter().map(|stored| {
+        let description = stored.description.as_ref();
+        Box::new(View {
+            layout: layout(description, &stored.name),
+            format: format(description),
+            shape: description
+                .and_then(|of| of.shape.clone())
+                .unwrap_or_default(),
+            version: stored.state.version,
+            policy: stored.state.policy,
+            name: stored.name,
+        }) as Box<dyn view::Serialized>
+    });
+    Ok(Schematic::described(name, collections, views.collect()))
+}
+
+fn layout(description: Option<&Description>, name: &impl ToString) -> KeyLayout {
+    let unknown = || KeyLayout::Other(format!("the key of `{}`", name.to_string()));
+    description.map_or_else(unknown, |description| description.key.clone())
+}
+
+fn format(description: Option<&Description>) -> Option<&'static str> {
+    let format = description.and_then(|description| description.format.as_deref());
+    format.filter(|format| *format == POT).map(|_| POT)
+}
+
+/// A view without its functions.
+struct View {
+    name: ViewName,
+    layout: KeyLayout,
+    format: Option<&'static str>,
+    shape: Shape,
+    version: u64,
+    policy: ViewUpdatePolicy,
+}
+
+impl View {
+    fn unknown(&self) -> view::Error {
+        let text = format!(
+            "the functions of `{}` are in the program that has the view",
+            self.name
+        );
+        view::Error::Core(core::Error::other("view", text))
+    }
+}
+
+impl view::Serialized for View {
+    fn collection(&self) -> CollectionName {
+        self.name.collection.clone()
+    }
+
+    fn key_description(&self) -> KeyDescription {
+        KeyDescription::Other(self.layout.to_string().into())
+    }
+
+    fn key_layout(&self) -> KeyLayout {
+        self.layout.clone()
+    }
+
+    fn value_format(&self) -> Option<&'static str> {
+        self.format
+    }
+
+    fn value_shape(&self) -> Shape {
+        self.shape.clone()
+    }
+
+    fn update_policy(&self) -> ViewUpdatePolicy {
+        self.policy
+    }
+
+    fn version(&self) -> u64 {
+        self.version
+    }
+
+    fn view_name(&self) -> ViewName {
+        self.name.clone()
+    }
+
+    fn map(&self, _: &BorrowedDocument<'_>) -> Result<Vec<map::Serialized>, view::Error> {
+        Err(self.unknown())
+    }
+
+    fn reduce(&self, _: &[(&[u8], &[u8])], _: bool) -> Result<Vec<u8>, view::Error> {
+        Err(self.unknown())
+    }
+}

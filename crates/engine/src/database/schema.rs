@@ -1,0 +1,34 @@
+//! Which schema a database has, as its own file says.
+
+use bonsaidb_core::schema::{Qualified, SchemaName};
+use bonsaidb_store::{Plan, Read, Scope, Snapshot, TableId};
+
+use crate::Error;
+use crate::documents::META_TABLE;
+
+/// The row of the meta table with the name of the schema.
+const SCHEMA_KEY: &[u8] = b"schema";
+
+/// The schema that a database was opened with last. Files of earlier versions do not know.
+pub fn stored_schema(snapshot: &Snapshot, database: &str) -> Result<Option<SchemaName>, Error> {
+    let Some(meta) = snapshot.find_table(META_TABLE, Scope::Replicated) else {
+        return Ok(None);
+    };
+    let Some(name) = snapshot.get(meta, SCHEMA_KEY)? else {
+        return Ok(None);
+    };
+    let name = std::str::from_utf8(&name)
+        .ok()
+        .and_then(|name| name.parse().ok());
+    let damaged = || Error::damaged(format!("the schema of database `{database}`"));
+    name.map(Some).ok_or_else(damaged)
+}
+
+/// Takes note of the schema, so that the list of databases can be made anew from their files.
+pub(super) fn store(plan: &mut Plan<'_>, meta: TableId, name: &SchemaName) -> Result<(), Error> {
+    let name = name.encoded().into_bytes();
+    if plan.get(meta, SCHEMA_KEY)?.as_deref() != Some(&*name) {
+        plan.put(meta, SCHEMA_KEY.to_vec(), name);
+    }
+    Ok(())
+}

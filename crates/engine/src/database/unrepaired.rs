@@ -1,0 +1,22 @@
+//! The refusal of a database whose recovery was interrupted: its indexes do not match its documents. Every build checks this, also
+//! one without the feature `recovery`.
+
+use bonsaidb_store::{Read, Scope, Snapshot};
+
+use crate::Error;
+use crate::documents::META_TABLE;
+
+/// The key of the marker row in the meta table. Recovery writes it first, and removes it last.
+pub const UNFINISHED_RECOVERY_KEY: &[u8] = b"recovery";
+
+/// Fails if the database has the marker row.
+pub(super) fn refuse(name: &str, snapshot: &Snapshot) -> Result<(), Error> {
+    if let Some(meta) = snapshot.find_table(META_TABLE, Scope::Replicated)
+        && snapshot.get(meta, UNFINISHED_RECOVERY_KEY)?.is_some()
+    {
+        return Err(Error::UnfinishedRecovery {
+            database: name.to_owned(),
+        });
+    }
+    Ok(())
+}

@@ -1,0 +1,198 @@
+//! The change index of a collection: which documents transactions have changed, for lazy views to
+//! follow.
+//!
+//! Index of the transaction, 8 bytes big-endian ‖ number of the piece, 4 bytes big-endian -> for each
+//! changed document: length of its id, varint ‖ id. One row for each document would take as long to write
+//! as the documents themselves, when they are small.
+
+use std::ops::{Bound, ControlFlow};
+
+use bonsaidb_core::document::DocumentId;
+use bonsaidb_store::{Direction, LogIndex, Plan, Read, Snapshot, TableId};
+
+use crate::{Error, varint};
+
+/// From this length on a piece ends, so that none of them is long.
+const PIECE_BYTES: usize = 32_000;
+
+/// A place in a change index.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ChangePosition {
+    index: u64,
+    piece: u32,
+    /// How many changes of the piece are before this one.
+    change: u32,
+}
+
+impl ChangePosition {
+    /// The place of the first change after `index`.
+    pub fn after(index: LogIndex) -> Self {
+        Self::of(index.as_u64().saturating_add(1))
+    }
+
+    /// The place of the first change of a transaction.
+    pub fn of(index: u64) -> Self {
+        Self {
+            index,
+            ..Self::default()
+        }
+    }
+
+    /// Whether it is the place of a transaction, or before it.
+    pub fn is_at_or_before(self, index: LogIndex) -> bool {
+        self.index <= index.as_u64()
+    }
+
+    /// The key of the row it is in.
+    pub fn row(self) -> Vec<u8> {
+        [&self.index.to_be_bytes()[..], &self.piece.to_be_bytes()].concat()
+    }
+
+    pub fn encode(self) -> [u8; 16] {
+        let mut bytes = [0; 16];
+        bytes[..8].copy_from_slice(&self.index.to_be_bytes());
+        bytes[8..12].copy_from_slice(&self.piece.to_be_bytes());
+        bytes[12..].copy_from_slice(&self.change.to_be_bytes());
+        bytes
+    }
+
+    pub fn decode(bytes: &[u8]) -> Option<Self> {
+        let (index, rest) = bytes.split_first_chunk()?;
+        let (piece, rest) = rest.split_first_chunk()?;
+        Some(Self {
+            index: u64::from_be_bytes(*index),
+            piece: u32::from_be_bytes(*piece),
+            change: u32::from_be_bytes(rest.try_into().ok()?),
+        })
+    }
+}
+
+/// The documents of a collection that one transaction changes, in pieces.
+#[derive(Debug, Default)]
+pub struct ChangeList {
+    pieces: Vec<Vec<u8>>,
+}
+
+impl ChangeList {
+    pub fn push(&mut self, id: &DocumentId) {
+        match self.pieces.last_mut() {
+            Some(piece) if piece.len() < PIECE_BYTES => push_id(id, piece),
+            _ => {
+                let mut piece = Vec::with_capacity(id.len() + 3);
+                push_id(id, &mut piece);
+                self.pieces.push(piece);
+            }
+        }
+    }
+
+    /// Adds the rows to the transaction, and begins an empty list.
+    pub fn append_to(&mut self, plan: &mut Plan<'_>, changes: TableId) {
+        for (number, piece) in (0_u32..).zip(self.pieces.drain(..)) {
+            plan.append(changes, &number.to_be_bytes(), piece);
+        }
+    }
+
+    pub fn clear(&mut self) {
+        self.pieces.clear();
+    }
+}
+
+fn push_id(id: &DocumentId, piece: &mut Vec<u8>) {
+    varint::push(id.len() as u64, piece);
+    piece.extend_from_slice(id);
+}
+
+/// Calls `visit` with each change from a place on, until that breaks.
+pub fn visit(
+    snapshot: &Snapshot,
+    changes: TableId,
+    from: ChangePosition,
+    mut visit: impl FnMut(ChangePosition, &[u8]) -> Result<ControlFlow<()>, Error>,
+) -> Result<(), Error> {
+    let first = from.row();
+    let range = (Bound::Included(&first[..]), Bound::Unbounded);
+    let mut rows = snapshot.range(changes, range, Direction::Ascending)?;
+    rows.visit(|key, mut ids| {
+        let damaged = || Error::damaged("the index of changes");
+        let (index, piece) = key.split_first_chunk().ok_or_else(damaged)?;
+        let mut at = ChangePosition {
+            index: u64::from_be_bytes(*index),
+            piece: u32::from_be_bytes(piece.try_into().map_err(|_| damaged())?),
+            change: 0,
+        };
+        while !ids.is_empty() {
+            let length = varint::split(&mut ids).and_then(|length| usize::try_from(length).ok());
+            let taken = length.and_then(|length| ids.split_at_checked(length));
+            let (id, rest) = taken.ok_or_else(damaged)?;
+            ids = rest;
+            if at >= from && visit(at, id)?.is_break() {
+                return Ok(ControlFlow::Break(()));
+            }
+            at.change += 1;
+        }
+        Ok::<_, Error>(ControlFlow::Continue(()))
+    })
+}
+
+/// How many changes there are from a place on.
+pub fn count(snapshot: &Snapshot, changes: TableId, from: ChangePosition) -> Result<usize, Error> {
+    let mut count = 0;
+    visit(snapshot, changes, from, |_, _| {
+        count += 1;
+        Ok(ControlFlow::Continue(()))
+    })?;
+    Ok(count)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use bonsaidb_store::{MemoryFolder, Options, Scope, Store};
+
+    use super::*;
+
+    #[test]
+    fn changes_are_found_from_every_place_on() {
+        let store = Store::open(Arc::new(MemoryFolder::new()), Options::default()).unwrap();
+        let database = store.database("test").unwrap();
+        let (replicated, changes) = database
+            .transact(|plan| {
+                let replicated = plan.table("replicated", Scope::Replicated)?;
+                Ok::<_, Error>((replicated, plan.table("changes", Scope::Node)?))
+            })
+            .unwrap()
+            .0;
+        let mut expected = Vec::new();
+        for transaction in [1, 20_000, 3] {
+            let mut list = ChangeList::default();
+            for number in 0..transaction {
+                let id = DocumentId::try_from(&vec![7; number % 40][..]).unwrap();
+                list.push(&id);
+                expected.push(id);
+            }
+            database
+                .transact(|plan| {
+                    list.append_to(plan, changes);
+                    plan.put(replicated, Vec::new(), Vec::new());
+                    Ok::<_, Error>(())
+                })
+                .unwrap();
+        }
+        let snapshot = database.snapshot().unwrap();
+        let mut found = Vec::new();
+        visit(&snapshot, changes, ChangePosition::default(), |at, id| {
+            found.push((at, DocumentId::try_from(id)?));
+            Ok(ControlFlow::Continue(()))
+        })
+        .unwrap();
+        assert!(found.iter().map(|(_, id)| id).eq(&expected));
+        assert!(found.is_sorted_by(|(one, _), (other, _)| one < other));
+        for number in [0, 1, 2, 999, 10_000, 20_000, 20_003] {
+            let at = ChangePosition::decode(&found[number].0.encode()).unwrap();
+            assert_eq!(count(&snapshot, changes, at).unwrap(), found.len() - number);
+        }
+        let end = ChangePosition::after(snapshot.index());
+        assert_eq!(count(&snapshot, changes, end).unwrap(), 0);
+    }
+}

@@ -1,0 +1,182 @@
+//! Long contents of documents, and long outcomes of writes: they stand apart, in pieces.
+//!
+//! Id ‖ number of the piece, 4 bytes big-endian -> the piece. A leaf of the tree holds neighbours in the order
+//! of their keys, and is read as a whole: beside a document of 100 MB, looking for the next one would take as
+//! long as reading that.
+
+use std::borrow::Cow;
+
+use bonsaidb_store::{self as store, Plan, Read, TableId, VALUE_BYTES_MAX};
+
+use super::packing::{PLAIN, Packing, damaged};
+use crate::Error;
+
+/// Longer contents stand apart.
+pub(super) const HERE_BYTES_MAX: usize = 32_000;
+
+/// The length of a piece, with which a row takes 16 pages of the file unless the id is long.
+const PIECE_BYTES: usize = 65_000;
+
+/// For so many pieces memory is taken without looking whether they are there.
+const UNCHECKED_PIECES: usize = 16;
+
+fn key(id: &[u8], piece: usize) -> Vec<u8> {
+    #[allow(clippy::cast_possible_truncation)] // of what fits into a transaction
+    let number = (piece as u32).to_be_bytes();
+    [id, &number].concat()
+}
+
+/// How many pieces contents of this length have.
+pub const fn piece_count(length: usize) -> usize {
+    length.div_ceil(PIECE_BYTES)
+}
+
+/// The pieces of contents that are stored as they are.
+pub(super) fn split(contents: &[u8]) -> Vec<Vec<u8>> {
+    contents.chunks(PIECE_BYTES).map(<[u8]>::to_vec).collect()
+}
+
+/// The pieces of a document's contents as they are stored, and the bits of its form that say how.
+///
+/// If these are not [`PLAIN`], each piece begins with a byte of its own: some may have become shorter, and others not.
+pub(super) fn encode(packing: &Packing, contents: &[u8]) -> (u8, Vec<Vec<u8>>) {
+    let pieces = contents.chunks(PIECE_BYTES);
+    let pieces = pieces.map(|piece| packing.encode(piece));
+    let pieces = pieces.collect::<Vec<_>>();
+    let encodings = pieces.iter().fold(PLAIN, |all, (one, _)| all | one);
+    let stored = |(encoding, piece): (u8, Cow<'_, [u8]>)| match encodings {
+        PLAIN => piece.into_owned(),
+        _ => [&[encoding], &*piece].concat(),
+    };
+    (encodings, pieces.into_iter().map(stored).collect())
+}
+
+/// Replaces contents of the length `before`, 0 if there were none apart.
+pub(super) fn replace(
+    plan: &mut Plan<'_>,
+    table: TableId,
+    id: &[u8],
+    before: usize,
+    pieces: Vec<Vec<u8>>,
+) {
+    for left_over in pieces.len()..piece_count(before) {
+        plan.delete(table, key(id, left_over));
+    }
+    for (number, piece) in pieces.into_iter().enumerate() {
+        plan.put(table, key(id, number), piece);
+    }
+}
+
+/// Whether all pieces of contents of a known length are there and can be read.
+pub(super) fn is_whole(
+    reader: &impl Read,
+    table: TableId,
+    id: &[u8],
+    length: usize,
+) -> Result<bool, Error> {
+    for number in 0..piece_count(length) {
+        if !matches!(find(reader, table, id, number)?, Piece::Whole) {
+            return Ok(false);
+        }
+    }
+    Ok(true)
+}
+
+/// The greatest length that contents may have had of which the pieces alone are known.
+pub(super) fn length_of_pieces(
+    reader: &impl Read,
+    table: TableId,
+    id: &[u8],
+) -> Result<usize, Error> {
+    let mut count = 0;
+    while !matches!(find(reader, table, id, count)?, Piece::Missing) {
+        count += 1;
+    }
+    Ok(count * PIECE_BYTES)
+}
+
+enum Piece {
+    Whole,
+    Damaged,
+    Missing,
+}
+
+fn find(reader: &impl Read, table: TableId, id: &[u8], number: usize) -> Result<Piece, Error> {
+    match reader.look_at(table, &key(id, number), &mut |_| ()) {
+        Ok(true) => Ok(Piece::Whole),
+        Ok(false) => Ok(Piece::Missing),
+        Err(store::Error::Damaged { .. }) => Ok(Piece::Damaged),
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// Reads the contents of a document, which [`encode`] has made pieces of.
+pub(super) fn decode(
+    packing: &Packing,
+    reader: &impl Read,
+    id: &[u8],
+    encodings: u8,
+    length: usize,
+) -> Result<Vec<u8>, Error> {
+    let contents = read_pieces(
+        reader,
+        packing.apart,
+        id,
+        length,
+        |piece, length, contents| {
+            let (encoding, piece) = match encodings {
+                PLAIN => (PLAIN, piece),
+                _ => piece
+                    .split_first()
+                    .map(|(encoding, piece)| (*encoding, piece))
+                    .ok_or_else(|| damaged(id))?,
+            };
+            packing.decode(encoding, piece, length, id, contents)
+        },
+    )?;
+    contents.ok_or_else(|| damaged(id))
+}
+
+/// Reads contents of a known length that are stored as they are; returns nothing if they are not there.
+pub(super) fn read(
+    reader: &impl Read,
+    table: TableId,
+    id: &[u8],
+    length: usize,
+) -> Result<Option<Vec<u8>>, Error> {
+    let contents = read_pieces(reader, table, id, length, |piece, _, contents| {
+        contents.extend_from_slice(piece);
+        Ok(())
+    })?;
+    Ok(contents.filter(|contents| contents.len() == length))
+}
+
+/// Calls `append` with each piece, the length of what is in it, and the contents so far. Returns nothing if a piece is missing.
+fn read_pieces(
+    reader: &impl Read,
+    table: TableId,
+    id: &[u8],
+    length: usize,
+    mut append: impl FnMut(&[u8], usize, &mut Vec<u8>) -> Result<(), Error>,
+) -> Result<Option<Vec<u8>>, Error> {
+    let count = piece_count(length);
+    // A damaged length takes no memory: with the last piece, there is something to take it for.
+    if length > VALUE_BYTES_MAX
+        || count > UNCHECKED_PIECES && matches!(find(reader, table, id, count - 1)?, Piece::Missing)
+    {
+        return Ok(None);
+    }
+    let mut contents = Vec::with_capacity(length);
+    for number in 0..count {
+        let mut appended = Ok(());
+        let is_there = reader.look_at(table, &key(id, number), &mut |piece| {
+            let length = PIECE_BYTES.min(length - number * PIECE_BYTES);
+            appended = append(piece, length, &mut contents);
+        })?;
+        appended?;
+        if !is_there {
+            return Ok(None);
+        }
+    }
+    Ok(Some(contents))
+}

@@ -1,0 +1,89 @@
+//! Conversion of documents that an earlier version stored with their field names.
+//!
+//! A row of the meta table says where it goes on, and is written with each batch. Contents and revisions stay the same, so a batch is
+//! no executed transaction.
+
+use std::ops::{Bound, ControlFlow};
+
+use bonsaidb_core::schema::{CollectionName, Qualified};
+use bonsaidb_store::{Direction, Plan, Read};
+
+use super::{Collection, packed};
+use crate::Error;
+use crate::database::Engine;
+
+/// A batch is small, since each write to one of its documents has it planned again.
+const BATCH_BYTES: usize = 256 << 10;
+
+/// The row of the meta table with the first id that is not converted.
+pub(super) fn unconverted_key(collection: &CollectionName) -> Vec<u8> {
+    format!("unconverted/{}", collection.encoded()).into_bytes()
+}
+
+impl Collection {
+    pub fn is_converted(&self, data: &Engine) -> Result<bool, Error> {
+        Ok(data
+            .store
+            .snapshot()?
+            .get(data.meta, &unconverted_key(&self.name))?
+            .is_none())
+    }
+
+    /// Plans the conversion of the next documents, and returns their number.
+    pub fn convert_batch(&self, data: &Engine, plan: &mut Plan<'_>) -> Result<u64, Error> {
+        let key = unconverted_key(&self.name);
+        let Some(from) = plan.get_guarded(data.meta, &key)? else {
+            return Ok(0);
+        };
+        let (mut documents, mut next, mut bytes) = (Vec::new(), None, 0);
+        plan.range(
+            self.documents,
+            (Bound::Included(&from), Bound::Unbounded),
+            Direction::Ascending,
+        )?
+        .visit_all(|id, stored| {
+            if bytes >= BATCH_BYTES {
+                next = Some(id.to_vec());
+                return Ok::<_, Error>(ControlFlow::Break(()));
+            }
+            // What cannot be read stays as it is.
+            let stored = stored.unwrap_or_default();
+            bytes += id.len() + stored.len();
+            if packed::has_names(stored) {
+                documents.extend(packed::document(
+                    plan,
+                    &self.packing,
+                    stored,
+                    id.try_into()?,
+                ));
+            }
+            Ok(ControlFlow::Continue(()))
+        })?;
+        let mut names = None;
+        for document in &documents {
+            let (header, contents) = (&document.header, &document.contents);
+            if let Some(stripped) =
+                self.packing
+                    .names
+                    .strip(&data.store, plan, &mut names, contents)
+            {
+                plan.guard(self.documents, &header.id);
+                plan.put(
+                    self.documents,
+                    header.id.to_vec(),
+                    packed::pack_stripped(
+                        &self.packing,
+                        header.revision,
+                        contents.len(),
+                        &stripped,
+                    ),
+                );
+            }
+        }
+        match next {
+            Some(next) => plan.put(data.meta, key, next),
+            None => plan.delete(data.meta, key),
+        }
+        Ok(documents.len() as u64)
+    }
+}

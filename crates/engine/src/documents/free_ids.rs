@@ -1,0 +1,188 @@
+//! Where the ids of new documents go on once the last possible one was stored: in the longest gap.
+//!
+//! A user may store a document under any id, also the last one there is. What is between two greatest ids that came
+//! one after the other was never the id of a document, so the longest of these gaps is noted when it comes to be.
+//! It is where ids are assigned from when none is left above the greatest: upwards, over those that are taken, and
+//! from the first possible id on again when the end is reached. Only then are ids of deleted documents assigned anew.
+//!
+//! Transactions that are planned at the same time find the same id, and all but one are planned again.
+
+use std::cmp::Ordering;
+
+use bonsaidb_core::document::DocumentId;
+use bonsaidb_store::{Plan, Read};
+
+use super::Collection;
+use crate::Error;
+use crate::database::Engine;
+
+/// Ids that no document ever had, between two that were the greatest.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Gap {
+    /// How far the ids around it are apart.
+    length: Vec<u8>,
+    /// The id in front of it, if there was any.
+    before: Option<DocumentId>,
+}
+
+impl Gap {
+    /// The gap that comes to be when `id` is stored and `greatest` was the greatest one: nothing if no id is between them.
+    pub fn new(
+        collection: &Collection,
+        greatest: Option<&DocumentId>,
+        id: &DocumentId,
+    ) -> Option<Self> {
+        let length = match greatest {
+            Some(greatest) => distance(greatest, id)?,
+            None => distance(&collection.ids.id_after(None).ok()?, id)?,
+        };
+        Some(Self {
+            length,
+            before: greatest.cloned(),
+        })
+    }
+
+    pub fn is_longer_than(&self, other: &Self) -> bool {
+        self.length > other.length
+    }
+
+    /// Reads the longest one so far.
+    pub fn read(plan: &Plan<'_>, data: &Engine, collection: &Collection) -> Result<Self, Error> {
+        let Some(row) = plan.get(data.meta, &collection.gap_key)? else {
+            return Ok(Self::default());
+        };
+        let parts = row
+            .split_first_chunk::<4>()
+            .and_then(|(bytes, rest)| rest.split_at_checked(u32::from_be_bytes(*bytes) as usize));
+        let (length, before) = parts.ok_or_else(|| damaged(collection))?;
+        Ok(Self {
+            length: length.to_vec(),
+            before: some_id(before)?,
+        })
+    }
+
+    pub fn store(&self, plan: &mut Plan<'_>, data: &Engine, collection: &Collection) {
+        let bytes = u32::try_from(self.length.len()).unwrap_or(u32::MAX);
+        let before = self.before.as_deref().unwrap_or_default();
+        let row = [&bytes.to_be_bytes(), &self.length[..], before].concat();
+        plan.put(data.meta, collection.gap_key.clone(), row);
+    }
+}
+
+/// The last id that was assigned below the greatest one. Places come in the order in which ids are tried.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Place {
+    /// How often the last possible id was passed.
+    round: u64,
+    id: Option<DocumentId>,
+}
+
+impl Place {
+    pub fn read(plan: &Plan<'_>, data: &Engine, collection: &Collection) -> Result<Self, Error> {
+        let Some(row) = plan.get(data.meta, &collection.place_key)? else {
+            let Gap { before: id, .. } = Gap::read(plan, data, collection)?;
+            return Ok(Self { round: 0, id });
+        };
+        let (round, id) = row.split_first_chunk().ok_or_else(|| damaged(collection))?;
+        Ok(Self {
+            round: u64::from_be_bytes(*round),
+            id: some_id(id)?,
+        })
+    }
+
+    pub fn store(&self, plan: &mut Plan<'_>, data: &Engine, collection: &Collection) {
+        let id = self.id.as_deref().unwrap_or_default();
+        let row = [&self.round.to_be_bytes(), id].concat();
+        plan.raise(data.meta, collection.place_key.clone(), row);
+    }
+
+    /// Moves on to the next id that no document has. Returns nothing if all are taken.
+    pub fn advance(
+        &mut self,
+        plan: &Plan<'_>,
+        collection: &Collection,
+    ) -> Result<Option<DocumentId>, Error> {
+        let end = Self {
+            round: self.round.saturating_add(1),
+            id: self.id.clone(),
+        };
+        loop {
+            match collection.ids.id_after(self.id.clone()) {
+                // A type of the program's own may have a next value that is not above.
+                Ok(next) if self.id.as_ref() < Some(&next) => self.id = Some(next),
+                Ok(_) => self.begin_again(),
+                Err(_) if self.id.is_none() => return Ok(None),
+                Err(error) if error.is_last_id() => self.begin_again(),
+                Err(error) => return Err(error),
+            }
+            if *self > end {
+                return Ok(None);
+            }
+            if let Some(id) = &self.id
+                && plan.get(collection.documents, id)?.is_none()
+            {
+                return Ok(Some(id.clone()));
+            }
+        }
+    }
+
+    fn begin_again(&mut self) {
+        self.round = self.round.saturating_add(1);
+        self.id = None;
+    }
+}
+
+fn some_id(bytes: &[u8]) -> Result<Option<DocumentId>, Error> {
+    let id = (!bytes.is_empty()).then(|| DocumentId::try_from(bytes));
+    Ok(id.transpose()?)
+}
+
+fn damaged(collection: &Collection) -> Error {
+    Error::damaged(format!("the free ids of `{}`", collection.name))
+}
+
+/// How far `high` is above `low`, both taken as digits behind a point, so that it is right for numbers of one length
+/// and a measure for all others. Nothing if it is not above, or the next number.
+fn distance(low: &[u8], high: &[u8]) -> Option<Vec<u8>> {
+    if low.cmp(high) != Ordering::Less {
+        return None;
+    }
+    let digit = |digits: &[u8], place: usize| digits.get(place).copied().unwrap_or(0);
+    let mut length = vec![0; low.len().max(high.len())];
+    let mut borrowed = false;
+    for (place, difference) in length.iter_mut().enumerate().rev() {
+        let (one, is_below) = digit(high, place).overflowing_sub(digit(low, place));
+        let (one, is_zero) = one.overflowing_sub(u8::from(borrowed));
+        *difference = one;
+        borrowed = is_below || is_zero;
+    }
+    let is_next = low.len() == high.len()
+        && matches!(length.split_last(), Some((1, rest)) if rest.iter().all(|digit| *digit == 0));
+    (!is_next).then_some(length)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn distances_are_those_of_numbers() {
+        let distance = |low: u32, high: u32| {
+            let found = distance(&low.to_be_bytes(), &high.to_be_bytes())?;
+            Some(u32::from_be_bytes(found.try_into().unwrap()))
+        };
+        assert_eq!(distance(3, 5), Some(2));
+        assert_eq!(distance(0x1_00ff, 0x2_0000), Some(0xff01));
+        assert_eq!(distance(0, u32::MAX), Some(u32::MAX));
+        assert_eq!(distance(0xff, 0x100), None, "there is no number between");
+        assert_eq!(distance(5, 5), None);
+        assert_eq!(distance(6, 5), None);
+    }
+
+    #[test]
+    fn distances_of_different_lengths_compare() {
+        let short = distance(&[1], &[1, 1]).unwrap();
+        assert!(short < distance(&[1], &[2]).unwrap_or(vec![1]));
+        assert!(short < distance(&[1, 7], &[3]).unwrap());
+    }
+}

@@ -1,0 +1,371 @@
+//! Writes that are applied once, however often they are sent: the last one of each slot of a client, and its outcome.
+//!
+//! Client, 16 bytes ‖ slot, 2 bytes big-endian -> number of the write, varint ‖ when it was planned, in milliseconds since
+//! 1970, varint ‖ CRC-32 of the transaction, 4 bytes little-endian ‖ length of the outcome, varint ‖ the outcome. A long one
+//! stands [apart](super::contents), in the same table.
+//!
+//! The outcome has what the transaction does not say itself, in the order of its operations: the id of a document that was
+//! inserted without one (length, varint ‖ id), and the revision counter of one that was updated or overwritten (varint).
+//! What operations on keys answered follows, in Pot.
+//!
+//! In a cluster, a repeated write that is refused has a row as well: all bits of the checksum are inverted, and the outcome is the error, in Pot.
+//!
+//! 1. The row is written by the transaction that it is about. So it is there exactly if that was decided.
+//! 2. A plan guards the row. Of two attempts at once one is planned again, and finds what the other has come to.
+
+use std::borrow::Cow;
+use std::cmp::Ordering;
+use std::ops::{Bound, ControlFlow};
+
+use bonsaidb_core::document::{DocumentId, Header, Revision};
+use bonsaidb_core::keyvalue::{AppliedWithKeys, KeyTransaction, Output};
+use bonsaidb_core::serialization;
+use bonsaidb_core::transaction::{Command, Operation, OperationResult, WriteToken};
+use bonsaidb_store::{Direction, Plan, Read, Snapshot, TableId};
+
+use super::checksum::checksum;
+use super::contents;
+use crate::transactions::kept;
+use crate::{Error, varint};
+
+/// The table of outcomes.
+pub const OUTCOMES_TABLE: &str = "outcomes";
+
+/// The length of a client and a slot.
+const KEY_BYTES: usize = 16 + 2;
+
+/// A transaction that is applied once.
+pub(super) struct Once<'t> {
+    outcomes: TableId,
+    key: [u8; KEY_BYTES],
+    token: &'t WriteToken,
+    operations: &'t [Operation],
+    keys: Option<&'t KeyTransaction>,
+    checksum: u32,
+    /// The length of what stands apart of the last outcome in the slot.
+    apart_before: usize,
+}
+
+impl<'t> Once<'t> {
+    pub fn new(
+        outcomes: TableId,
+        token: &'t WriteToken,
+        operations: &'t [Operation],
+        keys: Option<&'t KeyTransaction>,
+    ) -> Self {
+        let mut key = [0; KEY_BYTES];
+        key[..16].copy_from_slice(&token.client);
+        key[16..].copy_from_slice(&token.slot.to_be_bytes());
+        Self {
+            outcomes,
+            key,
+            token,
+            operations,
+            keys,
+            checksum: checksum(operations, keys),
+            apart_before: 0,
+        }
+    }
+
+    /// Returns what the transaction has come to if it was applied.
+    pub fn find(&mut self, plan: &mut Plan<'_>) -> Result<Option<AppliedWithKeys>, Error> {
+        let WriteToken { slot, number, .. } = *self.token;
+        self.apart_before = 0;
+        let Some(row) = plan.get_guarded(self.outcomes, &self.key)? else {
+            return Ok(None);
+        };
+        let last = Last::decode(&row)?;
+        self.apart_before = last.length_apart();
+        match number.cmp(&last.number) {
+            Ordering::Greater => return Ok(None),
+            Ordering::Less => {
+                let last = last.number;
+                return Err(Error::OutdatedWrite { slot, number, last });
+            }
+            Ordering::Equal if ![self.checksum, !self.checksum].contains(&last.checksum) => {
+                return Err(Error::ReusedWriteToken { slot, number });
+            }
+            Ordering::Equal => {}
+        }
+        let outcome = match self.apart_before {
+            0 => Some(Cow::Borrowed(last.here)),
+            length => contents::read(plan, self.outcomes, &self.key, length)?.map(Cow::Owned),
+        };
+        let outcome = outcome.ok_or_else(damaged)?;
+        if last.checksum != self.checksum {
+            return Err(Error::Core(serialization::from_slice(&outcome)?));
+        }
+        let mut rest = &outcome[..];
+        let documents = decode(self.operations, &mut rest).ok_or_else(damaged)?;
+        let keys = match self.keys {
+            Some(_) => serialization::from_slice(rest)?,
+            None => Vec::new(),
+        };
+        Ok(Some(AppliedWithKeys { documents, keys }))
+    }
+
+    /// Adds the outcome to the transaction.
+    pub fn keep(
+        &self,
+        plan: &mut Plan<'_>,
+        results: &[OperationResult],
+        outputs: &[Output],
+    ) -> Result<(), Error> {
+        let mut outcome = encode(self.operations, results);
+        if self.keys.is_some() {
+            outcome.extend(serialization::to_vec(&outputs)?);
+        }
+        self.put(plan, self.checksum, &outcome);
+        Ok(())
+    }
+
+    /// Has all attempts that come later fail with this error.
+    pub fn keep_refusal(
+        &self,
+        plan: &mut Plan<'_>,
+        error: &bonsaidb_core::Error,
+    ) -> Result<(), Error> {
+        self.put(plan, !self.checksum, &serialization::to_vec(error)?);
+        Ok(())
+    }
+
+    fn put(&self, plan: &mut Plan<'_>, checksum: u32, outcome: &[u8]) {
+        let (here, apart) = if outcome.len() > contents::HERE_BYTES_MAX {
+            (&[][..], outcome)
+        } else {
+            (outcome, &[][..])
+        };
+        let last = Last {
+            number: self.token.number,
+            planned_at_ms: kept::now_ms(),
+            checksum,
+            length: outcome.len(),
+            here,
+        };
+        plan.put(self.outcomes, self.key.to_vec(), last.encode());
+        let pieces = contents::split(apart);
+        contents::replace(plan, self.outcomes, &self.key, self.apart_before, pieces);
+    }
+}
+
+/// The last write of a slot.
+struct Last<'r> {
+    number: u64,
+    planned_at_ms: u64,
+    checksum: u32,
+    /// That of the outcome.
+    length: usize,
+    /// The outcome, unless it stands apart.
+    here: &'r [u8],
+}
+
+impl<'r> Last<'r> {
+    fn encode(&self) -> Vec<u8> {
+        let mut row = Vec::with_capacity(24 + self.here.len());
+        varint::push(self.number, &mut row);
+        varint::push(self.planned_at_ms, &mut row);
+        row.extend_from_slice(&self.checksum.to_le_bytes());
+        varint::push(self.length as u64, &mut row);
+        row.extend_from_slice(self.here);
+        row
+    }
+
+    fn decode(row: &'r [u8]) -> Result<Self, Error> {
+        Self::split(row).ok_or_else(damaged)
+    }
+
+    fn split(mut row: &'r [u8]) -> Option<Self> {
+        let number = varint::split(&mut row)?;
+        let planned_at_ms = varint::split(&mut row)?;
+        let (checksum, mut row) = row.split_first_chunk()?;
+        let length = usize::try_from(varint::split(&mut row)?).ok()?;
+        Some(Self {
+            number,
+            planned_at_ms,
+            checksum: u32::from_le_bytes(*checksum),
+            length,
+            here: row,
+        })
+    }
+
+    fn length_apart(&self) -> usize {
+        if self.length > contents::HERE_BYTES_MAX {
+            self.length
+        } else {
+            0
+        }
+    }
+
+    /// Whether it is too late to repeat the write. A clock that was set back makes nothing old.
+    fn is_expired(&self, now_ms: u64) -> bool {
+        let age_ms = now_ms.saturating_sub(self.planned_at_ms);
+        u128::from(age_ms) >= WriteToken::REMEMBERED_FOR.as_millis()
+    }
+}
+
+/// The keys of up to `count` slots behind `after` whose last write the client does not repeat any more.
+pub fn expired(
+    snapshot: &Snapshot,
+    outcomes: TableId,
+    after: &[u8],
+    now_ms: u64,
+    count: usize,
+) -> Result<Vec<Vec<u8>>, Error> {
+    let range = (Bound::Excluded(after), Bound::Unbounded);
+    let mut keys = Vec::new();
+    let mut rows = snapshot.range(outcomes, range, Direction::Ascending)?;
+    rows.visit(|key, row| {
+        // Longer keys are those of pieces.
+        if key.len() == KEY_BYTES && Last::decode(row)?.is_expired(now_ms) {
+            keys.push(key.to_vec());
+        }
+        Ok::<_, Error>(if keys.len() < count {
+            ControlFlow::Continue(())
+        } else {
+            ControlFlow::Break(())
+        })
+    })?;
+    Ok(keys)
+}
+
+/// Removes the last write of a slot, unless the client has used the slot again.
+pub fn remove_expired(
+    plan: &mut Plan<'_>,
+    outcomes: TableId,
+    key: &[u8],
+    now_ms: u64,
+) -> Result<(), Error> {
+    let Some(row) = plan.get_guarded(outcomes, key)? else {
+        return Ok(());
+    };
+    let last = Last::decode(&row)?;
+    if last.is_expired(now_ms) {
+        plan.delete(outcomes, key.to_vec());
+        contents::replace(plan, outcomes, key, last.length_apart(), Vec::new());
+    }
+    Ok(())
+}
+
+/// Whether all outcomes are whole.
+pub fn verify(snapshot: &Snapshot, outcomes: TableId) -> Result<(), Error> {
+    let all = (Bound::Unbounded, Bound::Unbounded);
+    let mut rows = snapshot.range(outcomes, all, Direction::Ascending)?;
+    rows.visit_all(|key, row| {
+        if key.len() == KEY_BYTES
+            && let Ok(row) = row
+        {
+            let length = Last::decode(row)?.length_apart();
+            if length > 0 && !contents::is_whole(snapshot, outcomes, key, length)? {
+                return Err(damaged());
+            }
+        }
+        Ok(ControlFlow::Continue(()))
+    })
+}
+
+fn damaged() -> Error {
+    Error::damaged("the outcomes of writes")
+}
+
+fn encode(operations: &[Operation], results: &[OperationResult]) -> Vec<u8> {
+    let mut outcome = Vec::new();
+    for (operation, result) in operations.iter().zip(results) {
+        let OperationResult::DocumentUpdated { header, .. } = result else {
+            continue;
+        };
+        match &operation.command {
+            Command::Insert { id: Some(_), .. } => {}
+            Command::Insert { id: None, .. } => {
+                varint::push(header.id.len() as u64, &mut outcome);
+                outcome.extend_from_slice(&header.id);
+            }
+            _ => varint::push(header.revision.id.into(), &mut outcome),
+        }
+    }
+    outcome
+}
+
+/// Puts the results of a transaction together again.
+fn decode(operations: &[Operation], outcome: &mut &[u8]) -> Option<Vec<OperationResult>> {
+    let results = operations.iter().map(|operation| {
+        let collection = operation.collection.clone();
+        let (id, revision) = match &operation.command {
+            Command::Insert { id, contents } => {
+                let id = match id {
+                    Some(id) => id.clone(),
+                    None => split_id(outcome)?,
+                };
+                (id, Revision::new(contents))
+            }
+            Command::Update {
+                header: Header { id, .. },
+                contents,
+            }
+            | Command::Overwrite { id, contents } => {
+                let counter = u32::try_from(varint::split(outcome)?).ok()?;
+                (id.clone(), Revision::with_id(counter, contents))
+            }
+            Command::Delete { header } => {
+                let id = header.id.clone();
+                return Some(OperationResult::DocumentDeleted { collection, id });
+            }
+            Command::Check { .. } => return Some(OperationResult::Success),
+        };
+        let header = Header { id, revision };
+        Some(OperationResult::DocumentUpdated { collection, header })
+    });
+    results.collect()
+}
+
+fn split_id(outcome: &mut &[u8]) -> Option<DocumentId> {
+    let length = usize::try_from(varint::split(outcome)?).ok()?;
+    let (id, rest) = outcome.split_at_checked(length)?;
+    *outcome = rest;
+    DocumentId::try_from(id).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use bonsaidb_core::schema::{CollectionName, Qualified};
+
+    use super::*;
+
+    /// A later release has to recognize what a client repeats, and to find its results.
+    #[test]
+    fn outcomes_are_what_the_format_says() {
+        let collection = CollectionName::private("notes");
+        let id = DocumentId::from_u64(7);
+        let header = |counter, contents: &[u8]| Header {
+            id: id.clone(),
+            revision: Revision::with_id(counter, contents),
+        };
+        let operations = [
+            Operation::insert(collection.clone(), None, b"a".to_vec()),
+            Operation::update(collection.clone(), header(3, b"b"), b"c".to_vec()),
+            Operation::check_document_id_exists(collection.clone(), id.clone()),
+            Operation::delete(collection.clone(), header(4, b"c")),
+        ];
+        let outcome = [1, 9, 4];
+        let results = decode(&operations, &mut &outcome[..]).unwrap();
+        assert_eq!(encode(&operations, &results), outcome);
+        let [
+            OperationResult::DocumentUpdated { header: pushed, .. },
+            updated,
+            ..,
+        ] = &results[..]
+        else {
+            panic!("{results:?}");
+        };
+        assert_eq!(
+            (&pushed.id[..], pushed.revision),
+            (&[9][..], Revision::new(b"a"))
+        );
+        assert!(matches!(
+            updated,
+            OperationResult::DocumentUpdated { header: updated, .. } if *updated == header(4, b"c")
+        ));
+        for length in 0..outcome.len() {
+            assert!(decode(&operations, &mut &outcome[..length]).is_none());
+        }
+    }
+}

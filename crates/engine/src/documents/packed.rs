@@ -1,0 +1,420 @@
+//! A document as it is stored: its form, its revision and its contents in one value.
+//!
+//! Form, 1 byte ‖ revision counter, 4 bytes little-endian ‖ SHA-256, 32 bytes ‖ what the form says:
+//!
+//! | form | |
+//! |---|---|
+//! | `01` | the contents |
+//! | `01` and bits of their [encoding](super::packing) | their length, 2 bytes little-endian ‖ the encoded contents |
+//! | `02`, or with such bits | their length, 8 bytes little-endian: they are long, and stand [apart](super::contents) |
+//! | `09`, or with such bits | their length, varint ‖ if they are encoded, that without [names](super::names), varint ‖ the contents without names |
+//!
+//! In the last form, the counter is a varint.
+
+use bonsaidb_core::document::{DocumentId, Header, OwnedDocument, Revision};
+use bonsaidb_store::Read;
+
+use super::contents::{self, HERE_BYTES_MAX};
+use super::packing::{PLAIN, Packing, damaged};
+use crate::{Error, varint};
+
+/// The contents are in the value.
+const HERE: u8 = 1;
+
+/// They are in another table.
+const APART: u8 = 2;
+
+/// They are stored without their names.
+const STRIPPED: u8 = 8;
+
+/// What stands before contents that are stored as they are.
+const HEADER_BYTES: usize = 1 + REVISION_BYTES;
+
+/// How many bytes a revision takes, here and in view entries.
+pub const REVISION_BYTES: usize = 4 + 32;
+
+/// Returns the stored form of a document, and the pieces of its contents if they stand apart.
+pub(super) fn pack(
+    packing: &Packing,
+    revision: Revision,
+    contents: &[u8],
+) -> (Vec<u8>, Vec<Vec<u8>>) {
+    if contents.len() > HERE_BYTES_MAX {
+        let (encodings, pieces) = contents::encode(packing, contents);
+        let length = (contents.len() as u64).to_le_bytes();
+        return (join(APART | encodings, revision, &length, &[]), pieces);
+    }
+    let (encoding, bytes) = packing.encode(contents);
+    #[allow(clippy::cast_possible_truncation)] // at most HERE_BYTES_MAX
+    let length = (contents.len() as u16).to_le_bytes();
+    let length = if encoding == PLAIN { &[][..] } else { &length };
+    let here = join(HERE | encoding, revision, length, &bytes);
+    (here, Vec::new())
+}
+
+/// Returns the stored form of a document whose contents have `length` bytes with their names.
+pub(super) fn pack_stripped(
+    packing: &Packing,
+    revision: Revision,
+    length: usize,
+    stripped: &[u8],
+) -> Vec<u8> {
+    let (encoding, encoded) = packing.encode(stripped);
+    let mut bytes = Vec::with_capacity(HEADER_BYTES + 7 + encoded.len());
+    bytes.push(HERE | STRIPPED | encoding);
+    varint::push(revision.id.into(), &mut bytes);
+    bytes.extend_from_slice(&revision.sha256);
+    varint::push(length as u64, &mut bytes);
+    if encoding != PLAIN {
+        varint::push(stripped.len() as u64, &mut bytes);
+    }
+    bytes.extend_from_slice(&encoded);
+    bytes
+}
+
+/// Whether a stored document has its contents in it, with their names.
+pub(super) fn has_names(bytes: &[u8]) -> bool {
+    bytes
+        .first()
+        .is_some_and(|form| form & (HERE | STRIPPED) == HERE)
+}
+
+fn join(form: u8, revision: Revision, length: &[u8], contents: &[u8]) -> Vec<u8> {
+    let mut bytes = Vec::with_capacity(HEADER_BYTES + length.len() + contents.len());
+    bytes.push(form);
+    push_revision(revision, &mut bytes);
+    bytes.extend_from_slice(length);
+    bytes.extend_from_slice(contents);
+    bytes
+}
+
+/// The parts of a stored document.
+struct Parts<'b> {
+    revision: Revision,
+    encoding: u8,
+    /// That of the contents.
+    length: usize,
+    /// The stored contents, unless they stand apart.
+    here: Option<&'b [u8]>,
+    is_stripped: bool,
+}
+
+/// Takes a stored document apart; `id` is for the error.
+#[inline]
+fn split<'b>(bytes: &'b [u8], id: &[u8]) -> Result<Parts<'b>, Error> {
+    split_form(bytes).ok_or_else(|| damaged(id))
+}
+
+#[inline]
+fn split_form(bytes: &[u8]) -> Option<Parts<'_>> {
+    let (form, mut rest) = bytes.split_first()?;
+    if form & (HERE | APART | STRIPPED) == HERE | STRIPPED {
+        let id = varint::split(&mut rest)?.try_into().ok()?;
+        let (sha256, mut rest) = rest.split_first_chunk()?;
+        let length = varint::split_length(&mut rest).filter(|length| *length <= HERE_BYTES_MAX)?;
+        let revision = Revision {
+            id,
+            sha256: *sha256,
+        };
+        return Some(Parts {
+            revision,
+            encoding: form & !(HERE | STRIPPED),
+            length,
+            here: Some(rest),
+            is_stripped: true,
+        });
+    }
+    let (revision, rest) = split_revision(rest)?;
+    let encoding = form & !(HERE | APART);
+    let (length, here) = match form & (HERE | APART) {
+        HERE if encoding == PLAIN => (rest.len(), Some(rest)),
+        HERE => {
+            let (length, contents) = rest.split_first_chunk()?;
+            (u16::from_le_bytes(*length).into(), Some(contents))
+        }
+        APART => {
+            let length = u64::from_le_bytes(rest.try_into().ok()?);
+            (usize::try_from(length).ok()?, None)
+        }
+        _ => return None,
+    };
+    Some(Parts {
+        revision,
+        encoding,
+        length,
+        here,
+        is_stripped: false,
+    })
+}
+
+/// The length of the contents that stand apart, 0 if none do.
+pub fn length_apart(bytes: &[u8], id: &[u8]) -> Result<usize, Error> {
+    let parts = split(bytes, id)?;
+    Ok(parts.here.map_or(parts.length, |_| 0))
+}
+
+/// How many bytes a document and its id take in memory.
+#[inline]
+pub(super) fn length(bytes: &[u8], id: &[u8]) -> Result<usize, Error> {
+    Ok(id.len() + HEADER_BYTES + split(bytes, id)?.length)
+}
+
+/// Whether the second of two stored values is a later revision of a document, or a later state of a dictionary.
+pub fn is_newer(one: &[u8], other: &[u8]) -> bool {
+    let counter = |bytes| split_form(bytes).map(|parts| parts.revision.id);
+    counter(one) < counter(other)
+        || (other.starts_with(one) && bonsaidb_pot::Dictionary::from_bytes(other).is_some())
+}
+
+/// Reads the revision of a stored document; `id` is for the error.
+pub fn revision(bytes: &[u8], id: &[u8]) -> Result<Revision, Error> {
+    split(bytes, id).map(|parts| parts.revision)
+}
+
+/// Reads the header of a stored document.
+pub fn header(bytes: &[u8], id: DocumentId) -> Result<Header, Error> {
+    let revision = revision(bytes, &id)?;
+    Ok(Header { id, revision })
+}
+
+/// Makes a document of a stored value.
+pub fn document(
+    reader: &impl Read,
+    packing: &Packing,
+    bytes: &[u8],
+    id: DocumentId,
+) -> Result<OwnedDocument, Error> {
+    let mut contents = Vec::new();
+    let header = append_contents(reader, packing, bytes, id, &mut contents)?;
+    Ok(OwnedDocument {
+        header,
+        contents: contents.into(),
+    })
+}
+
+/// Appends the contents of a stored document, and returns its header.
+#[inline]
+pub(super) fn append_contents(
+    reader: &impl Read,
+    packing: &Packing,
+    bytes: &[u8],
+    id: DocumentId,
+    contents: &mut Vec<u8>,
+) -> Result<Header, Error> {
+    let parts = split(bytes, &id)?;
+    match parts.here {
+        Some(mut stripped) if parts.is_stripped => {
+            let mut decoded = Vec::new();
+            if parts.encoding != PLAIN {
+                let length = varint::split_length(&mut stripped).ok_or_else(|| damaged(&id))?;
+                packing.decode(parts.encoding, stripped, length, &id, &mut decoded)?;
+                stripped = &decoded;
+            }
+            if !packing
+                .names
+                .restore(reader, stripped, parts.length, contents)?
+            {
+                return Err(damaged(&id));
+            }
+        }
+        Some(stored) => packing.decode(parts.encoding, stored, parts.length, &id, contents)?,
+        None => match contents::decode(packing, reader, &id, parts.encoding, parts.length)? {
+            apart if contents.is_empty() => *contents = apart,
+            apart => contents.extend_from_slice(&apart),
+        },
+    }
+    Ok(Header {
+        id,
+        revision: parts.revision,
+    })
+}
+
+/// Turns a stored value into a document, moving the contents if they are in it as they are.
+pub fn into_document(
+    reader: &impl Read,
+    packing: &Packing,
+    mut bytes: Vec<u8>,
+    id: DocumentId,
+) -> Result<OwnedDocument, Error> {
+    if bytes.first() != Some(&(HERE | PLAIN)) {
+        return document(reader, packing, &bytes, id);
+    }
+    let header = header(&bytes, id)?;
+    bytes.drain(..HEADER_BYTES);
+    Ok(OwnedDocument {
+        header,
+        contents: bytes.into(),
+    })
+}
+
+pub fn push_revision(revision: Revision, bytes: &mut Vec<u8>) {
+    bytes.extend_from_slice(&revision.id.to_le_bytes());
+    bytes.extend_from_slice(&revision.sha256);
+}
+
+pub fn split_revision(bytes: &[u8]) -> Option<(Revision, &[u8])> {
+    let (id, rest) = bytes.split_first_chunk()?;
+    let (sha256, rest) = rest.split_first_chunk()?;
+    let revision = Revision {
+        id: u32::from_le_bytes(*id),
+        sha256: *sha256,
+    };
+    Some((revision, rest))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use bonsaidb_store::{Database, MemoryFolder, Options, Plan, Store};
+
+    use super::*;
+    use crate::compression::Compression;
+
+    const ID: &[u8] = b"id";
+
+    fn database() -> (Store, Database) {
+        let store = Store::open(Arc::new(MemoryFolder::new()), Options::default()).unwrap();
+        let database = store.database("test").unwrap();
+        (store, database)
+    }
+
+    fn packing(database: &Database, compression: Option<Compression>) -> Packing {
+        let apart = database.table("contents").unwrap();
+        Packing {
+            apart,
+            compression,
+            names: crate::documents::names::Names::default(),
+        }
+    }
+
+    /// Stores a document whose contents `before` stood apart, if they were long.
+    fn store(database: &Database, packing: &Packing, before: usize, contents: &[u8]) -> Vec<u8> {
+        let (here, pieces) = pack(packing, Revision::with_id(7, contents), contents);
+        let mut pieces = Some(pieces);
+        let put = |plan: &mut Plan<'_>| {
+            contents::replace(plan, packing.apart, ID, before, pieces.take().unwrap());
+            Ok::<_, Error>(())
+        };
+        database.transact(put).unwrap();
+        here
+    }
+
+    fn read(database: &Database, packing: &Packing, bytes: &[u8]) -> Result<OwnedDocument, Error> {
+        let id = DocumentId::try_from(ID).unwrap();
+        document(&database.snapshot().unwrap(), packing, bytes, id)
+    }
+
+    /// As long as one likes, and shorter when it is compressed.
+    fn text(length: usize) -> Vec<u8> {
+        let words = (0_u32..).flat_map(|number| format!("word {}, ", number % 97).into_bytes());
+        words.take(length).collect()
+    }
+
+    #[test]
+    fn stored_documents_read_back() {
+        let (_store, database) = database();
+        let mut before = 0;
+        for compression in [None, Some(Compression::Lz4)] {
+            let packing = packing(&database, compression);
+            for length in [0, 127, 128, 32_000, 32_001, 65_000, 65_001, 200_000] {
+                let contents = text(length);
+                let bytes = store(&database, &packing, before, &contents);
+                before = length_apart(&bytes, ID).unwrap();
+                assert_eq!(before, if length > 32_000 { length } else { 0 });
+                let encoding = if cfg!(feature = "compression") && length >= 128 {
+                    compression.map_or(0, |_| 4)
+                } else {
+                    0
+                };
+                assert_eq!(bytes[0], if before > 0 { 2 } else { 1 } | encoding);
+                let revision = Revision::with_id(7, &contents);
+                assert_eq!(super::revision(&bytes, ID).unwrap(), revision);
+                // Reading does not depend on what new documents get.
+                let packing = super::tests::packing(&database, None);
+                let copied = read(&database, &packing, &bytes).unwrap();
+                assert_eq!(copied.header.revision, revision);
+                assert!(*copied.contents == *contents);
+                let id = copied.header.id.clone();
+                let moved = into_document(&database.snapshot().unwrap(), &packing, bytes, id);
+                let moved = moved.unwrap();
+                assert_eq!(moved.header, copied.header);
+                assert!(moved.contents == copied.contents);
+            }
+        }
+    }
+
+    #[test]
+    fn lengths_that_are_not_those_of_the_contents_are_errors() {
+        let (_store, database) = database();
+        let contents = text(2_000_000);
+        let mut before = 0;
+        for compression in [None, Some(Compression::Lz4)] {
+            let packing = packing(&database, compression);
+            let bytes = store(&database, &packing, before, &contents);
+            before = contents.len();
+            for length in [before - 1, before + 1, before * 2, 1 << 30, usize::MAX] {
+                let mut bytes = bytes.clone();
+                let at = bytes.len() - 8;
+                bytes[at..].copy_from_slice(&(length as u64).to_le_bytes());
+                let error = read(&database, &packing, &bytes).unwrap_err();
+                assert!(error.to_string().contains("document `id`"), "{error}");
+            }
+        }
+    }
+
+    #[cfg(feature = "compression")]
+    #[test]
+    fn pieces_that_do_not_get_shorter_stay_as_they_are_beside_others() {
+        let (_store, database) = database();
+        let packing = packing(&database, Some(Compression::Lz4));
+        let mut number = 1_u64;
+        let random = std::iter::repeat_with(|| {
+            number = number
+                .wrapping_mul(6_364_136_223_846_793_005)
+                .wrapping_add(1);
+            (number >> 56) as u8
+        });
+        let mut contents = random.take(65_000).collect::<Vec<_>>();
+        assert_eq!(pack(&packing, Revision::new(&contents), &contents).0[0], 2);
+        contents.extend(text(65_000));
+        let (bytes, pieces) = pack(&packing, Revision::new(&contents), &contents);
+        assert_eq!((bytes[0], pieces[0][0], pieces[1][0]), (6, 0, 4));
+        let bytes = store(&database, &packing, 0, &contents);
+        assert!(*read(&database, &packing, &bytes).unwrap().contents == *contents);
+    }
+
+    #[cfg(not(feature = "compression"))]
+    #[test]
+    fn compressed_documents_are_errors_that_name_the_feature() {
+        let (_store, database) = database();
+        let packing = packing(&database, None);
+        let bytes = join(HERE | 4, Revision::new(b""), &[100, 0], b"...");
+        let error = read(&database, &packing, &bytes).unwrap_err().to_string();
+        assert!(error.contains("document `id`") && error.contains("feature `compression`"));
+    }
+
+    #[test]
+    fn short_or_unknown_forms_are_errors_that_name_the_document() {
+        let (_store, database) = database();
+        let packing = packing(&database, Some(Compression::Lz4));
+        for length in [0, 1_000, 40_000] {
+            let contents = text(length);
+            let (bytes, _) = pack(&packing, Revision::new(&contents), &contents);
+            // What is stored as it is has no length.
+            let whole = if bytes[0] == 1 {
+                HEADER_BYTES
+            } else {
+                bytes.len()
+            };
+            for length in 0..whole {
+                let error = read(&database, &packing, &bytes[..length]).unwrap_err();
+                assert!(error.to_string().contains("document `id`"), "{error}");
+            }
+            for form in [0, 3, 0x41, 0x42] {
+                let bytes = [&[form], &bytes[1..]].concat();
+                assert!(read(&database, &packing, &bytes).is_err(), "{form}");
+            }
+        }
+    }
+}

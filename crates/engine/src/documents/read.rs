@@ -1,0 +1,292 @@
+//! Reading documents from one snapshot.
+
+use std::ops::{Bound, ControlFlow};
+
+use bonsaidb_core as core;
+use bonsaidb_core::connection::{self, DamagedDocument, FlatDocuments, Page, Range, Sort};
+use bonsaidb_core::document::{DocumentId, Header, OwnedDocument};
+use bonsaidb_core::schema::CollectionName;
+use bonsaidb_core::shown;
+use bonsaidb_store::{self as store, Between, Direction, Read};
+
+use crate::Error;
+use crate::documents::packed::{self, REVISION_BYTES};
+use crate::documents::{ABSENT, Collection};
+use crate::limits::{Budget, Room};
+
+/// The documents of a collection in one snapshot, or in a plan.
+pub struct Documents<'a, R> {
+    pub reader: &'a R,
+    pub collection: &'a Collection,
+}
+
+/// The documents that a list is of. What was read is taken out of it.
+#[derive(Debug)]
+pub struct List {
+    ids: Range<DocumentId>,
+    order: Sort,
+    limit: usize,
+    /// Whether a damaged page ends it, instead of being a single damaged document in it.
+    ends_at_damaged_pages: bool,
+}
+
+impl List {
+    pub fn new(ids: Range<DocumentId>, order: Sort, limit: Option<u32>) -> Self {
+        let limit = limit.map_or(usize::MAX, |limit| limit as usize);
+        Self {
+            ids,
+            order,
+            limit,
+            ends_at_damaged_pages: false,
+        }
+    }
+
+    /// Has a damaged page be an error of the whole list.
+    pub fn ending_at_damaged_pages(mut self) -> Self {
+        self.ends_at_damaged_pages = true;
+        self
+    }
+
+    /// Takes out the first `count` documents; `next` is the one that follows them.
+    fn pass(&mut self, count: usize, next: DocumentId) {
+        let next = connection::Bound::Included(next);
+        match self.order {
+            Sort::Ascending => self.ids.start = next,
+            Sort::Descending => self.ids.end = next,
+        }
+        self.limit -= count;
+    }
+}
+
+impl<R: Read> Documents<'_, R> {
+    pub fn get(&self, id: &DocumentId) -> Result<Option<OwnedDocument>, Error> {
+        self.look_at(id, |bytes, id| self.document(bytes, id))
+    }
+
+    fn document(&self, bytes: &[u8], id: DocumentId) -> Result<OwnedDocument, Error> {
+        packed::document(self.reader, &self.collection.packing, bytes, id)
+    }
+
+    /// Returns the header of a document, and how many bytes that takes.
+    pub fn outline(&self, id: &DocumentId) -> Result<Option<(Header, usize)>, Error> {
+        self.look_at(id, |bytes, id| {
+            let length = packed::length(bytes, &id)?;
+            Ok((packed::header(bytes, id)?, length))
+        })
+    }
+
+    fn look_at<T>(
+        &self,
+        id: &DocumentId,
+        decode: impl Fn(&[u8], DocumentId) -> Result<T, Error>,
+    ) -> Result<Option<T>, Error> {
+        if self.collection.documents == ABSENT {
+            return Ok(None);
+        }
+        let mut decoded = None;
+        self.reader
+            .look_at(self.collection.documents, id, &mut |bytes| {
+                decoded = Some(decode(bytes, id.clone()));
+            })?;
+        decoded.transpose()
+    }
+
+    /// Present documents in the order of their ids; an id given twice is answered twice.
+    pub fn get_multiple(
+        &self,
+        ids: &[DocumentId],
+        mut budget: Budget,
+    ) -> Result<Vec<OwnedDocument>, Error> {
+        let mut ids = ids.to_vec();
+        ids.sort_unstable();
+        let (mut documents, mut repeated) = (Vec::new(), Budget::REPEATED);
+        for same in ids.chunk_by(DocumentId::eq) {
+            if let Some(document) = self.get(&same[0])? {
+                budget.spend(document.contents.len())?;
+                repeated.spend(document.contents.len().saturating_mul(same.len() - 1))?;
+                documents.extend(std::iter::repeat_n(document, same.len()));
+            }
+        }
+        Ok(documents)
+    }
+
+    /// Returns the next documents of a list, as many as there is room for, also those that are damaged.
+    pub fn list(&self, list: &mut List, room: &mut Room) -> Result<Page, Error> {
+        let mut page = Page::default();
+        let is_flat = room.flat_bytes.is_some();
+        page.flat = FlatDocuments::with_capacity(room.flat_bytes.unwrap_or(0));
+        self.scan(list, room, packed::length, |bytes, key| {
+            let document = match bytes {
+                Ok(bytes) if is_flat => {
+                    let append = |contents: &mut _| {
+                        packed::append_contents(
+                            self.reader,
+                            &self.collection.packing,
+                            bytes,
+                            key.try_into()?,
+                            contents,
+                        )
+                    };
+                    let Err(error) = page.flat.push(append) else {
+                        return Ok(());
+                    };
+                    Err(error)
+                }
+                bytes => bytes.and_then(|bytes| self.document(bytes, DocumentId::try_from(key)?)),
+            };
+            self.add(&mut page, key, document)
+        })?;
+        Ok(page)
+    }
+
+    /// Adds what came of reading a document to a page.
+    fn add(
+        &self,
+        page: &mut Page,
+        id: &[u8],
+        document: Result<OwnedDocument, Error>,
+    ) -> Result<(), Error> {
+        match document {
+            Ok(document) => page.documents.push(document),
+            Err(error) if error.is_damaged_value() || error.is_damaged_page() => {
+                let id = DocumentId::try_from(id)?;
+                let text = match error {
+                    Error::Store(store::Error::DamagedPage { keys, .. }) => {
+                        lost(&self.collection.name, &keys)
+                    }
+                    Error::Store(store::Error::Corrupted { .. }) => {
+                        shown::damaged_for_good(&self.collection.name, &id)
+                    }
+                    _ => shown::damaged(&self.collection.name, &id),
+                };
+                page.damaged.push(DamagedDocument {
+                    id,
+                    after: page.documents.len() + page.flat.count(),
+                    error: core::Error::other("bonsaidb-local", text),
+                });
+            }
+            Err(error) => return Err(error),
+        }
+        Ok(())
+    }
+
+    /// Returns the next headers of a list, as many as there is room for.
+    pub fn headers(&self, list: &mut List, room: &mut Room) -> Result<Vec<Header>, Error> {
+        let mut headers = Vec::new();
+        let length = |_: &[u8], id: &[u8]| Ok(REVISION_BYTES + id.len());
+        self.scan(list, room, length, |bytes, key| {
+            headers.push(packed::header(bytes?, DocumentId::try_from(key)?)?);
+            Ok(())
+        })?;
+        Ok(headers)
+    }
+
+    pub fn count(&self, ids: &Range<DocumentId>) -> Result<u64, Error> {
+        if self.collection.documents == ABSENT {
+            return Ok(0);
+        }
+        let documents = self.collection.documents;
+        let mut entries = self
+            .reader
+            .range(documents, bounds(ids), Direction::Ascending)?;
+        let mut count = 0;
+        entries.visit(|_, _| {
+            count += 1;
+            Ok::<_, Error>(ControlFlow::Continue(()))
+        })?;
+        Ok(count)
+    }
+
+    /// Calls `add` with what is stored of each of the next documents of a list, and its id, as long as there is room. A
+    /// damaged one takes none.
+    fn scan(
+        &self,
+        list: &mut List,
+        room: &mut Room,
+        length: impl Fn(&[u8], &[u8]) -> Result<usize, Error>,
+        mut add: impl FnMut(Result<&[u8], Error>, &[u8]) -> Result<(), Error>,
+    ) -> Result<(), Error> {
+        if list.limit == 0 {
+            return Ok(());
+        }
+        if self.collection.documents == ABSENT {
+            return Ok(());
+        }
+        let (ids, order) = (bounds(&list.ids), direction(list.order));
+        let mut entries = if list.ends_at_damaged_pages {
+            self.reader.range(self.collection.documents, ids, order)?
+        } else {
+            self.reader
+                .range_past_damage(self.collection.documents, ids, order)?
+        };
+        if room.is_of_scan {
+            entries.bypass_cache();
+        }
+        let (mut found, mut next) = (0, None);
+        entries.visit_all(|key, bytes| {
+            let taken = bytes
+                .as_ref()
+                .ok()
+                .and_then(|bytes| length(bytes, key).ok());
+            if !room.take(taken.unwrap_or(0)) {
+                next = Some(DocumentId::try_from(key)?);
+                return Ok::<_, Error>(ControlFlow::Break(()));
+            }
+            add(bytes.map_err(Error::from), key)?;
+            found += 1;
+            Ok(if found == list.limit {
+                ControlFlow::Break(())
+            } else {
+                ControlFlow::Continue(())
+            })
+        })?;
+        if let Some(next) = next {
+            list.pass(found, next);
+        }
+        Ok(())
+    }
+}
+
+impl Documents<'_, store::Snapshot> {
+    /// Returns present documents, whose ids ascend, also those that are damaged.
+    pub fn get_all(&self, ids: &[DocumentId]) -> Result<Page, Error> {
+        let mut page = Page::default();
+        if self.collection.documents != ABSENT {
+            page.documents.reserve(ids.len());
+            let keys = ids.iter().map(|id| &id[..]).collect::<Vec<_>>();
+            self.reader
+                .look_at_each(self.collection.documents, &keys, |position, stored| {
+                    let document = stored
+                        .map_err(Error::from)
+                        .and_then(|stored| self.document(stored, ids[position].clone()));
+                    self.add(&mut page, keys[position], document)
+                })?;
+        }
+        Ok(page)
+    }
+}
+
+/// Says which documents of a collection are damaged together, by the ids of those beside them.
+pub fn lost(collection: &CollectionName, keys: &Between) -> String {
+    let ids = [&keys.after, &keys.before].map(|key| DocumentId::try_from(key.as_deref()?).ok());
+    shown::lost(collection, [ids[0].as_ref(), ids[1].as_ref()])
+}
+
+fn bounds(ids: &Range<DocumentId>) -> (Bound<&[u8]>, Bound<&[u8]>) {
+    (bound(&ids.start), bound(&ids.end))
+}
+
+fn bound(bound: &connection::Bound<DocumentId>) -> Bound<&[u8]> {
+    match bound {
+        connection::Bound::Unbounded => Bound::Unbounded,
+        connection::Bound::Included(id) => Bound::Included(id),
+        connection::Bound::Excluded(id) => Bound::Excluded(id),
+    }
+}
+
+pub const fn direction(order: Sort) -> Direction {
+    match order {
+        Sort::Ascending => Direction::Ascending,
+        Sort::Descending => Direction::Descending,
+    }
+}

@@ -1,0 +1,81 @@
+//! The state that a restore writes beside documents: their revisions, and the id counters of their collections.
+
+use bonsaidb_core::key::KeyLayout;
+use bonsaidb_core::schema::{CollectionName, Schematic};
+use bonsaidb_store::{Plan, Read, Snapshot};
+use serde::{Deserialize, Serialize};
+
+use crate::Error;
+use crate::database::Engine;
+use crate::documents::id_keys;
+
+/// What a transaction of a restore carries beside its insertions.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Restored {
+    /// The revision number of each operation's document.
+    pub revisions: Vec<u32>,
+    pub counters: Vec<IdCounters>,
+}
+
+/// The [rows](id_keys) from which a collection assigns ids. With them, the ids of deleted documents stay used.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct IdCounters {
+    collection: CollectionName,
+    /// The type of the ids.
+    layout: KeyLayout,
+    greatest: Vec<u8>,
+    longest_gap: Option<Vec<u8>>,
+    last_free: Option<Vec<u8>>,
+}
+
+impl IdCounters {
+    /// Reads those of all collections. Damaged ones are left out: the restore then counts on from the greatest document.
+    pub fn read_all(data: &Engine, snapshot: &Snapshot) -> Vec<Self> {
+        let read = |collection: &CollectionName| {
+            let row = |key: Vec<u8>| Some(snapshot.get(data.meta, &key).ok()??.into_vec());
+            let [greatest, longest_gap, last_free] = id_keys(collection).map(row);
+            let layout = data.schematic.collection_key_layout(collection)?.clone();
+            Some(Self {
+                collection: collection.clone(),
+                layout,
+                greatest: greatest?,
+                longest_gap,
+                last_free,
+            })
+        };
+        data.schematic.collections().filter_map(read).collect()
+    }
+
+    /// Whether the schema has the collection, with the same ids.
+    pub fn fits(&self, schematic: &Schematic) -> bool {
+        schematic
+            .collection_key_layout(&self.collection)
+            .is_some_and(|layout| layout.reads(&self.layout))
+    }
+
+    /// Returns the greatest id alone. Gaps say nothing about a shard that holds other documents.
+    pub fn without_gaps(self) -> Self {
+        Self {
+            longest_gap: None,
+            last_free: None,
+            ..self
+        }
+    }
+
+    /// Raises the greatest id. A collection that never had a document takes the gaps as well.
+    pub(super) fn plan(&self, plan: &mut Plan<'_>, data: &Engine) -> Result<(), Error> {
+        let [greatest, longest_gap, last_free] = id_keys(&self.collection);
+        if plan.get_guarded(data.meta, &greatest)?.is_none() {
+            for (key, value) in [
+                (longest_gap, &self.longest_gap),
+                (last_free, &self.last_free),
+            ] {
+                if let Some(value) = value {
+                    plan.put(data.meta, key, value.clone());
+                }
+            }
+        }
+        plan.raise(data.meta, greatest, self.greatest.clone());
+        Ok(())
+    }
+}

@@ -1,0 +1,354 @@
+//! The writes of one transaction to one collection: documents, their views, their changes, their ids.
+//!
+//! A plan reads the head and guards what its answers depend on; nothing here touches storage otherwise.
+
+use std::sync::Arc;
+
+use arc_bytes::serde::CowBytes;
+use bonsaidb_core as core;
+use bonsaidb_core::arc_bytes;
+use bonsaidb_core::document::{BorrowedDocument, DocumentId, Header, Revision};
+use bonsaidb_core::schema::Qualified;
+use bonsaidb_core::schema::view::ViewUpdatePolicy;
+use bonsaidb_core::shown;
+use bonsaidb_core::transaction::{Command, OperationResult};
+use bonsaidb_pot::Dictionary;
+use bonsaidb_store::{LogIndex, Plan, Read, Snapshot, Value};
+
+use crate::Error;
+use crate::changeset::{Changeset, key_of};
+use crate::database::Engine;
+use crate::documents::changes::ChangeList;
+use crate::documents::ids::Ids;
+use crate::documents::{Collection, contents, packed};
+use crate::transactions::history;
+use crate::views::{Emissions, ViewIndex};
+
+/// The part of a transaction that is on one collection.
+pub(super) struct CollectionWrites<'a> {
+    data: &'a Engine,
+    pub collection: &'a Collection,
+    pub strict: &'a [Arc<ViewIndex>],
+    pub ids: Ids,
+    changes: ChangeList,
+    /// The field names, if this plan has needed more than are cached.
+    names: Option<Dictionary>,
+    /// What was there before, if that is kept.
+    former: Option<Changeset>,
+    /// For each strict view that is unique, what the written documents emit. Keys are checked on the end state.
+    unique: Vec<Vec<(DocumentId, Emissions)>>,
+}
+
+impl<'a> CollectionWrites<'a> {
+    pub fn new(data: &'a Engine, collection: &'a Collection) -> Self {
+        Self {
+            data,
+            collection,
+            strict: data.strict_views(&collection.name),
+            ids: Ids::default(),
+            changes: ChangeList::default(),
+            names: None,
+            former: data.history.map(|_| Changeset::default()),
+            unique: Vec::new(),
+        }
+    }
+
+    /// Begins another plan of the transaction.
+    pub fn begin(&mut self) {
+        self.ids.rewind();
+        self.changes.clear();
+        self.names = None;
+        self.unique.clear();
+        if let Some(former) = &mut self.former {
+            former.clear();
+        }
+    }
+
+    /// What the documents were before the transaction.
+    pub fn former(&self) -> &[u8] {
+        self.former.as_ref().map_or(&[], |former| &former.bytes)
+    }
+
+    /// Plans what comes of all documents together.
+    pub fn finish(&mut self, plan: &mut Plan<'_>, data: &Engine) -> Result<(), Error> {
+        for (view, mapped) in self.strict.iter().zip(self.unique.drain(..)) {
+            if !mapped.is_empty() {
+                view.plan_end_state(plan, mapped)?;
+            }
+        }
+        self.ids.finish(plan, data, self.collection);
+        self.changes.append_to(plan, self.collection.changes);
+        Ok(())
+    }
+
+    /// Takes note that the transaction is committed.
+    pub fn note(&self, index: LogIndex) {
+        self.collection.note_change(index);
+    }
+
+    /// Gives back the ids that were reserved for a transaction that failed.
+    pub fn release(self) {
+        self.ids.release(self.collection);
+    }
+
+    /// Plans one operation. `revision` is the first one of its contents.
+    pub fn plan(
+        &mut self,
+        plan: &mut Plan<'_>,
+        data: &Engine,
+        command: &Command,
+        revision: Option<Revision>,
+    ) -> Result<OperationResult, Error> {
+        let first = || revision.ok_or(Error::InternalCommunication);
+        match command {
+            Command::Insert { id, contents } => {
+                let id = match id {
+                    Some(id) => id.clone(),
+                    None => self.ids.next(plan, data, self.collection)?,
+                };
+                match self.stored(plan, &id)? {
+                    Some(stored) => Err(self.conflict(id, &stored)?),
+                    None => self.insert(plan, data, id, first()?, contents),
+                }
+            }
+            Command::Update { header, contents } => {
+                let stored = self.stored_or_missing(plan, &header.id)?;
+                self.expect_revision(&header.id, &stored, &header.revision)?;
+                self.replace(plan, data, header.id.clone(), &stored, first()?, contents)
+            }
+            Command::Overwrite { id, contents } => match self.stored(plan, id) {
+                Err(error) if error.is_damaged_value() => {
+                    self.note_former(plan, id, Err(error))?;
+                    let apart = self.collection.packing.apart;
+                    let before = contents::length_of_pieces(plan, apart, id)?;
+                    self.store(plan, data, id.clone(), first()?, contents, before)
+                }
+                stored => match stored? {
+                    Some(stored) => {
+                        self.replace(plan, data, id.clone(), &stored, first()?, contents)
+                    }
+                    None => self.insert(plan, data, id.clone(), first()?, contents),
+                },
+            },
+            Command::Delete { header } => {
+                let stored = self.stored_or_missing(plan, &header.id)?;
+                self.expect_revision(&header.id, &stored, &header.revision)?;
+                self.delete(plan, &header.id, &stored)?;
+                Ok(OperationResult::DocumentDeleted {
+                    collection: self.collection.name.clone(),
+                    id: header.id.clone(),
+                })
+            }
+            Command::Check { id, revision } => {
+                let stored = self.stored_or_missing(plan, id)?;
+                if let Some(revision) = revision {
+                    self.expect_revision(id, &stored, revision)?;
+                }
+                Ok(OperationResult::Success)
+            }
+        }
+    }
+
+    /// Deletes a document of a snapshot, which must be as it was. Returns whether there was one.
+    pub fn delete_as_of(
+        &mut self,
+        plan: &mut Plan<'_>,
+        snapshot: &Snapshot,
+        id: &DocumentId,
+    ) -> Result<bool, Error> {
+        let Some(seen) = snapshot.get(self.collection.documents, id)? else {
+            return Ok(false);
+        };
+        let stored = self.stored_or_missing(plan, id)?;
+        self.expect_revision(id, &stored, &packed::revision(&seen, id)?)?;
+        self.delete(plan, id, &stored)?;
+        Ok(true)
+    }
+
+    fn delete(
+        &mut self,
+        plan: &mut Plan<'_>,
+        id: &DocumentId,
+        stored: &Value,
+    ) -> Result<(), Error> {
+        self.note_former(plan, id, Ok(Some(stored)))?;
+        plan.delete(self.collection.documents, id.to_vec());
+        let before = packed::length_apart(stored, id)?;
+        contents::replace(plan, self.collection.packing.apart, id, before, Vec::new());
+        self.note_change(id);
+        self.index(plan, id, |_| Ok(Emissions::default()))
+    }
+
+    /// Plans what a document emits in the eager views, and collects it for the unique ones.
+    fn index(
+        &mut self,
+        plan: &mut Plan<'_>,
+        id: &DocumentId,
+        emit: impl Fn(&ViewIndex) -> Result<Emissions, Error>,
+    ) -> Result<(), Error> {
+        for (place, view) in self.strict.iter().enumerate() {
+            let emissions = emit(view)?;
+            if view.policy == ViewUpdatePolicy::Unique {
+                self.unique.resize_with(self.strict.len(), Vec::new);
+                self.unique[place].push((id.clone(), emissions));
+            } else {
+                view.plan_update(plan, id, &emissions)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The stored document, guarded: what follows depends on it.
+    fn stored(&self, plan: &mut Plan<'_>, id: &DocumentId) -> Result<Option<Value>, Error> {
+        Ok(plan.get_guarded(self.collection.documents, id)?)
+    }
+
+    fn stored_or_missing(&self, plan: &mut Plan<'_>, id: &DocumentId) -> Result<Value, Error> {
+        self.stored(plan, id)?.ok_or_else(|| {
+            let collection = self.collection.name.clone();
+            core::Error::DocumentNotFound(collection, Box::new(id.clone())).into()
+        })
+    }
+
+    fn expect_revision(
+        &self,
+        id: &DocumentId,
+        stored: &Value,
+        expected: &Revision,
+    ) -> Result<(), Error> {
+        if packed::revision(stored, id)? == *expected {
+            Ok(())
+        } else {
+            Err(self.conflict(id.clone(), stored)?)
+        }
+    }
+
+    fn conflict(&self, id: DocumentId, stored: &Value) -> Result<Error, Error> {
+        self.data.store.count_conflict();
+        let header = packed::header(stored, id)?;
+        let collection = self.collection.name.clone();
+        Ok(core::Error::DocumentConflict(collection, Box::new(header)).into())
+    }
+
+    /// Stores a document that was not there.
+    fn insert(
+        &mut self,
+        plan: &mut Plan<'_>,
+        data: &Engine,
+        id: DocumentId,
+        first: Revision,
+        contents: &[u8],
+    ) -> Result<OperationResult, Error> {
+        self.ids.note(plan, data, self.collection, &id)?;
+        self.note_former(plan, &id, Ok(None))?;
+        self.store(plan, data, id, first, contents, 0)
+    }
+
+    /// Replaces a stored document, unless the contents are the same and whole.
+    fn replace(
+        &mut self,
+        plan: &mut Plan<'_>,
+        data: &Engine,
+        id: DocumentId,
+        stored: &Value,
+        first: Revision,
+        contents: &[u8],
+    ) -> Result<OperationResult, Error> {
+        let before = packed::length_apart(stored, &id)?;
+        let found = packed::revision(stored, &id)?;
+        if found.sha256 == first.sha256
+            && contents::is_whole(plan, self.collection.packing.apart, &id, before)?
+        {
+            return Ok(self.updated(Header {
+                id,
+                revision: found,
+            }));
+        }
+        let revision = Revision {
+            // The last two numbers have other meanings in entries of views.
+            id: found
+                .id
+                .checked_add(1)
+                .filter(|next| *next < u32::MAX - 1)
+                .ok_or_else(|| {
+                    core::Error::other(
+                        "bonsaidb-local",
+                        format!("document {} has no next revision", shown::Id(&id)),
+                    )
+                })?,
+            ..first
+        };
+        self.note_former(plan, &id, Ok(Some(stored)))?;
+        self.store(plan, data, id, revision, contents, before)
+    }
+
+    /// Stores a document over one that had contents of the length `before` apart.
+    fn store(
+        &mut self,
+        plan: &mut Plan<'_>,
+        data: &Engine,
+        id: DocumentId,
+        revision: Revision,
+        contents: &[u8],
+        before: usize,
+    ) -> Result<OperationResult, Error> {
+        let packing = &self.collection.packing;
+        let is_short = contents.len() <= contents::HERE_BYTES_MAX;
+        let (here, pieces) = match is_short.then(|| {
+            packing
+                .names
+                .strip(&data.store, plan, &mut self.names, contents)
+        }) {
+            Some(Some(stripped)) => (
+                packed::pack_stripped(packing, revision, contents.len(), &stripped),
+                Vec::new(),
+            ),
+            _ => packed::pack(packing, revision, contents),
+        };
+        plan.put(self.collection.documents, id.to_vec(), here);
+        contents::replace(plan, packing.apart, &id, before, pieces);
+        self.note_change(&id);
+        let header = Header { id, revision };
+        if !self.strict.is_empty() {
+            let document = BorrowedDocument {
+                header: header.clone(),
+                contents: CowBytes::from(contents),
+            };
+            self.index(plan, &header.id, |view| view.emissions(data, &document))?;
+        }
+        Ok(self.updated(header))
+    }
+
+    /// Keeps what a document was, or that there was none, if history is kept.
+    fn note_former(
+        &mut self,
+        plan: &Plan<'_>,
+        id: &DocumentId,
+        stored: Result<Option<&Value>, Error>,
+    ) -> Result<(), Error> {
+        let Some(former) = &mut self.former else {
+            return Ok(());
+        };
+        let packing = &self.collection.packing;
+        let contents = stored.and_then(|stored| {
+            let document = stored.map(|stored| packed::document(plan, packing, stored, id.clone()));
+            Ok(document.transpose()?.map(|found| found.contents.into_vec()))
+        });
+        let key = key_of(&self.collection.name.encoded(), id);
+        history::note(former, &key, contents)
+    }
+
+    /// Tells lazy views to look at the document.
+    fn note_change(&mut self, id: &DocumentId) {
+        if self.collection.has_lazy_views {
+            self.changes.push(id);
+        }
+    }
+
+    fn updated(&self, header: Header) -> OperationResult {
+        OperationResult::DocumentUpdated {
+            collection: self.collection.name.clone(),
+            header,
+        }
+    }
+}

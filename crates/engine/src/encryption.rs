@@ -1,0 +1,22 @@
+//! The check that the encryption key of a collection is available in this build.
+
+use bonsaidb_core::document::KeyId;
+
+use crate::Error;
+
+/// Refuses the documents of a collection that asks for a key which cannot be had: rather nothing at all than in the clear
+/// what was to be kept secret.
+pub fn check_key(key: &KeyId) -> Result<(), Error> {
+    match key {
+        KeyId::None => Ok(()),
+        #[cfg(feature = "encryption")]
+        KeyId::Master => Ok(()),
+        #[cfg(feature = "encryption")]
+        KeyId::Id(id) => Err(crate::error::VaultError::Encryption(format!(
+            "there is no key `{id}`: `KeyId::Master` is the one that there is"
+        ))
+        .into()),
+        #[cfg(not(feature = "encryption"))]
+        KeyId::Master | KeyId::Id(_) => Err(Error::EncryptionDisabled),
+    }
+}

@@ -1,0 +1,578 @@
+//! The errors of the embedded database.
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::string::FromUtf8Error;
+use std::sync::Arc;
+
+use bonsaidb_core as core;
+use bonsaidb_core::actionable::PermissionDenied;
+use bonsaidb_core::connection::ChangesError;
+use bonsaidb_core::key::{KeyLayout, NextValueError};
+use bonsaidb_core::pubsub;
+use bonsaidb_core::schema::{CollectionName, InsertError, InvalidNameError, ViewName, view};
+use bonsaidb_store as store;
+
+/// An error of a storage or database on this machine.
+#[derive(thiserror::Error, Debug)]
+pub enum Error {
+    /// The storage engine failed.
+    #[error("{0}")]
+    Store(#[from] store::Error),
+    /// A record could not be serialized or deserialized.
+    #[error("serialization: {0}")]
+    Serialization(#[from] core::serialization::Error),
+    /// A part of the storage went away while it was needed.
+    #[error("a part of the storage has stopped working: open it again")]
+    InternalCommunication,
+    /// A transaction names more than 65,536 collections.
+    #[error("the transaction names more than 65,536 collections")]
+    TransactionTooLarge,
+    /// A write came under a number that its client has gone on from: it was answered before.
+    #[error(
+        "write {number} of slot {slot} was followed by write {last} already, and its answer is gone"
+    )]
+    OutdatedWrite {
+        /// The slot of the client.
+        slot: u16,
+        /// The number of the write.
+        number: u64,
+        /// That of the last write in the slot.
+        last: u64,
+    },
+    /// Two different transactions came under the same token.
+    #[error(
+        "write {number} of slot {slot} was another transaction: each one needs a number of its own"
+    )]
+    ReusedWriteToken {
+        /// The slot of the client.
+        slot: u16,
+        /// The number of the write.
+        number: u64,
+    },
+    /// A key of the key-value store is too long.
+    #[error("a key and its namespace have {bytes} bytes together, and may have 524,288")]
+    KeyTooLong {
+        /// The length of the key and its namespace.
+        bytes: usize,
+    },
+    /// A value of the key-value store is too long, or those of a transaction together are.
+    #[error("a value, or the values of a transaction, have {bytes} bytes and may have 268,435,456")]
+    ValueTooLong {
+        /// The length of the values.
+        bytes: usize,
+    },
+    /// Bytes in the key-value store were to be changed as a number.
+    #[error("the key holds bytes, which cannot be counted up or down: set it by `set_numeric_key`")]
+    NotANumber,
+    /// Too many logins have failed from one address, or wait for an answer: of one account, or of all.
+    #[error("too many logins have failed or are waiting; try again in a minute")]
+    TooManyLogins,
+    /// A view's function failed.
+    #[error("{0}")]
+    View(#[from] view::Error),
+    /// Encrypted data cannot be used, or its keys.
+    #[cfg(feature = "encryption")]
+    #[error("{0}")]
+    Vault(#[from] VaultError),
+    /// A collection asks to be encrypted, which this build cannot do.
+    #[error("the collection is to be encrypted, which takes the feature `encryption`")]
+    EncryptionDisabled,
+    /// Something is compressed, which this build cannot read.
+    #[error("{what} is compressed: turn on the feature `compression` of `bonsaidb`")]
+    CompressionDisabled {
+        /// What it is.
+        what: String,
+    },
+    /// An operation failed as it does on every connection.
+    #[error(transparent)]
+    Core(#[from] core::Error),
+    /// A blocking task did not come back.
+    #[cfg(feature = "async")]
+    #[error("a task did not finish: {0}")]
+    TaskJoin(#[from] tokio::task::JoinError),
+    /// A file could not be read or written.
+    #[error("{0}")]
+    Io(#[from] io::Error),
+    /// A background job failed; every thread that waited for it gets this error.
+    #[error("{0}")]
+    Job(Arc<Error>),
+    /// A place for backups has failed.
+    #[error("{0}")]
+    Backup(Box<dyn core::AnyError>),
+    /// A command could not read a password.
+    #[error("password: {0}")]
+    CommandLinePassword(#[from] ReadPasswordError),
+    /// There is nothing in the place that a backup is to be restored from.
+    #[error(
+        "there is no backup in this place: give the folder that one was made to, and not one above or below it"
+    )]
+    NoBackup,
+    /// A single backup was to be restored from the place of a series.
+    #[error(
+        "this place has a series of backups: restore it with `BackupSeries::restore`, or the command `backups restore`"
+    )]
+    IsBackupSeries,
+    /// A backup ended before it was whole: the program or the machine stopped, or its place failed.
+    #[error(
+        "the backup was not finished: make it again, or restore another one. To restore what it has all the same, remove the \
+         object `databases` in `_backup` of database `_admin` from it"
+    )]
+    UnfinishedBackup,
+    /// A backup does not have a database that is to be restored from it.
+    #[error("the backup has no database `{database}`: it has {}", stored.join(", "))]
+    NotInBackup {
+        /// The database that was asked for.
+        database: String,
+        /// Those that the backup has.
+        stored: Vec<String>,
+    },
+    /// Something is damaged in the storage that a backup was made of: documents, keys, records or databases. The backup is there, and has
+    /// everything else. Or series that are restored together lack databases, and everything else was restored.
+    #[error(
+        "everything was copied but {count} damaged or missing documents, keys, records or databases, of which there may be an earlier state: \
+         `Storage::verify` lists what is damaged in a storage. The first: {first}"
+    )]
+    IncompleteBackup {
+        /// How many are damaged or missing.
+        count: u64,
+        /// What is wrong with the first one.
+        first: String,
+    },
+    /// No backup of a series has what a database was after a transaction.
+    #[error(
+        "no backup has database `{database}` as it was after transaction {transaction}: that is in none yet, history was not kept then, or the \
+         backup is damaged or was removed"
+    )]
+    StateNotInBackups {
+        /// The database.
+        database: String,
+        /// The id of the transaction.
+        transaction: u64,
+    },
+    /// A database that is there already cannot take in so much at once.
+    #[error(
+        "database `{database}` is there already, and takes no more than 1 GiB of a backup, since that is one transaction: delete \
+         it before, or restore it under another name by `Storage::restore_with`"
+    )]
+    TooMuchToRestore {
+        /// The database.
+        database: String,
+    },
+    /// The file with the storage's id does not hold one.
+    #[error("{} does not hold the id of a storage: restore it from a copy of the file, or restore a backup into a new folder", path.display())]
+    InvalidStorageId {
+        /// The file.
+        path: PathBuf,
+    },
+    /// A database was created, and its files are not there.
+    #[error("the database in {} is missing: put its file back, or delete the database and then restore it from a backup", path.display())]
+    MissingDatabase {
+        /// The folder of the database.
+        path: PathBuf,
+    },
+    /// This takes the files of a database, and other nodes of the cluster have them.
+    #[error("this node does not have database `{0}`: `cluster status` says which nodes do")]
+    Elsewhere(String),
+    /// Databases are there, and the administration database, which lists them, is not.
+    #[error(
+        "{} is missing, which lists the databases of the storage, and there are databases: {}. Put it back \
+         from a backup, or have the list made anew by `Storage::recover`",
+        path.display(),
+        databases.join(", ")
+    )]
+    MissingList {
+        /// The folder of the administration database.
+        path: PathBuf,
+        /// The databases that are there.
+        databases: Vec<String>,
+    },
+    /// A database was being recovered, and is not whole yet.
+    #[error(
+        "the recovery of database `{database}` was interrupted: recover it again (`Storage::recover_database`, with the feature `recovery`)"
+    )]
+    UnfinishedRecovery {
+        /// The database.
+        database: String,
+    },
+    /// There is a database of the name with documents, which the storage does not list.
+    #[error(
+        "{} has documents, but is not on the list of databases: put it there by `Storage::recover`, or move \
+         the folder away",
+        path.display()
+    )]
+    UnlistedDatabase {
+        /// The folder of the database.
+        path: PathBuf,
+    },
+    /// The schema of a database that is not on the list cannot be told from its file.
+    #[error(
+        "{} does not say which schema it has, and not exactly one of those registered has its collections: \
+         register the one that it was made with",
+        path.display()
+    )]
+    UnknownSchema {
+        /// The folder of the database.
+        path: PathBuf,
+    },
+    /// The folder has files of the published BonsaiDb 0.5, which this version does not read.
+    #[error(
+        "{} was written by BonsaiDb 0.5, whose files this version does not read: make a backup with 0.5, and \
+         restore it into a new folder by `Storage::restore`",
+        path.display()
+    )]
+    PublishedFormat {
+        /// The folder of the storage.
+        path: PathBuf,
+    },
+    /// The documents of a collection have keys of another type than the schema says.
+    #[error(
+        "the documents of `{collection}` in database `{database}` have primary keys of the type \
+         {former}, and the schema says {wanted}: open it with the former type, or give the collection another \
+         name and copy the documents into it"
+    )]
+    ChangedPrimaryKey {
+        /// The database.
+        database: String,
+        /// The collection.
+        collection: CollectionName,
+        /// What the keys of the documents are.
+        former: Box<KeyLayout>,
+        /// What the keys are by the schema.
+        wanted: Box<KeyLayout>,
+    },
+    /// A view is not up to date, and the storage was opened read-only. With
+    /// [`AccessPolicy::NoUpdate`](core::connection::AccessPolicy::NoUpdate) a lazy view answers
+    /// from what is indexed.
+    #[error(
+        "view `{view}` is not up to date, and nothing can be indexed in a storage that is opened read-only: run the command \
+         `reindex`, or query it with write access. `AccessPolicy::NoUpdate` (in commands and by HTTP: `stale`) returns the entries that \
+         it has; their documents may need the program's types"
+    )]
+    OutdatedView {
+        /// The view.
+        view: ViewName,
+    },
+    /// There is nothing of this name.
+    #[error("there is no {kind} `{name}`")]
+    NameNotFound {
+        /// What was looked for, such as a group.
+        kind: &'static str,
+        /// The name.
+        name: String,
+    },
+    /// There is something of this name already.
+    #[error("there is a {kind} `{name}` already")]
+    NameTaken {
+        /// What was to be created, such as a group.
+        kind: &'static str,
+        /// The name.
+        name: String,
+    },
+    /// A stored record does not have the form it was written in.
+    #[error("a record of {what} is damaged: `Storage::verify` tells what else is")]
+    Damaged {
+        /// What the record belongs to.
+        what: String,
+    },
+}
+
+/// Why encrypted data, or the keys for it, cannot be used.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+#[cfg(feature = "encryption")]
+pub enum VaultError {
+    /// A key does not fit, or cannot be used.
+    #[error("the vault cannot be used: {0}")]
+    Encryption(String),
+    /// The place of the vault key failed.
+    #[error("the vault key cannot be read or written: {0}")]
+    VaultKeyStorage(String),
+    /// The vault could not be made, or a file of it is missing.
+    #[error("the vault cannot be opened: {0}")]
+    Initializing(String),
+    /// There is no vault key for this storage where it should be.
+    #[error(
+        "there is no vault key for this storage: give the configuration the `vault_key_storage` that it was made with"
+    )]
+    VaultKeyNotFound,
+    /// An encrypted backup would be lost together with the storage.
+    #[error(
+        "the vault key is in the folder of the storage, and encrypted backups cannot be read without it: give the configuration a \
+         `vault_key_storage` elsewhere, or make the backups `plain`"
+    )]
+    VaultKeyBeside,
+}
+
+/// Why there is no password.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum ReadPasswordError {
+    /// Escape or Ctrl+C was pressed, or the input ended.
+    #[error("no password was entered")]
+    Cancelled,
+    /// The second one was another.
+    #[error("the passwords are not the same")]
+    PasswordConfirmationFailed,
+    /// The terminal failed.
+    #[error("the terminal cannot be used: {0}")]
+    Io(#[from] io::Error),
+}
+
+impl Error {
+    /// Returns the folder, if the error is that another process or handle has it open.
+    #[must_use]
+    pub fn folder_in_use(&self) -> Option<&Path> {
+        match self {
+            // The path is that of the file which is locked.
+            Self::Store(store::Error::InUse { path }) => path.parent(),
+            _ => None,
+        }
+    }
+
+    /// Whether files of the storage are missing.
+    #[doc(hidden)]
+    pub const fn is_about_lost_files(&self) -> bool {
+        matches!(
+            self,
+            Self::MissingList { .. }
+                | Self::MissingDatabase { .. }
+                | Self::Store(store::Error::MissingLog { .. })
+        )
+    }
+
+    /// Whether a transaction did not happen because this node does not lead its database, or did not for a moment.
+    #[doc(hidden)]
+    pub fn is_displaced(&self) -> bool {
+        matches!(
+            self,
+            Self::Store(store::Error::Displaced { .. } | store::Error::NotLeading { .. })
+        )
+    }
+
+    /// A file or folder that cannot be used.
+    #[doc(hidden)]
+    pub fn io_at(path: &Path, error: &io::Error) -> Self {
+        let text = format!("{}: {error}", path.display());
+        Self::Io(io::Error::new(error.kind(), text))
+    }
+
+    /// Whether nothing can be written: the storage is read-only, or a commit has failed, most likely
+    /// because the disk is full.
+    #[doc(hidden)]
+    pub const fn is_refused_write(&self) -> bool {
+        use store::Error::{CommitFailed, Poisoned, ReadOnly};
+        matches!(
+            self,
+            Self::Store(ReadOnly | CommitFailed { .. } | Poisoned { .. })
+        )
+    }
+
+    /// Whether trying again is of no use.
+    #[doc(hidden)]
+    pub const fn is_final(&self) -> bool {
+        matches!(
+            self,
+            Self::Store(store::Error::Closed | store::Error::DatabaseDeleted(_))
+        )
+    }
+
+    /// Whether there is no next id, as the last possible one was reached.
+    #[doc(hidden)]
+    pub const fn is_last_id(&self) -> bool {
+        matches!(
+            self,
+            Self::Core(core::Error::DocumentPush(_, NextValueError::WouldWrap))
+        )
+    }
+
+    /// Whether one stored value is damaged. Others can be read.
+    #[doc(hidden)]
+    pub const fn is_damaged_value(&self) -> bool {
+        matches!(
+            self,
+            Self::Damaged { .. } | Self::Store(store::Error::Damaged { .. })
+        )
+    }
+
+    /// Whether a page is damaged, with all that is stored in it.
+    #[doc(hidden)]
+    pub const fn is_damaged_page(&self) -> bool {
+        use store::Error::{Corrupted, DamagedPage};
+        matches!(self, Self::Store(Corrupted { .. } | DamagedPage { .. }))
+    }
+
+    /// Whether a database, or something in it, cannot be read. Others can.
+    #[doc(hidden)]
+    pub const fn is_damage(&self) -> bool {
+        use store::Error::{Encrypted, Io, MissingLog, OtherDatabase};
+        self.is_damaged_value()
+            || self.is_damaged_page()
+            || matches!(
+                self,
+                Self::MissingDatabase { .. }
+                    | Self::Store(
+                        Encrypted { .. } | Io { .. } | MissingLog { .. } | OtherDatabase { .. }
+                    )
+            )
+    }
+
+    /// A record of `what` that cannot be read.
+    #[doc(hidden)]
+    pub fn damaged(what: impl Into<String>) -> Self {
+        Self::Damaged { what: what.into() }
+    }
+}
+
+impl<T> From<InsertError<T>> for Error {
+    fn from(error: InsertError<T>) -> Self {
+        Self::Core(error.error)
+    }
+}
+
+#[cfg(feature = "compat")]
+impl From<core::transmog_pot::pot::Error> for Error {
+    fn from(error: core::transmog_pot::pot::Error) -> Self {
+        Self::Serialization(serde::de::Error::custom(error))
+    }
+}
+
+impl From<InvalidNameError> for Error {
+    fn from(error: InvalidNameError) -> Self {
+        Self::Core(error.into())
+    }
+}
+
+impl From<PermissionDenied> for Error {
+    fn from(error: PermissionDenied) -> Self {
+        Self::Core(error.into())
+    }
+}
+
+impl From<FromUtf8Error> for Error {
+    fn from(error: FromUtf8Error) -> Self {
+        Self::Core(error.into())
+    }
+}
+
+impl From<ChangesError> for Error {
+    fn from(error: ChangesError) -> Self {
+        Self::Core(error.into())
+    }
+}
+
+impl From<pubsub::Disconnected> for Error {
+    fn from(_: pubsub::Disconnected) -> Self {
+        Self::InternalCommunication
+    }
+}
+
+impl From<pubsub::TryReceiveError> for Error {
+    fn from(_: pubsub::TryReceiveError) -> Self {
+        Self::InternalCommunication
+    }
+}
+
+impl From<std::str::Utf8Error> for Error {
+    fn from(error: std::str::Utf8Error) -> Self {
+        Self::Core(core::Error::InvalidUnicode(error.to_string()))
+    }
+}
+
+impl From<Arc<Self>> for Error {
+    fn from(error: Arc<Self>) -> Self {
+        Self::Job(error)
+    }
+}
+
+impl From<Error> for core::Error {
+    fn from(error: Error) -> Self {
+        match error {
+            Error::Core(error) | Error::View(view::Error::Core(error)) => error,
+            other => to_core(&other),
+        }
+    }
+}
+
+/// A thread that waited for a job gets the same error as the one that ran it.
+fn to_core(error: &Error) -> core::Error {
+    match error {
+        Error::Core(error) | Error::View(view::Error::Core(error)) => error.clone(),
+        Error::Store(store::Error::DatabaseDeleted(database)) => {
+            core::Error::DatabaseNotFound(database.clone())
+        }
+        Error::Store(store::Error::InvalidName(name)) => {
+            core::Error::InvalidDatabaseName(name.clone())
+        }
+        // Room alone does not help a database that is poisoned.
+        Error::Store(full)
+            if full.is_disk_full() && !matches!(full, store::Error::Poisoned { .. }) =>
+        {
+            core::Error::DiskFull(with_sources(full))
+        }
+        Error::Store(
+            store::Error::NotLeading { .. }
+            | store::Error::Displaced { .. }
+            | store::Error::Undecided { .. },
+        ) => core::Error::unavailable(error),
+        Error::Job(shared) => to_core(shared),
+        Error::TooManyLogins => core::Error::other("login", error),
+        Error::NotANumber => core::Error::other("key-value", error),
+        other => core::Error::other("bonsaidb-local", with_sources(other)),
+    }
+}
+
+/// The message and those of everything that caused it, as far as they say more.
+fn with_sources(error: &dyn std::error::Error) -> String {
+    let mut text = error.to_string();
+    let mut cause = error.source();
+    while let Some(error) = cause {
+        let more = error.to_string();
+        if !text.contains(&more) {
+            text.push_str(": ");
+            text.push_str(&more);
+        }
+        cause = error.source();
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A database that had to be opened again was said to need nothing but room.
+    #[test]
+    fn a_poisoned_database_is_not_reported_as_a_full_disk() {
+        let cause = Arc::new(store::Error::Io {
+            action: "write",
+            path: "data.redb".into(),
+            source: io::ErrorKind::StorageFull.into(),
+        });
+        let database = "garden".to_owned();
+        let error = core::Error::from(Error::Store(store::Error::Poisoned { database, cause }));
+        assert!(!matches!(error, core::Error::DiskFull(_)), "{error}");
+        assert!(error.to_string().contains("open the storage again"));
+    }
+
+    #[test]
+    fn an_error_shared_by_many_is_the_same_for_all() {
+        let deleted = || Error::Store(store::Error::DatabaseDeleted("gone".to_owned()));
+        for error in [
+            deleted(),
+            Error::Job(Arc::new(deleted())),
+            Error::Job(Arc::new(Error::Job(Arc::new(deleted())))),
+        ] {
+            let error = core::Error::from(error);
+            assert!(
+                matches!(&error, core::Error::DatabaseNotFound(name) if name == "gone"),
+                "{error}"
+            );
+        }
+        let unimplemented = Error::View(view::Error::Core(core::Error::ReduceUnimplemented));
+        assert!(matches!(
+            core::Error::from(Error::Job(Arc::new(unimplemented))),
+            core::Error::ReduceUnimplemented
+        ));
+    }
+}

@@ -1,0 +1,59 @@
+//! What a node of a cluster does for itself when it takes in what another has written.
+//!
+//! Documents, and the entries of strict views, come as rows. What helps this node to answer queries is its own: which documents lazy views have
+//! to look at, and which entries the summaries of strict views do not know of.
+
+use std::collections::BTreeMap;
+
+use bonsaidb_core::document::DocumentId;
+use bonsaidb_store::{self as store, Entry, Plan, Scope, TableId};
+
+use crate::documents::changes::ChangeList;
+use crate::documents::{changes_name, collection_of};
+use crate::views::{SUMMARY_MARK, touched_name};
+
+/// Adds to an entry of another node what belongs to this one.
+///
+/// # Errors
+///
+/// Those of reading.
+pub fn note_entry(plan: &mut Plan<'_>, entry: &Entry) -> Result<(), store::Error> {
+    let mut changed = BTreeMap::<TableId, Vec<DocumentId>>::new();
+    entry.visit(|table, key, _| {
+        let ids = changed.entry(table).or_default();
+        ids.extend(DocumentId::try_from(key).ok()); // It is no document otherwise.
+    });
+    let mut followed = Vec::new();
+    let mut summed = Vec::new();
+    for (name, table) in plan
+        .tables()
+        .filter(|(_, table)| changed.contains_key(table))
+    {
+        if let Some(collection) = collection_of(name) {
+            let index = plan.find_table(&changes_name(&collection), Scope::Node);
+            followed.extend(index.map(|index| (index, table)));
+        } else if let Some(touched) = touched_name(name) {
+            summed.extend(
+                plan.find_table(&touched, Scope::Node)
+                    .map(|touched| (touched, table)),
+            );
+        }
+    }
+    for (index, documents) in followed {
+        let mut list = ChangeList::default();
+        for id in changed.get(&documents).into_iter().flatten() {
+            list.push(id);
+        }
+        list.append_to(plan, index);
+    }
+    for (touched, entries) in summed {
+        if plan.get_guarded(touched, &SUMMARY_MARK)?.is_some() {
+            entry.visit(|table, key, _| {
+                if table == entries {
+                    plan.append(touched, key, Vec::new());
+                }
+            });
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,269 @@
+//! Background work: a bounded number of threads, started when first needed. Work may be due later.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Condvar};
+use std::thread::{self, JoinHandle};
+use std::time::Instant;
+
+use bonsaidb_store as store;
+
+use crate::Error;
+use crate::sync::Latch;
+
+pub type Job = Box<dyn FnOnce() + Send>;
+
+const THREAD_NAME: &str = "bonsaidb-job";
+
+/// Begins a thread that jobs may wait for, and which therefore does not wait for jobs.
+pub fn spawn_thread(work: Job) -> io::Result<JoinHandle<()>> {
+    let thread = thread::Builder::new().name(THREAD_NAME.to_owned());
+    thread.spawn(work)
+}
+
+/// The threads that work in the background of one storage.
+#[derive(Default)]
+pub struct Jobs {
+    shared: Arc<Shared>,
+    long: Arc<Shared>,
+    threads_max: usize,
+}
+
+#[derive(Default)]
+struct Shared {
+    /// Set once the storage is being closed.
+    is_stopping: AtomicBool,
+    /// Of the jobs that are due, the latest runs first.
+    is_lifo: bool,
+    state: Latch<State>,
+    changed: Condvar,
+}
+
+#[derive(Default)]
+struct State {
+    /// The jobs by the time when they are due, and then in the order of their numbers.
+    queue: BTreeMap<(Instant, u64), Job>,
+    last_number: u64,
+    threads: usize,
+    idle: usize,
+}
+
+impl Jobs {
+    pub fn new(threads_max: usize) -> Self {
+        Self {
+            shared: Arc::default(),
+            long: Arc::default(),
+            threads_max: threads_max.max(1),
+        }
+    }
+
+    /// Returns threads that take the latest job first, so that a burst does not delay the jobs behind it.
+    pub fn lifo(threads_max: usize) -> Self {
+        let shared = Shared {
+            is_lifo: true,
+            ..Shared::default()
+        };
+        Self {
+            shared: Arc::new(shared),
+            ..Self::new(threads_max)
+        }
+    }
+
+    /// Fails once the storage is being closed. Work that takes long asks between its steps, in
+    /// whatever thread it runs.
+    pub fn check_open(&self) -> Result<(), Error> {
+        if self.shared.is_stopping() {
+            return Err(store::Error::Closed.into());
+        }
+        Ok(())
+    }
+
+    /// Runs `job` when a thread is free. After [`stop`](Self::stop) nothing is run any more.
+    pub fn spawn(&self, job: impl FnOnce() + Send + 'static) {
+        self.spawn_at(Instant::now(), job);
+    }
+
+    /// Runs `job` from `due` on, when a thread is free.
+    pub fn spawn_at(&self, due: Instant, job: impl FnOnce() + Send + 'static) {
+        self.shared.enqueue(due, Box::new(job), self.threads_max);
+    }
+
+    /// Runs a job that may take minutes. Such jobs have one thread of their own, so that they delay no others.
+    pub fn spawn_long(&self, due: Instant, job: impl FnOnce() + Send + 'static) {
+        self.long.enqueue(due, Box::new(job), 1);
+    }
+
+    /// Whether so many jobs are due that have not begun.
+    pub fn has_waiting(&self, count: usize) -> bool {
+        let due = ..=(Instant::now(), u64::MAX);
+        self.shared
+            .state
+            .lock()
+            .queue
+            .range(due)
+            .take(count)
+            .count()
+            == count
+    }
+
+    /// Drops the job that has waited longest, if `count` are due.
+    pub fn shed_at(&self, count: usize) {
+        if self.has_waiting(count) {
+            let oldest = self.shared.state.lock().queue.pop_first();
+            drop(oldest); // Not under the lock.
+        }
+    }
+
+    /// Drops what has not begun, and waits until what has begun is done or has
+    /// [asked](Self::check_open).
+    pub fn stop(&self) {
+        self.shared.stop();
+        self.long.stop();
+    }
+}
+
+impl Shared {
+    fn enqueue(self: &Arc<Self>, due: Instant, job: Job, threads_max: usize) {
+        let mut state = self.state.lock();
+        if self.is_stopping() {
+            return;
+        }
+        state.last_number += 1;
+        let number = state.last_number;
+        state.queue.insert((due, number), job);
+        if state.idle == 0 && state.threads < threads_max {
+            let shared = Arc::clone(self);
+            match spawn_thread(Box::new(move || shared.work())) {
+                Ok(_) => state.threads += 1,
+                // Without a thread the job waits for one of the others; without any, it is
+                // dropped: whatever runs here is caught up by the next query or open.
+                Err(error) => {
+                    tracing::warn!(%error, "no thread for background work");
+                    if state.threads == 0 {
+                        state.queue.clear();
+                    }
+                }
+            }
+        }
+        drop(state);
+        self.changed.notify_one();
+    }
+
+    fn stop(&self) {
+        let mut state = self.state.lock();
+        self.is_stopping.store(true, Ordering::Release);
+        // Jobs may hold handles whose end takes this lock.
+        let dropped = std::mem::take(&mut state.queue);
+        self.changed.notify_all();
+        drop(state);
+        drop(dropped);
+        if thread::current().name() == Some(THREAD_NAME) {
+            return; // The last handle went with a job: its thread cannot wait for itself.
+        }
+        let mut state = self.state.lock();
+        while state.threads > 0 {
+            state = state.wait(&self.changed);
+        }
+    }
+
+    fn is_stopping(&self) -> bool {
+        self.is_stopping.load(Ordering::Acquire)
+    }
+
+    fn take_due(&self, state: &mut State) -> Option<Job> {
+        let mut due = state.queue.range(..=(Instant::now(), u64::MAX));
+        let (key, _) = if self.is_lifo {
+            due.next_back()
+        } else {
+            due.next()
+        }?;
+        let key = *key;
+        state.queue.remove(&key)
+    }
+
+    fn work(&self) {
+        let mut state = self.state.lock();
+        loop {
+            let first = state.queue.first_key_value();
+            let wait = first.map(|((due, _), _)| due.saturating_duration_since(Instant::now()));
+            if wait.is_some_and(|wait| wait.is_zero())
+                && let Some(job) = self.take_due(&mut state)
+            {
+                drop(state);
+                if catch_unwind(AssertUnwindSafe(job)).is_err() {
+                    tracing::error!("a background job panicked");
+                }
+                state = self.state.lock();
+            } else if self.is_stopping() {
+                state.threads -= 1;
+                self.changed.notify_all();
+                return;
+            } else {
+                state.idle += 1;
+                state = state.wait_for(&self.changed, wait);
+                state.idle -= 1;
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::mpsc;
+
+    use super::*;
+
+    #[test]
+    fn a_panicking_job_does_not_stop_the_others() {
+        let jobs = Jobs::new(1);
+        let (sender, receiver) = mpsc::channel();
+        jobs.spawn(|| panic!("on purpose"));
+        jobs.spawn(move || sender.send(1).unwrap());
+        assert_eq!(receiver.recv(), Ok(1));
+        jobs.stop();
+    }
+
+    #[test]
+    fn jobs_wait_until_they_are_due() {
+        let jobs = Jobs::new(1);
+        let (sender, receiver) = mpsc::channel();
+        let now = Instant::now();
+        for (place, millis) in [(3, 3_600_000), (2, 40), (1, 20), (0, 0)] {
+            let sender = sender.clone();
+            let due = now + std::time::Duration::from_millis(millis);
+            jobs.spawn_at(due, move || {
+                sender.send((place, Instant::now() >= due)).unwrap();
+            });
+        }
+        drop(sender);
+        for place in 0..3 {
+            assert_eq!(receiver.recv(), Ok((place, true)));
+        }
+        jobs.stop();
+        assert!(receiver.recv().is_err());
+    }
+
+    #[test]
+    fn stopping_waits_for_running_jobs_and_drops_the_rest() {
+        let jobs = Jobs::new(1);
+        let (started, running) = mpsc::channel();
+        let (release, held) = mpsc::channel::<()>();
+        jobs.spawn(move || {
+            started.send(()).unwrap();
+            let _ = held.recv();
+        });
+        running.recv().unwrap();
+        let (sender, receiver) = mpsc::channel();
+        jobs.spawn(move || sender.send(()).unwrap());
+        drop(release);
+        jobs.stop();
+        // Either it ran before the stop, or it was dropped: in no case it is still there.
+        assert!(matches!(
+            receiver.try_recv(),
+            Ok(()) | Err(mpsc::TryRecvError::Disconnected)
+        ));
+        jobs.spawn(|| panic!("never runs"));
+    }
+}

@@ -1,0 +1,112 @@
+//! The persistence policy of the key-value store.
+
+use std::time::Duration;
+
+/// When changes of the key-value store are written to the disk.
+///
+/// They are visible at once, and no operation waits for the disk. By default, each change is in a journal before it
+/// is acknowledged, so only a loss of power can cost the last ones. [Lazy](Self::lazy) persistence has no journal, and is several times
+/// faster: what is not written yet is lost unless the storage is closed or dropped.
+#[derive(Clone, Debug, Default)]
+#[must_use]
+pub struct KeyValuePersistence(Option<Vec<PersistenceThreshold>>);
+
+/// A number of changes, and the time that must have passed since the last write.
+#[derive(Copy, Clone, Debug)]
+#[must_use]
+pub struct PersistenceThreshold {
+    /// How many changes there must be.
+    pub number_of_changes: usize,
+    /// How long the last write must be ago.
+    pub duration: Duration,
+}
+
+impl KeyValuePersistence {
+    /// Changes survive the end of the process, and writes to the disk begin as soon as something has changed.
+    pub const fn immediate() -> Self {
+        Self(None)
+    }
+
+    /// Changes are written when one of `rules` holds. Without any, they are written when the storage is
+    /// closed, or take much memory.
+    pub fn lazy<II: IntoIterator<Item = PersistenceThreshold>>(rules: II) -> Self {
+        let mut rules = rules.into_iter().collect::<Vec<_>>();
+        rules.sort_by_key(|rule| rule.number_of_changes);
+        Self(Some(rules))
+    }
+
+    /// Returns whether so many changes are to be written so long after the last write.
+    pub fn should_commit(
+        &self,
+        number_of_changes: usize,
+        elapsed_since_last_commit: Duration,
+    ) -> bool {
+        let wait = self.wait_after(number_of_changes);
+        wait.is_some_and(|wait| wait <= elapsed_since_last_commit)
+    }
+
+    pub(crate) const fn is_immediate(&self) -> bool {
+        self.0.is_none()
+    }
+
+    /// How long after the last write so many changes are to be written, if ever.
+    pub(crate) fn wait_after(&self, number_of_changes: usize) -> Option<Duration> {
+        if number_of_changes == 0 {
+            return None;
+        }
+        let Some(rules) = &self.0 else {
+            return Some(Duration::ZERO);
+        };
+        let reached = rules
+            .iter()
+            .take_while(|rule| rule.number_of_changes <= number_of_changes);
+        reached.map(|rule| rule.duration).min()
+    }
+}
+
+impl PersistenceThreshold {
+    /// After so many changes, however soon.
+    pub const fn after_changes(number_of_changes: usize) -> Self {
+        Self {
+            number_of_changes,
+            duration: Duration::ZERO,
+        }
+    }
+
+    /// Not before so long after the last write.
+    pub const fn and_duration(mut self, duration: Duration) -> Self {
+        self.duration = duration;
+        self
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_first_rule_that_holds_decides() {
+        let seconds = Duration::from_secs;
+        let rule = PersistenceThreshold::after_changes;
+        let lazy = KeyValuePersistence::lazy([
+            rule(100),
+            rule(10).and_duration(seconds(1)),
+            rule(1).and_duration(seconds(60)),
+        ]);
+        for (changes, elapsed, expected) in [
+            (0, 1_000, false),
+            (1, 59, false),
+            (1, 60, true),
+            (9, 2, false),
+            (10, 0, false),
+            (10, 1, true),
+            (100, 0, true),
+        ] {
+            assert_eq!(lazy.should_commit(changes, seconds(elapsed)), expected);
+        }
+        let immediate = KeyValuePersistence::default();
+        assert!(!immediate.should_commit(0, seconds(9)) && immediate.should_commit(1, seconds(0)));
+        let never = KeyValuePersistence::lazy([]);
+        assert!(!never.should_commit(usize::MAX, seconds(u64::MAX)));
+    }
+}

@@ -1,0 +1,48 @@
+//! Whether the entries that are stored can be read, and will expire when they should.
+
+use std::ops::{Bound, ControlFlow};
+
+use bonsaidb_store::{Direction, Read, Snapshot, TableId};
+
+use super::entry::{Entry, split_row_key};
+use super::write::expiration_row;
+use crate::Error;
+
+/// The row by which the entry that is stored as `value` expires, if it does.
+pub fn expiration(row: &[u8], value: &[u8]) -> Result<Option<Vec<u8>>, Error> {
+    let expiration = Entry::decode(row, value)?.expiration;
+    Ok(expiration.map(|time| expiration_row(time, row)))
+}
+
+/// Calls `found` with what is wrong with an entry. Damaged values are told by the store.
+pub fn verify(
+    snapshot: &Snapshot,
+    keys: TableId,
+    expirations: TableId,
+    found: &mut dyn FnMut(String),
+) -> Result<(), Error> {
+    let all = (Bound::Unbounded, Bound::Unbounded);
+    let mut rows = snapshot.range(keys, all, Direction::Ascending)?;
+    rows.visit_all(|row, value| {
+        let Ok(value) = value else {
+            return Ok(ControlFlow::Continue(()));
+        };
+        let expiration = match Entry::decode(row, value) {
+            Ok(entry) => entry.expiration,
+            Err(Error::Damaged { what }) => {
+                found(format!("{what} is damaged"));
+                None
+            }
+            Err(error) => return Err(error),
+        };
+        if let Some(time) = expiration
+            && !snapshot.look_at(expirations, &expiration_row(time, row), &mut |_| ())?
+        {
+            let (_, key) = split_row_key(row).unwrap_or_default();
+            found(format!(
+                "key `{key}` takes space after it has expired, until it is set again"
+            ));
+        }
+        Ok::<_, Error>(ControlFlow::Continue(()))
+    })
+}

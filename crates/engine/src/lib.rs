@@ -1,0 +1,47 @@
+//! The database engine of BonsaiDb: the documents, indexes, key-value store and change feed of one database.
+//!
+//! [`Engine`] is an open database on top of `bonsaidb-store`, and [`Access`] runs operations on it. The engine is blocking. It knows
+//! no session, shard or node: callers authorize and route a request first.
+//!
+//! This crate is internal and has no stable API. Programs use `bonsaidb-local`, which re-exports its error and configuration types.
+
+// Nearly every function fails with the errors of the store, and no caller is outside of this workspace.
+#![allow(clippy::missing_errors_doc, missing_docs)]
+
+mod access;
+pub mod changeset;
+pub mod compression;
+mod database;
+pub mod description;
+pub mod documents;
+pub mod encryption;
+mod error;
+#[cfg(feature = "replication")]
+mod follower;
+mod ids;
+pub mod jobs;
+pub mod json;
+pub mod keyvalue;
+pub mod limits;
+pub mod progress;
+pub mod sort;
+pub mod statistics;
+pub mod sync;
+#[cfg(test)]
+mod testing;
+pub mod transactions;
+pub mod user_code;
+pub mod views;
+mod watch;
+
+pub use access::{Access, DELETE_ATTEMPTS_MAX, Policy, Unrestricted};
+use bonsaidb_store::varint;
+pub use compression::Compression;
+pub use database::{Engine, EngineOptions, described, stored_schema, unrepaired, update_tables};
+#[cfg(feature = "encryption")]
+pub use error::VaultError;
+pub use error::{Error, ReadPasswordError};
+#[cfg(feature = "replication")]
+pub use follower::note_entry;
+pub use ids::IdPartition;
+pub use watch::{Position, Watch};

@@ -1,0 +1,114 @@
+//! Locks, and the rule about them: no code that users wrote runs under one. Such code may take a lock
+//! of the program that another thread holds while it waits for ours.
+//!
+//! A panic does not spoil a lock: its holder leaves what it guards whole at every step.
+
+use std::cell::Cell;
+use std::ops::{Deref, DerefMut};
+use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+thread_local! {
+    /// How many latches this thread holds; counted in debug builds.
+    static HELD: Cell<usize> = const { Cell::new(0) };
+}
+
+/// Locks `mutex`, whatever happened to its last holder.
+pub fn lock<T: ?Sized>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// A mutex that is held for moments, and never while code of users runs.
+#[derive(Debug, Default)]
+pub struct Latch<T>(Mutex<T>);
+
+/// A latch that is held.
+#[derive(Debug)]
+pub struct LatchGuard<'a, T> {
+    guard: MutexGuard<'a, T>,
+    held: Held,
+}
+
+#[derive(Debug)]
+struct Held;
+
+impl<T> Latch<T> {
+    pub const fn new(value: T) -> Self {
+        Self(Mutex::new(value))
+    }
+
+    pub fn lock(&self) -> LatchGuard<'_, T> {
+        let guard = lock(&self.0);
+        if cfg!(debug_assertions) {
+            HELD.set(HELD.get() + 1);
+        }
+        LatchGuard { guard, held: Held }
+    }
+}
+
+impl<T> LatchGuard<'_, T> {
+    /// Releases the latch until `condition` is notified.
+    pub fn wait(self, condition: &Condvar) -> Self {
+        let Self { guard, held } = self;
+        let guard = condition.wait(guard);
+        let guard = guard.unwrap_or_else(PoisonError::into_inner);
+        Self { guard, held }
+    }
+}
+
+impl<T> LatchGuard<'_, T> {
+    /// Releases the latch until `condition` is notified, or a time is over if there is one.
+    pub fn wait_for(self, condition: &Condvar, time: Option<Duration>) -> Self {
+        let Some(time) = time else {
+            return self.wait(condition);
+        };
+        let Self { guard, held } = self;
+        let (guard, _) = condition
+            .wait_timeout(guard, time)
+            .unwrap_or_else(PoisonError::into_inner);
+        Self { guard, held }
+    }
+}
+
+/// Tests, in debug builds, that this thread holds no latch.
+pub fn assert_unlatched() {
+    debug_assert_eq!(HELD.get(), 0, "code of users is called under a latch");
+}
+
+impl<T> Deref for LatchGuard<'_, T> {
+    type Target = T;
+
+    fn deref(&self) -> &T {
+        &self.guard
+    }
+}
+
+impl<T> DerefMut for LatchGuard<'_, T> {
+    fn deref_mut(&mut self) -> &mut T {
+        &mut self.guard
+    }
+}
+
+impl Drop for Held {
+    fn drop(&mut self) {
+        if cfg!(debug_assertions) {
+            HELD.set(HELD.get() - 1);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    #[cfg(debug_assertions)]
+    #[should_panic(expected = "under a latch")]
+    fn code_of_users_under_a_latch_is_noticed() {
+        let latch = Latch::new(());
+        drop(latch.lock());
+        assert_unlatched();
+        let _held = latch.lock();
+        assert_unlatched();
+    }
+}

@@ -1,0 +1,37 @@
+//! The epoch of a database: the time of its creation, from which its transaction ids count on.
+//!
+//! A database that is restored or created again gets another epoch, so it never repeats an id of its predecessor. A follower or a page
+//! token of another history is then recognized, and not continued at an unrelated place.
+
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use bonsaidb_store::{Plan, Read, Sequence, TableId};
+
+use crate::Error;
+use crate::documents::ABSENT;
+
+/// The row of the meta table with the epoch: 8 bytes, little-endian.
+const KEY: &[u8] = b"epoch";
+
+/// Gives a new database its epoch, in microseconds since 1970. Ids cannot catch up with the clock: a transaction takes longer than that.
+pub fn begin(plan: &mut Plan<'_>, meta: TableId) {
+    let since = SystemTime::now()
+        .duration_since(UNIX_EPOCH)
+        .unwrap_or_default();
+    let epoch = u64::try_from(since.as_micros()).unwrap_or_default();
+    plan.put(meta, KEY.to_vec(), epoch.to_le_bytes().to_vec());
+    plan.skip_sequence_to(Sequence::from(epoch));
+}
+
+/// Returns the epoch, or 0 for a database of an earlier format. A damaged row counts as none, so that documents stay readable.
+pub fn read(reader: &impl Read, meta: TableId) -> Result<u64, Error> {
+    if meta == ABSENT {
+        return Ok(0);
+    }
+    match reader.get(meta, KEY).map_err(Error::from) {
+        Err(error) if error.is_damaged_value() || error.is_damaged_page() => Ok(0),
+        row => Ok(row?
+            .and_then(|row| row.first_chunk().copied())
+            .map_or(0, u64::from_le_bytes)),
+    }
+}

@@ -1,0 +1,354 @@
+//! Executed transactions: one record each. [`kept`] says for how long.
+//!
+//! `03` ‖ number of collections, varint ‖ the numbers of their document tables, 4 bytes little-endian
+//! each ‖ for each changed document: position of its collection × 2 + 1, and 1 more if deleted, varint ‖ length of
+//! its id, varint ‖ id. A *run* is `00` and a number, varint: so many further documents changed likewise, each with the next id.
+//! After `01` there are no runs, and the first number is 1 less.
+//!
+//! After `02`, keys of the key-value store have changed; for each: length of its row's key × 2 + 1 if deleted,
+//! varint ‖ that key.
+//!
+//! A long record is stored in pieces, a row each: a value as long as the transaction would have to be in
+//! memory several times whenever something beside it is written. The key of the first piece is the
+//! sequence, 8 bytes big-endian; the others have their number after it, 4 bytes big-endian.
+
+pub mod epoch;
+pub mod follow;
+pub mod history;
+pub mod kept;
+
+use std::collections::HashMap;
+use std::iter::Peekable;
+use std::ops::Bound;
+
+use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::limits::{
+    LIST_TRANSACTIONS_DEFAULT_RESULT_COUNT, LIST_TRANSACTIONS_MAX_RESULTS,
+};
+use bonsaidb_core::schema::CollectionName;
+use bonsaidb_core::transaction::{ChangedDocument, ChangedKey, Changes, DocumentChanges, Executed};
+use bonsaidb_store::{Direction, Entries, Plan, Read, Snapshot, TableId};
+
+use crate::Error;
+use crate::documents::{ABSENT, collection_of};
+use crate::keyvalue::split_row_key;
+use crate::varint;
+
+/// The table of executed transactions.
+pub const TRANSACTIONS_TABLE: &str = "transactions";
+
+/// A record of changed documents.
+const DOCUMENTS: u8 = 3;
+const WITHOUT_RUNS: u8 = 1;
+/// The longest run, which bounds what a few bytes can stand for.
+const RUN_MAX: u64 = 16_383;
+
+/// A record of changed keys.
+const KEYS: u8 = 2;
+
+/// What a changed document usually takes beside its id.
+const NUMBERS_BYTES: usize = 2;
+
+/// The length of a piece, with which a row takes eight pages of the file.
+const PIECE_BYTES: usize = 32_000;
+
+/// How long the records are together that are listed at once, but for the last one.
+const LISTED_BYTES_MAX: usize = 16 << 20;
+
+/// The greatest number of distinct collections in one transaction.
+pub const COLLECTIONS_MAX: usize = 1 << 16;
+
+/// What a transaction changes, in the order of its operations.
+#[derive(Debug, Default)]
+pub struct Record {
+    tables: Vec<TableId>,
+    documents: Vec<u8>,
+    /// The first number of the last document, and its id.
+    last: (u64, DocumentId),
+    /// How many documents are in the run that is not written yet.
+    run: u64,
+}
+
+impl Record {
+    /// Notes a changed document of the collection with this table.
+    pub fn push(&mut self, documents: TableId, id: &DocumentId, deleted: bool) {
+        let position = self.tables.iter().rposition(|table| *table == documents);
+        let position = position.unwrap_or_else(|| {
+            self.tables.push(documents);
+            self.tables.len() - 1
+        });
+        let kind = position as u64 * 2 + 1 + u64::from(deleted);
+        let (last_kind, last) = std::mem::replace(&mut self.last, (kind, id.clone()));
+        if kind == last_kind && self.run < RUN_MAX && successor(&last).as_ref() == Some(id) {
+            self.run += 1;
+            return;
+        }
+        self.end_run();
+        self.documents.reserve(NUMBERS_BYTES + id.len());
+        varint::push(kind, &mut self.documents);
+        varint::push(id.len() as u64, &mut self.documents);
+        self.documents.extend_from_slice(id);
+    }
+
+    /// Adds the record to the transaction.
+    pub fn append_to(self, plan: &mut Plan<'_>, transactions: TableId) {
+        append(plan, transactions, self.into_bytes());
+    }
+
+    fn end_run(&mut self) {
+        if self.run > 0 {
+            self.documents.push(0);
+            varint::push(std::mem::take(&mut self.run), &mut self.documents);
+        }
+    }
+
+    fn into_bytes(mut self) -> Vec<u8> {
+        self.end_run();
+        let mut bytes = Vec::with_capacity(4 + self.tables.len() * 4 + self.documents.len());
+        bytes.push(DOCUMENTS);
+        varint::push(self.tables.len() as u64, &mut bytes);
+        for table in &self.tables {
+            bytes.extend_from_slice(&table.as_u32().to_le_bytes());
+        }
+        bytes.extend_from_slice(&self.documents);
+        bytes
+    }
+}
+
+/// Returns the next id of the same length, as a big-endian number of up to 16 bytes.
+fn successor(id: &[u8]) -> Option<DocumentId> {
+    let number = id
+        .iter()
+        .fold(0_u128, |number, byte| number << 8 | u128::from(*byte));
+    number.wrapping_add(1).to_be_bytes()[16_usize.checked_sub(id.len())?..]
+        .try_into()
+        .ok()
+}
+
+/// Changes of the key-value store that were written together.
+#[derive(Debug)]
+pub struct KeyRecord(Vec<u8>);
+
+impl Default for KeyRecord {
+    fn default() -> Self {
+        Self(vec![KEYS])
+    }
+}
+
+impl KeyRecord {
+    /// Notes a change of the entry with this key in its table.
+    pub fn push(&mut self, row_key: &[u8], deleted: bool) {
+        varint::push(row_key.len() as u64 * 2 + u64::from(deleted), &mut self.0);
+        self.0.extend_from_slice(row_key);
+    }
+
+    /// Adds the record to the transaction.
+    pub fn append_to(self, plan: &mut Plan<'_>, transactions: TableId) {
+        append(plan, transactions, self.0);
+    }
+}
+
+/// Adds a record to a transaction, in pieces if it is long.
+fn append(plan: &mut Plan<'_>, transactions: TableId, record: Vec<u8>) {
+    if record.len() <= PIECE_BYTES {
+        return plan.append(transactions, &[], record);
+    }
+    for (number, piece) in (0_u32..).zip(record.chunks(PIECE_BYTES)) {
+        match number {
+            0 => plan.append(transactions, &[], piece.to_vec()),
+            _ => plan.append_part(transactions, &number.to_be_bytes(), piece.to_vec()),
+        }
+    }
+}
+
+/// Lists executed transactions from `starting_id` on.
+pub fn list(
+    snapshot: &Snapshot,
+    transactions: TableId,
+    starting_id: Option<u64>,
+    limit: Option<u32>,
+) -> Result<Vec<Executed>, Error> {
+    let limit = limit
+        .unwrap_or(LIST_TRANSACTIONS_DEFAULT_RESULT_COUNT)
+        .min(LIST_TRANSACTIONS_MAX_RESULTS);
+    if transactions == ABSENT {
+        return Ok(Vec::new());
+    }
+    let collections = collections(snapshot);
+    let start = starting_id.unwrap_or(0).to_be_bytes();
+    let range = (Bound::Included(&start[..]), Bound::Unbounded);
+    let mut rows = snapshot
+        .range(transactions, range, Direction::Ascending)?
+        .peekable();
+    let mut listed = Vec::new();
+    let mut bytes = 0;
+    while listed.len() < limit as usize
+        && bytes < LISTED_BYTES_MAX
+        && let Some((id, record)) = next_record(&mut rows)?
+    {
+        let changes = changes(&record, &collections)?;
+        bytes += changes.documents().map_or(record.len(), |changed| {
+            changed
+                .documents
+                .iter()
+                .map(|one| NUMBERS_BYTES + one.id.len())
+                .sum()
+        });
+        listed.push(Executed { id, changes });
+    }
+    Ok(listed)
+}
+
+/// Whether all records can be read.
+pub fn verify(snapshot: &Snapshot, transactions: TableId) -> Result<(), Error> {
+    let collections = collections(snapshot);
+    let all = (Bound::Unbounded, Bound::Unbounded);
+    let rows = snapshot.range(transactions, all, Direction::Ascending)?;
+    let mut rows = rows.peekable();
+    while let Some((_, record)) = next_record(&mut rows)? {
+        changes(&record, &collections)?;
+    }
+    Ok(())
+}
+
+fn collections(snapshot: &Snapshot) -> HashMap<TableId, CollectionName> {
+    let tables = snapshot.tables();
+    let collections = tables.filter_map(|(name, table)| Some((table, collection_of(name)?)));
+    collections.collect()
+}
+
+/// What a record says.
+fn changes(
+    record: &[u8],
+    collections: &HashMap<TableId, CollectionName>,
+) -> Result<Changes, Error> {
+    let changes = match record.split_first() {
+        Some((&(DOCUMENTS | WITHOUT_RUNS), _)) => {
+            decode(record, collections).map(Changes::Documents)
+        }
+        Some((&KEYS, keys)) => decode_keys(keys).map(Changes::Keys),
+        _ => None,
+    };
+    changes.ok_or_else(damaged)
+}
+
+/// Puts the next record together.
+fn next_record(rows: &mut Peekable<Entries<'_>>) -> Result<Option<(u64, Vec<u8>)>, Error> {
+    while let Some(row) = rows.next() {
+        let (key, value) = row?;
+        let (sequence, number) = key.split_first_chunk().ok_or_else(damaged)?;
+        if !number.is_empty() {
+            // The rest of a record that is being trimmed.
+            continue;
+        }
+        let mut record = value.into_vec();
+        while let Some(row) = rows.next_if(|row| match row {
+            Ok((next, _)) => next.starts_with(sequence),
+            Err(_) => true,
+        }) {
+            record.extend_from_slice(&row?.1);
+        }
+        return Ok(Some((u64::from_be_bytes(*sequence), record)));
+    }
+    Ok(None)
+}
+
+fn damaged() -> Error {
+    Error::damaged("the executed transactions")
+}
+
+fn decode(bytes: &[u8], collections: &HashMap<TableId, CollectionName>) -> Option<DocumentChanges> {
+    let (format, mut rest) = bytes.split_first()?;
+
+    let count = varint::split(&mut rest)?;
+    let mut names = Vec::new();
+    for _ in 0..count {
+        let (table, after) = rest.split_first_chunk()?;
+        rest = after;
+        let table = TableId::new(u32::from_le_bytes(*table));
+        names.push(collections.get(&table)?.clone());
+    }
+    let mut documents = Vec::new();
+    while !rest.is_empty() {
+        let Some(position) = varint::split(&mut rest)?.checked_sub((*format == DOCUMENTS).into())
+        else {
+            for _ in 0..varint::split(&mut rest).filter(|run| *run <= RUN_MAX)? {
+                let last: &ChangedDocument = documents.last()?;
+                documents.push(ChangedDocument {
+                    id: successor(&last.id)?,
+                    ..*last
+                });
+            }
+            continue;
+        };
+        let length = usize::try_from(varint::split(&mut rest)?).ok()?;
+        let (id, after) = rest.split_at_checked(length)?;
+        rest = after;
+        documents.push(ChangedDocument {
+            collection: u16::try_from(position / 2).ok()?,
+            id: DocumentId::try_from(id).ok()?,
+            deleted: position % 2 == 1,
+        });
+    }
+    Some(DocumentChanges {
+        collections: names,
+        documents,
+    })
+}
+
+fn decode_keys(mut bytes: &[u8]) -> Option<Vec<ChangedKey>> {
+    let mut keys = Vec::new();
+    while !bytes.is_empty() {
+        let number = varint::split(&mut bytes)?;
+        let (row_key, rest) = bytes.split_at_checked(usize::try_from(number / 2).ok()?)?;
+        bytes = rest;
+        let (namespace, key) = split_row_key(row_key)?;
+        keys.push(ChangedKey {
+            namespace: (!namespace.is_empty()).then(|| namespace.to_owned()),
+            key: key.to_owned(),
+            deleted: number % 2 == 1,
+        });
+    }
+    Some(keys)
+}
+
+#[cfg(test)]
+mod tests {
+    use bonsaidb_core::schema::Qualified;
+
+    use super::*;
+
+    #[test]
+    fn records_read_back_with_collections_in_the_order_of_first_use() {
+        let (a, b) = (TableId::new(300), TableId::new(20));
+        let names = HashMap::from([
+            (a, CollectionName::private("a")),
+            (b, CollectionName::private("b")),
+        ]);
+        let mut record = Record::default();
+        record.push(a, &DocumentId::from_u64(1), false);
+        record.push(b, &DocumentId::default(), true);
+        record.push(a, &DocumentId::from_u64(2), true);
+        let bytes = record.into_bytes();
+        let changes = decode(&bytes, &names).unwrap();
+        assert_eq!(
+            changes.collections,
+            [CollectionName::private("a"), CollectionName::private("b")]
+        );
+        let seen = changes
+            .iter()
+            .map(|(name, document)| (name.name.as_ref(), document.id.len(), document.deleted))
+            .collect::<Vec<_>>();
+        assert_eq!(seen, [("a", 8, false), ("b", 0, true), ("a", 8, true)]);
+        // Cut anywhere but between two documents, it is an error and not half a record.
+        for length in 0..10 {
+            assert!(decode(&bytes[..length], &names).is_none(), "{length}");
+        }
+    }
+
+    #[test]
+    fn a_transaction_without_changes_is_an_empty_record() {
+        let bytes = Record::default().into_bytes();
+        assert!(decode(&bytes, &HashMap::new()).unwrap().is_empty());
+    }
+}

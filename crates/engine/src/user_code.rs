@@ -1,0 +1,69 @@
+//! The one way into functions that users wrote: `map` and `reduce` of views, and the next value of a
+//! key. They run with no lock held ([`sync`](crate::sync)), and a panic fails the call, nothing else.
+//!
+//! Such a function may read the database, but not wait for a view: that could be waiting for it.
+
+use std::cell::Cell;
+use std::fmt::Display;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+use bonsaidb_core as core;
+use bonsaidb_core::schema::ViewName;
+
+use crate::Error;
+use crate::sync::assert_unlatched;
+
+thread_local! {
+    /// Whether this thread is inside of a user's function.
+    static IS_INSIDE: Cell<bool> = const { Cell::new(false) };
+}
+
+/// Calls `function`, which `what` names; so do its errors without a variant of their own, and the one that a panic
+/// becomes.
+pub fn call<T, E: Into<core::Error>>(
+    what: impl Display,
+    function: impl FnOnce() -> Result<T, E>,
+) -> Result<T, Error> {
+    assert_unlatched();
+    let outside = IS_INSIDE.replace(true);
+    let result = catch_unwind(AssertUnwindSafe(function));
+    IS_INSIDE.set(outside);
+    match result {
+        Ok(result) => result.map_err(|error| Error::Core(about(error.into(), what))),
+        Err(panic) => Err(Error::Core(core::Error::other(
+            "user code",
+            format!("{what} panicked: {}", message(&*panic)),
+        ))),
+    }
+}
+
+fn about(error: core::Error, what: impl Display) -> core::Error {
+    match error {
+        core::Error::Other { origin, error } => {
+            core::Error::other(origin, format!("{what}: {error}"))
+        }
+        other => other,
+    }
+}
+
+/// Fails inside of a user's function, which must not wait for `view`.
+pub fn may_wait_for(view: &ViewName) -> Result<(), Error> {
+    if !IS_INSIDE.get() {
+        return Ok(());
+    }
+    Err(Error::Core(core::Error::other(
+        "view",
+        format!(
+            "a map or reduce function cannot wait for view `{view}` to be brought up to date; \
+             query it with `AccessPolicy::NoUpdate`"
+        ),
+    )))
+}
+
+fn message(panic: &(dyn std::any::Any + Send)) -> &str {
+    panic
+        .downcast_ref::<&str>()
+        .copied()
+        .or_else(|| panic.downcast_ref::<String>().map(String::as_str))
+        .unwrap_or("no message")
+}

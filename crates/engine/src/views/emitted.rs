@@ -1,0 +1,89 @@
+//! The keys a document emitted: what its next state has to replace.
+//!
+//! One row per document with mappings: for each key its length (varint) and its bytes, ascending.
+//!
+//! A document that could not be read emits nothing, and has a row as well: two keys of length 0, which no document emits. It
+//! says that there is a row of what is [left out](super::left_out).
+
+use crate::varint;
+use crate::views::mapping::Emissions;
+
+/// What the row of a document begins with that could not be read.
+const UNREADABLE: &[u8] = &[0, 0];
+
+/// The stored form of what a document emitted, if there is one.
+pub fn row(emissions: &Emissions) -> Option<Vec<u8>> {
+    let mut bytes = Vec::with_capacity(32);
+    emissions.has_row().then(|| {
+        push(emissions, &mut bytes);
+        bytes
+    })
+}
+
+/// Appends the stored form.
+pub fn push(emissions: &Emissions, bytes: &mut Vec<u8>) {
+    if emissions.unreadable().is_some() {
+        bytes.extend_from_slice(UNREADABLE);
+    }
+    for key in emissions.keys() {
+        varint::push(key.len() as u64, bytes);
+        bytes.extend_from_slice(key);
+    }
+}
+
+/// The keys of a stored row, or `None` if it is damaged.
+pub fn decode(mut bytes: &[u8]) -> Option<Vec<&[u8]>> {
+    if is_unreadable(bytes) {
+        return Some(Vec::new());
+    }
+    let mut keys = Vec::new();
+    while !bytes.is_empty() {
+        let length = usize::try_from(varint::split(&mut bytes)?).ok()?;
+        let (key, rest) = bytes.split_at_checked(length)?;
+        keys.push(key);
+        bytes = rest;
+    }
+    Some(keys)
+}
+
+/// Whether the row is of a document that could not be read.
+pub fn is_unreadable(row: &[u8]) -> bool {
+    row.starts_with(UNREADABLE)
+}
+
+#[cfg(test)]
+mod tests {
+    use bonsaidb_core::arc_bytes::serde::Bytes;
+    use bonsaidb_core::document::{DocumentId, Header, Revision};
+    use bonsaidb_core::schema::view::map;
+
+    use super::*;
+
+    #[test]
+    fn rows_read_back() {
+        let keys = [&b""[..], b"a", &[7; 300]];
+        let source = Header {
+            id: DocumentId::from_u64(1),
+            revision: Revision::new(b""),
+        };
+        let mappings = keys.map(|key| map::Serialized {
+            source: source.clone(),
+            key: Bytes::from(key),
+            value: Bytes::default(),
+        });
+        let bytes = row(&Emissions::new(mappings.to_vec())).unwrap();
+        assert_eq!(decode(&bytes).unwrap(), keys);
+        assert!(!is_unreadable(&bytes));
+        assert!(decode(&bytes[..bytes.len() - 1]).is_none());
+        assert!(decode(&[5, 1]).is_none());
+        assert_eq!(row(&Emissions::default()), None);
+    }
+
+    #[test]
+    fn a_document_that_could_not_be_read_has_a_row_without_keys() {
+        let revision = Revision::new(b"?");
+        let bytes = row(&Emissions::of_unreadable(revision, "a reason".to_owned())).unwrap();
+        assert_eq!(decode(&bytes).unwrap(), <[&[u8]; 0]>::default());
+        assert!(is_unreadable(&bytes));
+    }
+}

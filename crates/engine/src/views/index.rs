@@ -1,0 +1,285 @@
+//! The views of an open database, and their tables.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64};
+
+use bonsaidb_core::document::KeyId;
+use bonsaidb_core::schema::view::{self, ViewKind, ViewUpdatePolicy};
+use bonsaidb_core::schema::{CollectionName, Schematic, ViewName};
+use bonsaidb_store::{self as store, Plan, Read, Snapshot, TableId};
+
+use crate::Error;
+use crate::compression::Compression;
+use crate::description::{Description, view_row};
+use crate::documents::has_rows;
+use crate::documents::{ABSENT, Collection};
+use crate::statistics::ViewCounters;
+use crate::sync::Latch;
+use crate::views::State;
+use crate::views::entry::Layout;
+use crate::views::incomplete::Completeness;
+use crate::views::layout::Kind;
+use crate::views::runs::Runs;
+use crate::views::snapshot::Last;
+use crate::views::summary::Trials;
+use crate::views::unreadable::Reported;
+
+/// How many times an index may be renewed while a snapshot is read.
+const RENEWED_MAX: usize = 64;
+
+/// The index of one view.
+#[derive(Debug)]
+pub struct ViewIndex {
+    pub name: ViewName,
+    pub policy: ViewUpdatePolicy,
+    pub layout: Layout,
+    pub kind: ViewKind,
+    /// The table of the documents, for strict views. A lazy view of a replica may be older than that table.
+    pub(super) documents: TableId,
+    /// What is done to new values.
+    pub compression: Option<Compression>,
+    /// The key that its collection is to be encrypted with.
+    pub encryption_key: KeyId,
+    /// The key of its state.
+    pub(super) state_key: Vec<u8>,
+    /// None in a read-only storage whose index is not the one this schema wants.
+    tables: Option<Tables>,
+    /// Those that took their places since, the newest last.
+    renewed: Latch<Vec<Tables>>,
+    /// The sequence after the last one at which the index is known to have been current, or 0.
+    pub(super) current_before: AtomicU64,
+    /// Whatever writes the entries of the view outside of transactions, and its summary.
+    pub(super) runs: Runs,
+    /// The last consistent snapshot of a lazy view.
+    pub(super) last: Last,
+    /// Set while a run waits for a background thread.
+    pub(super) is_queued: AtomicBool,
+    /// How often it still [follows](Self::follow_if_used) changes without a query.
+    pub(super) follows_left: AtomicU8,
+    /// Set once every document is in a strict view.
+    pub(super) complete: AtomicBool,
+    /// Set once it was said that reduced values are too long to be stored.
+    pub(super) warned_of_long_results: AtomicBool,
+    /// Documents that cannot be read.
+    pub(super) reported: Reported,
+    pub(super) completeness: Completeness,
+    /// Set once the entries are known to come from the map function of this program.
+    pub(super) is_map_checked: AtomicBool,
+    /// The same for the summary and the reduce function.
+    pub(super) is_reduce_checked: AtomicBool,
+    /// Set once the documents were mapped again that were left out when the database was opened.
+    pub(super) tried_again: AtomicBool,
+    /// When the reduce function was tried.
+    pub(super) trials: Trials,
+    /// At how many changes of the database it is worth to count those that a lazy view has to look at.
+    pub(super) count_changes_at: AtomicU64,
+    /// About how many entries were noted as touched since they were counted last.
+    pub(super) noted: AtomicU64,
+    pub counters: ViewCounters,
+}
+
+/// The tables of one view.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Tables {
+    pub entries: TableId,
+    pub emitted: TableId,
+    /// The documents that could not be read.
+    pub left_out: TableId,
+    /// Partial reductions of the entries; always derived.
+    pub summary: TableId,
+    /// The entries that changed since the summary took them in; always derived.
+    pub touched: TableId,
+}
+
+impl Tables {
+    pub const fn all(self) -> [TableId; 5] {
+        [
+            self.entries,
+            self.emitted,
+            self.left_out,
+            self.summary,
+            self.touched,
+        ]
+    }
+
+    /// Makes the tables of a lazy view whose index is begun anew.
+    pub fn create(plan: &mut Plan<'_>, view: &ViewName, state: &State) -> Result<Self, Error> {
+        let mut create = |kind: Kind| plan.table(&kind.name(view, state), kind.scope(state));
+        Ok(Self {
+            entries: create(Kind::Entries)?,
+            emitted: create(Kind::Emitted)?,
+            left_out: create(Kind::LeftOut)?,
+            summary: create(Kind::Summary)?,
+            touched: create(Kind::Touched)?,
+        })
+    }
+
+    /// Finds the tables of an index. A read-only storage may lack those that an earlier version did not make.
+    pub fn find(snapshot: &Snapshot, view: &ViewName, state: &State) -> Option<Self> {
+        let find = |kind: Kind| snapshot.find_table(&kind.name(view, state), kind.scope(state));
+        Some(Self {
+            entries: find(Kind::Entries)?,
+            emitted: find(Kind::Emitted)?,
+            left_out: find(Kind::LeftOut).unwrap_or(ABSENT),
+            summary: find(Kind::Summary).unwrap_or(ABSENT),
+            touched: find(Kind::Touched).unwrap_or(ABSENT),
+        })
+    }
+}
+
+impl ViewIndex {
+    /// `is_new` says that this process makes all entries.
+    fn new(
+        view: &dyn view::Serialized,
+        collection: &Collection,
+        tables: Option<Tables>,
+        is_new: bool,
+    ) -> Self {
+        let policy = view.update_policy();
+        let name = view.view_name();
+        Self {
+            state_key: State::key(&name),
+            name,
+            policy,
+            layout: if policy == ViewUpdatePolicy::Unique {
+                Layout::Unique
+            } else {
+                Layout::Shared
+            },
+            kind: view.kind(),
+            documents: collection.documents,
+            compression: collection.packing.compression,
+            encryption_key: collection.encryption_key.clone(),
+            tables,
+            renewed: Latch::default(),
+            current_before: AtomicU64::new(0),
+            runs: Runs::default(),
+            last: Last::default(),
+            is_queued: AtomicBool::new(false),
+            follows_left: AtomicU8::new(0),
+            complete: AtomicBool::new(false),
+            warned_of_long_results: AtomicBool::new(false),
+            reported: Reported::default(),
+            completeness: Completeness::default(),
+            is_map_checked: AtomicBool::new(is_new),
+            is_reduce_checked: AtomicBool::new(is_new),
+            tried_again: AtomicBool::new(false),
+            trials: Trials::default(),
+            count_changes_at: AtomicU64::new(0),
+            noted: AtomicU64::new(0),
+            counters: ViewCounters::default(),
+        }
+    }
+
+    /// Counts entries that were noted as touched for the writes of other nodes.
+    pub fn count_noted(&self, count: u64) {
+        self.noted
+            .fetch_add(count, std::sync::atomic::Ordering::Relaxed);
+    }
+
+    /// Reads the state from the table of lazy or of strict views.
+    pub fn state(&self, reader: &impl Read, states: TableId) -> Result<Option<State>, Error> {
+        State::read(reader, states, &self.state_key)
+    }
+
+    /// The tables of now. Those of a lazy view stay the same only in a [run](super::runs).
+    pub fn tables(&self) -> Result<Tables, Error> {
+        let first = self.tables.ok_or(Error::Store(store::Error::ReadOnly))?;
+        if self.policy.is_eager() {
+            return Ok(first);
+        }
+        Ok(self.renewed.lock().last().copied().unwrap_or(first))
+    }
+
+    /// The tables of a moment: the oldest that are there. The next ones are made beside them.
+    pub(super) fn tables_where(&self, is_there: impl Fn(TableId) -> bool) -> Result<Tables, Error> {
+        let first = self.tables.ok_or(Error::Store(store::Error::ReadOnly))?;
+        if self.policy.is_eager() || is_there(first.entries) {
+            return Ok(first);
+        }
+        let renewed = self.renewed.lock();
+        let found = renewed.iter().find(|tables| is_there(tables.entries));
+        Ok(found.copied().unwrap_or(first))
+    }
+
+    pub(super) fn tables_at(&self, snapshot: &Snapshot) -> Result<Tables, Error> {
+        self.tables_where(|table| snapshot.has_table(table))
+    }
+
+    /// Has `tables` take the place of those of now as soon as these are dropped, which `replace` does.
+    pub(super) fn renew_tables(
+        &self,
+        tables: Tables,
+        replace: impl FnOnce() -> Result<(), Error>,
+    ) -> Result<(), Error> {
+        {
+            let mut renewed = self.renewed.lock();
+            renewed.push(tables);
+            if renewed.len() > RENEWED_MAX {
+                renewed.remove(0);
+            }
+        }
+        replace().inspect_err(|_| {
+            self.renewed.lock().pop();
+        })
+    }
+}
+
+/// Where the states of views are kept.
+#[derive(Clone, Copy, Debug)]
+pub struct ViewTables {
+    pub lazy: TableId,
+    pub strict: TableId,
+}
+
+impl ViewTables {
+    pub fn of(self, policy: ViewUpdatePolicy) -> TableId {
+        if policy.is_eager() {
+            self.strict
+        } else {
+            self.lazy
+        }
+    }
+}
+
+/// Finds the indexes of the views of `schematic`.
+pub fn open_all(
+    snapshot: &Snapshot,
+    schematic: &Schematic,
+    collections: &BTreeMap<CollectionName, Collection>,
+    states: ViewTables,
+) -> Result<BTreeMap<ViewName, Arc<ViewIndex>>, Error> {
+    let mut views = BTreeMap::new();
+    for view in schematic.views() {
+        let name = view.view_name();
+        let Some(collection) = collections.get(&name.collection) else {
+            continue; // Its collection is not part of the schema.
+        };
+        let policy = view.update_policy();
+        let (states, key) = (states.of(policy), State::key(&name));
+        let state = State::read(snapshot, states, &key)?;
+        let is_new = state.as_ref().is_some_and(|state| {
+            !state.format.is_outdated(view.kind())
+                && (state.scan_from.as_ref().is_some_and(Vec::is_empty)
+                    || has_rows(snapshot, collection.documents).is_ok_and(|any| !any))
+        });
+        let tables = match state {
+            Some(state)
+                if state.version == view.version()
+                    && state.policy == policy
+                    && Description::of_view(view, schematic).reads_stored(
+                        snapshot,
+                        states,
+                        &view_row(&key),
+                    )? =>
+            {
+                Tables::find(snapshot, &name, &state)
+            }
+            _ => None,
+        };
+        let index = ViewIndex::new(view, collection, tables, is_new);
+        views.insert(name, Arc::new(index));
+    }
+    Ok(views)
+}

@@ -1,0 +1,221 @@
+//! Mapping documents: what each emits, encoded and sorted by key.
+
+use std::thread;
+
+use bonsaidb_core::document::{BorrowedDocument, DocumentId, Header, OwnedDocument, Revision};
+use bonsaidb_core::schema::ViewName;
+use bonsaidb_core::schema::view::{self, ViewKind, map};
+use bonsaidb_core::shown;
+use bonsaidb_store::KEY_BYTES_MAX;
+
+use crate::Error;
+use crate::user_code;
+use crate::views::ViewIndex;
+use crate::views::entry::{Layout, UNKNOWN};
+
+/// Up to this length, a key has its place whatever is in it, and however long the id of its document is.
+const LONG_KEY_BYTES: usize = KEY_BYTES_MAX / 4;
+
+/// Below this many documents per thread, another thread does not pay.
+const DOCUMENTS_PER_THREAD_MIN: usize = 512;
+
+/// What a document emits: encoded keys and values, ascending. Values of one key are in the order of emission.
+#[derive(Debug, Default)]
+pub struct Emissions {
+    mappings: Vec<map::Serialized>,
+    /// Set if the document cannot be read, so that it emits nothing: its revision and the reason.
+    unreadable: Option<(Revision, String)>,
+}
+
+impl Emissions {
+    pub const fn new(mappings: Vec<map::Serialized>) -> Self {
+        Self {
+            mappings,
+            unreadable: None,
+        }
+    }
+
+    pub const fn of_unreadable(revision: Revision, reason: String) -> Self {
+        Self {
+            mappings: Vec::new(),
+            unreadable: Some((revision, reason)),
+        }
+    }
+
+    /// Why this has no place in an index, if so.
+    pub fn excess(&self, layout: Layout, id: &DocumentId) -> Option<String> {
+        let is_too_long = |key: &&[u8]| {
+            key.len() > LONG_KEY_BYTES && layout.entry_key(key, id).len() > KEY_BYTES_MAX
+        };
+        let length = self.keys().find(is_too_long)?.len();
+        let id = shown::Id(id);
+        Some(format!(
+            "a key that document {id} emits has {length} bytes, which is over the limit of {KEY_BYTES_MAX} bytes with the id"
+        ))
+    }
+
+    pub fn unreadable(&self) -> Option<(Revision, &str)> {
+        let (revision, reason) = self.unreadable.as_ref()?;
+        Some((*revision, reason))
+    }
+
+    /// Whether it is [stored](super::emitted) what the document emitted.
+    pub const fn has_row(&self) -> bool {
+        !self.mappings.is_empty() || self.unreadable.is_some()
+    }
+
+    pub fn iter(&self) -> impl Iterator<Item = &map::Serialized> {
+        self.mappings.iter()
+    }
+
+    /// The mappings of each key: what one entry holds.
+    pub fn entries(&self) -> impl Iterator<Item = &[map::Serialized]> {
+        self.mappings
+            .chunk_by(|one, next| one.key[..] == next.key[..])
+    }
+
+    /// Each key once.
+    pub fn keys(&self) -> impl Iterator<Item = &[u8]> {
+        self.entries().map(|mappings| mappings[0].key.as_slice())
+    }
+
+    pub fn contains(&self, key: &[u8]) -> bool {
+        let found = self
+            .mappings
+            .binary_search_by(|mapping| mapping.key.as_slice().cmp(key));
+        found.is_ok()
+    }
+}
+
+/// Maps one document.
+pub fn map(
+    view: &dyn view::Serialized,
+    name: &ViewName,
+    document: &BorrowedDocument<'_>,
+) -> Result<Emissions, Error> {
+    let id = shown::Id(&document.header.id);
+    let what = format_args!("the map function of view `{name}`, for document {id}");
+    let mut mappings = user_code::call(what, || view.map(document))?;
+    for mapping in &mut mappings {
+        // A mapping belongs to the document that emitted it, whatever header it carries.
+        mapping.source.clone_from(&document.header);
+        if view.kind() != ViewKind::Custom {
+            mapping.source.revision = UNKNOWN;
+        }
+    }
+    if mappings.len() > 1 {
+        mappings.sort_by(|one, other| one.key.as_slice().cmp(&other.key));
+    }
+    Ok(Emissions::new(mappings))
+}
+
+/// A document that changed: what it holds now, or that it is damaged or gone.
+#[derive(Debug)]
+pub enum Changed {
+    Present(OwnedDocument),
+    Damaged(Header),
+    Gone(DocumentId),
+}
+
+impl Changed {
+    pub const fn id(&self) -> &DocumentId {
+        match self {
+            Self::Present(document) => &document.header.id,
+            Self::Damaged(header) => &header.id,
+            Self::Gone(id) => id,
+        }
+    }
+
+    /// How many bytes there are to map.
+    pub fn length(&self) -> usize {
+        match self {
+            Self::Present(document) => document.contents.len(),
+            Self::Damaged(_) | Self::Gone(_) => 0,
+        }
+    }
+}
+
+/// Maps all of `documents`, on up to `threads` threads, in the same order. Those that cannot be read emit nothing.
+pub fn map_all(
+    view: &dyn view::Serialized,
+    index: &ViewIndex,
+    documents: &[Changed],
+    threads: usize,
+) -> Result<Vec<(DocumentId, Emissions)>, Error> {
+    let push = |mapped: &mut Vec<_>, id, emissions| mapped.push((id, emissions));
+    let shares = map_shares(view, index, documents, threads, push)?;
+    Ok(shares.into_iter().flatten().collect())
+}
+
+/// Maps all of `documents`, on up to `threads` threads, each of which adds what its share of them
+/// emits to something of its own. Returns these in the order of the documents. They are borrowed, because freeing them on other
+/// threads would contend for the allocator.
+pub fn map_shares<T: Default + Send>(
+    view: &dyn view::Serialized,
+    index: &ViewIndex,
+    documents: &[Changed],
+    threads: usize,
+    add: impl Fn(&mut T, DocumentId, Emissions) + Sync,
+) -> Result<Vec<T>, Error> {
+    let map_share = |share: &[Changed]| {
+        let mut mapped = T::default();
+        for document in share {
+            let (id, emissions) = map_changed(view, index, document)?;
+            add(&mut mapped, id, emissions);
+        }
+        Ok::<_, Error>(mapped)
+    };
+    let threads = threads
+        .min(documents.len() / DOCUMENTS_PER_THREAD_MIN)
+        .max(1);
+    if threads == 1 {
+        return Ok(vec![map_share(documents)?]);
+    }
+    let share = documents.len().div_ceil(threads);
+    thread::scope(|scope| {
+        let running = documents
+            .chunks(share)
+            .map(|share| {
+                let map_share = &map_share;
+                scope.spawn(move || map_share(share))
+            })
+            .collect::<Vec<_>>();
+        let join = |share: thread::ScopedJoinHandle<'_, _>| {
+            share.join().map_err(|_| Error::InternalCommunication)?
+        };
+        running.into_iter().map(join).collect()
+    })
+}
+
+fn map_changed(
+    view: &dyn view::Serialized,
+    index: &ViewIndex,
+    document: &Changed,
+) -> Result<(DocumentId, Emissions), Error> {
+    match document {
+        Changed::Gone(id) => Ok((id.clone(), Emissions::default())),
+        Changed::Damaged(header) => {
+            index.counters.add_error();
+            let emissions = index.leave_out_damaged(header);
+            Ok((header.id.clone(), emissions))
+        }
+        Changed::Present(document) => {
+            let document = BorrowedDocument {
+                header: document.header.clone(),
+                contents: document.contents[..].into(),
+            };
+            let emissions = map(view, &index.name, &document)
+                .inspect_err(|_| index.counters.add_error())
+                .or_else(|error| index.leave_out(view, &document, error))?;
+            // One document must not keep all others from being found.
+            let emissions = match emissions.excess(index.layout, &document.header.id) {
+                Some(reason) => {
+                    index.counters.add_error();
+                    index.report(&document.header, &reason)
+                }
+                None => emissions,
+            };
+            Ok((document.header.id, emissions))
+        }
+    }
+}

@@ -1,0 +1,215 @@
+//! Answering queries from one index.
+
+use std::collections::VecDeque;
+use std::mem;
+use std::ops::ControlFlow;
+
+use bonsaidb_core::connection::{Position, ViewQuery};
+use bonsaidb_core::connection::{SerializedQueryKey, Sort};
+use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::schema::view::map::Serialized;
+use bonsaidb_store::{Read, Snapshot, TableId};
+
+use crate::Error;
+use crate::documents::direction;
+use crate::documents::packed::REVISION_BYTES;
+use crate::limits::Room;
+use crate::views::ViewIndex;
+use crate::views::entry::{EntryRange, Layout};
+
+/// The entries that a query selects. What was read is taken out of it.
+#[derive(Debug)]
+pub struct Query {
+    entries: TableId,
+    /// In the order in which they are read.
+    ranges: VecDeque<EntryRange>,
+    order: Sort,
+    limit: usize,
+    /// Whether each range begins with its one entry, if that is there.
+    is_of_single_entries: bool,
+    /// The key of an entry that the query begins with, and how many of its mappings are passed.
+    passed: Option<(Vec<u8>, u32)>,
+}
+
+impl Query {
+    /// Leaves out the entries before one with this key, in the order in which they are read, and its first `taken` mappings.
+    fn begin_after(&mut self, entry: Vec<u8>, taken: u32) {
+        match self.order {
+            Sort::Ascending => self.ranges.retain_mut(|range| {
+                if range.start >= entry {
+                    return true;
+                }
+                range.start.clone_from(&entry);
+                let has_more = range.end.as_ref().is_none_or(|end| *end > entry);
+                has_more && !self.is_of_single_entries
+            }),
+            Sort::Descending => {
+                let end = [&entry[..], &[0]].concat(); // The first key behind it.
+                self.ranges.retain_mut(|range| {
+                    if range.end.as_ref().is_none_or(|other| *other > end) {
+                        range.end = Some(end.clone());
+                    }
+                    range.start < end
+                });
+            }
+        }
+        self.passed = Some((entry, taken));
+    }
+
+    /// Takes out the first `count` mappings; `next` is the key of the entry that follows them, in the first range.
+    fn pass(&mut self, count: usize, mut next: Vec<u8>) {
+        self.limit -= count;
+        let Some(range) = self.ranges.front_mut() else {
+            return;
+        };
+        match self.order {
+            Sort::Descending if !self.is_of_single_entries => {
+                next.push(0); // The first key behind it.
+                range.end = Some(next);
+            }
+            _ => range.start = next,
+        }
+    }
+}
+
+impl ViewIndex {
+    /// Selects the entries that match `key`, at most `limit` of them.
+    pub fn select(
+        &self,
+        index: &Snapshot,
+        key: Option<&SerializedQueryKey>,
+        order: Sort,
+        limit: Option<u32>,
+    ) -> Result<Query, Error> {
+        let mut ranges = EntryRange::all_of(key);
+        if matches!(order, Sort::Descending) {
+            ranges.reverse();
+        }
+        let is_of_keys = matches!(
+            key,
+            Some(SerializedQueryKey::Matches(_) | SerializedQueryKey::Multiple(_))
+        );
+        Ok(Query {
+            entries: self.tables_at(index)?.entries,
+            ranges: ranges.into(),
+            order,
+            limit: limit.map_or(usize::MAX, |limit| limit as usize),
+            is_of_single_entries: is_of_keys && self.layout == Layout::Unique,
+            passed: None,
+        })
+    }
+
+    /// Selects the entries of a query with all its options.
+    pub fn select_query(&self, index: &Snapshot, query: &ViewQuery) -> Result<Query, Error> {
+        let mut selected = self.select(index, query.key.as_ref(), query.order, query.limit)?;
+        if let Some(Position { key, id, taken }) = &query.after {
+            selected.begin_after(self.layout.entry_key(key, id), *taken);
+        }
+        Ok(selected)
+    }
+
+    /// Returns the next mappings of a query, as many as there is room for. `measure` returns how much room one
+    /// needs beside its own, or nothing if it is left out.
+    pub fn mappings(
+        &self,
+        index: &Snapshot,
+        query: &mut Query,
+        room: &mut Room,
+        mut measure: impl FnMut(&mut Serialized) -> Result<Option<usize>, Error>,
+    ) -> Result<Vec<Serialized>, Error> {
+        let limit = query.limit;
+        let mut found = Vec::with_capacity(if limit <= 100 { limit } else { 0 });
+        if limit == 0 {
+            return Ok(found);
+        }
+        let mut next = None;
+        self.visit(index, query, |mut mapping| {
+            if let Some(besides) = measure(&mut mapping)? {
+                // A page ends between entries, never within one.
+                let is_repeated = || {
+                    found.last().is_some_and(|last: &Serialized| {
+                        last.source.id == mapping.source.id && last.key == mapping.key
+                    })
+                };
+                let bytes = length(&mapping) + besides;
+                let fits = room.take(bytes) || (is_repeated() && room.take_anyway());
+                if !fits {
+                    next = Some(self.layout.entry_key(&mapping.key, &mapping.source.id));
+                    return Ok(ControlFlow::Break(()));
+                }
+                found.push(mapping);
+            }
+            Ok(if found.len() == limit {
+                ControlFlow::Break(())
+            } else {
+                ControlFlow::Continue(())
+            })
+        })?;
+        if let Some(next) = next {
+            query.pass(found.len(), next);
+        }
+        Ok(found)
+    }
+
+    /// Returns the ids of the documents of a query's mappings, in the order of these.
+    pub fn sources(&self, index: &Snapshot, mut query: Query) -> Result<Vec<DocumentId>, Error> {
+        let (mut ids, limit) = (Vec::new(), query.limit);
+        self.visit(index, &mut query, |mapping| {
+            if ids.len() == limit {
+                return Ok(ControlFlow::Break(()));
+            }
+            ids.push(mapping.source.id);
+            Ok(ControlFlow::Continue(()))
+        })?;
+        Ok(ids)
+    }
+
+    /// Calls `each` with the mappings of a query, until it breaks: then the range that it is in is the first one left.
+    fn visit(
+        &self,
+        index: &Snapshot,
+        query: &mut Query,
+        mut each: impl FnMut(Serialized) -> Result<ControlFlow<()>, Error>,
+    ) -> Result<(), Error> {
+        let (order, passed) = (query.order, query.passed.as_ref());
+        let mut each = |key: &[u8], value: &[u8]| {
+            let mut skipped = passed
+                .filter(|(entry, _)| entry == key)
+                .map_or(0, |(_, taken)| *taken);
+            self.layout
+                .decode(&self.name, (key, value), order, |mapping| {
+                    if skipped == 0 {
+                        return each(mapping);
+                    }
+                    skipped -= 1;
+                    Ok(ControlFlow::Continue(()))
+                })
+        };
+        let direction = direction(query.order);
+        while let Some(range) = query.ranges.front_mut() {
+            let mut flow = ControlFlow::Continue(());
+            if query.is_of_single_entries {
+                let key = mem::take(&mut range.start);
+                if let Some(value) = index.get(query.entries, &key)? {
+                    flow = each(&key, &value)?;
+                }
+            } else {
+                let mut entries = index.range(query.entries, range.bounds(), direction)?;
+                entries.visit(|key, value| {
+                    flow = each(key, value)?;
+                    Ok::<_, Error>(flow)
+                })?;
+            }
+            if flow.is_break() {
+                break;
+            }
+            query.ranges.pop_front();
+        }
+        Ok(())
+    }
+}
+
+/// How many bytes a mapping takes.
+fn length(mapping: &Serialized) -> usize {
+    mapping.key.len() + mapping.value.len() + mapping.source.id.len() + REVISION_BYTES
+}

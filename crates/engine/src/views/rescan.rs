@@ -1,0 +1,259 @@
+//! Rescans: a lazy view looks at all documents again, instead of at those that changed.
+//!
+//! It does so when that costs less, and when it is so far behind that its change records are not
+//! kept for it. The index stays as it is until another one is built beside it ([`renew`](super::renew)). So
+//! queries that want no update find the old index, and never a part of one.
+
+use std::ops::{Bound, ControlFlow};
+use std::sync::atomic::Ordering;
+
+use bonsaidb_store::{Direction, Read, Snapshot, TableId};
+
+use crate::Error;
+use crate::database::Engine;
+use crate::documents::Collection;
+use crate::documents::changes::{self, ChangePosition};
+use crate::views::{State, ViewIndex};
+
+/// How many documents are indexed anew in the time in which one that changed is replaced: random changes of
+/// the index go through the log and a memtable. The rows of the old index are removed later, which takes time,
+/// too.
+const ANEW_PER_CHANGE: usize = 10;
+/// Up to this many change records are kept for a view, however few documents there are.
+const CHANGES_KEPT_MIN: usize = 16_384;
+
+impl State {
+    /// Begins with the first document again. Changes up to `snapshot` are not needed then.
+    pub(super) fn rescan(self, snapshot: &Snapshot) -> Self {
+        Self {
+            scan_from: Some(Vec::new()),
+            next_change: ChangePosition::after(snapshot.index()),
+            ..self
+        }
+    }
+}
+
+impl ViewIndex {
+    /// Returns the first change that has to be kept for this lazy view, if it needs any. Those of
+    /// a view that has to look at as many as there are documents are given up.
+    pub fn first_change_needed(
+        &self,
+        data: &Engine,
+        collection: &Collection,
+    ) -> Result<Option<ChangePosition>, Error> {
+        let snapshot = data.store.snapshot()?;
+        let mut state = self.state(&snapshot, data.view_states.lazy)?;
+        if let Some(behind) = &state
+            && self.is_far_behind(data, &snapshot, collection, behind)?
+        {
+            state = self.give_up_changes(data)?;
+        }
+        Ok(state.map(|state| state.next_change))
+    }
+
+    /// Has the view look at all documents next, unless it is being brought up to date. Returns the state.
+    fn give_up_changes(&self, data: &Engine) -> Result<Option<State>, Error> {
+        let run = self.runs.try_begin();
+        let (snapshot, states) = (data.store.snapshot()?, data.view_states.lazy);
+        let state = self.state(&snapshot, states)?;
+        if run.is_none() {
+            return Ok(state);
+        }
+        let state = state.map(|state| state.rescan(&snapshot));
+        if let Some(state) = &state {
+            data.store.derive(|plan| {
+                plan.put(states, self.state_key.clone(), state.encode());
+                Ok::<_, Error>(())
+            })?;
+        }
+        Ok(state)
+    }
+
+    fn is_far_behind(
+        &self,
+        data: &Engine,
+        snapshot: &Snapshot,
+        collection: &Collection,
+        state: &State,
+    ) -> Result<bool, Error> {
+        if state.scan_from.as_ref().is_some_and(Vec::is_empty) {
+            return Ok(true); // It is going to look at all documents anyway.
+        }
+        let change_count = data.change_count();
+        if change_count < self.count_changes_at.load(Ordering::Relaxed) {
+            return Ok(false);
+        }
+        let changes = changes::count(snapshot, collection.changes, state.next_change)?;
+        // Counted again when there may be half as many more, counting costs little for each change.
+        let next = change_count.saturating_add(changes as u64 / 2);
+        self.count_changes_at.store(next, Ordering::Relaxed);
+        Ok(changes >= CHANGES_KEPT_MIN && has_at_most(snapshot, collection.documents, changes)?)
+    }
+}
+
+/// Whether it costs less to index all documents than to follow the changes that `state` has not looked at.
+pub(super) fn is_cheaper_anew(
+    snapshot: &Snapshot,
+    collection: &Collection,
+    state: &State,
+) -> Result<bool, Error> {
+    let changes = changes::count(snapshot, collection.changes, state.next_change)?;
+    let documents_max = changes.saturating_mul(ANEW_PER_CHANGE);
+    has_at_most(snapshot, collection.documents, documents_max)
+}
+
+/// Whether a table has at most this many rows.
+pub(super) fn has_at_most(
+    snapshot: &Snapshot,
+    table: TableId,
+    rows_max: usize,
+) -> Result<bool, Error> {
+    Ok(count_rows(snapshot, table, rows_max)? <= rows_max)
+}
+
+/// Counts the rows of a table, up to one more than `rows_max`.
+pub(super) fn count_rows(
+    snapshot: &Snapshot,
+    table: TableId,
+    rows_max: usize,
+) -> Result<usize, Error> {
+    let all = (Bound::Unbounded, Bound::Unbounded);
+    let mut rows = snapshot.range(table, all, Direction::Ascending)?;
+    rows.bypass_cache();
+    let mut count = 0;
+    rows.visit(|_, _| {
+        count += 1;
+        Ok::<_, Error>(if count <= rows_max {
+            ControlFlow::Continue(())
+        } else {
+            ControlFlow::Break(())
+        })
+    })?;
+    Ok(count)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+    use std::sync::Arc;
+
+    use bonsaidb_core::connection::AccessPolicy;
+    use bonsaidb_core::document::{CollectionDocument, Emit};
+    use bonsaidb_core::schema::{
+        Collection, CollectionMapReduce, ReduceResult, View, ViewMapResult, ViewMappedValue,
+        ViewSchema,
+    };
+    use bonsaidb_testkit::disk::Random;
+    use serde::{Deserialize, Serialize};
+
+    use super::*;
+    use crate::testing::{TestDatabase, all};
+    #[derive(Clone, Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "notes", views = [Notes])]
+    struct Note(u32);
+
+    #[derive(Clone, Debug, View, ViewSchema)]
+    #[view(collection = Note, key = u32, value = u32, name = "notes")]
+    struct Notes;
+
+    impl CollectionMapReduce for Notes {
+        fn map<'doc>(&self, note: CollectionDocument<Note>) -> ViewMapResult<'doc, Self> {
+            note.header.emit_key_and_value(note.contents.0, 1)
+        }
+
+        fn reduce(&self, counts: &[ViewMappedValue<'_, Self>], _: bool) -> ReduceResult<Self> {
+            Ok(counts.iter().map(|count| count.value).sum())
+        }
+    }
+
+    /// Stores a note under each of the first ids.
+    fn overwrite(db: &TestDatabase, notes: u64, number: u32) {
+        db.overwrite((0..notes).map(|id| (id, Note(number))));
+    }
+
+    fn changes_kept(db: &TestDatabase) -> usize {
+        let snapshot = db.store.snapshot().unwrap();
+        let collection = db.collection(&Note::collection_name()).unwrap();
+        changes::count(&snapshot, collection.changes, ChangePosition::default()).unwrap()
+    }
+
+    /// A lazy view that was not queried kept the records of all changes since it was, for ever.
+    #[test]
+    fn a_view_that_is_far_behind_keeps_no_changes_and_looks_at_all_documents() {
+        let db = TestDatabase::open::<Note>();
+        overwrite(&db, 1_000, 0);
+        assert_eq!(db.keys(&Notes, AccessPolicy::UpdateBefore), [0; 1_000]);
+        for number in 1..=40 {
+            overwrite(&db, 1_000, number);
+        }
+        for id in 0..10_u64 {
+            db.apply(db.deletion::<Note>(&id));
+        }
+        db.trim().unwrap();
+        assert_eq!(changes_kept(&db), 0);
+        // The index is as it was, and whole.
+        assert_eq!(db.keys(&Notes, AccessPolicy::NoUpdate), [0; 1_000]);
+        db.push([Note(41)]);
+        let mut expected = vec![40; 990];
+        expected.push(41);
+        assert_eq!(db.keys(&Notes, AccessPolicy::UpdateBefore), expected);
+    }
+
+    #[test]
+    fn a_view_that_was_never_queried_keeps_no_changes() {
+        let db = TestDatabase::open::<Note>();
+        for round in 0..5 {
+            let notes = (0..CHANGES_KEPT_MIN / 2).map(|_| Note(round));
+            db.push(notes);
+            db.trim().unwrap();
+            assert!(changes_kept(&db) < CHANGES_KEPT_MIN);
+        }
+        let found = db.keys(&Notes, AccessPolicy::UpdateBefore);
+        assert_eq!(found.len(), CHANGES_KEPT_MIN / 2 * 5);
+        // Of the documents that are gone there are more than fit a batch.
+        db.access()
+            .delete_selected(all(&Notes, AccessPolicy::UpdateBefore))
+            .unwrap();
+        db.push([Note(7)]);
+        db.trim().unwrap();
+        assert_eq!(changes_kept(&db), 0);
+        assert_eq!(db.keys(&Notes, AccessPolicy::UpdateBefore), [7]);
+    }
+
+    #[test]
+    fn whenever_changes_are_given_up_the_view_is_right() {
+        let db = TestDatabase::open::<Note>();
+        let view = Arc::clone(db.view(&Notes.view_name()).unwrap());
+        let mut random = Random::new(1);
+        let mut expected = BTreeSet::new();
+        for round in 0..300_u32 {
+            for _ in 0..random.below(8) {
+                let id = random.number() % 20;
+                let stored = db.deletion::<Note>(&id);
+                if let Some(deletion) = stored.filter(|_| random.chance(50)) {
+                    db.apply([deletion]);
+                    expected.retain(|(_, of)| *of != id);
+                } else {
+                    db.overwrite([(id, Note(round))]);
+                    expected.retain(|(_, of)| *of != id);
+                    expected.insert((round, id));
+                }
+            }
+            if random.chance(50) {
+                view.give_up_changes(&db).unwrap();
+                db.trim().unwrap();
+            }
+            if random.chance(50) {
+                let mappings = db.query(&Notes, AccessPolicy::UpdateBefore).unwrap();
+                let found = mappings
+                    .iter()
+                    .map(|(key, id)| (*key, id.deserialize::<u64>().unwrap()));
+                assert!(found.eq(expected.iter().copied()), "{round}");
+            }
+            if random.chance(50) {
+                let count = db.reduce::<Notes>(all(&Notes, AccessPolicy::UpdateBefore));
+                assert_eq!(count as usize, expected.len(), "{round}");
+            }
+        }
+    }
+}

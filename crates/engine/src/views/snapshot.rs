@@ -1,0 +1,417 @@
+//! The state of a view that a query is answered from: a snapshot of the documents and one of the index.
+//!
+//! The two are *consistent* if the index holds exactly what the documents emit. The last consistent
+//! snapshots of a lazy view are kept for queries that want documents and do not wait, since the
+//! documents of now may have changed since they were indexed.
+//!
+//! 1. Of two consistent view snapshots the newer one is kept.
+//! 2. It takes space: what was overwritten since cannot be used again. So it is released when more than
+//!    [`CHANGES_MAX`] documents were written or indexed since, after each checkpoint, when the file is compacted and when the
+//!    database is closed or deleted.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use bonsaidb_core::connection::{AccessPolicy, ViewQuery};
+use bonsaidb_store::Snapshot;
+
+use crate::Error;
+use crate::database::Engine;
+use crate::sync::Latch;
+use crate::user_code;
+use crate::views::ViewIndex;
+use crate::views::summary::Upkeep;
+
+/// How many documents of a database may be written or indexed while a view snapshot is kept.
+pub const CHANGES_MAX: u64 = 10_000;
+
+/// Documents and an index of them.
+#[derive(Clone, Debug)]
+pub struct ViewSnapshot {
+    pub documents: Snapshot,
+    pub index: Snapshot,
+    /// The index holds exactly what the documents emit.
+    pub is_consistent: bool,
+}
+
+/// Which state of an index a query accepts.
+#[derive(Clone, Copy, Debug)]
+pub struct ReadOptions {
+    pub policy: AccessPolicy,
+    pub skip_unreadable: bool,
+}
+
+impl From<AccessPolicy> for ReadOptions {
+    fn from(policy: AccessPolicy) -> Self {
+        Self {
+            policy,
+            skip_unreadable: false,
+        }
+    }
+}
+
+impl From<&ViewQuery> for ReadOptions {
+    fn from(query: &ViewQuery) -> Self {
+        Self {
+            policy: query.access_policy,
+            skip_unreadable: query.skip_unreadable,
+        }
+    }
+}
+
+/// What a query reads.
+#[derive(Clone, Copy)]
+pub enum Reads<'a> {
+    Mappings,
+    /// Mappings and their documents, which must be those that were mapped.
+    Documents,
+    Summary(&'a Upkeep<'a>),
+}
+
+/// The last consistent view snapshot.
+#[derive(Debug, Default)]
+pub(super) struct Last(Latch<State>);
+
+#[derive(Debug, Default)]
+enum State {
+    #[default]
+    None,
+    /// With the number of changes when it was kept.
+    Kept(ViewSnapshot, u64),
+    /// The database is closed.
+    Closed,
+}
+
+impl Last {
+    fn get(&self) -> Option<ViewSnapshot> {
+        match &*self.0.lock() {
+            State::Kept(snapshot, _) => Some(snapshot.clone()),
+            State::None | State::Closed => None,
+        }
+    }
+
+    /// Keeps a view snapshot, unless a newer one is kept.
+    pub fn replace(&self, snapshot: &ViewSnapshot, data: &Engine) {
+        let mut state = self.0.lock();
+        let is_newer = match &*state {
+            State::Closed => false,
+            State::None => true,
+            State::Kept(last, _) => last.documents.index() <= snapshot.documents.index(),
+        };
+        if is_newer {
+            let kept = State::Kept(snapshot.clone(), data.change_count());
+            let before = std::mem::replace(&mut *state, kept);
+            drop(state); // The end of a snapshot may take a while.
+            drop(before);
+        }
+    }
+
+    /// Releases what was kept before so many changes.
+    fn release_before(&self, change_count: u64) {
+        let mut state = self.0.lock();
+        if matches!(*state, State::Kept(_, kept) if kept < change_count) {
+            let before = std::mem::replace(&mut *state, State::None);
+            drop(state);
+            drop(before);
+        }
+    }
+
+    fn close(&self) {
+        let before = std::mem::replace(&mut *self.0.lock(), State::Closed);
+        drop(before);
+    }
+}
+
+impl ViewIndex {
+    /// Answers a query from a snapshot as `options` want it: the one way to the index of a view.
+    pub fn with_snapshot<T>(
+        self: &Arc<Self>,
+        data: &Arc<Engine>,
+        options: ReadOptions,
+        reads: Reads<'_>,
+        answer: impl FnOnce(&ViewSnapshot) -> Result<T, Error>,
+    ) -> Result<T, Error> {
+        let ReadOptions {
+            policy,
+            skip_unreadable,
+        } = options;
+        self.note_query();
+        let snapshot = self.snapshot(data, policy, reads)?;
+        let checked = if skip_unreadable {
+            Ok(())
+        } else {
+            self.expect_complete_at(data, &snapshot)
+        };
+        let answered = checked.and_then(|()| answer(&snapshot));
+        drop(snapshot);
+        if matches!(policy, AccessPolicy::UpdateAfter) && !self.policy.is_eager() {
+            self.refresh_later(data);
+        }
+        answered
+    }
+
+    fn snapshot(
+        &self,
+        data: &Engine,
+        policy: AccessPolicy,
+        reads: Reads<'_>,
+    ) -> Result<ViewSnapshot, Error> {
+        if self.policy.is_eager() {
+            self.build(data)?;
+            return Ok(ViewSnapshot::of(data.store.snapshot()?, true));
+        }
+        match (policy, reads) {
+            (AccessPolicy::UpdateBefore, Reads::Summary(upkeep)) => {
+                self.refresh(data, Some(upkeep))
+            }
+            (AccessPolicy::UpdateBefore, _) => self.refresh(data, None),
+            (_, Reads::Documents) => self.last_consistent(data, policy),
+            _ => Ok(ViewSnapshot::of(data.store.snapshot()?, false)),
+        }
+    }
+
+    /// Returns the state of now if it is consistent, otherwise the last one that was. Without either, a
+    /// query that updates the view afterwards does so first.
+    fn last_consistent(&self, data: &Engine, policy: AccessPolicy) -> Result<ViewSnapshot, Error> {
+        let now = self.now(data)?;
+        if now.is_consistent {
+            self.last.replace(&now, data);
+            return Ok(now);
+        }
+        if let Some(last) = self.last.get() {
+            return Ok(last);
+        }
+        // Where nothing can be indexed, there is an answer all the same.
+        if matches!(policy, AccessPolicy::UpdateAfter)
+            && user_code::may_wait_for(&self.name).is_ok()
+            && let Ok(refreshed) = self.refresh(data, None)
+        {
+            return Ok(refreshed);
+        }
+        Ok(now)
+    }
+
+    /// Returns the state of now of a lazy view.
+    pub(super) fn now(&self, data: &Engine) -> Result<ViewSnapshot, Error> {
+        // Known before the snapshot is taken: whatever made the index current is part of it.
+        let current_before = self.current_before.load(Ordering::Acquire);
+        let snapshot = data.store.snapshot()?;
+        let is_consistent = self.is_current(data, &snapshot, current_before)?;
+        Ok(ViewSnapshot::of(snapshot, is_consistent))
+    }
+
+    /// Whether the index holds all that the documents emit.
+    fn is_current(
+        &self,
+        data: &Engine,
+        snapshot: &Snapshot,
+        current_before: u64,
+    ) -> Result<bool, Error> {
+        let after = snapshot.index().as_u64() + 1;
+        if current_before == after {
+            return Ok(true);
+        }
+        let Some(state) = self.state(snapshot, data.view_states.lazy)? else {
+            return Ok(false);
+        };
+        if state.version != data.schematic.view_by_name(&self.name)?.version()
+            || state.scan_from.is_some()
+            || self.has_to_try_again(data, snapshot)?
+        {
+            return Ok(false);
+        }
+        let collection = data.collection(&self.name.collection)?;
+        let is_current = !collection.changed_since(snapshot, state.next_change)?;
+        if is_current {
+            self.current_before.fetch_max(after, Ordering::Release);
+        }
+        Ok(is_current)
+    }
+
+    /// Releases the view snapshot that is kept if there were fewer than `change_count` changes then.
+    pub fn release_before(&self, change_count: u64) {
+        self.last.release_before(change_count);
+    }
+
+    /// Releases the view snapshot that is kept, and keeps no other.
+    pub fn close(&self) {
+        self.last.close();
+    }
+}
+
+impl ViewSnapshot {
+    /// Documents and index of one moment.
+    pub fn of(snapshot: Snapshot, is_consistent: bool) -> Self {
+        Self {
+            documents: snapshot.clone(),
+            index: snapshot,
+            is_consistent,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use bonsaidb_core::connection::{AccessPolicy, Sort};
+    use bonsaidb_core::document::{CollectionDocument, Emit};
+    use bonsaidb_core::schema::{Collection, CollectionMapReduce, View, ViewMapResult, ViewSchema};
+    use serde::{Deserialize, Serialize};
+
+    use super::*;
+    use crate::testing::TestDatabase;
+
+    #[derive(Clone, Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "notes", views = [Notes])]
+    struct Note(u32);
+
+    #[derive(Clone, Debug, View, ViewSchema)]
+    #[view(collection = Note, key = u32, name = "notes")]
+    struct Notes;
+
+    impl CollectionMapReduce for Notes {
+        fn map<'doc>(&self, note: CollectionDocument<Note>) -> ViewMapResult<'doc, Self> {
+            note.header.emit_key(note.contents.0)
+        }
+    }
+
+    struct World {
+        db: TestDatabase,
+        view: Arc<ViewIndex>,
+    }
+
+    /// A database with a note that is indexed.
+    fn world() -> World {
+        let db = TestDatabase::open::<Note>();
+        db.push([Note(0)]);
+        assert_eq!(db.keys(&Notes, AccessPolicy::UpdateBefore).len(), 1);
+        let view = Arc::clone(db.view(&Notes.view_name()).unwrap());
+        World { db, view }
+    }
+
+    impl World {
+        fn ask(&self, policy: AccessPolicy) -> usize {
+            self.query_with_docs(policy).unwrap()
+        }
+
+        fn query_with_docs(&self, policy: AccessPolicy) -> Result<usize, Error> {
+            let found = self.db.access().query_by_name_with_docs(
+                &self.view.name,
+                None,
+                Sort::Ascending,
+                None,
+                policy,
+            )?;
+            Ok(found.mappings.len())
+        }
+
+        fn keeps(&self) -> bool {
+            self.view.last.get().is_some()
+        }
+    }
+
+    #[test]
+    fn the_snapshot_of_the_last_run_is_kept() {
+        let world = world();
+        assert!(world.keeps());
+        world.db.push([Note(1)]);
+        assert_eq!(world.ask(AccessPolicy::NoUpdate), 1);
+        assert_eq!(world.ask(AccessPolicy::UpdateBefore), 2);
+        assert_eq!(world.ask(AccessPolicy::NoUpdate), 2);
+    }
+
+    #[test]
+    fn a_view_is_refreshed_first_when_no_snapshot_is_kept() {
+        let world = world();
+        world.view.release_before(u64::MAX);
+        world.db.push([Note(1)]);
+        assert_eq!(world.ask(AccessPolicy::UpdateAfter), 2);
+        assert!(world.keeps());
+    }
+
+    #[test]
+    fn a_kept_snapshot_is_released_when_much_has_changed_since() {
+        let world = world();
+        assert_eq!(world.ask(AccessPolicy::NoUpdate), 1);
+        let mut written = 0;
+        while world.keeps() {
+            world.db.push(vec![Note(2); 500]);
+            written += 500;
+            assert!(written <= CHANGES_MAX + 2_000);
+        }
+        assert!(written >= CHANGES_MAX);
+        // Without it, only what is as it was; from the next run on, everything.
+        assert_eq!(world.ask(AccessPolicy::NoUpdate), 1);
+        assert!(!world.keeps());
+        world.db.keys(&Notes, AccessPolicy::UpdateBefore);
+        assert!(world.keeps());
+    }
+
+    #[test]
+    fn a_kept_snapshot_is_released_when_the_file_is_compacted() {
+        let world = world();
+        assert_eq!(world.ask(AccessPolicy::NoUpdate), 1);
+        world.db.compact().unwrap();
+        assert!(!world.keeps());
+        assert_eq!(world.ask(AccessPolicy::NoUpdate), 1);
+        assert!(world.keeps());
+    }
+
+    #[test]
+    fn a_kept_snapshot_is_released_with_its_database() {
+        let world = world();
+        assert_eq!(world.ask(AccessPolicy::NoUpdate), 1);
+        world.db.storage.delete_database("test").unwrap();
+        world.db.close();
+        assert!(!world.keeps());
+        assert!(world.query_with_docs(AccessPolicy::NoUpdate).is_err());
+        assert!(!world.keeps());
+    }
+
+    #[test]
+    fn a_kept_snapshot_is_released_when_the_storage_closes() {
+        let world = world();
+        assert_eq!(world.ask(AccessPolicy::NoUpdate), 1);
+        world.db.close();
+        assert!(!world.keeps());
+    }
+
+    /// When there was no thread for a run, no later query began another one.
+    #[test]
+    fn a_run_that_is_never_begun_is_not_waited_for() {
+        let world = world();
+        world.db.jobs.stop();
+        world.view.refresh_later(&world.db);
+        assert!(!world.view.is_queued.load(Ordering::Acquire));
+    }
+
+    #[test]
+    fn a_state_from_before_a_run_is_not_taken_for_current() {
+        let world = world();
+        let (data, view) = (&world.db, &world.view);
+        assert!(view.now(data).unwrap().is_consistent);
+        let is_sequence_the_same = |pushed: usize| {
+            world.db.push([Note(1)]);
+            let current_before = view.current_before.load(Ordering::Acquire);
+            let before = data.store.snapshot().unwrap();
+            assert_eq!(world.ask(AccessPolicy::UpdateBefore), 1 + pushed);
+            let after = view.now(data).unwrap();
+            assert!(after.is_consistent);
+            assert!(!view.is_current(data, &before, current_before).unwrap());
+            before.index() == after.index.index()
+        };
+        // The trimming that the first change has begun may commit in between, once.
+        assert!(is_sequence_the_same(1) || is_sequence_the_same(2));
+    }
+
+    #[test]
+    fn an_older_snapshot_does_not_replace_a_newer_one() {
+        let world = world();
+        let data = &world.db;
+        let older = ViewSnapshot::of(data.store.snapshot().unwrap(), true);
+        world.db.push([Note(1)]);
+        assert_eq!(world.ask(AccessPolicy::UpdateBefore), 2);
+        world.view.last.replace(&older, data);
+        let kept = world.view.last.get().unwrap();
+        assert!(kept.documents.index() > older.documents.index());
+    }
+}

@@ -1,0 +1,232 @@
+//! The indexing progress of views: one row per view.
+//!
+//! `06` ‖ version, 8 ‖ policy, 1 ‖ generation, 4 ‖ length of the scan position + 1 or 0 when there is
+//! none, varint ‖ scan position ‖ next change, 16. Numbers are little-endian. After `01`, the numbers of
+//! four tables, 4 bytes each, stand behind the generation. After `01` and `02`, the next change is one of
+//! an index that is not there any more: a lazy view looks at all documents again. So does any view after `04`, which is as `03`:
+//! what it had left out was not listed. Before `05`, a key that one document emitted several times kept only its last value.
+//! Before `06`, all entries had revisions. `07` is `06` while entries are compared in place with a new document version.
+
+use bonsaidb_core::schema::ViewName;
+use bonsaidb_core::schema::view::{ViewKind, ViewUpdatePolicy};
+use bonsaidb_store::{self as store, Read, TableId};
+
+use crate::Error;
+use crate::documents::changes::ChangePosition;
+use crate::varint;
+
+/// The states of lazy views: derived from the transactions.
+pub const LAZY_VIEWS_TABLE: &str = "views/lazy";
+
+/// The states of strict views: written by transactions.
+pub const STRICT_VIEWS_TABLE: &str = "views/strict";
+
+const FORMAT: u8 = 6;
+const COMPARED: u8 = 7;
+const WITH_REVISIONS: u8 = 5;
+/// With one value for each key of a document.
+const DEDUPLICATED: u8 = 3;
+/// With documents left out that are not listed.
+const UNLISTED: u8 = 4;
+/// With the place in another index of changes.
+const FORMER: u8 = 2;
+/// With the numbers of tables, too.
+const FIRST: u8 = 1;
+
+/// The state of one view's index.
+///
+/// 1. Every document whose last change is before `next_change` is indexed as of that change or a
+///    later one, if its id is before `scan_from`.
+/// 2. Without `scan_from`, whatever its id.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct State {
+    pub version: u64,
+    pub policy: ViewUpdatePolicy,
+    /// Counts how often the index was begun anew.
+    pub generation: u32,
+    /// While documents that were there before the view are indexed: the least id not done.
+    pub scan_from: Option<Vec<u8>>,
+    /// The first change that was not looked at.
+    pub next_change: ChangePosition,
+    pub format: EntryFormat,
+}
+
+/// The oldest format that the entries of an index may have.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum EntryFormat {
+    /// They may lack values of repeated keys.
+    Deduplicated,
+    /// Also those of an `#[index]` have revisions.
+    WithRevisions,
+    Current,
+    /// The same, while they are compared with a new version of the documents. Only what differs is written.
+    Compared,
+}
+
+impl EntryFormat {
+    /// Whether the index has to be rebuilt.
+    pub fn is_outdated(self, kind: ViewKind) -> bool {
+        self == Self::Deduplicated || (self == Self::WithRevisions && kind != ViewKind::Custom)
+    }
+}
+
+impl State {
+    /// The key of a view's row.
+    pub fn key(view: &ViewName) -> Vec<u8> {
+        format!("{view:#}").into_bytes()
+    }
+
+    /// Reads the state under the key of a view.
+    pub fn read(reader: &impl Read, views: TableId, key: &[u8]) -> Result<Option<Self>, Error> {
+        let stored = match reader.get(views, key) {
+            // A read-only storage may lack what it cannot make.
+            Err(store::Error::TableMissing { .. }) => None,
+            stored => stored?,
+        };
+        stored
+            .map(|value| Self::decode(&value).ok_or_else(|| damaged(key)))
+            .transpose()
+    }
+
+    /// Whether the build has passed the document with this id.
+    pub fn has_scanned(&self, id: &[u8]) -> bool {
+        self.scan_from.as_deref().is_none_or(|from| id < from)
+    }
+
+    pub fn encode(&self) -> Vec<u8> {
+        let mut bytes = vec![match self.format {
+            EntryFormat::Deduplicated => DEDUPLICATED,
+            EntryFormat::WithRevisions => WITH_REVISIONS,
+            EntryFormat::Current => FORMAT,
+            EntryFormat::Compared => COMPARED,
+        }];
+        bytes.extend_from_slice(&self.version.to_le_bytes());
+        bytes.push(match self.policy {
+            ViewUpdatePolicy::Lazy => 0,
+            ViewUpdatePolicy::Eager => 1,
+            ViewUpdatePolicy::Unique => 2,
+        });
+        bytes.extend_from_slice(&self.generation.to_le_bytes());
+        match &self.scan_from {
+            None => bytes.push(0),
+            Some(id) => {
+                varint::push(id.len() as u64 + 1, &mut bytes);
+                bytes.extend_from_slice(id);
+            }
+        }
+        bytes.extend_from_slice(&self.next_change.encode());
+        bytes
+    }
+
+    pub fn decode(bytes: &[u8]) -> Option<Self> {
+        let (format, rest) = bytes.split_first()?;
+        let (version, rest) = rest.split_first_chunk()?;
+        let (policy, rest) = rest.split_first()?;
+        let (generation, rest) = rest.split_first_chunk()?;
+        let mut rest = match *format {
+            FORMAT | COMPARED | WITH_REVISIONS | DEDUPLICATED | UNLISTED | FORMER => rest,
+            FIRST => rest.get(16..)?,
+            _ => return None,
+        };
+        let mut scan_from = match varint::split(&mut rest)? {
+            0 => None,
+            length => {
+                let (id, after) = rest.split_at_checked(usize::try_from(length - 1).ok()?)?;
+                rest = after;
+                Some(id.to_vec())
+            }
+        };
+        let policy = match policy {
+            0 => ViewUpdatePolicy::Lazy,
+            1 => ViewUpdatePolicy::Eager,
+            2 => ViewUpdatePolicy::Unique,
+            _ => return None,
+        };
+        let next_change = if matches!(
+            *format,
+            FORMAT | COMPARED | WITH_REVISIONS | DEDUPLICATED | UNLISTED
+        ) {
+            if *format == UNLISTED {
+                scan_from = Some(Vec::new());
+            }
+            ChangePosition::decode(rest)?
+        } else {
+            if !policy.is_eager() {
+                scan_from = Some(Vec::new());
+            }
+            ChangePosition::of(u64::from_be_bytes(*rest.first_chunk()?))
+        };
+        let is_scanning = scan_from.is_some();
+        Some(Self {
+            version: u64::from_le_bytes(*version),
+            policy,
+            generation: u32::from_le_bytes(*generation),
+            scan_from,
+            next_change,
+            format: match *format {
+                COMPARED if is_scanning => EntryFormat::Compared,
+                FORMAT | COMPARED => EntryFormat::Current,
+                WITH_REVISIONS => EntryFormat::WithRevisions,
+                _ => EntryFormat::Deduplicated,
+            },
+        })
+    }
+}
+
+fn damaged(key: &[u8]) -> Error {
+    let view = String::from_utf8_lossy(key);
+    Error::damaged(format!("the state of view `{view}`"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn states_read_back() {
+        for scan_from in [None, Some(Vec::new()), Some(vec![1; 200])] {
+            let state = State {
+                version: 7,
+                policy: ViewUpdatePolicy::Unique,
+                generation: 3,
+                scan_from,
+                next_change: ChangePosition::of(9),
+                format: EntryFormat::Deduplicated,
+            };
+            let bytes = state.encode();
+            assert_eq!(State::decode(&bytes).unwrap(), state);
+            let current = State {
+                format: EntryFormat::Current,
+                ..state.clone()
+            };
+            assert_eq!(State::decode(&current.encode()).unwrap(), current);
+            assert!(State::decode(&bytes[..14]).is_none());
+            assert!(State::decode(&[&[9], &bytes[1..]].concat()).is_none());
+            let unlisted = State {
+                scan_from: Some(Vec::new()),
+                ..state.clone()
+            };
+            let bytes_before = [&[UNLISTED], &bytes[1..]].concat();
+            assert_eq!(State::decode(&bytes_before).unwrap(), unlisted);
+            let former = [&[FORMER], &bytes[1..bytes.len() - 8]].concat();
+            assert_eq!(State::decode(&former).unwrap(), state);
+            let first = [&[FIRST], &former[1..14], &[7; 16], &former[14..]].concat();
+            assert_eq!(State::decode(&first).unwrap(), state);
+        }
+    }
+
+    #[test]
+    fn a_lazy_view_whose_changes_are_gone_looks_at_all_documents() {
+        let state = State {
+            version: 0,
+            policy: ViewUpdatePolicy::Lazy,
+            generation: 0,
+            scan_from: None,
+            next_change: ChangePosition::of(9),
+            format: EntryFormat::Deduplicated,
+        };
+        let bytes = state.encode();
+        let former = [&[FORMER], &bytes[1..bytes.len() - 8], b"id"].concat();
+        assert_eq!(State::decode(&former).unwrap().scan_from, Some(Vec::new()));
+    }
+}

@@ -1,0 +1,170 @@
+//! Documents that cannot be read: an index leaves them out and lists them, so that the others stay indexed.
+//!
+//! They were written by a program with other types, or as raw bytes, or are damaged. What is [left out](super::left_out) is forgotten when the
+//! document changes. The first run of a view after its database was opened maps these documents again: this program
+//! may be able to read them.
+
+use std::collections::HashSet;
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::sync::atomic::Ordering;
+
+use bonsaidb_core as core;
+use bonsaidb_core::document::{BorrowedDocument, Header};
+use bonsaidb_core::schema::view;
+use bonsaidb_core::shown;
+use bonsaidb_store::{Plan, Snapshot};
+
+use crate::Error;
+use crate::database::Engine;
+use crate::documents::has_rows;
+use crate::sync::Latch;
+use crate::user_code;
+use crate::views::ViewIndex;
+use crate::views::batch::read_left_out;
+use crate::views::mapping::{Emissions, map_all};
+use crate::views::update::Indexer;
+
+/// Of how many documents a view reports that they cannot be read, each time a database is open.
+const REPORTED_MAX: usize = 100;
+/// How long a reason may be, in characters: it may repeat what is in the document.
+const REASON_MAX: usize = 500;
+
+/// The documents of which it was said already that they cannot be read, as hashes of their headers.
+#[derive(Debug, Default)]
+pub(super) struct Reported(Latch<HashSet<u64>>);
+
+impl Reported {
+    /// Takes note of a document. Returns the number it has among those that are to be reported.
+    fn add(&self, header: &Header) -> Option<usize> {
+        let mut hasher = DefaultHasher::new();
+        header.hash(&mut hasher);
+        let mut reported = self.0.lock();
+        let is_new = reported.len() < REPORTED_MAX && reported.insert(hasher.finish());
+        is_new.then_some(reported.len())
+    }
+}
+
+impl ViewIndex {
+    /// Leaves out a document that cannot be read; `error` is what came of mapping it. Fails with that if the document
+    /// is not at fault.
+    pub(super) fn leave_out(
+        &self,
+        view: &dyn view::Serialized,
+        document: &BorrowedDocument<'_>,
+        error: Error,
+    ) -> Result<Emissions, Error> {
+        let header = &document.header;
+        let Some(reason) = self.reason(view, document, &error) else {
+            return Err(error);
+        };
+        Ok(self.report(header, &reason))
+    }
+
+    /// Leaves out a document that is damaged.
+    pub(super) fn leave_out_damaged(&self, header: &Header) -> Emissions {
+        let reason = shown::damaged(&self.name.collection, &header.id);
+        self.report(header, &reason)
+    }
+
+    /// Leaves out a document, and says why.
+    pub(super) fn report(&self, header: &Header, reason: &str) -> Emissions {
+        let reason = reason.chars().take(REASON_MAX).collect::<String>();
+        if let Some(number) = self.reported.add(header) {
+            tracing::warn!(
+                document = %header.id, db.collection.name = %self.name.collection, view = %self.name, %reason,
+                "the view leaves a document out"
+            );
+            if number == REPORTED_MAX {
+                tracing::warn!(view = %self.name, "further documents that are left out are not reported");
+            }
+        }
+        self.completeness.note_left_out();
+        Emissions::of_unreadable(header.revision, reason)
+    }
+
+    /// Why a document cannot be read, if that is so. `error` is what came of mapping it.
+    fn reason(
+        &self,
+        view: &dyn view::Serialized,
+        document: &BorrowedDocument<'_>,
+        error: &Error,
+    ) -> Option<String> {
+        let read = || Ok::<_, Error>(view.check_document(document));
+        match user_code::call("deserialization", read) {
+            Ok(Ok(())) => {}
+            Ok(Err(error)) => return Some(error.to_string()),
+            Err(panic) => return Some(panic.to_string()),
+        }
+        // A map function over bytes may have read the document itself.
+        let Error::Core(core::Error::Other { error, .. }) = error else {
+            return None;
+        };
+        let unreadable = shown::unreadable(&self.name.collection, &document.header.id);
+        let start = error.find(&unreadable)?;
+        Some(error[start..].to_owned())
+    }
+
+    /// Whether documents are to be mapped again that were left out when the database was opened.
+    pub(super) fn has_to_try_again(
+        &self,
+        data: &Engine,
+        snapshot: &Snapshot,
+    ) -> Result<bool, Error> {
+        let is_the_leaders = self.policy.is_eager() && !data.store.takes_writes();
+        if data.is_read_only || is_the_leaders || self.tried_again.load(Ordering::Acquire) {
+            return Ok(false);
+        }
+        let has_any = has_rows(snapshot, self.tables_at(snapshot)?.left_out)?;
+        if !has_any {
+            // What comes later is left out by this program.
+            self.tried_again.store(true, Ordering::Release);
+        }
+        Ok(has_any)
+    }
+}
+
+impl Indexer<'_> {
+    /// Maps the documents that were left out when the database was opened, and indexes those that can be read now.
+    pub fn try_again(&mut self) -> Result<(), Error> {
+        let (index, data) = (self.index, self.data);
+        let mut from = Some(Vec::new());
+        while let Some(first) = from {
+            let (snapshot, state) = self.next()?;
+            if !index.has_to_try_again(data, &snapshot)? {
+                return Ok(());
+            }
+            let left_out = index.tables()?.left_out;
+            let (documents, next) = read_left_out(&snapshot, self.collection, left_out, &first)?;
+            let mut mapped = map_all(self.view, index, &documents, data.parallelization)?;
+            mapped.retain(|(_, emissions)| emissions.unreadable().is_none());
+            if !mapped.is_empty() {
+                let replace = |plan: &mut Plan<'_>| index.changes(plan)?.replace_all(plan, &mapped);
+                self.write_state(&state, replace)?;
+                data.count_changes(mapped.len() as u64);
+            }
+            from = next;
+        }
+        index.tried_again.store(true, Ordering::Release);
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use bonsaidb_core::document::{DocumentId, Revision};
+
+    use super::*;
+
+    #[test]
+    fn a_document_is_reported_once_and_a_hundred_are() {
+        let reported = Reported::default();
+        let header = |id| Header {
+            id: DocumentId::from_u64(id),
+            revision: Revision::new(b"?"),
+        };
+        let added = [1, 1, 2, 1, 2].map(|id| reported.add(&header(id)));
+        assert_eq!(added, [Some(1), None, Some(2), None, None]);
+        let more = (0..1_000).filter_map(|id| reported.add(&header(id)));
+        assert_eq!(more.last(), Some(REPORTED_MAX));
+    }
+}

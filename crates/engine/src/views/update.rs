@@ -1,0 +1,412 @@
+//! Bringing the index of a view up to date with its documents.
+//!
+//! 1. The entries of a lazy view, and the summary of any, are written in a [run](super::runs) only;
+//!    those of a strict view by transactions as well, as soon as it is complete.
+//! 2. A run leaves a consistent view snapshot, not older than the queries that wait for it.
+//! 3. A run ends between two batches when the storage is closed. The state says how far it came, and
+//!    the next run goes on from there.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use bonsaidb_core::schema::view;
+use bonsaidb_store::{self as store, Plan, Snapshot};
+
+use crate::Error;
+use crate::database::Engine;
+use crate::documents::Collection;
+use crate::progress::{IndexingProgress, ProgressReporter};
+use crate::user_code;
+use crate::views::batch::Batch;
+use crate::views::mapping::map_all;
+use crate::views::reduce::take_in;
+use crate::views::rescan::is_cheaper_anew;
+use crate::views::runs::Run;
+use crate::views::summary::Upkeep;
+use crate::views::{State, ViewIndex, ViewSnapshot};
+
+/// Writes the index of one view, in a run.
+pub(super) struct Indexer<'a> {
+    pub index: &'a ViewIndex,
+    pub data: &'a Engine,
+    pub view: &'a dyn view::Serialized,
+    pub collection: &'a Collection,
+    reporter: &'a mut ProgressReporter<IndexingProgress>,
+    /// How many documents were indexed, if some were there before the view.
+    documents: u64,
+}
+
+impl<'a> Indexer<'a> {
+    fn new(
+        index: &'a ViewIndex,
+        data: &'a Engine,
+        reporter: &'a mut ProgressReporter<IndexingProgress>,
+    ) -> Result<Self, Error> {
+        index.tables()?;
+        Ok(Self {
+            index,
+            data,
+            view: data.schematic.view_by_name(&index.name)?,
+            collection: data.collection(&index.name.collection)?,
+            reporter,
+            documents: 0,
+        })
+    }
+
+    /// Builds a strict view.
+    fn build(mut self) -> Result<(), Error> {
+        let (snapshot, state) = self.next()?;
+        let store = &self.data.store;
+        if state.scan_from.is_some() && !self.data.is_read_only && !store.takes_writes() {
+            let database = self.data.name.clone();
+            return Err(store::Error::NotLeading { database }.into());
+        }
+        if state.scan_from.is_some() || self.index.has_to_try_again(self.data, &snapshot)? {
+            // Deletions do not need the view. Those that were admitted are to be in what it is built from.
+            self.data.store.transact(|_| Ok::<_, Error>(()))?;
+        }
+        drop(snapshot);
+        self.try_again()?;
+        loop {
+            let (snapshot, state) = self.next()?;
+            if state.scan_from.is_some() {
+                self.build_step(snapshot, state)?;
+            } else if !self.rescan_if_stale()? {
+                self.index.note_built(&snapshot)?;
+                break;
+            }
+        }
+        if self.documents > 0 {
+            self.report(true);
+        }
+        self.index.complete.store(true, Ordering::Release);
+        Ok(())
+    }
+
+    /// Returns a consistent snapshot of a lazy view whose entries come from the map function of this program. `now` is a consistent one, if
+    /// the index has nothing to catch up.
+    fn refresh(
+        mut self,
+        now: Option<ViewSnapshot>,
+        upkeep: Option<&Upkeep<'_>>,
+    ) -> Result<ViewSnapshot, Error> {
+        let snapshot = match now {
+            Some(now) => now,
+            None => self.catch_up(upkeep)?,
+        };
+        if !self.rescan_if_stale()? {
+            return Ok(snapshot);
+        }
+        drop(snapshot);
+        self.catch_up(upkeep)
+    }
+
+    /// Indexes all that a lazy view has not indexed yet, in batches so that writers get through.
+    ///
+    /// With `upkeep`, the last batch takes with it what it changes in the summary; whether that
+    /// succeeds does not matter here.
+    fn catch_up(&mut self, upkeep: Option<&Upkeep<'_>>) -> Result<ViewSnapshot, Error> {
+        self.try_again()?;
+        let mut is_first = true;
+        loop {
+            let (snapshot, state) = self.next()?;
+            let (index, collection) = (self.index, self.collection);
+            let may_renew = std::mem::take(&mut is_first);
+            if let Some(from) = &state.scan_from {
+                let may_renew = may_renew && state.format != super::state::EntryFormat::Compared;
+                if may_renew && from.is_empty() && index.is_renewed(&snapshot, collection)? {
+                    drop(snapshot); // It takes space.
+                    self.renew(state)?;
+                } else {
+                    self.build_step(snapshot, state)?;
+                }
+                continue;
+            }
+            let batch = Batch::read(&snapshot, collection, state.clone())?;
+            if may_renew && !batch.is_last && is_cheaper_anew(&snapshot, collection, &state)? {
+                drop(batch);
+                let state = state.rescan(&snapshot);
+                if index.is_renewed(&snapshot, collection)? {
+                    drop(snapshot);
+                    self.renew(state)?;
+                } else {
+                    self.build_step(snapshot, state)?;
+                }
+                continue;
+            }
+            // A snapshot pins memtables, and writing may wait for a checkpoint.
+            let last = batch.is_last.then_some(snapshot);
+            self.replace(&batch, upkeep.filter(|_| last.is_some()))?;
+            if let Some(snapshot) = last {
+                return Ok(ViewSnapshot {
+                    documents: snapshot,
+                    index: self.data.store.snapshot()?,
+                    is_consistent: true,
+                });
+            }
+        }
+    }
+
+    /// What the next batch begins with, unless the storage is being closed.
+    pub fn next(&self) -> Result<(Snapshot, State), Error> {
+        self.data.jobs.check_open()?;
+        let snapshot = self.data.store.snapshot()?;
+        let states = self.data.view_states.of(self.index.policy);
+        let state = self.index.state(&snapshot, states)?;
+        let name = &self.index.name;
+        let state = state.ok_or_else(|| Error::damaged(format!("the state of view `{name}`")))?;
+        Ok((snapshot, state))
+    }
+
+    /// Replaces what changed documents emitted before.
+    fn replace(&mut self, batch: &Batch, upkeep: Option<&Upkeep<'_>>) -> Result<(), Error> {
+        let (index, data) = (self.index, self.data);
+        let documents = batch.documents.len() as u64;
+        let threads = data.parallelization;
+        let mapped = map_all(self.view, index, &batch.documents, threads)?;
+        let state = batch.next.encode();
+        let write = |plan: &mut Plan<'_>| {
+            index.changes(plan)?.replace_all(plan, &mapped)?;
+            let states = data.view_states.lazy;
+            plan.put(states, index.state_key.clone(), state.clone());
+            Ok::<_, Error>(())
+        };
+        let tables = index.tables()?;
+        let with_summary = upkeep.is_some_and(|upkeep| {
+            let written = data.store.derive(|plan| {
+                write(plan)?;
+                upkeep.of(tables).advance(plan)
+            });
+            written.is_ok()
+        });
+        if !with_summary {
+            data.store.derive(write)?;
+        }
+        data.count_changes(documents);
+        if self.documents > 0 {
+            self.documents += documents;
+            self.report(batch.is_last);
+        }
+        Ok(())
+    }
+
+    /// Takes note of documents that were there before the view, and are indexed now.
+    pub fn built(&mut self, documents: u64) {
+        self.data.count_changes(documents);
+        self.documents += documents;
+        self.report(false);
+    }
+
+    fn report(&mut self, is_complete: bool) {
+        tracing::info!(
+            db.namespace = self.data.name, view = %self.index.name, documents = self.documents, is_complete,
+            "building a view"
+        );
+        self.reporter.tell(IndexingProgress {
+            database: self.data.name.clone(),
+            view: self.index.name.clone(),
+            documents: self.documents,
+            is_complete,
+        });
+    }
+}
+
+/// A run that waits for a background thread. Where there is none, it is dropped, and the next query begins
+/// another one.
+struct Queued(Arc<ViewIndex>);
+
+impl Drop for Queued {
+    fn drop(&mut self) {
+        self.0.is_queued.store(false, Ordering::Release);
+    }
+}
+
+impl ViewIndex {
+    /// Brings a lazy view up to date. Returns a consistent view snapshot, not older than the call; with
+    /// `upkeep`, also a summary of that index, unless it cannot be stored.
+    pub(super) fn refresh(
+        &self,
+        data: &Engine,
+        upkeep: Option<&Upkeep<'_>>,
+    ) -> Result<ViewSnapshot, Error> {
+        let has_summary = |snapshot: &ViewSnapshot| match upkeep {
+            Some(upkeep) => {
+                let upkeep = upkeep.of(self.tables_at(&snapshot.index)?);
+                Ok::<_, Error>(upkeep.reader(&snapshot.index)?.is_some())
+            }
+            None => Ok(true),
+        };
+        let now = self.now(data)?;
+        if now.is_consistent && self.is_map_checked.load(Ordering::Acquire) && has_summary(&now)? {
+            return Ok(now);
+        }
+        let (needed, was_consistent) = (now.documents.index(), now.is_consistent);
+        drop(now);
+        user_code::may_wait_for(&self.name)?;
+        let mut reporter = data.progress.reporter();
+        // What fails here is not the business of those who only wait for the index.
+        let mut summarized = Ok(());
+        let refreshed = self.runs.share(
+            |other| other.documents.index() >= needed && has_summary(other).unwrap_or(false),
+            || {
+                let now = was_consistent.then(|| self.now(data)).transpose()?;
+                let mut snapshot = Indexer::new(self, data, &mut reporter)
+                    .and_then(|indexer| {
+                        indexer.refresh(now.filter(|now| now.is_consistent), upkeep)
+                    })
+                    .map_err(|error| self.explain(error))?;
+                if let Some(upkeep) = upkeep
+                    && !has_summary(&snapshot)?
+                {
+                    summarized = take_in(data, &upkeep.of(self.tables()?), &|_| Ok(()));
+                    snapshot.index = data.store.snapshot()?;
+                }
+                self.last.replace(&snapshot, data);
+                Ok(snapshot)
+            },
+        )?;
+        match summarized {
+            Err(error) if !error.is_refused_write() => Err(error),
+            _ => Ok(refreshed),
+        }
+    }
+
+    /// Has a background thread bring a lazy view up to date, unless one is going to.
+    pub(super) fn refresh_later(self: &Arc<Self>, data: &Arc<Engine>) {
+        if self.is_queued.swap(true, Ordering::AcqRel) {
+            return;
+        }
+        let (view, later) = (Arc::clone(self), Arc::clone(data));
+        let queued = Queued(Arc::clone(self));
+        data.jobs.spawn(move || {
+            // What changes from here on is for the next one to index.
+            drop(queued);
+            if let Err(error) = view.refresh(&later, None) {
+                tracing::warn!(view = %view.name, %error, "indexing failed");
+            }
+        });
+    }
+
+    /// Makes sure that a strict view holds what every document emits. Costs nothing after the first
+    /// time.
+    pub fn build(&self, data: &Engine) -> Result<(), Error> {
+        if self.is_complete() {
+            return Ok(());
+        }
+        user_code::may_wait_for(&self.name)?;
+        let mut reporter = data.progress.reporter();
+        let _run = self.runs.begin(); // It ends before the reporter does.
+        if self.is_complete() {
+            return Ok(());
+        }
+        let built = Indexer::new(self, data, &mut reporter).and_then(Indexer::build);
+        built.map_err(|error| self.explain(error))
+    }
+
+    /// Waits for the end of a run, unless this thread is in one.
+    pub fn wait_for_run(&self) {
+        if user_code::may_wait_for(&self.name).is_ok() {
+            drop(self.runs.begin());
+        }
+    }
+
+    /// Keeps other threads from building a strict view, unless one is at it.
+    pub fn pause_building(&self) -> Option<Run<'_>> {
+        self.runs.try_begin()
+    }
+
+    /// Whether a strict view holds what every document emits.
+    pub fn is_complete(&self) -> bool {
+        self.complete.load(Ordering::Acquire)
+    }
+
+    /// Brings the view up to date, whatever its policy.
+    pub fn check(&self, data: &Engine) -> Result<(), Error> {
+        if self.policy.is_eager() {
+            self.build(data)
+        } else {
+            self.refresh(data, None).map(drop)
+        }
+    }
+
+    /// Says what is wrong where a query fails because nothing can be written.
+    pub(super) fn explain(&self, error: Error) -> Error {
+        match error {
+            Error::Store(store::Error::ReadOnly) => Error::OutdatedView {
+                view: self.name.clone(),
+            },
+            other => other,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Mutex;
+    use std::sync::atomic::AtomicU64;
+    use std::thread;
+
+    use bonsaidb_core::connection::AccessPolicy;
+    use bonsaidb_core::document::{CollectionDocument, Emit};
+    use bonsaidb_core::schema::{Collection, CollectionMapReduce, View, ViewMapResult, ViewSchema};
+    use serde::{Deserialize, Serialize};
+
+    use crate::jobs::Jobs;
+    use crate::sync::lock;
+    use crate::testing::TestDatabase;
+
+    use super::*;
+
+    const DOCUMENTS: u64 = 20_000;
+
+    #[derive(Clone, Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "slow", views = [Slow])]
+    struct Item;
+
+    #[derive(Clone, Debug, View, ViewSchema)]
+    #[view(collection = Item, key = u64)]
+    struct Slow;
+
+    /// What is to be stopped before anything is mapped.
+    static JOBS: Mutex<Option<Arc<Jobs>>> = Mutex::new(None);
+    static MAPPED: AtomicU64 = AtomicU64::new(0);
+
+    impl CollectionMapReduce for Slow {
+        fn map<'doc>(&self, document: CollectionDocument<Item>) -> ViewMapResult<'doc, Self> {
+            let jobs = lock(&JOBS).clone();
+            MAPPED.fetch_add(1, Ordering::Relaxed);
+            while jobs.as_ref().is_some_and(|jobs| jobs.check_open().is_ok()) {
+                thread::yield_now();
+            }
+            document.header.emit_key(document.header.id)
+        }
+    }
+
+    /// Closing a storage waited until the views were built that were being built, for minutes.
+    #[test]
+    fn a_storage_that_is_closed_stops_a_view_from_being_built_and_the_next_opening_goes_on() {
+        let db = TestDatabase::open::<Item>();
+        let items = (0..DOCUMENTS).map(|_| Item);
+        db.push(items);
+        *lock(&JOBS) = Some(Arc::clone(&db.jobs));
+        thread::scope(|scope| {
+            let query = scope.spawn(|| db.query(&Slow, AccessPolicy::UpdateBefore));
+            while MAPPED.load(Ordering::Relaxed) == 0 {
+                thread::yield_now();
+            }
+            db.jobs.stop();
+            db.wait_for_runs();
+            let error = query.join().unwrap().unwrap_err();
+            assert!(error.to_string().contains("closed"), "{error}");
+        });
+
+        let mapped = MAPPED.load(Ordering::Relaxed);
+        assert!(mapped < DOCUMENTS, "{mapped}");
+
+        let found = db.reopen::<Item>().keys(&Slow, AccessPolicy::UpdateBefore);
+        assert_eq!(found.len() as u64, DOCUMENTS);
+        // What was done when the storage was closed is not done again, but for the sample that checks it.
+        let sampled = MAPPED.load(Ordering::Relaxed) - DOCUMENTS;
+        assert!(sampled <= 200, "{sampled}");
+    }
+}

@@ -1,0 +1,456 @@
+//! Comparing an index with the documents that it is of.
+//!
+//! 1. What each document emitted is in the index, and nothing else is: a document that is damaged or cannot be read is
+//!    [left out](super::left_out).
+//! 2. The entries have the revision of their document, or of an earlier one if the view is behind.
+//! 3. They are what the map function emits now, if the program has that version of the view.
+//! 4. The [summary](super::summary) is what the entries come to.
+//!
+//! A view that is being built, or built anew, is compared up to where that is.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::{Bound, ControlFlow};
+use std::sync::atomic::AtomicBool;
+
+use bonsaidb_core::document::{BorrowedDocument, DocumentId, Header, OwnedDocument};
+use bonsaidb_core::schema::{Schematic, view};
+use bonsaidb_store::{self as store, Direction, Read, Scope, Snapshot, TableId};
+
+use crate::Error;
+use crate::documents::{Packing, changes, changes_name, packed, table_name};
+use crate::views::entry::{Layout, UNKNOWN};
+use crate::views::index::Tables;
+use crate::views::mapping::{Emissions, map};
+use crate::views::summary::{Touched, Trials, Upkeep, are_alike};
+use crate::views::{StoredView, emitted};
+
+/// How many documents are mapped, and how many bytes of them, before the next ones are read.
+const DOCUMENTS_MAX: usize = 1_024;
+const BYTES_MAX: usize = 8 << 20;
+/// How often a document is mapped again before its bytes count as deterministic. A set of two has one order so often once in 2^32.
+const REPETITIONS: usize = 32;
+/// With so many changes to catch up, any document may be among them.
+const CHANGED_MAX: usize = 16_384;
+
+/// What is wrong with an index: how many documents have each kind of it, and the first one.
+#[derive(Debug, Default)]
+pub struct Differences {
+    /// Whether the summary is not that of the entries.
+    pub summary: bool,
+    pub documents: BTreeMap<Difference, (u64, DocumentId)>,
+}
+
+/// What may be wrong between a document and an index.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Difference {
+    /// What it emitted cannot be read.
+    Unreadable,
+    /// It is left out, and not listed among those that are.
+    Unlisted,
+    /// The index does not have all that it emitted.
+    Missing,
+    /// The index has more than it emitted.
+    Surplus,
+    /// The entries are of a revision that it does not have any more.
+    Outdated,
+    /// It is gone, and its entries are there.
+    Gone,
+    /// The map function emits something else.
+    Mapped,
+}
+
+impl Differences {
+    fn add(&mut self, difference: Difference, id: &[u8]) -> Result<(), Error> {
+        let id = DocumentId::try_from(id)?;
+        self.documents.entry(difference).or_insert((0, id)).0 += 1;
+        Ok(())
+    }
+}
+
+/// An index and its documents at one moment.
+struct Compared<'a> {
+    view: &'a StoredView,
+    snapshot: &'a Snapshot,
+    layout: Layout,
+    tables: Tables,
+    documents: TableId,
+    /// The documents whose changes the index does not have yet.
+    changed: BTreeSet<Vec<u8>>,
+    found: Differences,
+}
+
+impl StoredView {
+    /// Compares the index with its documents, and with what the functions of `schematic` make of them. `read` is called with
+    /// the number of rows that were read.
+    pub fn verify(
+        &self,
+        snapshot: &Snapshot,
+        schematic: Option<&Schematic>,
+        read: &mut dyn FnMut(u64),
+    ) -> Result<Differences, Error> {
+        let mut compared = self.compared(snapshot)?;
+        compared.emitted(read)?;
+        let view = schematic.and_then(|schematic| schematic.view_by_name(&self.name).ok());
+        let view = view.filter(|view| {
+            view.version() == self.state.version && view.update_policy() == self.state.policy
+        });
+        if let Some(view) = view {
+            compared.mapped(view, read)?;
+            compared.summary(view)?;
+        }
+        Ok(compared.found)
+    }
+
+    /// Whether the map function emits something else than the index has for one of these documents.
+    pub(super) fn maps_otherwise(
+        &self,
+        snapshot: &Snapshot,
+        view: &dyn view::Serialized,
+        ids: &BTreeSet<Vec<u8>>,
+    ) -> Result<bool, Error> {
+        let mut compared = self.compared(snapshot)?;
+        let packing = Packing::to_read(snapshot, &self.name.collection);
+        let mut bytes = 0;
+        for id in ids {
+            if bytes < BYTES_MAX
+                && compared.is_done(id)
+                && let Some(value) = snapshot.get(compared.documents, id)?
+            {
+                let document =
+                    packed::document(snapshot, &packing, &value, DocumentId::try_from(&id[..])?)?;
+                bytes += document.contents.len();
+                compared.map(view, document)?;
+            }
+        }
+        Ok(!compared.found.documents.is_empty())
+    }
+
+    fn compared<'a>(&'a self, snapshot: &'a Snapshot) -> Result<Compared<'a>, Error> {
+        let documents = snapshot.find_table(&table_name(&self.name.collection), Scope::Replicated);
+        let (Some(documents), Some(tables)) = (documents, self.tables(snapshot)) else {
+            return Err(Error::damaged(format!(
+                "the tables of view `{}`",
+                self.name
+            )));
+        };
+        Ok(Compared {
+            view: self,
+            snapshot,
+            layout: self.layout(),
+            tables,
+            documents,
+            changed: self.changed(snapshot)?,
+            found: Differences::default(),
+        })
+    }
+
+    /// Calls `look` with the ids of the documents that the index knows. There are none if it is behind, as it may know some that were
+    /// deleted then.
+    pub fn each_document(
+        &self,
+        snapshot: &Snapshot,
+        look: &mut dyn FnMut(&[u8]) -> Result<(), Error>,
+    ) -> Result<(), Error> {
+        let Some(tables) = self.tables(snapshot) else {
+            return Ok(());
+        };
+        if self.state.scan_from.is_some() || !self.changed(snapshot)?.is_empty() {
+            return Ok(());
+        }
+        let mut rows = snapshot.range(tables.emitted, ALL, Direction::Ascending)?;
+        rows.visit(|id, _| look(id).map(ControlFlow::Continue))
+    }
+
+    fn tables(&self, snapshot: &Snapshot) -> Option<Tables> {
+        Tables::find(snapshot, &self.name, &self.state)
+    }
+
+    /// Returns up to [`CHANGED_MAX`] documents that have changed since they were indexed.
+    fn changed(&self, snapshot: &Snapshot) -> Result<BTreeSet<Vec<u8>>, Error> {
+        let (table, mut changed) = (
+            snapshot.find_table(&changes_name(&self.name.collection), Scope::Node),
+            BTreeSet::new(),
+        );
+        if let Some(table) = table.filter(|_| !self.state.policy.is_eager()) {
+            changes::visit(snapshot, table, self.state.next_change, |_, id| {
+                changed.insert(id.to_vec());
+                Ok(if changed.len() < CHANGED_MAX {
+                    ControlFlow::Continue(())
+                } else {
+                    ControlFlow::Break(())
+                })
+            })?;
+        }
+        Ok(changed)
+    }
+}
+
+const ALL: (Bound<&[u8]>, Bound<&[u8]>) = (Bound::Unbounded, Bound::Unbounded);
+
+impl Compared<'_> {
+    /// Whether a document with this id is indexed, if the view is being built.
+    fn is_done(&self, id: &[u8]) -> bool {
+        self.view.state.has_scanned(id)
+    }
+
+    /// Compares what documents emitted with the entries, and with the documents.
+    fn emitted(&mut self, read: &mut dyn FnMut(u64)) -> Result<(), Error> {
+        let mut count = 0;
+        let mut rows = self
+            .snapshot
+            .range(self.tables.emitted, ALL, Direction::Ascending)?;
+        rows.visit_all(|id, row| {
+            read(1);
+            // A damaged row is known by its checksum.
+            if let Ok(row) = row
+                && self.is_done(id)
+            {
+                count += self.emitted_row(id, row)?;
+            }
+            Ok::<_, Error>(ControlFlow::Continue(()))
+        })?;
+        if self.view.state.scan_from.is_none() {
+            self.surplus(count, read)?;
+        }
+        Ok(())
+    }
+
+    fn is_listed(&self, id: &[u8]) -> Result<bool, Error> {
+        Ok(self
+            .snapshot
+            .look_at(self.tables.left_out, id, &mut |_| ())?)
+    }
+
+    /// Returns how many entries the document has.
+    fn emitted_row(&mut self, id: &[u8], row: &[u8]) -> Result<u64, Error> {
+        let document = DocumentId::try_from(id)?;
+        let Some(keys) = emitted::decode(row) else {
+            self.found.add(Difference::Unreadable, id)?;
+            return Ok(0);
+        };
+        let stored = match self.snapshot.get(self.documents, id) {
+            Ok(stored) => stored,
+            Err(store::Error::Damaged { .. }) => return Ok(keys.len() as u64),
+            Err(error) => return Err(error.into()),
+        };
+        if emitted::is_unreadable(row) && !self.is_listed(id)? {
+            self.found.add(Difference::Unlisted, id)?;
+        }
+        let revision = stored
+            .map(|stored| packed::revision(&stored, id))
+            .transpose()?;
+        if revision.is_none() && self.changed.is_empty() {
+            self.found.add(Difference::Gone, id)?;
+        }
+        let (mut is_missing, mut is_outdated) = (false, false);
+        for key in &keys {
+            let entry = self.layout.entry_key(key, &document);
+            let stored = match self.snapshot.get(self.tables.entries, &entry) {
+                Ok(stored) => stored,
+                Err(store::Error::Damaged { .. }) => continue,
+                Err(error) => return Err(error.into()),
+            };
+            let source = stored.and_then(|stored| self.layout.source(&entry, &stored));
+            match source.filter(|source| source.id == document) {
+                None => is_missing = true,
+                Some(source) => {
+                    is_outdated |= source.revision != UNKNOWN
+                        && revision.is_some_and(|revision| revision != source.revision);
+                }
+            }
+        }
+        if is_missing {
+            self.found.add(Difference::Missing, id)?;
+        }
+        if is_outdated && self.changed.is_empty() {
+            self.found.add(Difference::Outdated, id)?;
+        }
+        Ok(keys.len() as u64)
+    }
+
+    /// Looks for entries that no document emitted, if there are more than `expected`.
+    fn surplus(&mut self, expected: u64, read: &mut dyn FnMut(u64)) -> Result<(), Error> {
+        let mut count = 0;
+        let mut entries = self
+            .snapshot
+            .range(self.tables.entries, ALL, Direction::Ascending)?;
+        entries.visit_all(|_, _| {
+            read(1);
+            count += 1;
+            Ok::<_, Error>(ControlFlow::Continue(()))
+        })?;
+        if count <= expected {
+            return Ok(());
+        }
+        let mut entries = self
+            .snapshot
+            .range(self.tables.entries, ALL, Direction::Ascending)?;
+        entries.visit_all(|key, value| {
+            let source = value.ok().and_then(|value| self.layout.source(key, value));
+            if let Some(source) = source {
+                let row = self.snapshot.get(self.tables.emitted, &source.id)?;
+                // It is known if the row cannot be read.
+                let keys = emitted::decode(row.as_deref().unwrap_or_default());
+                let is_emitted = keys.is_none_or(|keys| {
+                    let mut keys = keys.into_iter();
+                    keys.any(|emitted| self.layout.entry_key(emitted, &source.id) == key)
+                });
+                if !is_emitted {
+                    self.found.add(Difference::Surplus, &source.id)?;
+                }
+            }
+            Ok::<_, Error>(ControlFlow::Continue(()))
+        })
+    }
+
+    /// Compares the index with what the map function makes of the documents.
+    fn mapped(
+        &mut self,
+        view: &dyn view::Serialized,
+        read: &mut dyn FnMut(u64),
+    ) -> Result<(), Error> {
+        let packing = Packing::to_read(self.snapshot, &self.view.name.collection);
+        let mut from = Some(Vec::new());
+        while let Some(first) = from {
+            let (documents, next) = self.documents_from(&packing, &first)?;
+            read(documents.len() as u64);
+            for document in documents {
+                self.map(view, document)?;
+            }
+            from = next;
+        }
+        Ok(())
+    }
+
+    /// The next documents that can be read, and with which id it goes on. No function of a user is called in between.
+    fn documents_from(
+        &self,
+        packing: &Packing,
+        first: &[u8],
+    ) -> Result<(Vec<OwnedDocument>, Option<Vec<u8>>), Error> {
+        let (mut documents, mut next, mut bytes) = (Vec::new(), None, 0);
+        let range = (Bound::Included(first), Bound::Unbounded);
+        let mut rows = self
+            .snapshot
+            .range(self.documents, range, Direction::Ascending)?;
+        rows.visit_all(|id, value| {
+            if !self.is_done(id) {
+                return Ok::<_, Error>(ControlFlow::Break(()));
+            }
+            if documents.len() >= DOCUMENTS_MAX || bytes >= BYTES_MAX {
+                next = Some(id.to_vec());
+                return Ok(ControlFlow::Break(()));
+            }
+            let document = value.map_err(Error::from).and_then(|value| {
+                packed::document(self.snapshot, packing, value, DocumentId::try_from(id)?)
+            });
+            match document {
+                Ok(document) => {
+                    bytes += document.contents.len();
+                    documents.push(document);
+                }
+                Err(error) if error.is_damaged_value() => {}
+                Err(error) => return Err(error),
+            }
+            Ok(ControlFlow::Continue(()))
+        })?;
+        Ok((documents, next))
+    }
+
+    fn map(&mut self, view: &dyn view::Serialized, document: OwnedDocument) -> Result<(), Error> {
+        let document = BorrowedDocument {
+            header: document.header,
+            contents: document.contents.into(),
+        };
+        // One that cannot be mapped is left out, or nothing is indexed.
+        let Ok(emissions) = map(view, &self.view.name, &document) else {
+            return Ok(());
+        };
+        let id = &document.header.id;
+        let row = match self.snapshot.get(self.tables.emitted, id) {
+            Err(store::Error::Damaged { .. }) => return Ok(()),
+            row => row?,
+        };
+        let row = row.as_deref().unwrap_or_default();
+        let Some(keys) = emitted::decode(row).filter(|_| !emitted::is_unreadable(row)) else {
+            return Ok(());
+        };
+        let mut is_same = emissions.keys().eq(keys.iter().copied());
+        let mut is_exact = true;
+        for mappings in emissions.entries() {
+            if !is_same {
+                break;
+            }
+            let entry = self.layout.entry_key(&mappings[0].key, id);
+            let Ok(Some(stored)) = self.snapshot.get(self.tables.entries, &entry) else {
+                return Ok(()); // It is known what is wrong.
+            };
+            let source = self.layout.source(&entry, &stored);
+            if source.is_none_or(|source| !self.is_source(&source, &document.header)) {
+                return Ok(()); // It has changed since, or that is known as well.
+            }
+            let values = self.layout.values(&stored)?;
+            is_same = values.iter().count() == mappings.len()
+                && values.iter().zip(mappings).all(|(value, mapping)| {
+                    is_exact &= *value == *mapping.value;
+                    are_alike(value, &mapping.value, &[], &[])
+                });
+        }
+        if is_same && !is_exact {
+            // Only a function whose bytes vary, as those of a `HashSet` do, may differ from what is stored.
+            let values = |emissions: &Emissions| {
+                let mappings = emissions.entries().flatten();
+                mappings
+                    .map(|mapping| mapping.value.to_vec())
+                    .collect::<Vec<_>>()
+            };
+            let first = values(&emissions);
+            is_same = (0..REPETITIONS).any(|_| {
+                map(view, &self.view.name, &document).is_ok_and(|again| values(&again) != first)
+            });
+        }
+        if !is_same && (self.changed.is_empty() || self.is_of(&document, &keys)) {
+            self.found.add(Difference::Mapped, id)?;
+        }
+        Ok(())
+    }
+
+    /// Whether an entry was made of this revision of a document.
+    fn is_source(&self, source: &Header, document: &Header) -> bool {
+        let is_unchanged =
+            || self.changed.len() < CHANGED_MAX && !self.changed.contains(&document.id[..]);
+        source == document
+            || (source.revision == UNKNOWN && source.id == document.id && is_unchanged())
+    }
+
+    /// Whether the entries under `keys` are of this revision of the document.
+    fn is_of(&self, document: &BorrowedDocument<'_>, keys: &[&[u8]]) -> bool {
+        let id = &document.header.id;
+        keys.first().is_some_and(|key| {
+            let entry = self.layout.entry_key(key, id);
+            let stored = self
+                .snapshot
+                .get(self.tables.entries, &entry)
+                .ok()
+                .flatten();
+            let source = stored.and_then(|stored| self.layout.source(&entry, &stored));
+            source.is_some_and(|source| self.is_source(&source, &document.header))
+        })
+    }
+
+    fn summary(&mut self, view: &dyn view::Serialized) -> Result<(), Error> {
+        let touched = Touched {
+            tables: self.tables,
+            is_strict: self.view.state.policy.is_eager(),
+        };
+        let (warned, trials) = (AtomicBool::new(true), Trials::default());
+        let name = &self.view.name;
+        let upkeep = Upkeep::new(touched, self.layout, view, name, &warned, &trials);
+        // What is damaged is known, and what comes of other differences is no news.
+        self.found.summary = match upkeep.verify(self.snapshot) {
+            Err(error) if error.is_damaged_value() => false,
+            is_whole => !is_whole? && self.found.documents.is_empty(),
+        };
+        Ok(())
+    }
+}

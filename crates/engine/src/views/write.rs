@@ -1,0 +1,284 @@
+//! Replacing what a document emitted by what it emits now.
+
+use std::collections::HashSet;
+use std::sync::atomic::Ordering;
+
+use bonsaidb_core::document::{BorrowedDocument, DocumentId};
+use bonsaidb_core::schema::view::ViewKind;
+use bonsaidb_core::shown;
+use bonsaidb_store::{self as store, Plan, Read, Value};
+
+use crate::Error;
+use crate::database::Engine;
+use crate::views::entry::Layout;
+use crate::views::index::Tables;
+use crate::views::mapping::{Emissions, map};
+use crate::views::summary::{Counts, Noting, Touched};
+use crate::views::{ViewIndex, emitted, left_out, multi_get};
+
+impl ViewIndex {
+    /// Returns what the new state of a document emits in this view, or why it cannot be indexed.
+    pub fn emissions(
+        &self,
+        data: &Engine,
+        document: &BorrowedDocument<'_>,
+    ) -> Result<Emissions, Error> {
+        let view = data.schematic.view_by_name(&self.name)?;
+        let mapped = map(view, &self.name, document);
+        let emissions = mapped.inspect_err(|_| self.counters.add_error())?;
+        if let Some(reason) = emissions.excess(self.layout, &document.header.id) {
+            let reason = format!("view `{}`: {reason}", self.name);
+            return Err(bonsaidb_core::Error::other("views", reason).into());
+        }
+        Ok(emissions)
+    }
+
+    /// Plans the new emissions of one document in this eager view.
+    pub fn plan_update(
+        &self,
+        plan: &mut Plan<'_>,
+        id: &DocumentId,
+        emissions: &Emissions,
+    ) -> Result<(), Error> {
+        self.changes(plan)?.replace(plan, id, emissions)
+    }
+
+    /// Plans the end state of a transaction in this unique view. `mapped` has each write, in order.
+    pub fn plan_end_state(
+        &self,
+        plan: &mut Plan<'_>,
+        mut mapped: Vec<(DocumentId, Emissions)>,
+    ) -> Result<(), Error> {
+        if !mapped.is_sorted_by(|(one, _), (next, _)| one < next) {
+            // Of several writes of one document, the last one counts.
+            let mut seen = HashSet::new();
+            mapped.reverse();
+            mapped.retain(|(id, _)| seen.insert(id.clone()));
+            mapped.reverse();
+        }
+        let mut changes = self.changes(plan)?;
+        let before = mapped
+            .iter()
+            .map(|(id, _)| plan.get(changes.tables.emitted, id))
+            .collect::<Result<Vec<_>, _>>()?;
+        let only_mends = before
+            .iter()
+            .all(|row| row.as_deref().is_some_and(emitted::is_unreadable));
+        changes.replace_all_keys(plan, &mapped, &before)?;
+        if !only_mends {
+            // An unreadable document may have any of the keys.
+            self.expect_complete(plan, changes.tables, |_| true)?;
+        }
+        changes.put_all_entries(plan, &mapped, &before)
+    }
+
+    /// Begins to plan changes of this view's entries.
+    pub(super) fn changes(&self, plan: &mut Plan<'_>) -> Result<Changes<'_>, Error> {
+        let touched = self.touched()?;
+        Ok(Changes {
+            view: self,
+            tables: self.tables()?,
+            touched,
+            noting: touched.noting(plan)?,
+            noted: 0,
+            counts: Counts::default(),
+            rewrites: false,
+            stale_from: None,
+        })
+    }
+
+    pub(super) fn damaged_entry(&self) -> Error {
+        Error::damaged(format!("an entry of view `{}`", self.name))
+    }
+}
+
+/// The changes of one view's entries in one plan.
+pub(super) struct Changes<'a> {
+    view: &'a ViewIndex,
+    tables: Tables,
+    touched: Touched,
+    noting: Noting,
+    /// How many touched entries were noted.
+    noted: u64,
+    counts: Counts,
+    /// Whether entries may be of another format, so that they are compared also where nothing has changed.
+    pub rewrites: bool,
+    /// While a unique index is rebuilt in place: the first document whose entries may be of the former index.
+    pub stale_from: Option<&'a [u8]>,
+}
+
+impl Changes<'_> {
+    /// Replaces all that the document emitted before, in a strict view.
+    ///
+    /// What it emitted needs no guard: it changes only with the document, which is guarded in a
+    /// transaction, and by one run at a time otherwise.
+    pub fn replace(
+        &mut self,
+        plan: &mut Plan<'_>,
+        id: &DocumentId,
+        emissions: &Emissions,
+    ) -> Result<(), Error> {
+        let before = plan.get(self.tables.emitted, id)?;
+        self.replace_keys(plan, id, before.as_deref(), emissions)?;
+        self.put_entries(plan, id, before.as_deref(), emissions)
+    }
+
+    /// Replaces all that documents, in the order of their ids, emitted before.
+    pub fn replace_all(
+        &mut self,
+        plan: &mut Plan<'_>,
+        mapped: &[(DocumentId, Emissions)],
+    ) -> Result<(), Error> {
+        let ids = mapped.iter().map(|(id, _)| id.clone()).collect::<Vec<_>>();
+        let before = multi_get::values(plan, self.tables.emitted, &ids)?;
+        self.replace_all_keys(plan, mapped, &before)?;
+        // After all removals, so that a unique key can move between these documents.
+        self.put_all_entries(plan, mapped, &before)
+    }
+
+    fn replace_all_keys(
+        &mut self,
+        plan: &mut Plan<'_>,
+        mapped: &[(DocumentId, Emissions)],
+        before: &[Option<Value>],
+    ) -> Result<(), Error> {
+        mapped
+            .iter()
+            .zip(before)
+            .try_for_each(|((id, emissions), before)| {
+                self.replace_keys(plan, id, before.as_deref(), emissions)
+            })
+    }
+
+    fn put_all_entries(
+        &mut self,
+        plan: &mut Plan<'_>,
+        mapped: &[(DocumentId, Emissions)],
+        before: &[Option<Value>],
+    ) -> Result<(), Error> {
+        for ((id, emissions), before) in mapped.iter().zip(before) {
+            self.put_entries(plan, id, before.as_deref(), emissions)?;
+        }
+        self.noted += std::mem::take(&mut self.counts).apply(plan, self.touched, self.noting)?;
+        Ok(())
+    }
+
+    /// Adds what documents emit that have emitted nothing so far.
+    pub fn add_all(
+        &mut self,
+        plan: &mut Plan<'_>,
+        mapped: &[(DocumentId, Emissions)],
+    ) -> Result<(), Error> {
+        let before = vec![None; mapped.len()];
+        self.replace_all_keys(plan, mapped, &before)?;
+        self.put_all_entries(plan, mapped, &before)
+    }
+
+    /// Records which keys a document emits, and removes the entries of those that it no longer does.
+    fn replace_keys(
+        &mut self,
+        plan: &mut Plan<'_>,
+        id: &DocumentId,
+        before: Option<&[u8]>,
+        emissions: &Emissions,
+    ) -> Result<(), Error> {
+        let before_keys = match before {
+            Some(row) => emitted::decode(row).ok_or_else(|| self.damaged_keys(id))?,
+            None => Vec::new(),
+        };
+        for key in &before_keys {
+            if !emissions.contains(key) {
+                let entry = self.view.layout.entry_key(key, id);
+                self.note(plan, &entry, -1);
+                plan.delete(self.tables.entries, entry);
+            }
+        }
+        match emitted::row(emissions) {
+            row if row.as_deref() == before => {}
+            Some(row) => plan.put(self.tables.emitted, id.to_vec(), row),
+            None => plan.delete(self.tables.emitted, id.to_vec()),
+        }
+        if let Some(unreadable) = emissions.unreadable() {
+            let mut row = Vec::new();
+            left_out::push(unreadable, &mut row);
+            plan.put(self.tables.left_out, id.to_vec(), row);
+        } else if before.is_some_and(emitted::is_unreadable) {
+            plan.delete(self.tables.left_out, id.to_vec());
+        }
+        Ok(())
+    }
+
+    fn put_entries(
+        &mut self,
+        plan: &mut Plan<'_>,
+        id: &DocumentId,
+        before: Option<&[u8]>,
+        emissions: &Emissions,
+    ) -> Result<(), Error> {
+        let (layout, kind) = (self.view.layout, self.view.kind);
+        let before = before.and_then(emitted::decode).unwrap_or_default();
+        for mappings in emissions.entries() {
+            let is_new = before.binary_search(&&mappings[0].key[..]).is_err();
+            if !is_new && !self.rewrites && kind == ViewKind::CountingIndex {
+                continue;
+            }
+            let entry = layout.encode(mappings, self.view.compression);
+            let is_compared = !is_new
+                && (self.rewrites || kind != ViewKind::Custom || self.noting != Noting::Nothing);
+            let stored = match is_compared.then(|| plan.get(self.tables.entries, &entry.key)) {
+                None | Some(Err(store::Error::Damaged { .. })) => None,
+                Some(stored) => stored?,
+            };
+            if stored.as_deref() == Some(&entry.value) {
+                continue;
+            }
+            if layout == Layout::Unique
+                && let Some(holder) = plan.get_guarded(self.tables.entries, &entry.key)?
+            {
+                let holder = layout.source(&entry.key, &holder);
+                let holder = holder.ok_or_else(|| self.view.damaged_entry())?;
+                if self.stale_from.is_some_and(|first| *first <= holder.id[..]) {
+                    // The scan maps it again later.
+                    self.replace(plan, &holder.id, &Emissions::default())?;
+                } else if holder.id != *id {
+                    return Err(self.view.taken(plan, &mappings[0].source, &holder));
+                }
+            }
+            if self.noting != Noting::Nothing {
+                // A new revision with the same value changes no reduction.
+
+                let values = stored
+                    .as_ref()
+                    .and_then(|stored| layout.values(stored).ok());
+                if !values.is_some_and(|values| {
+                    values.iter().eq(mappings.iter().map(|one| &one.value[..]))
+                }) {
+                    self.note(plan, &entry.key, is_new.into());
+                }
+            }
+            plan.put(self.tables.entries, entry.key, entry.value);
+        }
+        Ok(())
+    }
+
+    /// Tells the summary of an entry. `delta` is 1 if it is new, and -1 if it is removed.
+    fn note(&mut self, plan: &mut Plan<'_>, entry: &[u8], delta: i64) {
+        if let Noting::Counted(_) = self.noting {
+            self.counts.add(entry, delta);
+        } else if self.noting != Noting::Nothing {
+            self.touched.note(plan, self.noting, entry);
+            self.noted += 1;
+        }
+    }
+
+    fn damaged_keys(&self, id: &DocumentId) -> Error {
+        let (id, view) = (shown::Id(id), &self.view.name);
+        Error::damaged(format!("the keys of document {id} in view `{view}`"))
+    }
+}
+
+impl Drop for Changes<'_> {
+    fn drop(&mut self) {
+        self.view.noted.fetch_add(self.noted, Ordering::Relaxed);
+    }
+}

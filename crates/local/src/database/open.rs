@@ -1,0 +1,51 @@
+//! The state that all handles of a database share: its engine, shard layout and pub/sub relay.
+
+use std::ops::Deref;
+use std::sync::Arc;
+
+use bonsaidb_engine::Engine;
+
+use super::OpenRelay;
+#[cfg(feature = "async")]
+use crate::dispatch::Pace;
+use crate::shards::Layout;
+
+/// An open database. The other fields outlive the engine, which is replaced when a leader changes the tables.
+#[derive(Clone)]
+pub(crate) struct OpenDatabase {
+    pub engine: Arc<Engine>,
+    /// The shards, if the database is sharded.
+    pub shards: Option<Arc<Layout>>,
+    pub relay: Arc<OpenRelay>,
+    /// The recent latency of point reads.
+    #[cfg(feature = "async")]
+    pub pace: Arc<Pace>,
+}
+
+impl OpenDatabase {
+    /// Returns this database with its current engine.
+    pub fn newest(self: &Arc<Self>) -> Arc<Self> {
+        let engine = self.engine.newest();
+        if Arc::ptr_eq(&engine, &self.engine) {
+            return Arc::clone(self);
+        }
+        Arc::new(Self {
+            engine,
+            ..Self::clone(self)
+        })
+    }
+
+    /// Disconnects the subscribers, and releases the snapshots of the engine.
+    pub fn close(&self) {
+        self.relay.close();
+        self.engine.close();
+    }
+}
+
+impl Deref for OpenDatabase {
+    type Target = Arc<Engine>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.engine
+    }
+}
