@@ -295,7 +295,7 @@ impl Connection {
                 {
                     drop(asked);
                     let text = format!("the answer has more than {ANSWER_BYTES} bytes");
-                    waiting.fail(Failure::Final(Error::transport("client", text)));
+                    waiting.fail(Failure::Final(core::Error::LimitExceeded(text).into()));
                     return self.driver.with(|connection| connection.cancel(id));
                 }
             }
@@ -337,7 +337,7 @@ impl Connection {
                     Err(Refused::TooLarge(limit)) => {
                         let text =
                             format!("the request is too long: the server takes {limit} bytes");
-                        return Err(Failure::Final(Error::transport("client", text)));
+                        return Err(Failure::Final(core::Error::LimitExceeded(text).into()));
                     }
                     Err(Refused::Closed) => return Err(Failure::Unsent),
                 }

@@ -46,7 +46,15 @@ pub enum Error {
 impl Error {
     /// An error of the transport.
     pub(crate) fn transport(origin: &str, error: impl std::fmt::Display) -> Self {
-        Self::Core(core::Error::other(origin, error))
+        Self::Core(core::Error::Networking(networking::Error::Connect(
+            format!("{origin}: {error}"),
+        )))
+    }
+
+    /// A failure of QUIC. The API of 0.5 prescribes its form.
+    #[cfg(not(target_family = "wasm"))]
+    pub(crate) fn quic(error: impl std::fmt::Display) -> Self {
+        Self::Core(core::Error::other("quic", error))
     }
 }
 

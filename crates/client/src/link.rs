@@ -85,7 +85,7 @@ impl Link {
     pub fn new(options: Options, runtime: Handle) -> Result<Arc<Self>, Error> {
         let mut identity = Identity::default();
         let filled = getrandom::fill(&mut identity);
-        filled.map_err(|error| Error::transport("random numbers", error))?;
+        filled.map_err(core::Error::no_entropy)?;
         Ok(Arc::new(Self {
             options,
             runtime,
@@ -479,7 +479,9 @@ async fn greet(
         let connection = Connection::start(way.connect().await?, identity, limits, runtime);
         match connection.server().await {
             Ok(_) => return Ok(connection),
-            Err(Error::Core(core::Error::Networking(_))) if pause < PAUSE.1 => {
+            Err(Error::Core(core::Error::Networking(error)))
+                if !matches!(error, networking::Error::Connect(_)) && pause < PAUSE.1 =>
+            {
                 sleep(pause).await;
                 pause *= 2;
             }
@@ -489,7 +491,7 @@ async fn greet(
 }
 
 fn runtime_ended() -> Error {
-    Error::transport("client", "the Tokio runtime of this client has ended")
+    core::Error::internal("the Tokio runtime of this client has ended").into()
 }
 
 /// A request whose connection was lost.

@@ -49,7 +49,7 @@ pub mod transaction;
 pub use bonsaidb_macros::boxed;
 #[doc(hidden)]
 pub use error::shown;
-pub use error::{AnyError, Error, IncompleteView};
+pub use error::{AnyError, Error, IncompleteView, StorageErrorKind};
 
 /// True if this build can encrypt at rest: with the feature `encryption`.
 pub const ENCRYPTION_ENABLED: bool = cfg!(feature = "encryption");

@@ -22,4 +22,7 @@ pub enum Error {
         "the connection to the server was lost; whether it has done what was asked last is not known"
     )]
     Disconnected,
+    /// No connection could be established: name resolution, the socket or TLS failed.
+    #[error("{0}")]
+    Connect(String),
 }

@@ -71,7 +71,7 @@ impl Description {
 
     /// Stores the description, unless it is there.
     pub fn store(&self, plan: &mut Plan<'_>, table: TableId, row: Vec<u8>) -> Result<(), Error> {
-        let json = serde_json::to_vec(self).map_err(|error| core::Error::other("json", error))?;
+        let json = serde_json::to_vec(self).map_err(core::Error::internal)?;
         if plan.get(table, &row)?.as_deref() != Some(&*json) {
             plan.put(table, row, json);
         }

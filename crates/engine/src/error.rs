@@ -9,8 +9,8 @@ use bonsaidb_core as core;
 use bonsaidb_core::actionable::PermissionDenied;
 use bonsaidb_core::connection::ChangesError;
 use bonsaidb_core::key::{KeyLayout, NextValueError};
-use bonsaidb_core::pubsub;
 use bonsaidb_core::schema::{CollectionName, InsertError, InvalidNameError, ViewName, view};
+use bonsaidb_core::{StorageErrorKind, pubsub};
 use bonsaidb_store as store;
 
 /// An error of a storage or database on this machine.
@@ -65,6 +65,10 @@ pub enum Error {
     /// Bytes in the key-value store were to be changed as a number.
     #[error("the key holds bytes, which cannot be counted up or down: set it by `set_numeric_key`")]
     NotANumber,
+    /// A condition of a key-value transaction does not hold. It aborts the plan; callers get `None`.
+    #[doc(hidden)]
+    #[error("a condition does not hold")]
+    ConditionFailed,
     /// Too many logins have failed from one address, or wait for an answer: of one account, or of all.
     #[error("too many logins have failed or are waiting; try again in a minute")]
     TooManyLogins,
@@ -417,6 +421,12 @@ impl Error {
             )
     }
 
+    /// A password could not be hashed. The API of 0.5 prescribes [`core::Error::Other`].
+    #[doc(hidden)]
+    pub fn password_hashing(error: impl std::fmt::Display) -> Self {
+        Self::Core(core::Error::other("password hashing", error))
+    }
+
     /// A record of `what` that cannot be read.
     #[doc(hidden)]
     pub fn damaged(what: impl Into<String>) -> Self {
@@ -496,30 +506,78 @@ impl From<Error> for core::Error {
 
 /// A thread that waited for a job gets the same error as the one that ran it.
 fn to_core(error: &Error) -> core::Error {
-    match error {
-        Error::Core(error) | Error::View(view::Error::Core(error)) => error.clone(),
-        Error::Store(store::Error::DatabaseDeleted(database)) => {
-            core::Error::DatabaseNotFound(database.clone())
+    let message = with_sources(error);
+    let kind = match error {
+        Error::Core(error) | Error::View(view::Error::Core(error)) => return error.clone(),
+        Error::Store(error) => return store_to_core(error, message),
+        Error::Job(shared) => return to_core(shared),
+        Error::TooManyLogins => return core::Error::TooManyLogins,
+        Error::OutdatedWrite { .. } => return core::Error::Expired(message),
+        Error::Elsewhere(_) => return core::Error::Unsupported(message),
+        Error::KeyTooLong { .. } | Error::ValueTooLong { .. } | Error::TooMuchToRestore { .. } => {
+            return core::Error::LimitExceeded(message);
         }
-        Error::Store(store::Error::InvalidName(name)) => {
-            core::Error::InvalidDatabaseName(name.clone())
+        Error::ReusedWriteToken { .. }
+        | Error::ConditionFailed
+        | Error::NoBackup
+        | Error::IsBackupSeries
+        | Error::NotInBackup { .. }
+        | Error::StateNotInBackups { .. }
+        | Error::NameNotFound { .. }
+        | Error::NameTaken { .. } => return core::Error::InvalidRequest(message),
+        Error::Damaged { .. }
+        | Error::UnfinishedBackup
+        | Error::IncompleteBackup { .. }
+        | Error::InvalidStorageId { .. }
+        | Error::MissingDatabase { .. }
+        | Error::MissingList { .. }
+        | Error::UnfinishedRecovery { .. }
+        | Error::UnlistedDatabase { .. } => StorageErrorKind::Damaged,
+        Error::CompressionDisabled { .. }
+        | Error::UnknownSchema { .. }
+        | Error::PublishedFormat { .. }
+        | Error::ChangedPrimaryKey { .. } => StorageErrorKind::Incompatible,
+        Error::OutdatedView { .. } => StorageErrorKind::ReadOnly,
+        // The errors that 0.5 has too. Its API prescribes their form.
+        _ => return core::Error::other("bonsaidb-local", message),
+    };
+    core::Error::Storage { kind, message }
+}
+
+fn store_to_core(error: &store::Error, message: String) -> core::Error {
+    use store::Error as E;
+    let kind = match error {
+        E::DatabaseDeleted(name) => return core::Error::DatabaseNotFound(name.clone()),
+        E::InvalidName(name) => return core::Error::InvalidDatabaseName(name.clone()),
+        E::NotLeading { .. } | E::Displaced { .. } | E::Undecided { .. } => {
+            return core::Error::Unavailable(message);
         }
-        // Room alone does not help a database that is poisoned.
-        Error::Store(full)
-            if full.is_disk_full() && !matches!(full, store::Error::Poisoned { .. }) =>
-        {
-            core::Error::DiskFull(with_sources(full))
+        E::KeyTooLarge { .. }
+        | E::ValueTooLarge { .. }
+        | E::TransactionTooLarge { .. }
+        | E::TooManyTables { .. } => return core::Error::LimitExceeded(message),
+        E::NestedWrite { .. } => return core::Error::UserCode(message),
+        // The API of 0.5 prescribes the form of a failure to decrypt.
+        E::Encrypted { .. } => return core::Error::other("bonsaidb-local", message),
+        // Free space alone does not help a poisoned database.
+        E::Io { .. } | E::CommitFailed { .. } if error.is_disk_full() => {
+            return core::Error::DiskFull(message);
         }
-        Error::Store(
-            store::Error::NotLeading { .. }
-            | store::Error::Displaced { .. }
-            | store::Error::Undecided { .. },
-        ) => core::Error::unavailable(error),
-        Error::Job(shared) => to_core(shared),
-        Error::TooManyLogins => core::Error::other("login", error),
-        Error::NotANumber => core::Error::other("key-value", error),
-        other => core::Error::other("bonsaidb-local", with_sources(other)),
-    }
+        E::Io { .. } | E::CommitFailed { .. } | E::Poisoned { .. } => StorageErrorKind::Io,
+        E::Corrupted { .. }
+        | E::CorruptedLog { .. }
+        | E::Damaged { .. }
+        | E::DamagedPage { .. }
+        | E::Lost { .. }
+        | E::MissingLog { .. }
+        | E::OtherDatabase { .. } => StorageErrorKind::Damaged,
+        E::NewerFormat { .. } => StorageErrorKind::Incompatible,
+        E::InUse { .. } => StorageErrorKind::Locked,
+        E::ReadOnly => StorageErrorKind::ReadOnly,
+        E::Closed | E::Forked => StorageErrorKind::Closed,
+        _ => return core::Error::Internal(message),
+    };
+    core::Error::Storage { kind, message }
 }
 
 /// The message and those of everything that caused it, as far as they say more.
@@ -551,7 +609,16 @@ mod tests {
         });
         let database = "garden".to_owned();
         let error = core::Error::from(Error::Store(store::Error::Poisoned { database, cause }));
-        assert!(!matches!(error, core::Error::DiskFull(_)), "{error}");
+        assert!(
+            matches!(
+                error,
+                core::Error::Storage {
+                    kind: StorageErrorKind::Io,
+                    ..
+                }
+            ),
+            "{error}"
+        );
         assert!(error.to_string().contains("open the storage again"));
     }
 

@@ -34,7 +34,7 @@ impl Budget {
         self.left = self
             .left
             .checked_sub(bytes)
-            .ok_or_else(|| core::Error::other("limit", self.excess))?;
+            .ok_or_else(|| core::Error::limit_exceeded(self.excess))?;
         Ok(())
     }
 }

@@ -29,20 +29,13 @@ pub fn call<T, E: Into<core::Error>>(
     let result = catch_unwind(AssertUnwindSafe(function));
     IS_INSIDE.set(outside);
     match result {
-        Ok(result) => result.map_err(|error| Error::Core(about(error.into(), what))),
-        Err(panic) => Err(Error::Core(core::Error::other(
-            "user code",
-            format!("{what} panicked: {}", message(&*panic)),
-        ))),
-    }
-}
-
-fn about(error: core::Error, what: impl Display) -> core::Error {
-    match error {
-        core::Error::Other { origin, error } => {
-            core::Error::other(origin, format!("{what}: {error}"))
+        Ok(result) => {
+            result.map_err(|error| Error::Core(error.into().context(|| what.to_string())))
         }
-        other => other,
+        Err(panic) => Err(Error::Core(core::Error::user_code(format!(
+            "{what} panicked: {}",
+            message(&*panic)
+        )))),
     }
 }
 
@@ -51,13 +44,10 @@ pub fn may_wait_for(view: &ViewName) -> Result<(), Error> {
     if !IS_INSIDE.get() {
         return Ok(());
     }
-    Err(Error::Core(core::Error::other(
-        "view",
-        format!(
-            "a map or reduce function cannot wait for view `{view}` to be brought up to date; \
+    Err(Error::Core(core::Error::user_code(format!(
+        "a map or reduce function cannot wait for view `{view}` to be brought up to date; \
              query it with `AccessPolicy::NoUpdate`"
-        ),
-    )))
+    ))))
 }
 
 fn message(panic: &(dyn std::any::Any + Send)) -> &str {

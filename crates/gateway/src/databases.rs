@@ -39,7 +39,7 @@ struct New {
 /// Creates a database.
 pub async fn create(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
     let new = serde_json::from_slice::<New>(&asked.request.body);
-    let new = new.map_err(|error| Error::other("json", error))?;
+    let new = new.map_err(Error::invalid_json)?;
     let schema = new.schema.parse::<SchemaName>().map_err(Error::from)?;
     let created = asked.storage.create_sharded_database_with_schema(
         &new.name,

@@ -286,9 +286,9 @@ impl Followed {
     fn end(&mut self, problem: &Problem) -> Result<Vec<u8>, Error> {
         self.is_over = true;
         if !self.has_events {
-            return Err(Error::other("changes", &problem.detail));
+            return Err(Error::internal(&problem.detail));
         }
-        let problem = serde_json::to_vec(problem).map_err(|error| Error::other("json", error))?;
+        let problem = serde_json::to_vec(problem).map_err(Error::internal)?;
         Ok(event(None, Some("problem"), &problem))
     }
 }

@@ -218,6 +218,11 @@ pub async fn add(asked: Asked<'_>, query: &mut Query) -> Result<Response, Proble
     let stored = execute(Command::Get { delete: false }).await?;
     let stored = match &stored {
         Output::Value(Some(Value::Numeric(stored))) => Some(stored),
+        Output::Value(Some(Value::Bytes(_))) => {
+            return Err(Problem::invalid(
+                "the key holds bytes, which cannot be counted up or down",
+            ));
+        }
         _ => None,
     };
     match execute(change(stored, amount)).await? {

@@ -144,7 +144,7 @@ pub async fn change_password(asked: Asked<'_>, query: &mut Query) -> Result<Resp
     let has_cookie = query.take_flag("cookie")?;
     let Passwords { password, new } = read(&asked)?;
     if new.as_str().is_empty() {
-        return Err(Error::other("json", "new: a password is not empty").into());
+        return Err(Error::invalid_json("new: a password is not empty").into());
     }
     crate::users::check_length(&new)?;
     let begun = logins(&asked)?.change_password(password, new);
@@ -167,7 +167,7 @@ pub async fn log_in_first(asked: Asked<'_>, _: &mut Query) -> Result<Response, P
         password,
     } = read(&asked)?;
     if username.trim().is_empty() || password.as_str().is_empty() {
-        let error = Error::other("json", "an administrator has a name and a password");
+        let error = Error::invalid_json("an administrator has a name and a password");
         return Err(error.into());
     }
     crate::users::check_length(&password)?;

@@ -85,7 +85,7 @@ impl Collection {
     /// The id that is `value` in JSON.
     pub fn id_from_json(&self, value: Json<'_>) -> Result<DocumentId, Problem> {
         let value = serialization::Value::from_serialize(&value);
-        let value = value.map_err(|error| Error::other("key serialization", error))?;
+        let value = value.map_err(Error::invalid_request)?;
         Ok(DocumentId::try_from(&*self.layout.encode(&value)?)?)
     }
 
@@ -101,7 +101,7 @@ impl Collection {
             }
             let (_, contents) = versions::split(contents);
             let value = Contents::read(contents).json();
-            serde_json::to_writer(json, &value).map_err(|error| Error::other("json", error))
+            serde_json::to_writer(json, &value).map_err(Error::internal)
         })
     }
 
@@ -109,7 +109,7 @@ impl Collection {
         let by_type = self.by_type()?;
         at_work(json.len(), || by_type.read(json)).map_err(|error| {
     let mut problem = Problem::from(error);
-    if problem.detail.starts_with("invalid type: a list") {
+    if json.trim_ascii_start().starts_with(b"[") {
         problem.detail += "; several documents are sent in lines, with the content type `application/x-ndjson`";
     }
     problem

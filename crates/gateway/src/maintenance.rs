@@ -56,7 +56,7 @@ fn place(asked: &Asked<'_>) -> Result<local::BackupPlace, Problem> {
     check_folders(asked)?;
     let place = serde_json::from_slice::<Place>(&asked.request.body);
     Ok(local::BackupPlace::open(
-        &place.map_err(|error| Error::other("json", error))?.path,
+        &place.map_err(Error::invalid_json)?.path,
     )?)
 }
 

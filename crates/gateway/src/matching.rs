@@ -40,7 +40,7 @@ fn matches(filter: &Filter, item: &Item) -> Result<bool, Error> {
     };
     filter
         .matches(document, &mut Budget::for_document(document))
-        .map_err(|error| Error::other("filter", error))
+        .map_err(|error| Error::InvalidRequest(format!("filter: {error}")))
 }
 
 /// Those of `items` that match.

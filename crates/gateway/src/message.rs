@@ -144,7 +144,7 @@ impl Response {
     }
 
     pub(crate) fn json(status: u16, value: &impl Serialize) -> Result<Self, Error> {
-        let body = serde_json::to_vec(value).map_err(|error| Error::other("json", error))?;
+        let body = serde_json::to_vec(value).map_err(Error::internal)?;
         Ok(Self::new(status, body))
     }
 

@@ -65,46 +65,19 @@ impl Problem {
 
 impl From<Error> for Problem {
     fn from(error: Error) -> Self {
-        let status = match &error {
-            Error::DatabaseNotFound(_)
-            | Error::ViewNotFound
-            | Error::CollectionNotFound
-            | Error::ApiNotFound(_)
-            | Error::DocumentNotFound(..)
-            | Error::SchemaNotRegistered(_)
-            | Error::UserNotFound => 404,
-            Error::InvalidCredentials => 401,
-            Error::PermissionDenied(_) => 403,
-            Error::DocumentConflict(..)
-            | Error::UniqueKeyViolation { .. }
-            | Error::IncompleteView { .. }
-            | Error::DatabaseNameAlreadyTaken(_)
-            | Error::SchemaMismatch { .. } => 409,
-            Error::NaturalIdMismatch { .. } | Error::InvalidDocument { .. } => 422,
-            Error::DiskFull(_) => 507,
-            Error::Networking(_) => 504,
-            error if error.is_unavailable() => 503,
-            Error::Other { origin, .. } => match &**origin {
-                "json" => 422,
-                "login" => 429,
-                "filter" | "limit" | "key serialization" | "key-value" | "page token"
-                | "shards" => 400,
-                _ => 500,
-            },
-            _ => 400,
-        };
+        let (status, kind) = classify(&error);
         let revision = match &error {
             Error::DocumentConflict(_, header) => Some(header.revision.to_string()),
             _ => None,
         };
         let detail = match &error {
             // It is clear that the request is JSON.
-            Error::Other { origin, error } if origin == "json" => error.clone(),
+            Error::InvalidJson(message) => message.clone(),
             error => error.to_string(),
         };
         Self {
             revision,
-            ..Self::new(status, &kind(&error), detail)
+            ..Self::new(status, kind, detail)
         }
     }
 }
@@ -124,22 +97,52 @@ fn shortened(mut detail: String) -> String {
     detail
 }
 
-/// The name of the variant, in lower case and with hyphens.
-fn kind(error: &Error) -> String {
-    // What a client sends often enough to have a name of its own.
-    if matches!(error, Error::Other { origin, .. } if origin == "json") {
-        return "invalid-body".to_owned();
+/// Returns the HTTP status and the problem type. There is no default: a new variant must choose both.
+const fn classify(error: &Error) -> (u16, &'static str) {
+    match error {
+        Error::SchemaAlreadyRegistered(_) => (400, "schema-already-registered"),
+        Error::ViewAlreadyRegistered(_) => (400, "view-already-registered"),
+        Error::InvalidDatabaseName(_) => (400, "invalid-database-name"),
+        Error::CollectionAlreadyDefined => (400, "collection-already-defined"),
+        Error::DocumentIdTooLong => (400, "document-id-too-long"),
+        Error::DocumentPush(..) => (400, "document-push"),
+        Error::InvalidName(_) => (400, "invalid-name"),
+        Error::Password(_) => (400, "password"),
+        Error::InvalidUnicode(_) => (400, "invalid-unicode"),
+        Error::ReduceUnimplemented => (400, "reduce-unimplemented"),
+        Error::NotANumber => (400, "not-a-number"),
+        Error::Time(_) => (400, "time"),
+        Error::Unsupported(_) => (400, "unsupported"),
+        Error::InvalidRequest(_) => (400, "invalid-request"),
+        Error::LimitExceeded(_) => (400, "limit-exceeded"),
+        Error::InvalidCredentials => (401, "invalid-credentials"),
+        Error::PermissionDenied(_) => (403, "permission-denied"),
+        Error::DatabaseNotFound(_) => (404, "database-not-found"),
+        Error::ViewNotFound => (404, "view-not-found"),
+        Error::CollectionNotFound => (404, "collection-not-found"),
+        Error::ApiNotFound(_) => (404, "api-not-found"),
+        Error::DocumentNotFound(..) => (404, "document-not-found"),
+        Error::SchemaNotRegistered(_) => (404, "schema-not-registered"),
+        Error::UserNotFound => (404, "user-not-found"),
+        Error::DocumentConflict(..) => (409, "document-conflict"),
+        Error::UniqueKeyViolation { .. } => (409, "unique-key-violation"),
+        Error::IncompleteView(_) => (409, "incomplete-view"),
+        Error::DatabaseNameAlreadyTaken(_) => (409, "database-name-already-taken"),
+        Error::SchemaMismatch { .. } => (409, "schema-mismatch"),
+        Error::Expired(_) => (410, "expired"),
+        Error::NaturalIdMismatch { .. } => (422, "natural-id-mismatch"),
+        Error::InvalidDocument { .. } => (422, "invalid-document"),
+        Error::InvalidJson(_) => (422, "invalid-body"),
+        Error::TooManyLogins => (429, "too-many-failures"),
+        Error::Internal(_) => (500, "internal"),
+        Error::Other { .. } => (500, "other"),
+        Error::Storage { .. } => (500, "storage"),
+        Error::UserCode(_) => (500, "user-code"),
+        Error::Protocol(_) => (502, "protocol"),
+        Error::Unavailable(_) => (503, "unavailable"),
+        Error::Networking(_) => (504, "networking"),
+        Error::DiskFull(_) => (507, "disk-full"),
     }
-    let text = format!("{error:?}");
-    let name = text.split(|character: char| !character.is_ascii_alphanumeric());
-    let mut kind = String::new();
-    for character in name.take(1).flat_map(str::chars) {
-        if character.is_ascii_uppercase() && !kind.is_empty() {
-            kind.push('-');
-        }
-        kind.push(character.to_ascii_lowercase());
-    }
-    kind
 }
 
 impl From<Problem> for Response {
@@ -164,7 +167,7 @@ mod tests {
         assert_eq!(kind(Error::ViewNotFound), "urn:bonsaidb:view-not-found");
         let unknown = Error::DatabaseNotFound("a".to_owned());
         assert_eq!(kind(unknown), "urn:bonsaidb:database-not-found");
-        assert_eq!(kind(Error::other("a", "b")), "urn:bonsaidb:other");
-        assert_eq!(kind(Error::other("json", "b")), "urn:bonsaidb:invalid-body");
+        assert_eq!(kind(Error::other("json", "b")), "urn:bonsaidb:other");
+        assert_eq!(kind(Error::invalid_json("b")), "urn:bonsaidb:invalid-body");
     }
 }

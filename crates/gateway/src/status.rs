@@ -87,7 +87,7 @@ fn describe(database: &DatabaseStatistics) -> Value {
 pub fn rfc3339(time: SystemTime) -> Result<Value, Problem> {
     let time = TimestampAsNanoseconds::try_from(time).map_err(Error::from)?;
     let bytes = time.as_ord_bytes();
-    let bytes = bytes.map_err(|error| Error::other("key serialization", error))?;
+    let bytes = bytes.map_err(Error::internal)?;
     let layout = TimestampAsNanoseconds::layout();
     Ok(key_json(Some(&layout), &bytes))
 }

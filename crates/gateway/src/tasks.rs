@@ -147,7 +147,7 @@ impl Task {
         };
         // Functions of views are run by it, which may panic.
         let outcome = catch_unwind(AssertUnwindSafe(|| self.watch.during(work)));
-        let outcome = outcome.unwrap_or_else(|_| Err(Error::other("task", "it panicked").into()));
+        let outcome = outcome.unwrap_or_else(|_| Err(Error::internal("the task panicked").into()));
         let seconds = self.began.elapsed().as_secs();
         if let Err(error) = &outcome
             && !self.watch.is_cancelled()
@@ -322,7 +322,7 @@ pub async fn begin(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem>
     // Not one of the runtime's threads, which would keep the process until it is done.
     let thread = thread::Builder::new().name("task".to_owned());
     let begun = thread.spawn(move || running.run(&storage, &runtime, &backups));
-    begun.map_err(|error| Error::other("task", error))?;
+    begun.map_err(Error::internal)?;
     if copies_all {
         let (storage, task) = (asked.storage.clone(), Arc::clone(&task));
         tokio::spawn(async move {

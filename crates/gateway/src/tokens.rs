@@ -37,7 +37,7 @@ pub async fn list(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> 
             ..
         } = &token.contents;
         let created = SystemTime::try_from(*created_at);
-        let created = rfc3339(created.map_err(|error| Error::other("time", error))?)?;
+        let created = rfc3339(created.map_err(Error::internal)?)?;
         let mut json = json!({ "id": token.header.id.to_string(), "created": created });
         if let Some(expiry) = token
             .contents

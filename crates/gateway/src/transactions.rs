@@ -48,7 +48,7 @@ pub async fn apply(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem>
         ));
     }
     let steps = serde_json::from_slice::<Vec<Step<'_>>>(&asked.request.body);
-    let steps = steps.map_err(|error| Error::other("json", error))?;
+    let steps = steps.map_err(Error::invalid_json)?;
     let (mut transaction, mut ignored) = (Transaction::new(), vec![Vec::new(); steps.len()]);
     for (place, step) in steps.iter().enumerate() {
         let operation = operation(&database, step, &mut ignored[place]).await;

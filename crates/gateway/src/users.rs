@@ -58,7 +58,7 @@ impl Fields {
             .as_ref()
             .is_some_and(|password| password.is_empty())
         {
-            return Err(Error::other("json", "`password` is empty").into());
+            return Err(Error::invalid_json("`password` is empty").into());
         }
         self.password.as_ref().map_or(Ok(()), check_length)?;
         self.name.as_deref().map_or(Ok(()), named::check)
@@ -69,7 +69,7 @@ impl Fields {
 pub fn check_length(password: &SensitiveString) -> Result<(), Problem> {
     let max = Storage::PASSWORD_BYTES_MAX;
     if password.len() > max {
-        return Err(Error::other("json", format!("a password has at most {max} bytes")).into());
+        return Err(Error::invalid_json(format!("a password has at most {max} bytes")).into());
     }
     Ok(())
 }
@@ -79,7 +79,7 @@ pub async fn create(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem
     let mut fields = asked.body::<Fields>()?;
     fields.check()?;
     let name = fields.name.take();
-    let name = name.ok_or_else(|| Error::other("json", "`name` is missing"))?;
+    let name = name.ok_or_else(|| Error::invalid_json("`name` is missing"))?;
     let storage = asked.storage;
     let changes = Changes::find(&storage.admin().await, fields).await?;
     let id = storage.create_user(&name).await;

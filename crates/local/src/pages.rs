@@ -106,8 +106,7 @@ impl<T: 'static> Pages<T> {
         Self::new(database, move |database, room| {
             needs(database)?;
             if begun.elapsed() > AGE_MAX {
-                return Err(core::Error::other(
-                    "limit",
+                return Err(core::Error::limit_exceeded(
                     "the stream has been open for an hour: go on after its token",
                 )
                 .into());

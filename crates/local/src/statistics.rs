@@ -163,15 +163,16 @@ impl Storage {
         &self,
         result: Result<Self, bonsaidb_core::Error>,
     ) -> Result<Self, bonsaidb_core::Error> {
-        use bonsaidb_core::Error::{InvalidCredentials, Other, PermissionDenied, UserNotFound};
+        use bonsaidb_core::Error::{
+            InvalidCredentials, PermissionDenied, TooManyLogins, UserNotFound,
+        };
         use bonsaidb_core::connection::{HasSession, Session};
 
-        let is_refusal = |error: &_| match error {
-            Other { origin, .. } => origin == "login",
-            error => matches!(
+        let is_refusal = |error: &_| {
+            matches!(
                 error,
-                InvalidCredentials | PermissionDenied(_) | UserNotFound
-            ),
+                InvalidCredentials | PermissionDenied(_) | TooManyLogins | UserNotFound
+            )
         };
         let logins = || lock(&self.counters().logins);
         match &result {

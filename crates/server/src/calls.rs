@@ -52,7 +52,7 @@ impl<B: Backend> CustomServer<B> {
                 .run(std::pin::pin!(handler.answer(session, &request, format)))
                 .await
         });
-        let panicked = |_| Error::other("server", format!("the handler of `{name}` has panicked"));
+        let panicked = |_| Error::internal(format!("the handler of `{name}` has panicked"));
         let answer = answer.await.map_err(panicked);
         answer.map_err(|error| Fault::from(&error))?
     }

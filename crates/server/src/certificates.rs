@@ -227,7 +227,7 @@ impl Certificates {
         let mut secret = Zeroizing::new(stored.map_or([0; 32], |stored| stored.secret));
         if *secret == [0; 32] {
             let filled = getrandom::fill(&mut *secret);
-            filled.map_err(|error| bonsaidb_core::Error::other("random numbers", error))?;
+            filled.map_err(bonsaidb_core::Error::no_entropy)?;
         }
         Ok(secret)
     }

@@ -268,6 +268,12 @@ pub(crate) fn advise(folder: Option<&Path>, error: bonsaidb_local::Error) -> Err
 
 impl From<NodeError> for Error {
     fn from(error: NodeError) -> Self {
-        core::Error::other("cluster", error).into()
+        match error {
+            NodeError::Storage(error) => error.into(),
+            NodeError::Store(error) => Self::Database(error.into()),
+            NodeError::Io(error) => error.into(),
+            NodeError::NoLeader | NodeError::Stopped => core::Error::unavailable(error).into(),
+            _ => core::Error::invalid_request(error).into(),
+        }
     }
 }

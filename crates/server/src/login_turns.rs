@@ -43,7 +43,7 @@ impl LoginTurns {
             let _turn = turn;
             storage.authenticate(authentication).await
         });
-        let panicked = || Err(Error::other("server", "the login has panicked"));
+        let panicked = || Err(Error::internal("the login has panicked"));
         login.await.unwrap_or_else(panicked)
     }
 

@@ -201,7 +201,7 @@ fn kept(outcome: &Outcome) -> Outcome {
 }
 
 fn fault(text: &str) -> Fault {
-    Fault::from(&Error::other("server", text))
+    Fault::from(&Error::internal(text))
 }
 
 fn unknown() -> Fault {

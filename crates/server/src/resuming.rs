@@ -114,7 +114,7 @@ impl Resuming {
             return Ok(Secret::default());
         };
         let mut secret = Secret::default();
-        getrandom::fill(&mut secret).map_err(|error| Error::other("random numbers", error))?;
+        getrandom::fill(&mut secret).map_err(Error::no_entropy)?;
         let stored = StoredSession {
             secret: fingerprint(&secret),
             identity: identity.clone(),

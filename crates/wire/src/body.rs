@@ -37,7 +37,7 @@ pub struct WriteNumber {
 ///
 /// [`Error::Other`] if it cannot be serialized.
 pub fn encode<T: Serialize + ?Sized>(value: &T) -> Result<Vec<u8>, Error> {
-    postcard::to_stdvec(value).map_err(|error| Error::other("protocol", error))
+    postcard::to_stdvec(value).map_err(Error::protocol)
 }
 
 /// Decodes it again. Bytes behind it are a mistake.
@@ -48,8 +48,8 @@ pub fn encode<T: Serialize + ?Sized>(value: &T) -> Result<Vec<u8>, Error> {
 pub fn decode<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, Error> {
     match postcard::take_from_bytes(bytes) {
         Ok((value, [])) => Ok(value),
-        Ok(_) => Err(Error::other("protocol", "there is more than was expected")),
-        Err(error) => Err(Error::other("protocol", error)),
+        Ok(_) => Err(Error::protocol("there is more than was expected")),
+        Err(error) => Err(Error::protocol(error)),
     }
 }
 
@@ -59,5 +59,5 @@ pub fn decode<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, Error> {
 ///
 /// [`Error::Other`] if the bytes do not begin with such a value.
 pub fn decode_prefix<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, Error> {
-    postcard::from_bytes(bytes).map_err(|error| Error::other("protocol", error))
+    postcard::from_bytes(bytes).map_err(Error::protocol)
 }

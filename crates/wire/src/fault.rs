@@ -63,7 +63,7 @@ impl From<Fault> for Error {
         match decode::<Self>(&fault.detail) {
             // Another version may have another error at the same place.
             Ok(error) if error.code() == fault.code => error,
-            _ => Self::other("server", fault.text),
+            _ => Self::internal(fault.text),
         }
     }
 }
@@ -115,15 +115,15 @@ mod tests {
             Error::DatabaseNameAlreadyTaken(text()),
             Error::Networking(networking::Error::RequestTimeout),
             Error::CollectionAlreadyDefined,
-            Error::DocumentNotFound(collection.clone(), Box::new(id)),
+            Error::DocumentNotFound(collection.clone(), Box::new(id.clone())),
             Error::DocumentIdTooLong,
             Error::DocumentConflict(collection.clone(), header.clone()),
             Error::UniqueKeyViolation {
-                view,
+                view: view.clone(),
                 conflicting_document: header.clone(),
                 existing_document: header,
             },
-            Error::DocumentPush(collection, NextValueError::WouldWrap),
+            Error::DocumentPush(collection.clone(), NextValueError::WouldWrap),
             Error::InvalidName(name),
             Error::PermissionDenied(denied.unwrap_err()),
             Error::Password(text()),
@@ -135,6 +135,31 @@ mod tests {
             Error::Time(TimeError::DeltaNotRepresentable),
             Error::DiskFull(text()),
             Error::other("origin", "error"),
+            Error::IncompleteView(Box::new(bonsaidb_core::IncompleteView {
+                view,
+                count: 1,
+                documents: vec![(id.clone(), text())],
+            })),
+            Error::NaturalIdMismatch {
+                collection: collection.clone(),
+                id: Box::new(id.clone()),
+                natural_id: Box::new(id),
+            },
+            Error::InvalidDocument {
+                collection,
+                reason: text(),
+            },
+            Error::Unavailable(text()),
+            Error::Unsupported(text()),
+            Error::InvalidRequest(text()),
+            Error::InvalidJson(text()),
+            Error::LimitExceeded(text()),
+            Error::Expired(text()),
+            Error::Protocol(text()),
+            Error::UserCode(text()),
+            Error::Internal(text()),
+            Error::TooManyLogins,
+            Error::damaged(text()),
         ]
     }
 

@@ -49,9 +49,30 @@ pub(crate) fn source(path: &str, text: &str) -> Vec<Finding> {
             ));
         }
     }
+    for at in untyped_errors(path, &code) {
+        let line = line(&code, at);
+        problems.push(format!(
+            "line {line}: use a typed variant instead of `Error::other`"
+        ));
+    }
     let findings = problems.into_iter();
     findings
         .map(|problem| Finding::new(path, problem))
+        .collect()
+}
+
+/// Returns the offsets of calls of `Error::other` in production code. Only error modules may call it, where the API of 0.5 prescribes it.
+fn untyped_errors(path: &str, code: &str) -> Vec<usize> {
+    let is_exempt = ["/tests", "/error.rs", "/error/"]
+        .iter()
+        .any(|part| path.contains(part));
+    if is_exempt || !path.starts_with("crates/") {
+        return Vec::new();
+    }
+    let code = code.split("mod tests {").next().unwrap_or(code);
+    let calls = code.match_indices("::other(").map(|(at, _)| at);
+    calls
+        .filter(|&at| !code[..at].ends_with("io::Error"))
         .collect()
 }
 
@@ -194,5 +215,12 @@ mod tests {
         assert!(!has_line(manifest, "[a]", "workspace = true"));
         assert!(!has_line(manifest, "[c]", "workspace = true"));
         assert!(!has_line(manifest, "[d]", "workspace = true"));
+    }
+
+    #[test]
+    fn untyped_errors_are_refused_outside_of_error_modules() {
+        let code = "Error::other(a, b); io::Error::other(c); mod tests { Error::other(a, b) }";
+        assert_eq!(untyped_errors("crates/a/src/b.rs", code), [5]);
+        assert!(untyped_errors("crates/a/src/error.rs", code).is_empty());
     }
 }

@@ -29,9 +29,6 @@ pub(super) const TOKEN: &str = "BONSAIDB_TOKEN";
 /// What to do where `backups` cannot open the storage.
 pub(super) const BACKUPS_ADVICE: &str = "To make backups, use `serve --backups` or `backup path`. To list, verify or restore them, create an empty folder and name it before `backups`";
 
-/// What errors of connections come from.
-const TRANSPORTS: [&str; 5] = ["host", "quic", "tls", "unix socket", "websocket"];
-
 /// People wait.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -329,11 +326,13 @@ async fn elsewhere(client: &AsyncClient, request: Request) -> Result<Response, E
 
 /// Says of an error of a connection that it is one.
 fn unreachable(error: Error, url: &Url) -> anyhow::Error {
-    let text = error.to_string();
-    let begins = |transport: &&str| text.starts_with(&format!("{transport}: "));
-    let is_of_transport = matches!(error, Error::Other { .. }) && TRANSPORTS.iter().any(begins);
-    if is_of_transport || matches!(error, Error::Networking(networking::Error::ConnectTimeout)) {
-        return Failure::new(UNREACHABLE, format!("no server answers at {url}: {text}")).into();
+    use networking::Error::{Connect, ConnectTimeout};
+    // The API of 0.5 reports QUIC and WebSocket failures as `Other`. A server refuses logins and gateway requests with typed errors.
+    if matches!(
+        error,
+        Error::Other { .. } | Error::Networking(Connect(_) | ConnectTimeout)
+    ) {
+        return Failure::new(UNREACHABLE, format!("no server answers at {url}: {error}")).into();
     }
     error.into()
 }

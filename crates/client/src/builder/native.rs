@@ -62,6 +62,6 @@ fn own_runtime() -> Result<Handle, Error> {
         .thread_name("bonsaidb-client")
         .enable_all()
         .build();
-    let runtime = runtime.map_err(|error| Error::transport("client", error))?;
+    let runtime = runtime.map_err(bonsaidb_core::Error::internal)?;
     Ok(RUNTIME.get_or_init(|| runtime).handle().clone())
 }

@@ -60,7 +60,7 @@ impl SerializedCollection for AuthenticationToken {
         };
         Self::format()
             .serialize(&stored)
-            .map_err(|error| Error::other("serialization", error))
+            .map_err(Error::serialization)
     }
 }
 
@@ -205,7 +205,7 @@ mod challenge {
             lifetime: Option<Duration>,
         ) -> Result<Self, Error> {
             let mut random = [0; 32];
-            getrandom::fill(&mut random).map_err(no_random)?;
+            getrandom::fill(&mut random).map_err(Error::no_entropy)?;
             let character = |byte: u8| char::from(CHARACTERS[usize::from(byte % 64)]);
             let mut secret = random.map(character).iter().collect::<String>();
             if let Some(lifetime) = lifetime {
@@ -234,11 +234,7 @@ mod challenge {
     }
 
     fn random_id() -> Result<u64, Error> {
-        getrandom::u64().map_err(no_random)
-    }
-
-    fn no_random(error: getrandom::Error) -> Error {
-        Error::other("random numbers", error)
+        getrandom::u64().map_err(Error::no_entropy)
     }
 
     const fn is_taken(error: &Error) -> bool {

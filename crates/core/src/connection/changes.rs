@@ -93,7 +93,7 @@ impl From<ChangesError> for Error {
     fn from(error: ChangesError) -> Self {
         match error {
             ChangesError::Connection(error) => error,
-            other => Self::other("changes", other),
+            other => Self::expired(other),
         }
     }
 }

@@ -134,7 +134,7 @@ pub trait AsyncConnection: AsyncLowLevelConnection + Sized + Send + Sync {
     ) -> Result<TransactionsAfter, Error> {
         let _ = (id, collection, wait);
         let missing = "this connection does not tell of changes";
-        Err(Error::other("connection", missing))
+        Err(Error::unsupported(missing))
     }
 
     /// Returns the changes from now on.

@@ -601,5 +601,5 @@ fn updated_header(results: Vec<OperationResult>) -> Result<Header, Error> {
 }
 
 fn unexpected_results() -> Error {
-    Error::other("connection", "the results do not belong to the transaction")
+    Error::protocol("the results do not belong to the transaction")
 }

@@ -127,5 +127,5 @@ fn decode<K: for<'k> Key<'k>>(bytes: &Bytes) -> Result<MaybeOwned<'static, K>, E
 
 /// The error of a key that cannot be encoded or decoded.
 pub(crate) fn key_error(error: impl std::error::Error) -> Error {
-    Error::other("key serialization", error)
+    Error::key_serialization(error)
 }

@@ -320,8 +320,5 @@ pub trait AsyncStorageConnection: HasSession + Sized + Send + Sync {
 
 /// The answer of a connection that was built without something.
 fn without(what: &str) -> Error {
-    Error::other(
-        "connection",
-        format!("this connection was built without {what}"),
-    )
+    Error::unsupported(format!("this connection was built without {what}"))
 }

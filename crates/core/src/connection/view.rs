@@ -335,7 +335,7 @@ where
     ///
     /// # Errors
     ///
-    /// Those of [`query`](Self::query), [`Error::ReduceUnimplemented`]; [`Error::Other`] with [`after`](Self::after), whose token may
+    /// Those of [`query`](Self::query), [`Error::ReduceUnimplemented`]; [`Error::InvalidRequest`] with [`after`](Self::after), whose token may
     /// lie within a key.
     pub async fn reduce_grouped(self) -> Result<GroupedReductions<V>, Error>
     where

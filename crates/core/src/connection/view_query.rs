@@ -54,7 +54,7 @@ impl ViewQuery {
     pub(crate) fn expect_keys_only(&self) -> Result<(), Error> {
         if self.is_partial() || self.skip_unreadable {
             let text = "this connection reduces and deletes by keys only, without `limit`, `after` or `skip_unreadable`";
-            return Err(Error::other("connection", text));
+            return Err(Error::unsupported(text));
         }
         Ok(())
     }

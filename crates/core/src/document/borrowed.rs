@@ -145,8 +145,7 @@ macro_rules! document {
                 C: SerializedCollection,
             {
                 <C as SerializedCollection>::deserialize(&self.contents).map_err(|error| {
-                    let id = &self.header.id;
-                    error.about(|| crate::shown::unreadable(&C::collection_name(), id))
+                    super::decode_failure::record(C::collection_name(), &self.header, error)
                 })
             }
 

@@ -5,6 +5,7 @@ use std::fmt::{self, Debug};
 use bonsaidb_macros::twin;
 use serde::{Deserialize, Serialize};
 
+use crate::Error;
 #[cfg(feature = "async")]
 use crate::connection::AsyncConnection;
 use crate::connection::Connection;
@@ -14,7 +15,6 @@ use crate::document::{
 use crate::schema::SerializedCollection;
 use crate::schema::contents::serialize_for;
 use crate::transaction::{Operation, Transaction};
-use crate::{Error, shown};
 
 /// A document of the collection `C`: its header and its contents.
 ///
@@ -201,10 +201,7 @@ impl<C: SerializedCollection> CollectionDocument<C> {
                 contents: C::deserialize(contents)?,
             })
         };
-        // Of many documents that are read at once, which one?
-        decode().map_err(|error: Error| {
-            error.about(|| shown::unreadable(&C::collection_name(), &header.id))
-        })
+        decode().map_err(|error| super::decode_failure::record(C::collection_name(), header, error))
     }
 }
 

@@ -48,9 +48,7 @@ impl DocumentId {
     pub fn new<PrimaryKey: for<'k> Key<'k>, PrimaryKeyRef: KeyEncoding<PrimaryKey> + ?Sized>(
         value: &PrimaryKeyRef,
     ) -> Result<Self, Error> {
-        let bytes = value
-            .as_ord_bytes()
-            .map_err(|error| Error::other("key serialization", error))?;
+        let bytes = value.as_ord_bytes().map_err(Error::key_serialization)?;
         Self::try_from(&bytes[..])
     }
 
@@ -79,8 +77,7 @@ impl DocumentId {
     ///
     /// [`Error::Other`] of origin `key serialization` if the bytes are not such a key.
     pub fn deserialize<'k, PrimaryKey: Key<'k>>(&'k self) -> Result<PrimaryKey, Error> {
-        PrimaryKey::from_ord_bytes(ByteSource::Borrowed(self))
-            .map_err(|error| Error::other("key serialization", error))
+        PrimaryKey::from_ord_bytes(ByteSource::Borrowed(self)).map_err(Error::key_serialization)
     }
 
     /// The bytes as text, if they are printable ASCII.

@@ -2,6 +2,8 @@
 
 mod borrowed;
 mod collection;
+#[doc(hidden)]
+pub mod decode_failure;
 mod emit;
 mod header;
 mod id;

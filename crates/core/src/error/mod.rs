@@ -6,6 +6,8 @@ pub mod shown;
 
 pub use self::incomplete_view::IncompleteView;
 
+use std::fmt::Display;
+
 use serde::{Deserialize, Serialize};
 
 use crate::actionable::PermissionDenied;
@@ -147,7 +149,7 @@ pub enum Error {
     /// The disk has no room for what was to be written. Nothing is lost: free some space and try again.
     #[error("{0}")]
     DiskFull(String),
-    /// Anything else, as text.
+    /// An error of the program's own code, or one that the API of 0.5 reports as text, such as a failed serialization.
     #[error("{}{error}", shown::Origin(origin))]
     Other {
         /// The part that failed.
@@ -181,23 +183,121 @@ pub enum Error {
         /// What decoding it said.
         reason: String,
     },
+    /// A node cannot serve the request now, for example because it reaches no leader. A retry or another node may succeed. The outcome of
+    /// a write that fails like this is unknown: it may have been committed, or may be committed later.
+    #[error("unavailable: {0}")]
+    Unavailable(String),
+    /// This connection, database or build does not support the operation or one of its options.
+    #[error("{0}")]
+    Unsupported(String),
+    /// An argument is malformed, or does not apply to its target. The same request will fail again.
+    #[error("{0}")]
+    InvalidRequest(String),
+    /// JSON input is malformed, or does not match the expected type. The message names the field.
+    #[error("json: {0}")]
+    InvalidJson(String),
+    /// The request exceeds a limit on size, count or duration. The message states the limit.
+    #[error("limit: {0}")]
+    LimitExceeded(String),
+    /// A stream, subscription, page token or change feed position is no longer valid. Start again from the current state.
+    #[error("{0}")]
+    Expired(String),
+    /// A peer sent a malformed or unexpected message.
+    #[error("protocol: {0}")]
+    Protocol(String),
+    /// A function of the program, such as `map` or `reduce`, panicked or broke its contract.
+    #[error("{0}")]
+    UserCode(String),
+    /// A task panicked, or the operating system failed outside of storage I/O. The request is not at fault.
+    #[error("{0}")]
+    Internal(String),
+    /// Logins are throttled: too many have failed from one address, or too many are queued.
+    #[error("too many logins have failed or are waiting; try again in a minute")]
+    TooManyLogins,
+    /// The storage failed. A full disk is [`DiskFull`](Self::DiskFull).
+    #[error("{message}")]
+    Storage {
+        /// The class of the failure.
+        kind: StorageErrorKind,
+        /// The file, database or document at fault, and the remedy.
+        message: String,
+    },
 }
 
-/// The origin of errors that another node of a cluster, or a later attempt, may not have.
-const UNAVAILABLE: &str = "unavailable";
+/// The class of an [`Error::Storage`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum StorageErrorKind {
+    /// A read, write or sync failed. After a failed commit, the storage refuses writes until it is reopened.
+    Io,
+    /// Stored data is corrupt or missing.
+    Damaged,
+    /// The files have a format or key type that this program cannot use.
+    Incompatible,
+    /// Another process or handle has the folder open.
+    Locked,
+    /// The operation must write, and the storage is read-only.
+    ReadOnly,
+    /// The storage is closed, or belongs to the parent of a forked process.
+    Closed,
+}
+
+/// Defines a constructor for each variant that holds only a message.
+macro_rules! constructors {
+    ($($name:ident => $variant:ident,)*) => {$(
+        #[doc = concat!("Returns [`Error::", stringify!($variant), "`] with this message.")]
+        pub fn $name(message: impl Display) -> Self {
+            Self::$variant(message.to_string())
+        }
+    )*};
+}
 
 impl Error {
-    /// Returns the error of a node that cannot answer now.
-    #[doc(hidden)]
-    pub fn unavailable(reason: impl std::fmt::Display) -> Self {
-        Self::other(UNAVAILABLE, reason)
+    constructors! {
+        unavailable => Unavailable,
+        unsupported => Unsupported,
+        invalid_request => InvalidRequest,
+        invalid_json => InvalidJson,
+        limit_exceeded => LimitExceeded,
+        expired => Expired,
+        protocol => Protocol,
+        user_code => UserCode,
+        internal => Internal,
     }
 
-    /// Whether a node of a cluster could not answer, for example because it reaches no leader. Another node, or a later attempt, may. A
-    /// write that fails like this may have happened or may still happen.
+    /// Returns [`Error::Storage`] of the kind [`Damaged`](StorageErrorKind::Damaged).
+    pub fn damaged(message: impl Display) -> Self {
+        Self::Storage {
+            kind: StorageErrorKind::Damaged,
+            message: message.to_string(),
+        }
+    }
+
+    /// Returns the error for a failure of the operating system's random number generator.
+    #[doc(hidden)]
+    pub fn no_entropy(error: impl Display) -> Self {
+        Self::Internal(format!("cannot generate random numbers: {error}"))
+    }
+
+    /// A key could not be encoded or decoded. The API of 0.5 prescribes this origin and the next two.
+    pub(crate) fn key_serialization(error: impl Display) -> Self {
+        Self::other("key serialization", error)
+    }
+
+    /// Contents or a view's value could not be serialized or deserialized.
+    pub(crate) fn serialization(error: impl Display) -> Self {
+        Self::other("serialization", error)
+    }
+
+    /// A value of the key-value store could not be converted.
+    pub(crate) fn key_value(error: impl Display) -> Self {
+        Self::other("key-value", error)
+    }
+
+    /// Returns whether this is [`Error::Unavailable`], so that a retry or another node may succeed.
     #[must_use]
-    pub fn is_unavailable(&self) -> bool {
-        matches!(self, Self::Other { origin, .. } if origin == UNAVAILABLE)
+    pub const fn is_unavailable(&self) -> bool {
+        matches!(self, Self::Unavailable(_))
     }
 
     /// Returns the number of the variant in the protocol between clients and servers. A variant keeps it for ever.
@@ -235,26 +335,36 @@ impl Error {
             Self::IncompleteView(..) => 29,
             Self::NaturalIdMismatch { .. } => 30,
             Self::InvalidDocument { .. } => 31,
+            Self::Unavailable(..) => 32,
+            Self::Unsupported(..) => 33,
+            Self::InvalidRequest(..) => 34,
+            Self::InvalidJson(..) => 35,
+            Self::LimitExceeded(..) => 36,
+            Self::Expired(..) => 37,
+            Self::Protocol(..) => 38,
+            Self::UserCode(..) => 39,
+            Self::Internal(..) => 40,
+            Self::TooManyLogins => 41,
+            Self::Storage { .. } => 42,
         }
     }
 
     /// Returns [`Error::Other`] of the two rendered texts.
-    pub fn other(origin: impl std::fmt::Display, error: impl std::fmt::Display) -> Self {
+    pub fn other(origin: impl Display, error: impl Display) -> Self {
         Self::Other {
             origin: origin.to_string(),
             error: error.to_string(),
         }
     }
 
-    /// Puts what was at fault before the text of [`Error::Other`]; the other errors say it already.
-    pub(crate) fn about(self, what: impl FnOnce() -> String) -> Self {
-        match self {
-            Self::Other { origin, error } => Self::Other {
-                origin,
-                error: format!("{}: {error}", what()),
-            },
-            other => other,
+    /// Prefixes the message of [`Error::Other`] or [`Error::UserCode`] with the thing at fault. The other variants name it already.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn context(mut self, subject: impl FnOnce() -> String) -> Self {
+        if let Self::Other { error: message, .. } | Self::UserCode(message) = &mut self {
+            *message = format!("{}: {message}", subject());
         }
+        self
     }
 
     /// Returns true if this is a [`UniqueKeyViolation`](Self::UniqueKeyViolation) of `View` as

@@ -46,7 +46,7 @@ pub struct Read<T> {
 ///
 /// # Errors
 ///
-/// [`Error::Other`] of origin `json` if the value's `Serialize` fails.
+/// [`Error::InvalidJson`] if the value's `Serialize` fails.
 pub fn write<T: Serialize + DeserializeOwned>(value: &T, json: &mut Vec<u8>) -> Result<(), Error> {
     let start = json.len();
     let mut writer = Writer::new(json);
@@ -71,7 +71,7 @@ pub fn write<T: Serialize + DeserializeOwned>(value: &T, json: &mut Vec<u8>) -> 
 ///
 /// # Errors
 ///
-/// [`Error::Other`] of origin `json`, which names the field at fault.
+/// [`Error::InvalidJson`], which names the field at fault.
 pub fn read<T: Serialize + DeserializeOwned>(json: &[u8]) -> Result<Read<T>, Error> {
     let json = Json::parse(json)?;
     let (value, reading) = read_in(json, Mode::Forms)?;
@@ -129,7 +129,7 @@ pub fn patch<T: Serialize + DeserializeOwned>(value: &T, patch: &[u8]) -> Result
 ///
 /// # Errors
 ///
-/// [`Error::Other`] of origin `filter`, with the field that was probably meant.
+/// [`Error::InvalidRequest`], with the field that was probably meant.
 pub fn check_path<T: DeserializeOwned>(path: &[Segment]) -> Result<(), Error> {
     // The type reads a value that has this path alone, and says on its way which fields it has.
     let probe = path
@@ -153,10 +153,10 @@ pub fn check_path<T: DeserializeOwned>(path: &[Segment]) -> Result<(), Error> {
             known.join("`, `")
         )
     });
-    Err(Error::other(
-        "filter",
-        format_args!("there is no field `{name}`{}", meant.unwrap_or_default()),
-    ))
+    Err(Error::invalid_request(format_args!(
+        "filter: there is no field `{name}`{}",
+        meant.unwrap_or_default()
+    )))
 }
 
 /// Reads the forms of `json` as what they stand for if `T` holds that, and else literally.
@@ -204,5 +204,5 @@ fn rewrite(value: &impl Serialize) -> Option<Rewritten> {
 }
 
 fn invalid(error: impl Display) -> Error {
-    Error::other("json", error)
+    Error::invalid_json(error)
 }

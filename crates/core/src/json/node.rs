@@ -55,7 +55,7 @@ impl<'a> Json<'a> {
     ///
     /// # Errors
     ///
-    /// [`Error::Other`](crate::Error::Other) of origin `json`.
+    /// [`Error::InvalidJson`](crate::Error::InvalidJson).
     pub fn parse(json: &'a [u8]) -> Result<Self, crate::Error> {
         let json = json.strip_prefix(BYTE_ORDER_MARK).unwrap_or(json);
         let raw = serde_json::from_slice::<&RawValue>(json).map_err(super::invalid)?;

@@ -21,7 +21,7 @@ impl KeyLayout {
     ///
     /// # Errors
     ///
-    /// [`Error::Other`] of origin `key serialization` if the bytes are not a key of this layout, or
+    /// [`Error::InvalidRequest`] if the bytes are not a key of this layout, or
     /// if the layout is [`Other`](Self::Other).
     pub fn decode(&self, bytes: &[u8]) -> Result<Value, Error> {
         Ok(match self {
@@ -86,7 +86,7 @@ impl KeyLayout {
 }
 
 fn invalid(error: impl std::fmt::Display) -> Error {
-    Error::other("key serialization", error)
+    Error::InvalidRequest(format!("invalid key: {error}"))
 }
 
 fn read<K: for<'k> Key<'k>>(bytes: &[u8]) -> Result<K, Error> {

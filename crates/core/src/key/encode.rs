@@ -27,7 +27,7 @@ impl KeyLayout {
     ///
     /// # Errors
     ///
-    /// [`Error::Other`] of origin `key serialization` if the value is not a key of this layout, or if the layout is
+    /// [`Error::InvalidRequest`] if the value is not a key of this layout, or if the layout is
     /// [`Other`](Self::Other).
     pub fn encode(&self, value: &Value) -> Result<Vec<u8>, Error> {
         Ok(match self {
@@ -195,7 +195,7 @@ impl KeyLayout {
 }
 
 fn invalid(error: impl Display) -> Error {
-    Error::other("key serialization", error)
+    Error::InvalidRequest(format!("invalid key: {error}"))
 }
 
 fn is_nothing(inner: &KeyLayout, value: &Value) -> bool {

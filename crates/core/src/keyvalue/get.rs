@@ -9,7 +9,7 @@ use crate::connection::{Running, awaitable};
 #[cfg(feature = "async")]
 use crate::keyvalue::AsyncKeyValue;
 use crate::keyvalue::target::Target;
-use crate::keyvalue::{Command, KeyValue, ORIGIN, Value};
+use crate::keyvalue::{Command, KeyValue, Value};
 
 /// Reads a key, from [`AsyncKeyValue::get_key`].
 ///
@@ -142,10 +142,9 @@ fn number<T>(
     };
     match (convert(&value), value) {
         (Some(converted), _) => Ok(Some(converted)),
-        (None, Value::Bytes(_)) => Err(Error::other(ORIGIN, "the value is not a number")),
-        (None, Value::Numeric(number)) => Err(Error::other(
-            ORIGIN,
-            format!("{number:?} is not the same number as any {wanted}"),
-        )),
+        (None, Value::Bytes(_)) => Err(Error::key_value("the value is not a number")),
+        (None, Value::Numeric(number)) => Err(Error::key_value(format!(
+            "{number:?} is not the same number as any {wanted}"
+        ))),
     }
 }

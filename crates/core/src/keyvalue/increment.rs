@@ -10,7 +10,7 @@ use crate::connection::{Running, awaitable};
 #[cfg(feature = "async")]
 use crate::keyvalue::AsyncKeyValue;
 use crate::keyvalue::target::Target;
-use crate::keyvalue::{Command, IncompatibleTypeError, KeyValue, Numeric, ORIGIN};
+use crate::keyvalue::{Command, IncompatibleTypeError, KeyValue, Numeric};
 
 /// Changes a number, from [`AsyncKeyValue::increment_key_by`] or [`AsyncKeyValue::decrement_key_by`].
 ///
@@ -69,7 +69,7 @@ where
             Command::Decrement { amount, saturating }
         };
         let number = self.target.execute_async(command).await?.number()?;
-        V::try_from(number).map_err(|error| Error::other(ORIGIN, error))
+        V::try_from(number).map_err(Error::key_value)
     }
 }
 

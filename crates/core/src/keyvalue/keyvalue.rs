@@ -10,7 +10,7 @@ use crate::keyvalue::namespaced::Namespaced;
 use crate::keyvalue::target::Target;
 use crate::keyvalue::{
     AppliedWithKeys, Command, IncompatibleTypeError, KeyOperation, KeyRange, KeyStatus,
-    KeyTransaction, Numeric, ORIGIN, Output, Value, get, increment, list, set,
+    KeyTransaction, Numeric, Output, Value, get, increment, list, set,
 };
 use crate::transaction::Transaction;
 
@@ -233,5 +233,5 @@ pub trait AsyncKeyValue: Sized + Send + Sync {
 
 /// The answer of a connection that only has [`KeyValue::execute_key_operation`].
 fn missing(what: &str) -> Error {
-    Error::other(ORIGIN, format!("this connection has no {what}"))
+    Error::unsupported(format!("this connection has no {what}"))
 }

@@ -26,6 +26,3 @@ pub use operation::{Command, KeyCheck, KeyOperation, KeyStatus, Output, SetComma
 pub use timestamp::Timestamp;
 pub use transaction::{AppliedWithKeys, KeyCondition, KeyTransaction};
 pub use value::Value;
-
-/// What builders put before whatever they have to say.
-const ORIGIN: &str = "key-value";

@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::Error;
-use crate::keyvalue::{Numeric, ORIGIN, Timestamp, Value};
+use crate::keyvalue::{Numeric, Timestamp, Value};
 
 /// One atomic operation on one key.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -141,5 +141,5 @@ impl Output {
 }
 
 fn unexpected() -> Error {
-    Error::other(ORIGIN, "the answer does not belong to the operation")
+    Error::protocol("the answer does not belong to the operation")
 }

@@ -4,7 +4,7 @@ use arc_bytes::serde::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::Error;
-use crate::keyvalue::{Numeric, ORIGIN};
+use crate::keyvalue::Numeric;
 use crate::serialization;
 
 /// A value in the key-value store.
@@ -25,7 +25,7 @@ impl Value {
     pub fn serialized<V: Serialize + ?Sized>(value: &V) -> Result<Self, Error> {
         match serialization::to_vec(value) {
             Ok(bytes) => Ok(Self::Bytes(bytes.into())),
-            Err(error) => Err(Error::other(ORIGIN, error)),
+            Err(error) => Err(Error::key_value(error)),
         }
     }
 
@@ -49,11 +49,8 @@ impl Value {
     /// [`Error::Other`] of origin `key-value` if this is a number, or not a `V` in the Pot format.
     pub fn deserialize<V: for<'de> Deserialize<'de>>(&self) -> Result<V, Error> {
         match self {
-            Self::Bytes(bytes) => {
-                serialization::from_slice(bytes).map_err(|error| Error::other(ORIGIN, error))
-            }
-            Self::Numeric(_) => Err(Error::other(
-                ORIGIN,
+            Self::Bytes(bytes) => serialization::from_slice(bytes).map_err(Error::key_value),
+            Self::Numeric(_) => Err(Error::key_value(
                 "the value is a number; ask for it as one, such as with `into_u64`",
             )),
         }

@@ -79,7 +79,7 @@ impl JsonDocuments {
     ///
     /// # Errors
     ///
-    /// [`Error::Other`] of origin `json` if it is no value of the collection's type. It names the field at fault.
+    /// [`Error::InvalidJson`] if it is no value of the collection's type. It names the field at fault.
     pub fn read(self, json: &[u8]) -> Result<FromJson, Error> {
         (self.read)(json)
     }

@@ -95,12 +95,7 @@ impl Schematic {
                 format: described.format,
                 version: described.version,
                 encryption_key: None,
-                next_id: |_| {
-                    Err(Error::other(
-                        "schema",
-                        "new ids take the types of the program",
-                    ))
-                },
+                next_id: |_| Err(Error::unsupported("new ids take the types of the program")),
                 json: None,
                 decode: None,
                 decode_id: |_| Ok(()),
@@ -391,7 +386,7 @@ fn next_id<C: Collection>(id: Option<DocumentId>) -> Result<DocumentId, Error> {
     let failed = |error: NextValueError| Error::DocumentPush(C::collection_name(), error);
     let last = match id {
         Some(id) => id.deserialize::<C::PrimaryKey>().map_err(|error| {
-            error.about(|| {
+            error.context(|| {
                 format!(
                     "the greatest id: {}",
                     crate::shown::Document(&C::collection_name(), &id)

@@ -99,7 +99,7 @@ pub trait SerializedCollection: Collection {
         let (version, _) = versions::split(data);
         if version > Self::version() {
             let newer = versions::VersionError::newer::<Self>(version);
-            return Err(Error::other("serialization", newer));
+            return Err(Error::serialization(newer));
         }
         Self::format()
             .deserialize_owned(data)
@@ -112,9 +112,7 @@ pub trait SerializedCollection: Collection {
     ///
     /// [`Error::Other`] of origin `serialization`.
     fn serialize(item: &Self::Contents) -> Result<Vec<u8>, Error> {
-        Self::format()
-            .serialize(item)
-            .map_err(|error| Error::other("serialization", error))
+        Self::format().serialize(item).map_err(Error::serialization)
     }
 
     /// Deserializes the contents of a document.
@@ -476,7 +474,7 @@ fn unreadable(error: &str) -> Error {
     } else {
         "if the type has changed, `previous` of the collection's derive reads the former one"
     };
-    Error::other("serialization", format_args!("{error}; {help}"))
+    Error::serialization(format_args!("{error}; {help}"))
 }
 
 /// The transaction that pushes all of `contents`, and the contents.

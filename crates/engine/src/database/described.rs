@@ -73,7 +73,7 @@ impl View {
             "the functions of `{}` are in the program that has the view",
             self.name
         );
-        view::Error::Core(core::Error::other("view", text))
+        view::Error::Core(core::Error::unsupported(text))
     }
 }
 

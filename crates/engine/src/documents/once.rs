@@ -34,6 +34,10 @@ pub const OUTCOMES_TABLE: &str = "outcomes";
 /// The length of a client and a slot.
 const KEY_BYTES: usize = 16 + 2;
 
+/// The stored outcome of a write whose key-value condition failed. The file format fixes these bytes, which are also a valid error in Pot.
+const CONDITION_FAILED: &[u8] =
+    b"Pot\0\x04\xcaOther\xa2\xccorigin\xe9key-value\xcaerror\xf9\x01a condition does not hold";
+
 /// A transaction that is applied once.
 pub(super) struct Once<'t> {
     outcomes: TableId,
@@ -93,6 +97,9 @@ impl<'t> Once<'t> {
         };
         let outcome = outcome.ok_or_else(damaged)?;
         if last.checksum != self.checksum {
+            if *outcome == *CONDITION_FAILED {
+                return Err(Error::ConditionFailed);
+            }
             return Err(Error::Core(serialization::from_slice(&outcome)?));
         }
         let mut rest = &outcome[..];
@@ -119,13 +126,18 @@ impl<'t> Once<'t> {
         Ok(())
     }
 
-    /// Has all attempts that come later fail with this error.
+    /// Has all attempts that come later fail with this error, or with [`Error::ConditionFailed`] if there is none.
     pub fn keep_refusal(
         &self,
         plan: &mut Plan<'_>,
-        error: &bonsaidb_core::Error,
+        error: Option<&bonsaidb_core::Error>,
     ) -> Result<(), Error> {
-        self.put(plan, !self.checksum, &serialization::to_vec(error)?);
+        let error = error.map(serialization::to_vec).transpose()?;
+        self.put(
+            plan,
+            !self.checksum,
+            error.as_deref().unwrap_or(CONDITION_FAILED),
+        );
         Ok(())
     }
 
@@ -367,5 +379,11 @@ mod tests {
         for length in 0..outcome.len() {
             assert!(decode(&operations, &mut &outcome[..length]).is_none());
         }
+    }
+
+    #[test]
+    fn the_record_of_a_failed_condition_keeps_its_format() {
+        let error = bonsaidb_core::Error::other("key-value", "a condition does not hold");
+        assert_eq!(serialization::to_vec(&error).unwrap(), CONDITION_FAILED);
     }
 }

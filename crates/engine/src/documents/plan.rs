@@ -162,7 +162,6 @@ pub fn refuse(
     write: &Write,
     error: Option<core::Error>,
 ) -> Result<Option<AppliedWithKeys>, Error> {
-    let error = error.unwrap_or_else(unmet);
     let mut once = Once::new(
         data.outcomes,
         &write.token,
@@ -171,21 +170,15 @@ pub fn refuse(
     );
     let decided = data.store.transact(|plan| match once.find(plan)? {
         Some(applied) => Ok(Some(applied)),
-        None => once.keep_refusal(plan, &error).map(|()| None),
+        None => once.keep_refusal(plan, error.as_ref()).map(|()| None),
     });
-    unless_unmet(decided.and_then(|(applied, _)| applied.ok_or(error.into())))
-}
-
-const UNMET: &str = "a condition does not hold";
-
-/// Ends a plan whose keys do not have the values that it asks for.
-fn unmet() -> core::Error {
-    core::Error::other("key-value", UNMET)
+    let error = error.map_or(Error::ConditionFailed, Error::Core);
+    unless_unmet(decided.and_then(|(applied, _)| applied.ok_or(error)))
 }
 
 fn unless_unmet<T>(applied: Result<T, Error>) -> Result<Option<T>, Error> {
     match applied {
-        Err(Error::Core(core::Error::Other { error, .. })) if error == UNMET => Ok(None),
+        Err(Error::ConditionFailed) => Ok(None),
         applied => applied.map(Some),
     }
 }
@@ -209,7 +202,10 @@ fn apply_with_planned_keys(
         if !operations.is_empty() {
             writes.finish(plan)?;
         }
-        let keys = data.key_value.plan(plan, data, keys)?.ok_or_else(unmet)?;
+        let keys = data
+            .key_value
+            .plan(plan, data, keys)?
+            .ok_or(Error::ConditionFailed)?;
         writes.changed += keys.len() as u64;
         if let Some(once) = &once {
             once.keep(plan, &documents, &keys)?;
@@ -245,7 +241,7 @@ fn apply_operations_with_keys(
         let executed = claims.execute(data, keys)?;
         holds = executed.is_some();
         let Some((keys, changes)) = executed else {
-            return Err(unmet().into());
+            return Err(Error::ConditionFailed);
         };
         if let Some(once) = &once {
             once.keep(plan, &documents, &keys)?;

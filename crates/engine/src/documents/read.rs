@@ -162,7 +162,7 @@ impl<R: Read> Documents<'_, R> {
                 page.damaged.push(DamagedDocument {
                     id,
                     after: page.documents.len() + page.flat.count(),
-                    error: core::Error::other("bonsaidb-local", text),
+                    error: core::Error::damaged(text),
                 });
             }
             Err(error) => return Err(error),

@@ -271,10 +271,10 @@ impl<'a> CollectionWrites<'a> {
                 .checked_add(1)
                 .filter(|next| *next < u32::MAX - 1)
                 .ok_or_else(|| {
-                    core::Error::other(
-                        "bonsaidb-local",
-                        format!("document {} has no next revision", shown::Id(&id)),
-                    )
+                    core::Error::limit_exceeded(format!(
+                        "document {} has no next revision",
+                        shown::Id(&id)
+                    ))
                 })?,
             ..first
         };

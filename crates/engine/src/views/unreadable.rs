@@ -8,8 +8,7 @@ use std::collections::HashSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::atomic::Ordering;
 
-use bonsaidb_core as core;
-use bonsaidb_core::document::{BorrowedDocument, Header};
+use bonsaidb_core::document::{BorrowedDocument, Header, decode_failure};
 use bonsaidb_core::schema::view;
 use bonsaidb_core::shown;
 use bonsaidb_store::{Plan, Snapshot};
@@ -54,7 +53,7 @@ impl ViewIndex {
         error: Error,
     ) -> Result<Emissions, Error> {
         let header = &document.header;
-        let Some(reason) = self.reason(view, document, &error) else {
+        let Some(reason) = self.reason(view, document) else {
             return Err(error);
         };
         Ok(self.report(header, &reason))
@@ -82,12 +81,11 @@ impl ViewIndex {
         Emissions::of_unreadable(header.revision, reason)
     }
 
-    /// Why a document cannot be read, if that is so. `error` is what came of mapping it.
+    /// Why a document cannot be read, if that is so.
     fn reason(
         &self,
         view: &dyn view::Serialized,
         document: &BorrowedDocument<'_>,
-        error: &Error,
     ) -> Option<String> {
         let read = || Ok::<_, Error>(view.check_document(document));
         match user_code::call("deserialization", read) {
@@ -96,12 +94,7 @@ impl ViewIndex {
             Err(panic) => return Some(panic.to_string()),
         }
         // A map function over bytes may have read the document itself.
-        let Error::Core(core::Error::Other { error, .. }) = error else {
-            return None;
-        };
-        let unreadable = shown::unreadable(&self.name.collection, &document.header.id);
-        let start = error.find(&unreadable)?;
-        Some(error[start..].to_owned())
+        decode_failure::take(&self.name.collection, &document.header).map(|error| error.to_string())
     }
 
     /// Whether documents are to be mapped again that were left out when the database was opened.

@@ -28,7 +28,7 @@ impl ViewIndex {
         let emissions = mapped.inspect_err(|_| self.counters.add_error())?;
         if let Some(reason) = emissions.excess(self.layout, &document.header.id) {
             let reason = format!("view `{}`: {reason}", self.name);
-            return Err(bonsaidb_core::Error::other("views", reason).into());
+            return Err(bonsaidb_core::Error::limit_exceeded(reason).into());
         }
         Ok(emissions)
     }

@@ -77,7 +77,7 @@ pub(crate) fn damaged(id: &DocumentId) -> Error {
         Ok((file, number)) => format!("block {number} of file {file}"),
         Err(_) => format!("{id:?}"),
     };
-    Error::other("bonsaidb-files", format!("{what} is damaged"))
+    Error::damaged(format!("{what} is damaged"))
 }
 
 #[cfg(test)]

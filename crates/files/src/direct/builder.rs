@@ -92,7 +92,7 @@ fn random_id() -> Result<u32, core::Error> {
         match getrandom::u32() {
             Ok(0) => {}
             Ok(id) => return Ok(id),
-            Err(error) => return Err(core::Error::other("random numbers", error)),
+            Err(error) => return Err(core::Error::no_entropy(error)),
         }
     }
 }
@@ -120,8 +120,7 @@ fn creation<Config: FileConfig>(
 fn created(results: Vec<OperationResult>) -> Result<Header, core::Error> {
     match results.into_iter().next() {
         Some(OperationResult::DocumentUpdated { header, .. }) => Ok(header),
-        _ => Err(core::Error::other(
-            "bonsaidb-files",
+        _ => Err(core::Error::protocol(
             "the connection has not said which file was created",
         )),
     }

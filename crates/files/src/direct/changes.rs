@@ -55,7 +55,7 @@ pub(super) fn append_in_transaction<Config: FileConfig>(
         let next = number.checked_add(1).ok_or_else(|| {
             let text =
                 format!("file {file} has had as many blocks as there can be: copy it to a new one");
-            Error::other("bonsaidb-files", text)
+            Error::limit_exceeded(text)
         })?;
         transaction.push(Operation::insert(
             Config::blocks_name(),

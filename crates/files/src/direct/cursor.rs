@@ -206,7 +206,7 @@ impl Cursor {
 fn changed() -> Error {
     let text =
         "the file was deleted or truncated while it was read: load it again, and its contents";
-    Error::other("bonsaidb-files", text)
+    Error::expired(text)
 }
 
 /// What is loaded stays with the first one.

@@ -112,7 +112,7 @@ impl Group {
             return Ok(body);
         }
         let problem = serde_json::from_slice(&body);
-        Err(problem.map_err(|error| Error::other("live", error))?)
+        Err(problem.map_err(Error::internal)?)
     }
 
     fn publish(&self, mut answer: Answer) {

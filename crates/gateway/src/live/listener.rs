@@ -125,7 +125,7 @@ impl Parts for Listener {
             if permissions != self.question.permissions {
                 self.question.permissions = permissions;
                 if let Err(problem) = self.join().await {
-                    return Err(Error::other("live", problem.detail));
+                    return Err(Error::internal(problem.detail));
                 }
                 continue;
             }

@@ -108,5 +108,5 @@ impl Storage {
 pub(super) fn foreign_backup() -> Error {
     let text = "the last backup in this place is of another storage, or of a later state of this one, and is left as it is: check that the \
         right folder is open, restore that backup first, or choose another place";
-    core::Error::other("backup", text).into()
+    core::Error::invalid_request(text).into()
 }

@@ -46,10 +46,10 @@ impl BackupPlace {
             (Some(("s3", _)), None) => "this program was built without the feature `keystorage-s3`",
             (Some(_), _) => "name a folder, or `s3://BUCKET/PREFIX`",
         };
-        Err(bonsaidb_core::Error::other(
-            "backup",
-            format!("backups cannot be at `{}`: {reason}", path.display()),
-        )
+        Err(bonsaidb_core::Error::invalid_request(format!(
+            "backups cannot be at `{}`: {reason}",
+            path.display()
+        ))
         .into())
     }
 }

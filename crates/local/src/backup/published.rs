@@ -48,7 +48,7 @@ pub(super) fn document_name(layout: &KeyLayout, id: &DocumentId) -> Result<Strin
         let text = format!(
             "document {id} cannot be stored in a backup: its id is no key of its collection"
         );
-        return Err(core::Error::other("bonsaidb-local", text).into());
+        return Err(core::Error::damaged(text).into());
     }
     Ok(name)
 }

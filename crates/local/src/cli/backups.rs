@@ -175,7 +175,7 @@ fn existing(folder: &std::path::Path) -> Result<BackupPlace, Error> {
 }
 
 fn failed(text: impl std::fmt::Display) -> Error {
-    bonsaidb_core::Error::other("backup", text).into()
+    bonsaidb_core::Error::invalid_request(text).into()
 }
 
 /// How long something is ago, in the unit that is short.

@@ -285,7 +285,7 @@ macro_rules! shard {
     }};
     (reduce_selected_grouped, $name:ident, $this:ident, $check:expr, $pass:ident $query:ident) => {{
         if $query.after.is_some() {
-            return Err(Error::other("page token", "`reduce_grouped` cannot begin with `after`: ask for a range of keys instead"));
+            return Err(Error::invalid_request("`reduce_grouped` cannot begin with `after`: ask for a range of keys instead"));
         }
         shard!(any, $name, $this, $check, $pass $query)
     }};

@@ -263,7 +263,7 @@ fn lower_priority(niceness: i32) {
 }
 
 fn failed(error: impl std::fmt::Display) -> Error {
-    bonsaidb_core::Error::other("password hashing", error).into()
+    Error::password_hashing(error)
 }
 
 impl std::fmt::Debug for Passwords {

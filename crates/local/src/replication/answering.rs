@@ -108,8 +108,7 @@ macro_rules! connection {
 bonsaidb_core::__connection_operations!(connection);
 
 fn unknown(_: &Database, name: &str, _: &[u8]) -> Result<Bytes, Error> {
-    Err(Error::other(
-        "cluster",
-        format!("the node that has the database runs a version without `{name}`"),
-    ))
+    Err(Error::unsupported(format!(
+        "the node that has the database runs a version without `{name}`"
+    )))
 }

@@ -50,11 +50,11 @@ pub(crate) enum Read {
 pub(crate) fn encode(value: &impl Serialize) -> Result<Bytes, Error> {
     postcard::to_stdvec(value)
         .map(Bytes::from)
-        .map_err(|error| Error::other("cluster", error))
+        .map_err(Error::protocol)
 }
 
 pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, Error> {
-    postcard::from_bytes(bytes).map_err(|error| Error::other("cluster", error))
+    postcard::from_bytes(bytes).map_err(Error::protocol)
 }
 
 impl Routed<'_> {

@@ -263,8 +263,7 @@ impl Routed<'_> {
                 .iter()
                 .any(|operation| operation.collection == list)
             {
-                return Err(Error::other(
-                    "cluster",
+                return Err(Error::invalid_request(
                     "the list of databases changes only by `create_database` and `delete_database`",
                 ));
             }

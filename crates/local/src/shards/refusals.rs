@@ -9,7 +9,7 @@ use bonsaidb_core::transaction::Transaction;
 use super::{Sharded, name};
 
 fn refusal(text: String) -> Error {
-    Error::other("shards", text)
+    Error::unsupported(text)
 }
 
 /// Fails unless a database of this schema can have so many shards.

@@ -132,10 +132,9 @@ impl Storage {
             }
         }
         if proof.assumed_by.len() > ASSUMED_MAX {
-            return Err(core::Error::other(
-                "limit",
-                format!("at most {ASSUMED_MAX} identities can assume each other in a row"),
-            ));
+            return Err(core::Error::limit_exceeded(format!(
+                "at most {ASSUMED_MAX} identities can assume each other in a row"
+            )));
         }
         Ok(self.begin_session(SessionAuthentication::Identity(identity.into()), proof)?)
     }

@@ -279,7 +279,7 @@ impl Storage {
         // Its databases would stand beside those of the storage.
         if Path::new(&place) == resolved(self.path()) {
             let text = format!("{place} is the folder of this storage: name another one");
-            return Err(core::Error::other("backup", text).into());
+            return Err(core::Error::invalid_request(text).into());
         }
         Ok(self.shared.backup_turns.take(place))
     }

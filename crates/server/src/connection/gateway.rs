@@ -35,7 +35,7 @@ impl<B: Backend> Connection<B> {
                 let AskGateway { request: asked } = decode(request.arguments)?;
                 let response = self.respond(request.session, &asked).await?;
                 let Body::Whole(body) = response.body else {
-                    return Err(Error::other("gateway", "this request reads"));
+                    return Err(Error::protocol("this request reads"));
                 };
                 let body = Bytes::from(body);
                 encode(&exchanged(response.status, response.headers, body)).map(Some)
@@ -44,7 +44,7 @@ impl<B: Backend> Connection<B> {
                 let ReadGateway { request: asked } = decode(request.arguments)?;
                 let is_reading = decode_prefix::<Method>(&asked)? == Method::Get;
                 if !is_reading {
-                    return Err(Error::other("gateway", "this request does not read"));
+                    return Err(Error::protocol("this request does not read"));
                 }
                 let response = self.respond(request.session, &asked).await?;
                 self.send_response(id, response).await?;
@@ -135,7 +135,7 @@ impl<B: Backend> Connection<B> {
         };
         tokio::select! {
             part = async { self.quota().with_room(parts.next().as_mut()).await } => part,
-            () = over => Err(Error::other("server", "the server shuts down")),
+            () = over => Err(Error::unavailable("the server shuts down")),
         }
     }
 

@@ -175,10 +175,9 @@ pub(super) fn deadline(length: u32) -> Instant {
 /// Fails if a connection has as many sessions or subscribers as it may.
 pub(super) fn check_handles(count: usize, what: &str) -> Result<(), Error> {
     if count >= HANDLES_MAX {
-        return Err(Error::other(
-            "limit",
-            format!("a connection may have {HANDLES_MAX} {what}"),
-        ));
+        return Err(Error::limit_exceeded(format!(
+            "a connection may have {HANDLES_MAX} {what}"
+        )));
     }
     Ok(())
 }
@@ -222,8 +221,7 @@ pub(super) fn authorize(
             &[PubSub(PubSubAction::Publish)]
         }
         _ => {
-            return Err(Error::other(
-                "limit",
+            return Err(Error::limit_exceeded(
                 "a request that writes nothing has up to 8 MiB: ask for less at once",
             ));
         }

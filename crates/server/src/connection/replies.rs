@@ -86,7 +86,7 @@ impl<B: Backend> Connection<B> {
             let opened = connection.open(&body).map_err(told)?;
             match connection.carry_out(id, &opened).await? {
                 Reply::Whole(answer) => Ok(answer),
-                Reply::Messages(_) => Err(told(Error::other("server", "this is no write"))),
+                Reply::Messages(_) => Err(told(Error::protocol("this is no write"))),
             }
         };
         let client = self.identity.get().copied().unwrap_or_default();
@@ -106,7 +106,7 @@ impl<B: Backend> Connection<B> {
                 length if length > limit => {
                     let text =
                         format!("the answer has {length} bytes, and this client takes {limit}");
-                    Err(Fault::from(&Error::other("server", text)))
+                    Err(Fault::from(&Error::limit_exceeded(text)))
                 }
                 _ => Ok(answer),
             });
@@ -182,8 +182,7 @@ pub(super) struct Gone;
 
 impl From<Gone> for Error {
     fn from(_: Gone) -> Self {
-        Self::other(
-            "server",
+        Self::expired(
             "the stream has ended: it was not read for too long, or its login was revoked",
         )
     }

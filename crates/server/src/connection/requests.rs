@@ -167,7 +167,7 @@ impl<B: Backend> Connection<B> {
             }
             // It has a session of its own, which may have ended.
             let subscriber = self.lock().subscribers.get(&request.subscriber).cloned();
-            let gone = || Error::other("server", "the subscriber is gone");
+            let gone = || Error::expired("the subscriber is gone");
             let subscriber = subscriber.ok_or_else(gone)?;
             let answer = subscriber::serve(&subscriber, tag, arguments).await;
             return answer.ok_or_else(unknown)?.map(Reply::Whole);
@@ -300,7 +300,7 @@ impl<B: Backend> Connection<B> {
             }
             ListenToApis::TAG => {
                 let messages = self.client.take_messages();
-                let twice = || Error::other("server", "the client listens already");
+                let twice = || Error::protocol("the client listens already");
                 let messages = messages.map(Messages::Apis).map(Reply::Messages);
                 return messages.ok_or_else(twice);
             }
@@ -319,8 +319,7 @@ impl<B: Backend> Connection<B> {
         if self.is_private {
             return Ok(());
         }
-        Err(Error::other(
-            "server",
+        Err(Error::invalid_request(
             "passwords need an encrypted connection: use `wss://` or `bonsaidb://`, or serve with `--behind-proxy` and the address of a proxy that terminates TLS",
         ))
     }
@@ -484,7 +483,7 @@ pub(super) fn check_length(name: &str) -> Result<(), Error> {
 }
 
 fn unknown() -> Error {
-    Error::other("server", "this server does not know the operation")
+    Error::unsupported("this server does not know the operation")
 }
 
 #[cfg(test)]

@@ -111,9 +111,7 @@ impl<'a, B: Backend> Asking<'a, B> {
                 tracing::warn!(address = ?self.address, "a login has failed");
                 refused("the name or the password is wrong")
             }
-            Error::Other { origin, error } if origin == "login" => {
-                Problem::new(429, "too-many-failures", error)
-            }
+
             error => error.into(),
         })?;
         self.welcome(username, token, &known).await

@@ -351,6 +351,6 @@ impl WebSessions {
 /// Returns a text that cannot be guessed.
 fn random() -> Result<String, Error> {
     let mut random = [0; 32];
-    getrandom::fill(&mut random).map_err(|error| Error::other("random numbers", error))?;
+    getrandom::fill(&mut random).map_err(Error::no_entropy)?;
     Ok(BASE64URL_NOPAD.encode(&random))
 }

@@ -98,17 +98,17 @@ impl Outcome {
         }
     }
 
-    /// What an error of this code says.
-    fn of_code(code: u16) -> Self {
-        let ours = [
-            Error::DiskFull(String::new()).code(),
-            Error::Networking(bonsaidb_core::networking::Error::RequestTimeout).code(),
-            Error::other("", "").code(),
-        ];
-        if ours.contains(&code) {
-            Self::Failed
-        } else {
-            Self::Refused
+    /// Classifies an error: the server's failure, or the refusal of a faulty request.
+    const fn of_error(error: &Error) -> Self {
+        match error {
+            Error::DiskFull(_)
+            | Error::Internal(_)
+            | Error::Networking(_)
+            | Error::Other { .. }
+            | Error::Storage { .. }
+            | Error::Unavailable(_)
+            | Error::UserCode(_) => Self::Failed,
+            _ => Self::Refused,
         }
     }
 
@@ -124,15 +124,20 @@ impl Outcome {
 
 impl<T> From<&Result<T, Error>> for Outcome {
     fn from(result: &Result<T, Error>) -> Self {
-        let code = result.as_ref().err().map(Error::code);
-        code.map_or(Self::Ok, Self::of_code)
+        result.as_ref().err().map_or(Self::Ok, Self::of_error)
     }
 }
 
 impl<T> From<&Result<T, Fault>> for Outcome {
     fn from(result: &Result<T, Fault>) -> Self {
-        let code = result.as_ref().err().map(|fault| fault.code);
-        code.map_or(Self::Ok, Self::of_code)
+        match result
+            .as_ref()
+            .map_err(|fault| fault.clone().into_api_error())
+        {
+            Ok(_) => Self::Ok,
+            Err(Ok(_)) => Self::Refused,
+            Err(Err(fault)) => Self::of_error(&fault.into()),
+        }
     }
 }
 

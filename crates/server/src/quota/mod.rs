@@ -299,10 +299,9 @@ impl Quota {
         let before = self.connections.fetch_add(1, Ordering::Relaxed);
         let seat = Seat(Arc::clone(self));
         if before >= CONNECTIONS_MAX {
-            return Err(Error::other(
-                "limit",
-                format!("one user, role or address may have {CONNECTIONS_MAX} connections"),
-            ));
+            return Err(Error::limit_exceeded(format!(
+                "one user, role or address may have {CONNECTIONS_MAX} connections"
+            )));
         }
         Ok(seat)
     }

@@ -236,7 +236,7 @@ impl<B: Backend> CustomServer<B> {
         configuration.storage.register_schema::<Hosted>()?;
         let mut identity = Identity::default();
         let filled = getrandom::fill(&mut identity);
-        filled.map_err(|error| core_error("random numbers", error))?;
+        filled.map_err(bonsaidb_core::Error::no_entropy)?;
         #[cfg(feature = "encryption")]
         let keeps_vault_key_elsewhere = configuration.storage.vault_key_storage.is_some();
         #[cfg(not(feature = "encryption"))]
@@ -496,10 +496,6 @@ impl<B: Backend> CustomServer<B> {
         shutdown.end(None).await;
         Ok(())
     }
-}
-
-fn core_error(origin: &str, error: impl fmt::Display) -> Error {
-    bonsaidb_core::Error::other(origin, error).into()
 }
 
 impl<B: Backend> Clone for CustomServer<B> {

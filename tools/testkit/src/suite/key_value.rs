@@ -357,7 +357,10 @@ mod behaviours_async {
         run(&db, &longest, Command::Set(set(bytes(b"1")))).await;
         assert_eq!(read(&db, &longest).await, Some(bytes(b"1")));
         let longer = operation(&(longest + "k"), GET);
-        assert_error!(db.execute_key_operation(longer).await, Error::Other { .. });
+        assert_error!(
+            db.execute_key_operation(longer).await,
+            Error::LimitExceeded(_)
+        );
     }
 
     pub async fn several_keys_change_together_or_not_at_all<W: AsyncWorld>(world: &W) {

@@ -212,7 +212,7 @@ mod behaviours_async {
                     .map(|group| (group.key, group.value));
                 assert_eq!(groups.collect::<Vec<_>>(), options.groups(), "{options:?}");
             } else {
-                assert_error!(groups, Error::Other { .. });
+                assert_error!(groups, Error::InvalidRequest(_));
             }
         }
     }

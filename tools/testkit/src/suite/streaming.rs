@@ -285,11 +285,11 @@ mod behaviours_async {
         let (list, view) = (Note::all_async(&db), db.view::<ByTag>());
         assert_error!(
             list.after("no such thing").stream().await,
-            Error::Other { .. }
+            Error::InvalidRequest(_)
         );
         assert_error!(
             view.after(&notes.token()).query().await,
-            Error::Other { .. }
+            Error::InvalidRequest(_)
         );
     }
 

@@ -72,7 +72,7 @@ impl Connect for Quic {
 }
 
 fn failed(error: impl std::fmt::Display) -> Error {
-    Error::transport("quic", error)
+    Error::quic(error)
 }
 
 impl From<ConnectionError> for Error {

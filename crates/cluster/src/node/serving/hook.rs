@@ -290,7 +290,7 @@ impl Cluster for Shared {
                 .collect()
         });
         origins.map_err(|error| match error {
-            Error::Refused(text) => core::Error::other("cluster", text),
+            Error::Refused(text) => core::Error::invalid_request(text),
             error => core::Error::unavailable(error),
         })
     }

@@ -180,8 +180,7 @@ pub(crate) async fn read_at_once_async<C: AsyncLowLevelConnection + ?Sized>(
                 skip_unreadable,
             } = query;
             if skip_unreadable {
-                return Err(Error::other(
-                    "connection",
+                return Err(Error::unsupported(
                     "this connection cannot skip unreadable documents",
                 ));
             }

@@ -146,8 +146,7 @@ pub(crate) fn position(token: &str, source: Source) -> Result<Position, Error> {
 /// Fails if the token was made in another epoch of the database. The empty token fits all.
 pub(super) fn check_epoch(token: &str, epoch: u64) -> Result<(), Error> {
     match token.rsplit('.').nth(1) {
-        Some(made_in) if u64::from_str_radix(made_in, 16) != Ok(epoch) => Err(Error::other(
-            "page token",
+        Some(made_in) if u64::from_str_radix(made_in, 16) != Ok(epoch) => Err(Error::expired(
             "the token is of another database, or of this one before it was restored or created again: begin with the first page",
         )),
         _ => Ok(()),
@@ -159,7 +158,7 @@ fn invalid(token: &str, of: &str) -> Error {
     let text = format!(
         "`{token}` is not a token of a {of}: give `after` what `token()` of an earlier stream of the same {of} has returned"
     );
-    Error::other("page token", text)
+    Error::invalid_request(text)
 }
 
 #[cfg(test)]

@@ -32,7 +32,7 @@ pub trait SerializedView: View {
     fn deserialize(data: &[u8]) -> Result<Self::Value, Error> {
         Self::format()
             .deserialize_owned(data)
-            .map_err(|error| Error::other("serialization", error))
+            .map_err(Error::serialization)
     }
 
     /// Serializes a value.
@@ -41,9 +41,7 @@ pub trait SerializedView: View {
     ///
     /// [`Error::Other`] of origin `serialization`.
     fn serialize(item: &Self::Value) -> Result<Vec<u8>, Error> {
-        Self::format()
-            .serialize(item)
-            .map_err(|error| Error::other("serialization", error))
+        Self::format().serialize(item).map_err(Error::serialization)
     }
 
     /// Returns the builder for queries, as [`Connection::view`] does.

@@ -200,15 +200,12 @@ fn in_parts(
 
 fn violation(reducer: Reducer<'_>, results: Results) -> Error {
     let [at_once, in_parts] = results.map(|bytes| shown(&bytes));
-    Error::Core(core::Error::other(
-        "reduce",
-        format!(
-            "view `{}` reduces the same mappings to {at_once} at once, and to {in_parts} in parts: `reduce` is called with parts, \
+    Error::Core(core::Error::user_code(format!(
+        "view `{}` reduces the same mappings to {at_once} at once, and to {in_parts} in parts: `reduce` is called with parts, \
              so its result must not depend on them. Reduce what can be put together, such as a sum and a count instead of an average, \
              and when `rereduce` is true, use the values alone. The documentation of `MapReduce` has the law, and an example",
-            reducer.name
-        ),
-    ))
+        reducer.name
+    )))
 }
 
 /// A value for people.

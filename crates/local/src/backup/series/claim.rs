@@ -193,5 +193,5 @@ fn parse(claim: &str) -> Option<(u32, &str)> {
 fn concurrent_backup() -> Error {
     let text =
         "another storage adds backups to this place, too: choose a place of its own for each";
-    core::Error::other("backup", text).into()
+    core::Error::invalid_request(text).into()
 }

@@ -36,7 +36,7 @@ impl Storage {
         let token = token.contents.token;
         AuthenticationToken::check_request_time(time, time_hash, algorithm, &token)?;
         let mut nonce = [0; 32];
-        getrandom::fill(&mut nonce).map_err(|error| core::Error::other("random numbers", error))?;
+        getrandom::fill(&mut nonce).map_err(core::Error::no_entropy)?;
         Ok(SessionAuthentication::TokenChallenge {
             id,
             algorithm,

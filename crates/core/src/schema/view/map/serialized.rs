@@ -61,7 +61,7 @@ impl Serialized {
             })
         };
         let id = shown::Id(&self.source.id);
-        decode().map_err(|error: Error| error.about(|| format!("document {id}")))
+        decode().map_err(|error: Error| error.context(|| format!("document {id}")))
     }
 }
 
@@ -72,7 +72,7 @@ fn decoded_key<View: SerializedView>(key: &[u8]) -> Result<View::Key, view::Erro
 /// An error names the type of the view: its name takes a value of it, and there is none here.
 pub(crate) fn decoded_value<View: SerializedView>(value: &[u8]) -> Result<View::Value, Error> {
     View::deserialize(value).map_err(|error| {
-        error.about(|| {
+        error.context(|| {
             let view = std::any::type_name::<View>();
             format!(
                 "view `{view}` has a value that cannot be read (if the type of its values has changed, \
