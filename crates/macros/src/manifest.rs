@@ -1,26 +1,22 @@
-//! The dependencies of the package that is being compiled, as its `Cargo.toml` names them.
+//! The dependencies of the package being compiled, read from its `Cargo.toml`.
 //!
-//! Cargo tells a procedural macro nothing about dependencies. The crate `proc-macro-crate` reads them too, but its TOML editor
-//! takes three times as long to compile as this parser, and every program waits for it.
+//! Cargo passes no dependency names to a procedural macro. The crates `proc-macro-crate` and `toml` could read them, but every program would
+//! wait for them to compile. This module uses only the event parser that both are built on.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::{env, fs};
 
-use toml::de::{DeTable, DeValue};
+use toml_parser::Source;
+use toml_parser::parser::{Event, EventKind, parse_document};
 
 const SECTIONS: [&str; 3] = ["dependencies", "dev-dependencies", "dev_dependencies"];
 
-/// The direct dependencies of a package, for any target.
-pub struct Dependencies(Vec<Dependency>);
-
-struct Dependency {
-    package: String,
-    /// The key in the manifest. It differs from `package` if the dependency is renamed.
-    key: String,
-}
+/// The direct dependencies of a package, for any target: from the key in the manifest to the package name.
+pub struct Dependencies(BTreeMap<String, String>);
 
 impl Dependencies {
-    /// Those of the package that is being compiled. There are none if its manifest cannot be read, as with other build systems.
+    /// Reads those of the package being compiled. There are none if its manifest is unreadable, as with other build systems.
     pub fn current() -> Self {
         let folder = PathBuf::from(env::var_os("CARGO_MANIFEST_DIR").unwrap_or_default());
         Self::of(&folder, |folder| {
@@ -28,87 +24,95 @@ impl Dependencies {
         })
     }
 
-    /// Those of the package in `folder`. `read` returns the manifest in a folder.
+    /// Reads those of the package in `folder`. `read` returns the manifest in a folder.
     fn of(folder: &Path, read: impl Fn(&Path) -> Option<String>) -> Self {
-        let text = read(folder).unwrap_or_default();
-        let Some(manifest) = parse(&text) else {
-            return Self(Vec::new());
+        let load = |folder: &Path| Manifest::parse(&read(folder).unwrap_or_default());
+        let manifest = load(folder);
+        let load_root = || match manifest.get(&["package", "workspace"]) {
+            Some(root) => Some(load(&folder.join(root))),
+            None => folder.ancestors().map(load).find(Manifest::is_workspace),
         };
-        let mut dependencies = Vec::new();
-        let mut inherited = Vec::new();
-        for (key, entry) in declared(&manifest) {
-            match field(entry, &["workspace"]) {
-                Some(_) => inherited.push(key),
-                None => dependencies.push(Dependency::new(key, Some(entry))),
+        let (mut root, mut packages) = (None, BTreeMap::new());
+        for (path, value) in &manifest.0 {
+            let path = path.iter().map(String::as_str).collect::<Vec<_>>();
+            let (["target", _, section, key, field @ ..] | [section, key, field @ ..]) = &*path
+            else {
+                continue;
+            };
+            if !SECTIONS.contains(section) {
+                continue;
+            }
+            let renamed = match field {
+                ["package"] => Some(&**value),
+                ["workspace"] => {
+                    let root = root.get_or_insert_with(load_root).as_ref();
+                    root.and_then(|root| root.get(&["workspace", "dependencies", key, "package"]))
+                }
+                _ => None,
+            };
+            if renamed.is_some() || !packages.contains_key(*key) {
+                packages.insert((*key).to_owned(), renamed.unwrap_or(key).to_owned());
             }
         }
-        if !inherited.is_empty() {
-            let text = workspace_manifest(folder, &manifest, read).unwrap_or_default();
-            let root = parse(&text);
-            for key in inherited {
-                let path = ["workspace", "dependencies", key];
-                let entry = root.as_ref().and_then(|root| field(root, &path));
-                dependencies.push(Dependency::new(key, entry));
-            }
-        }
-        Self(dependencies)
+        Self(packages)
     }
 
-    /// Returns the identifier by which code names `package`, if that is a dependency. Of several versions, one under its own name comes first.
+    /// Returns the identifier by which code names `package`, if that is a dependency. Of several versions, one that is not renamed wins.
     pub fn crate_name(&self, package: &str) -> Option<String> {
-        let versions = self.0.iter().filter(|one| one.package == package);
-        let dependency = versions.min_by_key(|one| one.key != package)?;
-        Some(dependency.key.replace('-', "_"))
+        let versions = self.0.iter().filter(|(_, name)| *name == package);
+        let (key, _) = versions.min_by_key(|(key, _)| *key != package)?;
+        Some(key.replace('-', "_"))
     }
 }
 
-impl Dependency {
-    fn new(key: &str, entry: Option<&DeValue<'_>>) -> Self {
-        let package = entry.and_then(|entry| field(entry, &["package"])?.as_str());
-        Self {
-            package: package.unwrap_or(key).to_owned(),
-            key: key.to_owned(),
+/// The scalars of a manifest, each with its full dotted key. Syntax errors are ignored: Cargo has validated the file.
+struct Manifest(Vec<(Vec<String>, String)>);
+
+impl Manifest {
+    fn parse(text: &str) -> Self {
+        let source = Source::new(text);
+        let mut events = Vec::<Event>::new();
+        parse_document(&source.lex().into_vec(), &mut events, &mut ());
+
+        // `scopes` holds the length of `path` at each open table and array.
+        let (mut scalars, mut path, mut scopes) = (Vec::new(), Vec::new(), Vec::new());
+        for event in events {
+            let mut text = String::new();
+            match (event.kind(), source.get(event)) {
+                (EventKind::StdTableOpen | EventKind::ArrayTableOpen, _) => scopes.clear(),
+                (
+                    EventKind::StdTableClose
+                    | EventKind::ArrayTableClose
+                    | EventKind::InlineTableOpen
+                    | EventKind::ArrayOpen,
+                    _,
+                ) => scopes.push(path.len()),
+                (EventKind::InlineTableClose | EventKind::ArrayClose, _) => _ = scopes.pop(),
+                (EventKind::Scalar, Some(raw)) => {
+                    _ = raw.decode_scalar(&mut text, &mut ());
+                    scalars.push((path.clone(), text));
+                }
+                (EventKind::SimpleKey, Some(raw)) => {
+                    raw.decode_key(&mut text, &mut ());
+                    path.push(text);
+                    continue;
+                }
+                _ => continue,
+            }
+            path.truncate(scopes.last().copied().unwrap_or(0));
         }
+        Self(scalars)
     }
-}
 
-/// The entries of all sections of dependencies, also of those below `[target.*]`.
-fn declared<'a>(manifest: &'a DeValue<'a>) -> Vec<(&'a str, &'a DeValue<'a>)> {
-    let targets = entries(field(manifest, &["target"])).map(|(_, target)| target);
-    let mut declared = Vec::new();
-    for scope in [manifest].into_iter().chain(targets) {
-        for section in SECTIONS {
-            declared.extend(entries(field(scope, &[section])));
-        }
+    fn get(&self, path: &[&str]) -> Option<&str> {
+        let (_, value) = self.0.iter().find(|(key, _)| key == path)?;
+        Some(value)
     }
-    declared
-}
 
-/// The root manifest of a package's workspace: the one that `package.workspace` names, or the nearest one with `[workspace]`.
-fn workspace_manifest(
-    folder: &Path,
-    manifest: &DeValue<'_>,
-    read: impl Fn(&Path) -> Option<String>,
-) -> Option<String> {
-    if let Some(root) = field(manifest, &["package", "workspace"]).and_then(DeValue::as_str) {
-        return read(&folder.join(root));
+    fn is_workspace(&self) -> bool {
+        let mut tables = self.0.iter().filter_map(|(path, _)| path.first());
+        tables.any(|table| table == "workspace")
     }
-    let is_root = |text: &String| parse(text).is_some_and(|one| one.get("workspace").is_some());
-    folder.ancestors().filter_map(read).find(is_root)
-}
-
-fn parse(text: &str) -> Option<DeValue<'_>> {
-    Some(DeValue::Table(DeTable::parse(text).ok()?.into_inner()))
-}
-
-fn field<'a>(value: &'a DeValue<'a>, path: &[&str]) -> Option<&'a DeValue<'a>> {
-    path.iter()
-        .try_fold(value, |value, key| Some(value.get(*key)?.get_ref()))
-}
-
-fn entries<'a>(table: Option<&'a DeValue<'a>>) -> impl Iterator<Item = (&'a str, &'a DeValue<'a>)> {
-    let entries = table.and_then(DeValue::as_table).into_iter().flatten();
-    entries.map(|(key, value)| (&**key.get_ref(), value.get_ref()))
 }
 
 #[cfg(test)]
@@ -131,6 +135,10 @@ mod tests {
             (
                 "[dependencies]\nmy-db = { package = 'bonsaidb-core' }",
                 "my_db",
+            ),
+            (
+                "[[bin]]\nname = 'a'\n[dependencies]\nx = { features = ['a', 'b'] } # c\n\"db\" = { features = [], package = 'bonsaidb-core', path = '.' }",
+                "db",
             ),
             ("[dev-dependencies.db]\npackage = 'bonsaidb-core'", "db"),
             (
