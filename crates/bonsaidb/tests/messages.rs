@@ -184,7 +184,7 @@ fn every_message_says_what_happened_and_what_to_do() {
     networks(&mut page);
     rare(&mut page);
     clusters(&mut page);
-    let all = (1..=31).collect::<BTreeSet<_>>();
+    let all = (1..=42).collect::<BTreeSet<_>>();
     assert_eq!(
         page.codes, all,
         "errors that are not on the page, or new ones"
@@ -634,6 +634,32 @@ fn rare(page: &mut Page) {
             },
         ),
         ("The disk is full.", Error::DiskFull(full.to_owned())),
+        (
+            "A node of a cluster cannot serve a request now.",
+            Error::unavailable("another node leads database `garden`: send writes there"),
+        ),
+        (
+            "A connection lacks an operation.",
+            Error::unsupported("this connection cannot skip unreadable documents"),
+        ),
+        (
+            "JSON does not match the type of a collection.",
+            Error::invalid_json("colour: there is no such field"),
+        ),
+        (
+            "A stream is no longer valid.",
+            Error::expired(
+                "the stream has ended: it was not read for too long, or its login was revoked",
+            ),
+        ),
+        (
+            "A peer sends an unexpected message.",
+            Error::protocol("the results do not belong to the transaction"),
+        ),
+        (
+            "The handler of a custom API panics.",
+            Error::internal("the handler of `water` has panicked"),
+        ),
         ("Too many logins are tried.", Local::TooManyLogins.into()),
         (
             "The folder of a database was put there by hand.",

@@ -36,7 +36,7 @@ const KEY_BYTES: usize = 16 + 2;
 
 /// The stored outcome of a write whose key-value condition failed. The file format fixes these bytes, which are also a valid error in Pot.
 const CONDITION_FAILED: &[u8] =
-    b"Pot\0\x04\xcaOther\xa2\xccorigin\xe9key-value\xcaerror\xf9\x01a condition does not hold";
+    b"Pot\x01\x14\0\xcaOther\xa2\xccorigin\xe9key-value\xcaerror\xf9\x01a condition does not hold";
 
 /// A transaction that is applied once.
 pub(super) struct Once<'t> {
