@@ -18,7 +18,7 @@ use bonsaidb_local::AsyncStorage;
 use bonsaidb_wire::Fault;
 
 use crate::api::{AnyHandler, Format, HandlerSession};
-use crate::login_turns::counted_address;
+use crate::login_limiter::counted_address;
 use crate::quota::{Meter, Principal};
 use crate::{Backend, ConnectedClient, CustomServer};
 

@@ -24,7 +24,7 @@ use zeroize::Zeroizing;
 
 use crate::Error;
 #[cfg(feature = "acme")]
-use crate::acme::{AcmeAccount, Known};
+use crate::acme::{AcmeAccount, CertificateInfo};
 use crate::resuming::StoredSession;
 use crate::web_session::WebSession;
 
@@ -41,7 +41,7 @@ impl Schema for Hosted {
     }
 
     fn define_collections(schema: &mut Schematic) -> Result<(), bonsaidb_core::Error> {
-        schema.define_upgrade(|| Box::new(FormerCertificates));
+        schema.define_upgrade(|| Box::new(V05Certificates));
         schema.define_collection::<TlsCertificate>()?;
         schema.define_collection::<StoredSession>()?;
         #[cfg(feature = "acme")]
@@ -70,9 +70,9 @@ pub(crate) struct TlsCertificate {
 }
 
 /// The certificates in a backup of a server of BonsaiDb 0.5.
-struct FormerCertificates;
+struct V05Certificates;
 
-impl Upgrade for FormerCertificates {
+impl Upgrade for V05Certificates {
     fn sources(&self) -> Vec<CollectionName> {
         vec![CollectionName::new("khonsulabs", "tls-certificates")]
     }
@@ -235,7 +235,7 @@ impl Certificates {
     /// Returns what is known of the certificate that is used now.
     #[cfg(feature = "acme")]
     #[boxed]
-    pub async fn known(&self) -> Result<Option<Known>, Error> {
+    pub async fn info(&self) -> Result<Option<CertificateInfo>, Error> {
         let stored = self.stored().await?;
         // No authority certifies a name that others cannot look up.
         let can_order = self.named_host.get().is_some() || self.host().contains('.');
@@ -244,7 +244,7 @@ impl Certificates {
             let certificate = stored.certificates.end_entity_certificate();
             let validity = certificate.validity()?;
             let authority = stored.authority;
-            Some(Known {
+            Some(CertificateInfo {
                 validity,
                 authority,
             })

@@ -17,7 +17,7 @@ use bonsaidb_wire::encode;
 use bonsaidb_wire::handles::ApiMessage;
 use tokio::sync::mpsc;
 
-use crate::login_turns::{counted_address, for_address};
+use crate::login_limiter::{counted_address, for_address};
 use crate::sync::lock;
 use crate::{Backend, Error, NoBackend};
 
@@ -42,7 +42,7 @@ pub enum Transport {
 struct Connected<B: Backend> {
     address: SocketAddr,
     transport: Transport,
-    is_here: AtomicBool,
+    is_connected: AtomicBool,
     /// What requests without a session run as.
     anonymous: AsyncStorage,
     sessions: Mutex<HashMap<u64, AsyncStorage>>,
@@ -63,7 +63,7 @@ impl<B: Backend> ConnectedClient<B> {
         Self(Arc::new(Connected {
             address,
             transport,
-            is_here: AtomicBool::new(true),
+            is_connected: AtomicBool::new(true),
             anonymous: for_address(anonymous, counted_address(address)),
             has_rights: OnceLock::new(),
             sessions: Mutex::default(),
@@ -90,7 +90,7 @@ impl<B: Backend> ConnectedClient<B> {
     /// Returns whether it is still there.
     #[must_use]
     pub fn connected(&self) -> bool {
-        self.0.is_here.load(Ordering::Acquire)
+        self.0.is_connected.load(Ordering::Acquire)
     }
 
     /// Sends a response of an API that the client has not asked for. It gets there if the client has a callback for the
@@ -179,7 +179,7 @@ impl<B: Backend> ConnectedClient<B> {
 
     /// Takes note that the client is gone, and returns the sessions that end with it.
     pub(crate) fn disconnect(&self) -> Vec<(u64, Session)> {
-        self.0.is_here.store(false, Ordering::Release);
+        self.0.is_connected.store(false, Ordering::Release);
         let sessions = std::mem::take(&mut *self.sessions());
         let anonymous = (0, self.0.anonymous.clone());
         let ended = sessions.into_iter().chain([anonymous]);

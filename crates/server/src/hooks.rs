@@ -8,7 +8,7 @@ use crate::{Backend, ConnectedClient, ConnectionHandling, CustomServer};
 impl<B: Backend> CustomServer<B> {
     /// Whether a client may connect, and the backend wants it. The error is for the client.
     pub(crate) async fn admit(&self, client: &ConnectedClient<B>) -> Result<(), String> {
-        check_connecting(client)?;
+        check_connect_permission(client)?;
         match self.backend().client_connected(client, self).await {
             Ok(ConnectionHandling::Accept) => Ok(()),
             Ok(ConnectionHandling::Reject) => {
@@ -21,7 +21,11 @@ impl<B: Backend> CustomServer<B> {
         }
     }
 
-    pub(crate) async fn tell_authenticated(&self, client: &ConnectedClient<B>, session: &Session) {
+    pub(crate) async fn notify_authenticated(
+        &self,
+        client: &ConnectedClient<B>,
+        session: &Session,
+    ) {
         let backend = self.backend();
         let told = backend.client_authenticated(client.clone(), session, self);
         if let Err(error) = told.await {
@@ -29,7 +33,7 @@ impl<B: Backend> CustomServer<B> {
         }
     }
 
-    pub(crate) async fn tell_ended(
+    pub(crate) async fn notify_session_ended(
         &self,
         client: &ConnectedClient<B>,
         session: Session,
@@ -43,9 +47,9 @@ impl<B: Backend> CustomServer<B> {
     }
 
     /// Ends the sessions of a client that is gone.
-    pub(crate) async fn tell_disconnected(&self, client: &ConnectedClient<B>) {
+    pub(crate) async fn notify_disconnected(&self, client: &ConnectedClient<B>) {
         for (_, session) in client.disconnect() {
-            self.tell_ended(client, session, true).await;
+            self.notify_session_ended(client, session, true).await;
         }
         let told = self.backend().client_disconnected(client.clone(), self);
         if let Err(error) = told.await {
@@ -55,7 +59,9 @@ impl<B: Backend> CustomServer<B> {
 }
 
 /// Fails unless strangers may connect.
-pub(crate) fn check_connecting<B: Backend>(client: &ConnectedClient<B>) -> Result<(), String> {
+pub(crate) fn check_connect_permission<B: Backend>(
+    client: &ConnectedClient<B>,
+) -> Result<(), String> {
     let action = BonsaiAction::Server(ServerAction::Connect);
     if client
         .anonymous()

@@ -31,7 +31,7 @@ mod http;
 mod listen;
 #[cfg(feature = "gateway")]
 mod live;
-mod login_turns;
+mod login_limiter;
 #[cfg_attr(not(feature = "http"), allow(dead_code))] // They are counted all the same.
 mod metrics;
 mod outcomes;
@@ -42,7 +42,7 @@ mod service;
 mod shutdown;
 mod sync;
 mod web_session;
-mod writing;
+mod write_alarm;
 
 #[cfg(feature = "acme")]
 pub use acme::{

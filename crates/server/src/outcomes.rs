@@ -35,7 +35,7 @@ pub(crate) struct Outcomes(Arc<Mutex<Pools>>);
 #[derive(Debug, Default)]
 struct Pools {
     logged_in: Pool,
-    strangers: Pool,
+    anonymous: Pool,
 }
 
 #[derive(Debug, Default)]
@@ -139,14 +139,14 @@ impl Outcomes {
 impl Pools {
     /// The pool of a client. One that has logged in stays with those that have: it may ask again without a session.
     fn of(&mut self, identity: Identity, is_logged_in: bool) -> &mut Pool {
-        if is_logged_in && let Some(client) = self.strangers.remove(identity) {
+        if is_logged_in && let Some(client) = self.anonymous.remove(identity) {
             self.logged_in.bytes += client.bytes;
             self.logged_in.clients.insert(identity, client);
         }
         if is_logged_in || self.logged_in.clients.contains_key(&identity) {
             &mut self.logged_in
         } else {
-            &mut self.strangers
+            &mut self.anonymous
         }
     }
 }
@@ -299,14 +299,14 @@ mod tests {
         let outcomes = Outcomes::default();
         let first = outcomes.once(CLIENT, true, write(0, 1), async { Ok(vec![7]) });
         first.await.unwrap();
-        for stranger in 2..20 {
+        for anonymous in 2..20 {
             for slot in 0..100 {
                 let work = async { Ok(vec![0; OUTCOME_BYTES_MAX]) };
-                let done = outcomes.once([stranger; 16], false, write(slot, 1), work);
+                let done = outcomes.once([anonymous; 16], false, write(slot, 1), work);
                 done.await.unwrap();
             }
         }
-        let bytes = lock(&outcomes.0).strangers.bytes;
+        let bytes = lock(&outcomes.0).anonymous.bytes;
         assert!((BYTES_MAX / 2..=BYTES_MAX).contains(&bytes));
         let again = outcomes.once(CLIENT, false, write(0, 1), async { Ok(vec![8]) });
         assert_eq!(again.await, Ok(vec![7]));

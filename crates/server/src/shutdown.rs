@@ -6,7 +6,7 @@ use tokio::sync::watch;
 use tokio::time::timeout;
 
 /// How long connections may take to end that are closed at once.
-const LAST_WORDS: Duration = Duration::from_secs(1);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Tells listeners and connections when to end, and how many connections there are.
 #[derive(Debug)]
@@ -19,16 +19,16 @@ pub(crate) struct Shutdown {
 enum Phase {
     Serving,
     /// New clients are refused. What is open is answered.
-    Ending,
+    Draining,
     /// All connections end.
-    Over,
+    Closed,
 }
 
 /// A connection that the end of the server waits for.
 #[derive(Debug)]
-pub(crate) struct Counted<'a>(&'a watch::Sender<usize>);
+pub(crate) struct ConnectionGuard<'a>(&'a watch::Sender<usize>);
 
-impl Drop for Counted<'_> {
+impl Drop for ConnectionGuard<'_> {
     fn drop(&mut self) {
         self.0.send_modify(|connections| *connections -= 1);
     }
@@ -44,10 +44,10 @@ impl Default for Shutdown {
 }
 
 impl Shutdown {
-    pub fn count(&self) -> Counted<'_> {
+    pub fn count(&self) -> ConnectionGuard<'_> {
         self.connections
             .send_modify(|connections| *connections += 1);
-        Counted(&self.connections)
+        ConnectionGuard(&self.connections)
     }
 
     async fn reached(&self, wanted: Phase) {
@@ -63,27 +63,27 @@ impl Shutdown {
 
     /// Waits until new clients are refused.
     pub async fn begun(&self) {
-        self.reached(Phase::Ending).await;
+        self.reached(Phase::Draining).await;
     }
 
     /// Waits until all connections are to end.
     pub async fn over(&self) {
-        self.reached(Phase::Over).await;
+        self.reached(Phase::Closed).await;
     }
 
     /// Ends everything, after what is open was answered or `patience` is over.
-    pub async fn end(&self, patience: Option<Duration>) {
-        if let Some(patience) = patience {
-            self.advance(Phase::Ending);
-            let _ = timeout(patience, self.idle()).await; // Then it ends without them.
+    pub async fn end(&self, grace_period: Option<Duration>) {
+        if let Some(grace_period) = grace_period {
+            self.advance(Phase::Draining);
+            let _ = timeout(grace_period, self.idle()).await; // Then it ends without them.
         }
-        self.advance(Phase::Over);
-        let _ = timeout(LAST_WORDS, self.idle()).await;
+        self.advance(Phase::Closed);
+        let _ = timeout(CLOSE_TIMEOUT, self.idle()).await;
     }
 
     /// Ends everything at once, without waiting for it.
-    pub fn cut_off(&self) {
-        self.advance(Phase::Over);
+    pub fn force(&self) {
+        self.advance(Phase::Closed);
     }
 
     /// Waits until there is no connection.

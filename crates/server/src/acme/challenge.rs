@@ -22,7 +22,7 @@ pub(super) struct Challenge(RwLock<Option<Arc<CertifiedKey>>>);
 
 impl Challenge {
     /// Has authorities get the answer `digest` for the host `name`.
-    pub fn answer(&self, name: &str, digest: &[u8]) -> Result<(), Error> {
+    pub fn set_response(&self, name: &str, digest: &[u8]) -> Result<(), Error> {
         let (certificate, key) =
             certificate(name, digest).map_err(|error| Error::AcmeOrder(error.to_string()))?;
         // Not `CertifiedKey::from_der`, which knows no certificates with such an answer.
@@ -36,15 +36,15 @@ impl Challenge {
         self.set(None);
     }
 
-    fn set(&self, answer: Option<Arc<CertifiedKey>>) {
-        *self.0.write().unwrap_or_else(PoisonError::into_inner) = answer;
+    fn set(&self, response: Option<Arc<CertifiedKey>>) {
+        *self.0.write().unwrap_or_else(PoisonError::into_inner) = response;
     }
 }
 
 impl ResolvesServerCert for Challenge {
     fn resolve(&self, _: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
-        let answer = self.0.read();
-        answer.unwrap_or_else(PoisonError::into_inner).clone()
+        let response = self.0.read();
+        response.unwrap_or_else(PoisonError::into_inner).clone()
     }
 }
 
@@ -60,7 +60,7 @@ fn certificate(
 }
 
 /// Whether a client is an authority that asks.
-pub(super) fn is_question(hello: &ClientHello<'_>) -> bool {
+pub(super) fn is_validation(hello: &ClientHello<'_>) -> bool {
     let mut protocols = hello.alpn().into_iter().flatten();
     protocols.any(|protocol| protocol == PROTOCOL)
 }

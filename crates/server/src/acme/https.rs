@@ -15,7 +15,7 @@ use instant_acme::{BodyWrapper, BytesResponse, Error, HttpClient};
 use rustls::crypto::aws_lc_rs::default_provider;
 
 /// How long an answer may be. Certificates take a few KiB.
-const ANSWER_MAX: usize = 1 << 20;
+const RESPONSE_BYTES_MAX: usize = 1 << 20;
 
 /// Trusts the authorities that this system trusts, as clients of BonsaiDb do.
 pub(super) struct Https(Client<HttpsConnector<HttpConnector>, BodyWrapper<Bytes>>);
@@ -29,14 +29,16 @@ impl Https {
     }
 }
 
-type Answer = Pin<Box<dyn Future<Output = Result<BytesResponse, Error>> + Send>>;
+type ResponseFuture = Pin<Box<dyn Future<Output = Result<BytesResponse, Error>> + Send>>;
 
 impl HttpClient for Https {
-    fn request(&self, request: Request<BodyWrapper<Bytes>>) -> Answer {
-        let answer = self.0.request(request);
+    fn request(&self, request: Request<BodyWrapper<Bytes>>) -> ResponseFuture {
+        let response = self.0.request(request);
         Box::pin(async move {
-            let answer = answer.await.map_err(|error| Error::Other(error.into()))?;
-            Ok(answer.map(|body| Limited::new(body, ANSWER_MAX)).into())
+            let response = response.await.map_err(|error| Error::Other(error.into()))?;
+            Ok(response
+                .map(|body| Limited::new(body, RESPONSE_BYTES_MAX))
+                .into())
         })
     }
 }

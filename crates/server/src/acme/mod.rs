@@ -19,7 +19,7 @@ pub(crate) use challenge::PROTOCOL;
 pub(crate) use order::AcmeAccount;
 use rustls::ServerConfig;
 use rustls::server::ClientHello;
-pub(crate) use timing::Known;
+pub(crate) use timing::CertificateInfo;
 use tokio::sync::Mutex;
 use tokio::time::{sleep, timeout};
 
@@ -34,7 +34,7 @@ pub const LETS_ENCRYPT_STAGING_DIRECTORY: &str =
     "https://acme-staging-v02.api.letsencrypt.org/directory";
 
 /// How long an order may take.
-const PATIENCE: Duration = Duration::from_secs(300);
+const ORDER_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// Which authority a server orders its certificate from, by ACME.
 ///
@@ -100,7 +100,7 @@ pub(crate) struct Acme {
     /// How TLS is spoken with authorities that ask.
     tls: Arc<ServerConfig>,
     /// The listener has it that keeps the certificate up to date.
-    turn: Mutex<()>,
+    permit: Mutex<()>,
 }
 
 impl Acme {
@@ -116,28 +116,28 @@ impl Acme {
             database,
             tls: challenge::configuration(Arc::clone(&challenge))?,
             challenge,
-            turn: Mutex::default(),
+            permit: Mutex::default(),
         })
     }
 
     /// Returns how TLS is spoken with a client that is an authority and asks whether this server has its name.
     pub fn tls_for(&self, hello: &ClientHello<'_>) -> Option<Arc<ServerConfig>> {
-        challenge::is_question(hello).then(|| Arc::clone(&self.tls))
+        challenge::is_validation(hello).then(|| Arc::clone(&self.tls))
     }
 
     /// Orders certificates when it is time, for as long as there is a listener that authorities reach.
     pub async fn keep_certificate(&self) -> Infallible {
-        let _turn = self.turn.lock().await;
+        let _permit = self.permit.lock().await;
         let mut failures = 0;
         loop {
             let pause = match self.renew().await {
-                Ok(enough_for) => {
+                Ok(renewal_in) => {
                     failures = 0;
-                    timing::next_check(enough_for)
+                    timing::next_check(renewal_in)
                 }
                 Err(error) => {
                     failures += 1;
-                    let pause = timing::pause_after(failures);
+                    let pause = timing::backoff(failures);
                     let (host, authority) =
                         (self.certificates.host(), &self.configuration.directory);
                     tracing::warn!(%host, %authority, %error, again_in = ?pause, "no certificate could be ordered");
@@ -147,7 +147,7 @@ impl Acme {
             let mut random = [0];
             let _ = getrandom::fill(&mut random); // Zero will do.
             tokio::select! {
-                () = sleep(timing::spread(pause, random[0])) => {}
+                () = sleep(timing::jitter(pause, random[0])) => {}
                 () = self.certificates.installed.notified() => {}
             }
         }
@@ -155,31 +155,31 @@ impl Acme {
 
     /// Orders a certificate if it is time. Returns for how long none is needed.
     async fn renew(&self) -> Result<Duration, Error> {
-        let enough_for = self.enough_for().await?;
-        if !enough_for.is_zero() {
-            return Ok(enough_for);
+        let renewal_in = self.renewal_in().await?;
+        if !renewal_in.is_zero() {
+            return Ok(renewal_in);
         }
         let (host, directory) = (self.certificates.host(), &self.configuration.directory);
         let order = order::certificate(host, &self.configuration, &self.challenge, &self.database);
-        let ordered = timeout(PATIENCE, order).await;
+        let ordered = timeout(ORDER_TIMEOUT, order).await;
         self.challenge.close();
-        let late = || Error::AcmeOrder(format!("it takes longer than {PATIENCE:?}"));
+        let late = || Error::AcmeOrder(format!("it takes longer than {ORDER_TIMEOUT:?}"));
         let pair = ordered.map_err(|_| late())??;
         self.certificates
             .replace(pair, Origin::Ordered(directory))
             .await?;
         tracing::info!(%host, authority = %directory, "there is a new certificate");
-        let enough_for = self.enough_for().await?;
-        if enough_for.is_zero() {
+        let renewal_in = self.renewal_in().await?;
+        if renewal_in.is_zero() {
             let text = "the new one has to be renewed already: is the clock of this machine right?";
             return Err(Error::AcmeOrder(text.to_owned()));
         }
-        Ok(enough_for)
+        Ok(renewal_in)
     }
 
-    async fn enough_for(&self) -> Result<Duration, Error> {
-        let known = self.certificates.known().await?;
+    async fn renewal_in(&self) -> Result<Duration, Error> {
+        let info = self.certificates.info().await?;
         let (directory, now) = (&self.configuration.directory, SystemTime::now());
-        Ok(timing::enough_for(known.as_ref(), directory, now))
+        Ok(timing::renewal_in(info.as_ref(), directory, now))
     }
 }

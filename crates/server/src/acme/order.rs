@@ -104,12 +104,12 @@ async fn prove(order: &mut Order, name: &str, challenge: &Challenge) -> Result<(
         if authorization.status == AuthorizationStatus::Valid {
             continue; // It remembers an earlier order.
         }
-        let question = authorization.challenge(ChallengeType::TlsAlpn01);
-        let mut question = question.ok_or_else(|| {
+        let validation = authorization.challenge(ChallengeType::TlsAlpn01);
+        let mut validation = validation.ok_or_else(|| {
             Error::AcmeOrder("it does not ask by TLS (TLS-ALPN-01), the only way here".to_owned())
         })?;
-        challenge.answer(name, question.key_authorization().digest().as_ref())?;
-        question.set_ready().await.map_err(refused)?;
+        challenge.set_response(name, validation.key_authorization().digest().as_ref())?;
+        validation.set_ready().await.map_err(refused)?;
     }
     let status = order.poll_ready(&RetryPolicy::new()).await;
     match status.map_err(refused)? {

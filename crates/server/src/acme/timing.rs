@@ -4,16 +4,16 @@ use std::ops::Range;
 use std::time::{Duration, SystemTime};
 
 /// How long it takes at most until the certificate is looked at again: a clock may be set, and a machine sleep.
-const CHECKED_EVERY: Duration = Duration::from_secs(3600);
+const CHECK_INTERVAL: Duration = Duration::from_secs(3600);
 /// How long it takes until an order is repeated that has failed. Each pause is `GROWTH` times as long as the last one: five
 /// attempts in the first hour, which is what Let's Encrypt allows, and at least four a day.
-const FIRST_PAUSE: Duration = Duration::from_secs(2);
-const GROWTH: u32 = 8;
-const LONGEST_PAUSE: Duration = Duration::from_secs(6 * 3600);
+const BACKOFF_MIN: Duration = Duration::from_secs(2);
+const BACKOFF_FACTOR: u32 = 8;
+const BACKOFF_MAX: Duration = Duration::from_secs(6 * 3600);
 
 /// What is known of a certificate.
 #[derive(Clone, Debug)]
-pub(crate) struct Known {
+pub(crate) struct CertificateInfo {
     pub validity: Range<SystemTime>,
     /// The address of the authority that it was ordered from, unless the program has installed it.
     pub authority: Option<String>,
@@ -23,11 +23,15 @@ pub(crate) struct Known {
 ///
 /// A certificate that was ordered is renewed when a third of its time is left, and at once if it is from elsewhere, such as
 /// from an authority for trials. One that the program has installed stays until it expires.
-pub(super) fn enough_for(known: Option<&Known>, authority: &str, now: SystemTime) -> Duration {
-    let Some(Known {
+pub(super) fn renewal_in(
+    info: Option<&CertificateInfo>,
+    authority: &str,
+    now: SystemTime,
+) -> Duration {
+    let Some(CertificateInfo {
         validity,
         authority: origin,
-    }) = known
+    }) = info
     else {
         return Duration::ZERO;
     };
@@ -43,18 +47,18 @@ pub(super) fn enough_for(known: Option<&Known>, authority: &str, now: SystemTime
 }
 
 /// Returns when to look at a certificate again that is enough for a while.
-pub(super) fn next_check(enough_for: Duration) -> Duration {
-    enough_for.min(CHECKED_EVERY)
+pub(super) fn next_check(renewal_in: Duration) -> Duration {
+    renewal_in.min(CHECK_INTERVAL)
 }
 
 /// Returns how long to wait after so many failures in a row.
-pub(super) fn pause_after(failures: u32) -> Duration {
-    let growth = GROWTH.saturating_pow(failures.saturating_sub(1));
-    FIRST_PAUSE.saturating_mul(growth).min(LONGEST_PAUSE)
+pub(super) fn backoff(failures: u32) -> Duration {
+    let growth = BACKOFF_FACTOR.saturating_pow(failures.saturating_sub(1));
+    BACKOFF_MIN.saturating_mul(growth).min(BACKOFF_MAX)
 }
 
 /// Makes a pause longer by up to a tenth, so that servers which began together do not go on together.
-pub(super) fn spread(pause: Duration, random: u8) -> Duration {
+pub(super) fn jitter(pause: Duration, random: u8) -> Duration {
     pause + pause / 10 * u32::from(random) / u32::from(u8::MAX)
 }
 
@@ -64,37 +68,37 @@ mod tests {
 
     const DAY: Duration = Duration::from_secs(24 * 3600);
 
-    fn known(authority: Option<&str>) -> Known {
-        Known {
+    fn info(authority: Option<&str>) -> CertificateInfo {
+        CertificateInfo {
             validity: SystemTime::UNIX_EPOCH..SystemTime::UNIX_EPOCH + 90 * DAY,
             authority: authority.map(str::to_owned),
         }
     }
 
-    fn enough_on_day(day: u32, known: &Known) -> Duration {
-        enough_for(Some(known), "here", SystemTime::UNIX_EPOCH + day * DAY)
+    fn renewal_on_day(day: u32, info: &CertificateInfo) -> Duration {
+        renewal_in(Some(info), "here", SystemTime::UNIX_EPOCH + day * DAY)
     }
 
     #[test]
     fn a_certificate_is_renewed_when_a_third_of_its_time_is_left() {
-        let ordered = known(Some("here"));
-        assert_eq!(enough_on_day(0, &ordered), 60 * DAY);
-        assert_eq!(enough_on_day(59, &ordered), DAY);
-        assert_eq!(enough_on_day(60, &ordered), Duration::ZERO);
-        assert_eq!(enough_on_day(100, &ordered), Duration::ZERO);
-        let none = enough_for(None, "here", SystemTime::UNIX_EPOCH);
+        let ordered = info(Some("here"));
+        assert_eq!(renewal_on_day(0, &ordered), 60 * DAY);
+        assert_eq!(renewal_on_day(59, &ordered), DAY);
+        assert_eq!(renewal_on_day(60, &ordered), Duration::ZERO);
+        assert_eq!(renewal_on_day(100, &ordered), Duration::ZERO);
+        let none = renewal_in(None, "here", SystemTime::UNIX_EPOCH);
         assert_eq!(none, Duration::ZERO);
     }
 
     #[test]
     fn a_certificate_of_another_authority_is_replaced_at_once() {
-        assert_eq!(enough_on_day(0, &known(Some("trials"))), Duration::ZERO);
+        assert_eq!(renewal_on_day(0, &info(Some("trials"))), Duration::ZERO);
     }
 
     #[test]
     fn a_certificate_that_was_installed_stays_until_it_expires() {
-        assert_eq!(enough_on_day(89, &known(None)), DAY);
-        assert_eq!(enough_on_day(90, &known(None)), Duration::ZERO);
+        assert_eq!(renewal_on_day(89, &info(None)), DAY);
+        assert_eq!(renewal_on_day(90, &info(None)), Duration::ZERO);
     }
 
     #[test]
@@ -105,16 +109,16 @@ mod tests {
 
     #[test]
     fn pauses_grow_up_to_six_hours() {
-        let seconds = (1..=7).map(|failures| pause_after(failures).as_secs());
+        let seconds = (1..=7).map(|failures| backoff(failures).as_secs());
         let expected = [2, 16, 128, 1024, 8192, 21600, 21600];
         assert_eq!(seconds.collect::<Vec<_>>(), expected);
-        assert_eq!(pause_after(u32::MAX), LONGEST_PAUSE);
+        assert_eq!(backoff(u32::MAX), BACKOFF_MAX);
     }
 
     #[test]
     fn pauses_are_spread_over_a_tenth() {
         let pause = Duration::from_secs(100);
-        assert_eq!(spread(pause, 0), pause);
-        assert_eq!(spread(pause, u8::MAX), Duration::from_secs(110));
+        assert_eq!(jitter(pause, 0), pause);
+        assert_eq!(jitter(pause, u8::MAX), Duration::from_secs(110));
     }
 }

@@ -89,7 +89,7 @@ impl<B: Backend> Connection<B> {
         {
             self.check_privacy()?;
         }
-        let _turn = self.turn().await;
+        let _permit = self.acquire_worker().await;
         let response = answer(&storage, access, decode(request)?).await;
         if is_call && response.status < 400 {
             self.prove_anonymous()?;
@@ -123,19 +123,19 @@ impl<B: Backend> Connection<B> {
 
     /// Returns the next part of a body. One that has no end keeps no server that is to end.
     async fn next_part(&self, id: u32, parts: &mut dyn Parts) -> Result<Option<Vec<u8>>, Error> {
-        self.await_credit(id, super::replies::STALLED_MAX).await?;
-        let _turn = if parts.is_endless() {
+        self.await_credit(id, super::replies::STALL_TIMEOUT).await?;
+        let _permit = if parts.is_endless() {
             None
         } else {
-            Some(self.turn().await)
+            Some(self.acquire_worker().await)
         };
         let over = async {
             self.server.shared.shutdown.begun().await;
             sleep(LAST_PART).await;
         };
         tokio::select! {
-            part = async { self.quota().with_room(parts.next().as_mut()).await } => part,
-            () = over => Err(Error::unavailable("the server shuts down")),
+            part = async { self.quota().with_capacity(parts.next().as_mut()).await } => part,
+            () = over => Err(Error::other("server", "the server shuts down")),
         }
     }
 

@@ -44,9 +44,9 @@ const HANDLES_MAX: usize = 4_096;
 impl<B: Backend> Connection<B> {
     /// The quota of the first login, or else that of the address.
     pub(super) fn quota(&self) -> &Arc<Quota> {
-        self.identity_seat
+        self.identity_permit
             .get()
-            .map_or(&self.address_quota, |seat| &seat.0)
+            .map_or(&self.address_quota, |permit| &permit.0)
     }
 
     pub(super) fn is_proven(&self) -> bool {
@@ -56,20 +56,22 @@ impl<B: Backend> Connection<B> {
     /// Has the connection count as one that may do something without a login.
     pub(super) fn prove_anonymous(&self) -> Result<(), Error> {
         if !self.is_proven() {
-            let _ = self.address_seat.set(self.address_quota.seat()?);
+            let _ = self
+                .address_permit
+                .set(self.address_quota.admit_connection()?);
             self.prove();
         }
         Ok(())
     }
 
     pub(super) fn prove_by_login(&self, session: &Session) -> Result<(), Error> {
-        if session.identity().is_some() && self.identity_seat.get().is_none() {
+        if session.identity().is_some() && self.identity_permit.get().is_none() {
             let quota = self
                 .server
                 .shared
                 .quotas
                 .of(Principal::of(session.identity()));
-            let _ = self.identity_seat.set(quota.seat()?);
+            let _ = self.identity_permit.set(quota.admit_connection()?);
             self.prove();
         }
         Ok(())
@@ -77,7 +79,7 @@ impl<B: Backend> Connection<B> {
 
     fn prove(&self) {
         self.is_proven.store(true, Ordering::Relaxed);
-        self.server.shared.remove_unproven(&self.unwanted);
+        self.server.shared.remove_unproven(&self.close_signal);
     }
 
     /// Returns the meter for a new request.
@@ -92,7 +94,7 @@ impl<B: Backend> Connection<B> {
     /// Runs the task that reads and writes. That of an offender is paused, so that it gets no further requests in.
     pub(super) fn limited<'a, F: Future>(
         &'a self,
-        mut carried: Pin<&'a mut F>,
+        mut driven: Pin<&'a mut F>,
     ) -> impl Future<Output = F::Output> + 'a {
         let pause = || {
             if self.is_proven() || self.client.has_anonymous_rights() {
@@ -103,9 +105,9 @@ impl<B: Backend> Connection<B> {
         };
         paced(pause, move |context| {
             let polled = if self.is_proven() {
-                carried.as_mut().poll(context)
+                driven.as_mut().poll(context)
             } else {
-                let polled = self.unproven_meter.poll(carried.as_mut(), context);
+                let polled = self.unproven_meter.poll(driven.as_mut(), context);
                 self.address_quota
                     .charge_without_rights(&self.unproven_meter);
                 polled
@@ -139,7 +141,7 @@ impl<B: Backend> Connection<B> {
             .any(|(_, deadline)| deadline.is_some_and(|deadline| deadline < Instant::now()));
         drop(state);
         if is_late || (unsent > UNPROVEN_UNSENT_BYTES && (!self.is_proven() || self.is_revoked())) {
-            self.unwanted.notify_one();
+            self.close_signal.notify_one();
         }
     }
 

@@ -1,6 +1,5 @@
 //! One client, from its hello to its end.
 
-mod about;
 mod envelope;
 #[cfg(feature = "gateway")]
 mod gateway;
@@ -8,6 +7,7 @@ mod limits;
 mod pages;
 mod replies;
 mod requests;
+mod slow_log;
 
 use std::collections::{HashMap, VecDeque};
 use std::future::Future;
@@ -27,18 +27,18 @@ use tokio::sync::{Notify, Semaphore};
 use tokio::task::AbortHandle;
 use tokio::time::Instant;
 
-use crate::login_turns::counted_address;
-use crate::metrics::Way;
-use crate::quota::{Meter, Principal, Quota, RequestRoom, Seat, Unsent};
+use crate::login_limiter::counted_address;
+use crate::metrics::Protocol;
+use crate::quota::{ConnectionPermit, MemoryPermit, Meter, Principal, Quota, Unsent};
 use crate::{Backend, ConnectedClient, CustomServer, Transport};
 
 /// Codes of a goodbye.
-const GOING_DOWN: u16 = 0;
-const NOT_WANTED: u16 = 1;
+const SHUTTING_DOWN: u16 = 0;
+const REJECTED: u16 = 1;
 /// How long the goodbye of a server that shuts down has to get out.
-const GOODBYE: Duration = Duration::from_millis(50);
+const GOODBYE_TIMEOUT: Duration = Duration::from_millis(50);
 /// How long a client that is not wanted has to read why.
-const REFUSED: Duration = Duration::from_secs(5);
+const REJECTION_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// What receiving a long request is charged, to a client that may do nothing.
 const UNPROVEN_NANOSECONDS_PER_BYTE: u64 = 4;
@@ -53,19 +53,19 @@ struct Connection<B: Backend> {
     identity: OnceLock<Identity>,
     state: Mutex<State>,
     /// Told when messages may be sent again.
-    room: Notify,
+    credit: Notify,
     /// Told when the connection has to end: the client has another one, or there are too many that say nothing.
-    unwanted: Arc<Notify>,
+    close_signal: Arc<Notify>,
     /// For requests that take a while.
-    turns: Semaphore,
+    permits: Semaphore,
     /// Whether others cannot read the connection, so that it may carry passwords.
     is_private: bool,
     /// See [`limits`].
     is_proven: AtomicBool,
     unproven_meter: Arc<Meter>,
     address_quota: Arc<Quota>,
-    address_seat: OnceLock<Seat>,
-    identity_seat: OnceLock<Seat>,
+    address_permit: OnceLock<ConnectionPermit>,
+    identity_permit: OnceLock<ConnectionPermit>,
 }
 
 struct State {
@@ -74,7 +74,7 @@ struct State {
     running: HashMap<u32, AbortHandle>,
     subscribers: HashMap<u32, Subscriber>,
     /// The memory of long requests, and until when each has to be whole.
-    long: HashMap<u32, (RequestRoom, Option<Instant>)>,
+    long: HashMap<u32, (MemoryPermit, Option<Instant>)>,
     unsent: Option<Unsent>,
     /// The secrets of sessions, by their numbers.
     secrets: HashMap<u64, Secret>,
@@ -107,7 +107,10 @@ impl<B: Backend> CustomServer<B> {
         if shutdown.has_begun() {
             return;
         }
-        let _connected = self.shared.metrics.connect(Way::of(transport, &address));
+        let _connected = self
+            .shared
+            .metrics
+            .connect(Protocol::of(transport, &address));
         let limits = Limits {
             request_credit: self.shared.request_credit(),
             ..Limits::new(Side::Server)
@@ -128,9 +131,9 @@ impl<B: Backend> CustomServer<B> {
                 secrets: HashMap::new(),
                 last_session: 0,
             }),
-            room: Notify::new(),
-            unwanted: Arc::default(),
-            turns: Semaphore::new(self.shared.requests_per_client),
+            credit: Notify::new(),
+            close_signal: Arc::default(),
+            permits: Semaphore::new(self.shared.requests_per_client),
             is_private,
             is_proven: AtomicBool::new(false),
             unproven_meter: Arc::default(),
@@ -138,15 +141,15 @@ impl<B: Backend> CustomServer<B> {
                 .shared
                 .quotas
                 .of(Principal::Address(counted_address(address))),
-            address_seat: OnceLock::new(),
-            identity_seat: OnceLock::new(),
+            address_permit: OnceLock::new(),
+            identity_permit: OnceLock::new(),
         });
         self.shared
             .clients()
             .insert(connection.number, connection.client.clone());
         self.shared
-            .add_unproven(counted_address(address), &connection.unwanted);
-        let end = connection.carry(stream).await;
+            .add_unproven(counted_address(address), &connection.close_signal);
+        let end = connection.drive(stream).await;
         tracing::debug!(%address, end, "a connection has ended");
         connection.end().await;
     }
@@ -157,27 +160,27 @@ impl<B: Backend> Connection<B> {
         crate::sync::lock(&self.state)
     }
 
-    async fn carry<S: AsyncRead + AsyncWrite>(self: &Arc<Self>, stream: S) -> String {
+    async fn drive<S: AsyncRead + AsyncWrite>(self: &Arc<Self>, stream: S) -> String {
         let shutdown = &self.server.shared.shutdown;
-        let carried = self.driver.run(stream, |event| self.take(event));
-        tokio::pin!(carried);
-        let carried = self.limited(carried);
-        tokio::pin!(carried);
+        let driven = self.driver.run(stream, |event| self.handle_event(event));
+        tokio::pin!(driven);
+        let driven = self.limited(driven);
+        tokio::pin!(driven);
         tokio::select! {
-            end = &mut carried => return end,
-            () = self.unwanted.notified() => return "it was replaced, or has exceeded a limit".to_owned(),
+            end = &mut driven => return end,
+            () = self.close_signal.notified() => return "it was replaced, or has exceeded a limit".to_owned(),
             () = shutdown.begun() => {}
         }
         self.driver
-            .with(|connection| connection.bye(GOING_DOWN, "the server shuts down"));
-        let goodbye = tokio::time::sleep(GOODBYE);
+            .with(|connection| connection.bye(SHUTTING_DOWN, "the server shuts down"));
+        let goodbye = tokio::time::sleep(GOODBYE_TIMEOUT);
         tokio::select! {
-                    end = carried => end,
+                    end = driven => end,
                     _ = async { tokio::join!(shutdown.over(), goodbye) } => "the server has shut down".to_owned(),
         }
     }
 
-    fn take(self: &Arc<Self>, event: Event) {
+    fn handle_event(self: &Arc<Self>, event: Event) {
         match event {
             Event::Ready(identity) => {
                 let _ = self.identity.set(identity); // There is one hello.
@@ -187,7 +190,7 @@ impl<B: Backend> Connection<B> {
                     .server
                     .shared
                     .by_identity()
-                    .insert(identity, Arc::clone(&self.unwanted));
+                    .insert(identity, Arc::clone(&self.close_signal));
                 if let Some(last) = last {
                     last.notify_one();
                 }
@@ -227,7 +230,7 @@ impl<B: Backend> Connection<B> {
                     running.abort();
                 }
             }
-            Event::Room(_) => self.room.notify_waiters(),
+            Event::Room(_) => self.credit.notify_waiters(),
             _ => {}
         }
     }
@@ -267,9 +270,9 @@ impl<B: Backend> Connection<B> {
         }
         if let Err(refusal) = admitted {
             self.driver
-                .with(|connection| connection.bye(NOT_WANTED, &refusal));
-            tokio::time::sleep(REFUSED).await;
-            return self.unwanted.notify_one();
+                .with(|connection| connection.bye(REJECTED, &refusal));
+            tokio::time::sleep(REJECTION_TIMEOUT).await;
+            return self.close_signal.notify_one();
         }
         self.begin_waiting();
     }
@@ -301,7 +304,7 @@ impl<B: Backend> Connection<B> {
                 u64::from(length) * UNPROVEN_NANOSECONDS_PER_BYTE,
             ));
         }
-        let room = self.quota().room_for_request(length as usize).await;
+        let room = self.quota().reserve_request_memory(length as usize).await;
         // Under the lock, so that a cancellation finds the room.
         let mut state = self.lock();
         if self.driver.with(|connection| connection.admit(id, length)) {
@@ -330,16 +333,16 @@ impl<B: Backend> Connection<B> {
             .resuming
             .disconnected(self.number, secrets.into_values());
         shared.clients().remove(&self.number);
-        shared.remove_unproven(&self.unwanted);
+        shared.remove_unproven(&self.close_signal);
         if let Some(identity) = self.identity.get() {
             let mut present = shared.by_identity();
             if present
                 .get(identity)
-                .is_some_and(|last| Arc::ptr_eq(last, &self.unwanted))
+                .is_some_and(|last| Arc::ptr_eq(last, &self.close_signal))
             {
                 present.remove(identity);
             }
         }
-        self.server.tell_disconnected(&self.client).await;
+        self.server.notify_disconnected(&self.client).await;
     }
 }

@@ -90,10 +90,10 @@ impl<B: Backend> Connection<B> {
         mut pages: AsyncPages<T>,
     ) -> Result<Vec<u8>, Error> {
         loop {
-            self.await_credit(id, super::replies::STALLED_MAX).await?;
-            let turn = self.turn().await;
+            self.await_credit(id, super::replies::STALL_TIMEOUT).await?;
+            let permit = self.acquire_worker().await;
             let page = pages.next(PAGE_BYTES).await?;
-            drop(turn); // The client may take its time.
+            drop(permit); // The client may take its time.
             let page = encode(&page)?;
             if pages.has_ended() {
                 return Ok(page);

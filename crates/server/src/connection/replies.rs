@@ -20,11 +20,11 @@ use crate::outcomes::Outcome;
 const LONG_BYTES: usize = 64 << 10;
 
 /// How long a part that is built may wait for credit.
-const UNREAD_MAX: Duration = Duration::from_secs(60);
+const UNREAD_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long a stream may wait for credit while it keeps only its snapshot.
-pub(super) const STALLED_MAX: Duration = Duration::from_secs(60 * 60);
+pub(super) const STALL_TIMEOUT: Duration = Duration::from_secs(60 * 60);
 /// How often a stream that waits checks its login.
-const RECHECK: Duration = Duration::from_secs(2);
+const REVOCATION_INTERVAL: Duration = Duration::from_secs(2);
 
 /// How a request is answered.
 pub(super) enum Reply {
@@ -128,7 +128,7 @@ impl<B: Backend> Connection<B> {
             if self.await_credit(id, Duration::MAX).await.is_err() {
                 break;
             }
-            let Some(message) = self.quota().with_room(pin!(messages.next())).await else {
+            let Some(message) = self.quota().with_capacity(pin!(messages.next())).await else {
                 break;
             };
             if self.push(id, message).await.is_err() {
@@ -147,7 +147,7 @@ impl<B: Backend> Connection<B> {
                 Err(Unsent::Gone) => return Err(Gone),
                 Err(Unsent::Full(back)) => message = back,
             }
-            self.await_credit(id, UNREAD_MAX).await?;
+            self.await_credit(id, UNREAD_TIMEOUT).await?;
         }
         if is_long {
             self.count_buffers();
@@ -160,7 +160,7 @@ impl<B: Backend> Connection<B> {
     pub(super) async fn await_credit(&self, id: u32, timeout: Duration) -> Result<(), Gone> {
         let mut since = None;
         loop {
-            let room = self.room.notified();
+            let room = self.credit.notified();
             tokio::pin!(room);
             room.as_mut().enable();
             if !self
@@ -172,7 +172,7 @@ impl<B: Backend> Connection<B> {
             if since.get_or_insert_with(Instant::now).elapsed() >= timeout || self.is_revoked() {
                 return Err(Gone);
             }
-            let _ = tokio::time::timeout(RECHECK, room).await;
+            let _ = tokio::time::timeout(REVOCATION_INTERVAL, room).await;
         }
     }
 }

@@ -26,12 +26,12 @@ use bonsaidb_wire::{Fault, Operation, Request, decode, encode};
 
 use super::envelope::Opened;
 use super::replies::{Messages, Reply};
-use super::{Connection, about, limits};
+use super::{Connection, limits, slow_log};
 use crate::Backend;
 use crate::api::Format;
 use crate::certificates::HOSTED;
-use crate::login_turns::{counted_address, for_address};
-use crate::metrics::{SlowRequest, Way};
+use crate::login_limiter::{counted_address, for_address};
+use crate::metrics::{Protocol, SlowRequest};
 
 /// How long the name of a database may be, as that of its folder.
 const NAME_BYTES_MAX: usize = 255;
@@ -67,8 +67,8 @@ impl<B: Backend> Connection<B> {
     ) -> Result<Reply, Fault> {
         let request = &opened.request;
         let operation = tables::name(request.tag).unwrap_or("unknown");
-        let way = Way::of(*self.client.transport(), self.client.address());
-        let begun = self.server.shared.metrics.begin(way, operation);
+        let protocol = Protocol::of(*self.client.transport(), self.client.address());
+        let begun = self.server.shared.metrics.begin(protocol, operation);
         let meter = self.meter();
         let running = meter.begin();
         let reply = meter.run(pin!(self.reply_to(id, opened))).await;
@@ -81,16 +81,16 @@ impl<B: Backend> Connection<B> {
         );
         self.server.tell_of_writing((&reply).into()).await;
         if let Some(time) = begun.end(&reply)
-            && !about::may_wait(request.tag)
+            && !slow_log::may_wait(request.tag)
         {
             self.server.shared.metrics.add_slow(SlowRequest {
                 ended_at: SystemTime::now(),
-                way,
+                protocol,
                 operation,
                 database: request
                     .database
                     .map(|name| name.chars().take(NAME_BYTES_MAX).collect()),
-                collection: about::collection(request),
+                collection: slow_log::collection(request),
                 time,
             });
         }
@@ -109,7 +109,7 @@ impl<B: Backend> Connection<B> {
         let request = &opened.request;
         let told = |error: Error| Fault::from(&error);
         if self.is_proven() {
-            self.quota().await_room().await;
+            self.quota().await_capacity().await;
         }
         if request.tag == CallApi::TAG {
             let answer = self.call_api(request).await?;
@@ -122,18 +122,18 @@ impl<B: Backend> Connection<B> {
         }
         if request.tag == low_level::GetFromCollection::TAG {
             // Mostly it is done at once. When the disk is slow, each takes a thread.
-            let _turns = (
-                self.turns.acquire().await,
+            let _permits = (
+                self.permits.acquire().await,
                 self.quota().reads.acquire().await,
             );
-            self.quota().await_room().await;
+            self.quota().await_capacity().await;
             return self.serve(id, opened).await.map_err(told);
         }
         if is_light(request.tag) || request.subscriber != 0 {
             return self.serve(id, opened).await.map_err(told);
         }
         let begun = Instant::now();
-        let _turn = self.turn().await;
+        let _permit = self.acquire_worker().await;
         if begun.elapsed() > Duration::from_millis(request.milliseconds.into()) {
             let error = networking::Error::RequestTimeout; // The client has given up.
             return Err(told(Error::Networking(error)));
@@ -142,8 +142,11 @@ impl<B: Backend> Connection<B> {
     }
 
     /// Waits until this client, and all together, may have another thread at work.
-    pub(super) async fn turn(&self) -> impl Sized + Send + use<'_, B> {
-        (self.turns.acquire().await, self.quota().turn().await)
+    pub(super) async fn acquire_worker(&self) -> impl Sized + Send + use<'_, B> {
+        (
+            self.permits.acquire().await,
+            self.quota().acquire_worker().await,
+        )
     }
 
     /// What the session of a request may do. One that has ended may do what a client may without a login.
@@ -281,7 +284,7 @@ impl<B: Backend> Connection<B> {
                 let login =
                     self.server
                         .shared
-                        .login_turns
+                        .login_limiter
                         .authenticate(address, storage, authentication);
                 let storage = login.await?;
                 self.begin_session(storage, None).await
@@ -309,7 +312,7 @@ impl<B: Backend> Connection<B> {
         let new = begun?;
         if new.session.identity().is_some() {
             self.server
-                .tell_authenticated(&self.client, &new.session)
+                .notify_authenticated(&self.client, &new.session)
                 .await;
         }
         encode(&new).map(Reply::Whole)
@@ -406,7 +409,9 @@ impl<B: Backend> Connection<B> {
         }
         let session = ended.and_then(|storage| storage.session().cloned());
         if let Some(session) = session {
-            self.server.tell_ended(&self.client, session, false).await;
+            self.server
+                .notify_session_ended(&self.client, session, false)
+                .await;
         }
     }
 
@@ -421,7 +426,7 @@ impl<B: Backend> Connection<B> {
             return Err(told(Error::ApiNotFound(name)));
         };
         let storage = self.storage_for(request.session);
-        let _turn = self.turns.acquire().await;
+        let _permit = self.permits.acquire().await;
         let client = &self.client;
         let answer = self
             .server

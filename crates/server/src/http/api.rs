@@ -11,9 +11,9 @@ use hyper::{Request, Response, StatusCode};
 use tokio::time::timeout;
 
 use super::body::{self, HttpBody, Incoming};
-use super::lasting::{with_quota, with_session};
 use super::logins::Asking;
 use super::origin::Site;
+use super::streaming_body::{with_quota, with_session};
 use super::visitor::Visitor;
 use super::{Http, problem_response};
 use crate::Backend;
@@ -23,7 +23,7 @@ use crate::quota::{Meter, Principal};
 use crate::server::Shared;
 
 /// How long an answer may take until it begins.
-const PATIENCE: Duration = Duration::from_secs(30);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 
 impl<B: Backend> Http<B> {
     pub(super) async fn answer_api<Body: Incoming>(
@@ -119,15 +119,15 @@ impl<B: Backend> Http<B> {
             };
             let answered = async {
                 // Logins wait for each other already.
-                let _turn = match quota {
+                let _permit = match quota {
                     Some(quota) if !request.target.starts_with("/login") => {
-                        Some(quota.turn().await)
+                        Some(quota.acquire_worker().await)
                     }
                     _ => None,
                 };
                 answer(asking.storage(), access, request).await
             };
-            timeout(PATIENCE, answered).await.map_err(|_| {
+            timeout(RESPONSE_TIMEOUT, answered).await.map_err(|_| {
                 let detail = "the answer takes too long. What was asked for may still be done";
                 Problem::new(504, "request-timeout", detail)
             })

@@ -19,11 +19,11 @@ use hyper::{Request, Response, StatusCode};
 use tokio::time::timeout;
 
 use crate::listen::Progress;
-use crate::quota::{Quota, RequestRoom, Unsent};
+use crate::quota::{MemoryPermit, Quota, Unsent};
 use crate::shutdown::Shutdown;
 
 /// How long the body of a request may take to come.
-const PATIENCE: Duration = Duration::from_secs(30);
+const READ_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// What a request may have as its body.
 pub trait Incoming:
@@ -44,7 +44,7 @@ const SHORT: usize = 64 << 10;
 pub(super) async fn read(
     request: Request<impl Incoming>,
     quota: Option<&Quota>,
-) -> Result<(Vec<u8>, RequestRoom), Problem> {
+) -> Result<(Vec<u8>, MemoryPermit), Problem> {
     let limit = if quota.is_some() {
         BODY_BYTES_MAX
     } else {
@@ -79,7 +79,11 @@ pub(super) async fn read(
                 return Err(too_long());
             }
             if let Some(quota) = quota.filter(|_| length > SHORT && room.is_none()) {
-                room = Some(quota.room_for_request(announced.unwrap_or(limit)).await);
+                room = Some(
+                    quota
+                        .reserve_request_memory(announced.unwrap_or(limit))
+                        .await,
+                );
             }
             while part.has_remaining() {
                 let length = part.chunk().len();
@@ -89,7 +93,7 @@ pub(super) async fn read(
         }
         Ok((read, room.unwrap_or_default()))
     };
-    timeout(PATIENCE, read).await.unwrap_or_else(|_| {
+    timeout(READ_TIMEOUT, read).await.unwrap_or_else(|_| {
         let detail = "the body takes too long to come";
         Err(Problem::new(408, "request-timeout", detail))
     })

@@ -42,7 +42,7 @@ pub(super) async fn ready<B: Backend>(server: &CustomServer<B>) -> Response<Http
         ),
     };
     // All workers may be stuck while the storage is well.
-    let (lines, is_ready) = if server.shared.quotas.are_served(WORKER_WAIT).await {
+    let (lines, is_ready) = if server.shared.quotas.is_making_progress(WORKER_WAIT).await {
         (lines, is_ready)
     } else {
         (lines + "requests: are not being served\n", false)

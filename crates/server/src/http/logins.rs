@@ -18,7 +18,7 @@ use super::origin::Site;
 use super::sessions::Known;
 use super::visitor::Visitor;
 use crate::Backend;
-use crate::login_turns::counted_address;
+use crate::login_limiter::counted_address;
 
 /// What a request was proven with, and what it can be answered with.
 pub(super) struct Asking<'a, B: Backend> {
@@ -48,7 +48,7 @@ impl<'a, B: Backend> Asking<'a, B> {
         if has_credentials {
             http.check_privacy(visitor)?;
         }
-        let (sessions, stranger) = (&http.server.shared.web, visitor.client.anonymous());
+        let (sessions, anonymous) = (&http.server.shared.web, visitor.client.anonymous());
         let known = if let Some(bearer) = bearer {
             let text = bearer.to_str().unwrap_or_default();
             let (scheme, token) = text.split_once(' ').unwrap_or_default();
@@ -56,9 +56,9 @@ impl<'a, B: Backend> Asking<'a, B> {
                 let detail = "write `Authorization: Bearer`, and a token behind it";
                 return Err(Problem::new(401, "invalid-credentials", detail));
             }
-            let found = sessions.find(stranger, token.trim()).await?;
+            let found = sessions.find(anonymous, token.trim()).await?;
             if found.is_none() {
-                stranger.as_blocking().count_refused_login();
+                anonymous.as_blocking().count_refused_login();
             }
             Some(found.ok_or_else(|| refused("the token is wrong, was deleted, or has expired"))?)
         } else if let Some(ticket) = ticket {
@@ -66,7 +66,7 @@ impl<'a, B: Backend> Asking<'a, B> {
             Some(found.ok_or_else(|| refused("the ticket was used, or is too old"))?)
         } else if let Some(secret) = of_cookie {
             // A session that is over leaves a stranger, who can log in.
-            sessions.find(stranger, secret).await?
+            sessions.find(anonymous, secret).await?
         } else {
             None
         };
@@ -93,15 +93,18 @@ impl<'a, B: Backend> Asking<'a, B> {
     ) -> Result<LoggedIn, Problem> {
         let http = self.http;
         http.check_privacy(self.visitor)?;
-        let stranger = self.visitor.client.anonymous();
+        let anonymous = self.visitor.client.anonymous();
         let web = &http.server.shared.web;
         if self.address.is_none() && self.visitor.is_of_router {
             static UNKNOWN: std::sync::Once = std::sync::Once::new();
             UNKNOWN.call_once(|| tracing::warn!("the router does not tell the addresses of clients, so a guesser can delay the owner of an account: serve it with `into_make_service_with_connect_info::<SocketAddr>()`"));
         }
         let password = Authentication::password(username, password)?;
-        let turns = &http.server.shared.login_turns;
-        let begun = match turns.authenticate(self.address, stranger, password).await {
+        let permits = &http.server.shared.login_limiter;
+        let begun = match permits
+            .authenticate(self.address, anonymous, password)
+            .await
+        {
             Ok(storage) => web.begin(storage).await,
             Err(error) => Err(error),
         };
@@ -131,7 +134,7 @@ impl<'a, B: Backend> Asking<'a, B> {
     ) -> Result<LoggedIn, Problem> {
         if let Some(session) = known.storage.session() {
             let client = &self.visitor.client;
-            self.http.server.tell_authenticated(client, session).await;
+            self.http.server.notify_authenticated(client, session).await;
         }
         Ok(LoggedIn {
             username: username.to_owned(),

@@ -14,8 +14,8 @@ use super::logins::Asking;
 use super::origin::Site;
 use super::visitor::Visitor;
 use super::{Http, api, asks_for_websocket, problem_response};
-use crate::login_turns::counted_address;
-use crate::metrics::{CONTENT_TYPE, Outcome, SlowRequest, Way};
+use crate::login_limiter::counted_address;
+use crate::metrics::{CONTENT_TYPE, Outcome, Protocol, SlowRequest};
 use crate::quota::{Meter, Principal};
 use crate::{Backend, CustomServer};
 
@@ -32,7 +32,7 @@ impl<B: Backend> Http<B> {
         let about = about(&request);
         let is_check = matches!(request.uri().path(), "/livez" | "/readyz");
         let metrics = Arc::clone(&self.server.shared.metrics);
-        let begun = metrics.begin(Way::Http, about.operation);
+        let begun = metrics.begin(Protocol::Http, about.operation);
         let is_about_login = request.uri().path().starts_with("/api/login");
         let address = counted_address(self.address(visitor, request.headers()));
         let meter = Arc::<Meter>::default();
@@ -52,7 +52,7 @@ impl<B: Backend> Http<B> {
         {
             metrics.add_slow(SlowRequest {
                 ended_at: SystemTime::now(),
-                way: Way::Http,
+                protocol: Protocol::Http,
                 operation: about.operation,
                 database: about.database,
                 collection: about.collection,

@@ -7,16 +7,16 @@ mod console;
 mod cookie;
 mod health;
 mod host;
-mod lasting;
 mod logins;
 mod metrics;
 mod origin;
-mod patient;
 mod proxies;
 mod sessions;
 mod settings;
 mod stream;
+mod streaming_body;
 mod visitor;
+mod write_timeout;
 
 use std::convert::Infallible;
 use std::fmt::{self, Debug};

@@ -85,14 +85,14 @@ impl WebSessions {
     /// Finds the session that a text proves, which is a token of a program or one of a session.
     pub(super) async fn find(
         &self,
-        stranger: &AsyncStorage,
+        anonymous: &AsyncStorage,
         text: &str,
     ) -> Result<Option<Known>, Error> {
         let secret = fingerprint(text.as_bytes());
         let known = self.lock().known.get(&secret).cloned();
         let known = match known {
             Some(known) => known,
-            None => match self.prove(stranger, text, secret).await? {
+            None => match self.prove(anonymous, text, secret).await? {
                 Some(known) => known,
                 None => return Ok(None),
             },
@@ -125,7 +125,7 @@ impl WebSessions {
 
     async fn prove(
         &self,
-        stranger: &AsyncStorage,
+        anonymous: &AsyncStorage,
         text: &str,
         secret: u128,
     ) -> Result<Option<Known>, Error> {
@@ -156,7 +156,7 @@ impl WebSessions {
         let Some((id, token)) = AuthenticationToken::from_text(text) else {
             return Ok(None);
         };
-        match stranger.authenticate_with_token(id, &token).await {
+        match anonymous.authenticate_with_token(id, &token).await {
             Ok(storage) => {
                 let proof = Proof::Token(id);
                 Ok(Some(Known { storage, proof }))

@@ -13,11 +13,11 @@ use tokio::sync::oneshot;
 
 use super::Http;
 use super::body::Serving;
-use super::patient::Patient;
 use super::visitor::Visitor;
+use super::write_timeout::WriteTimeout;
 use crate::Backend;
 use crate::listen::Progress;
-use crate::metrics::Way;
+use crate::metrics::Protocol;
 
 /// How long the head of a request may take to come, how long a connection lasts without one, and how long a client may take nothing.
 const IDLE: Duration = Duration::from_secs(60);
@@ -45,7 +45,7 @@ impl<B: Backend> Http<B> {
     {
         let shutdown = Arc::clone(&self.server.shared.shutdown);
         let _counted = shutdown.count();
-        let _connected = self.server.shared.metrics.connect(Way::Http);
+        let _connected = self.server.shared.metrics.connect(Protocol::Http);
         let visitor = Arc::new(Visitor::new(&self.server, address, is_secure));
         let service = service_fn(|request| {
             let serving = Serving::begin(&progress);
@@ -59,7 +59,7 @@ impl<B: Backend> Http<B> {
         builder.timer(TokioTimer::new()).header_read_timeout(IDLE);
         builder.max_buf_size(UNREAD_BYTES);
         let connection =
-            builder.serve_connection(TokioIo::new(Patient::new(stream, IDLE)), service);
+            builder.serve_connection(TokioIo::new(WriteTimeout::new(stream, IDLE)), service);
         let mut connection = std::pin::pin!(connection.with_upgrades());
         let ended = tokio::select! {
             ended = &mut connection => ended,

@@ -6,7 +6,7 @@ use axum::extract::ConnectInfo;
 use bonsaidb_gateway::Problem;
 use tokio::sync::OnceCell;
 
-use crate::hooks::check_connecting;
+use crate::hooks::check_connect_permission;
 use crate::{Backend, ConnectedClient, CustomServer, Transport};
 
 /// The other side of a connection.
@@ -52,7 +52,7 @@ impl<B: Backend> Visitor<B> {
         let refused = |detail: &String| Problem::new(403, "not-admitted", detail.clone());
         if self.is_of_router {
             // There is no connection that the backend could be asked about.
-            return check_connecting(&self.client).map_err(|detail| refused(&detail));
+            return check_connect_permission(&self.client).map_err(|detail| refused(&detail));
         }
         let admitted = self.admitted.get_or_init(|| server.admit(&self.client));
         admitted.await.as_ref().copied().map_err(refused)
@@ -61,7 +61,7 @@ impl<B: Backend> Visitor<B> {
     /// Tells the backend that a client is gone that it was told of.
     pub async fn end(&self, server: &CustomServer<B>) {
         if let Some(Ok(())) = self.admitted.get() {
-            server.tell_disconnected(&self.client).await;
+            server.notify_disconnected(&self.client).await;
         }
     }
 }

@@ -19,7 +19,7 @@ use std::net::{Ipv6Addr, SocketAddr};
 use std::time::Duration;
 
 /// How long a client may take until the protocol begins: for TLS, for the request of a WebSocket.
-const HANDSHAKE: Duration = Duration::from_secs(10);
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Where a server listens for clients by QUIC.
 #[derive(Clone, Copy, Debug)]

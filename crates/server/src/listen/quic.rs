@@ -15,11 +15,11 @@ use socket2::{Domain, Protocol, Socket, Type};
 use tokio::time::timeout;
 
 use super::half_open::HalfOpen;
-use super::{BonsaiListenConfig, HANDSHAKE};
+use super::{BonsaiListenConfig, HANDSHAKE_TIMEOUT};
 use crate::{Backend, CustomServer, Error, Transport};
 
 /// How long clients may take to hear that the server has ended.
-const LAST_WORDS: Duration = Duration::from_secs(2);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl<B: Backend> CustomServer<B> {
     /// Serves clients by QUIC until the server is shut down. A node of a cluster begins when it reaches a leader.
@@ -58,7 +58,7 @@ impl<B: Backend> CustomServer<B> {
             let server = self.for_connection();
             half_open.begin(|progress| async move {
                 let address = incoming.remote_address();
-                match timeout(HANDSHAKE, handshake(incoming)).await {
+                match timeout(HANDSHAKE_TIMEOUT, handshake(incoming)).await {
                     Ok(Ok(stream)) => {
                         progress.set_served(true);
                         server.serve(stream, address, Transport::Bonsai).await;
@@ -73,9 +73,9 @@ impl<B: Backend> CustomServer<B> {
         endpoint.set_server_config(None); // No new clients.
         self.shared.shutdown.over().await;
         // Closing discards what is unsent, and each connection has a goodbye to send.
-        let _ = timeout(LAST_WORDS, self.shared.shutdown.idle()).await;
+        let _ = timeout(CLOSE_TIMEOUT, self.shared.shutdown.idle()).await;
         endpoint.close(0_u8.into(), b"the server has shut down");
-        let _ = timeout(LAST_WORDS, endpoint.wait_idle()).await;
+        let _ = timeout(CLOSE_TIMEOUT, endpoint.wait_idle()).await;
         Ok(())
     }
 

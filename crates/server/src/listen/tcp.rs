@@ -15,12 +15,12 @@ use tokio::time::{sleep, timeout};
 use tokio_rustls::LazyConfigAcceptor;
 use tokio_rustls::server::TlsStream;
 
-use super::HANDSHAKE;
+use super::HANDSHAKE_TIMEOUT;
 use super::half_open::{HalfOpen, Progress};
 use crate::{ApplicationProtocols, Backend, CustomServer, Error, Peer, TcpService};
 
 /// How long the listener waits when the system has no file for another connection.
-const WITHOUT_FILES: Duration = Duration::from_millis(100);
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
 impl<B: Backend> CustomServer<B> {
     /// Serves clients by WebSockets until the server is shut down.
@@ -91,7 +91,8 @@ impl<B: Backend> CustomServer<B> {
                 let (service, default) = (service.clone(), protocol.clone());
                 let tls = Arc::clone(&tls);
                 async move {
-                    let stream = match timeout(HANDSHAKE, server.secure(stream, tls)).await {
+                    let stream = match timeout(HANDSHAKE_TIMEOUT, server.secure(stream, tls)).await
+                    {
                         Ok(Ok(Some(stream))) => stream,
                         Ok(Err(error)) => {
                             return tracing::debug!(%address, %error, "no TLS with a client");
@@ -158,7 +159,7 @@ impl<B: Backend> CustomServer<B> {
                 }
                 Err(error) => {
                     tracing::warn!(%error, "a client could not be accepted");
-                    sleep(WITHOUT_FILES).await;
+                    sleep(ACCEPT_RETRY_DELAY).await;
                 }
             }
         }

@@ -14,7 +14,7 @@ use tokio_tungstenite::tungstenite;
 use tokio_tungstenite::tungstenite::handshake::server::{ErrorResponse, Request, Response};
 use tokio_tungstenite::tungstenite::http::{HeaderMap, HeaderValue, StatusCode};
 
-use super::HANDSHAKE;
+use super::HANDSHAKE_TIMEOUT;
 use super::half_open::Progress;
 use crate::{Backend, CustomServer, Transport};
 
@@ -70,7 +70,7 @@ impl<B: Backend> CustomServer<B> {
             Ok(response)
         };
         let accepted = accept_hdr_async_with_config(stream, agree, Some(configuration()));
-        match timeout(HANDSHAKE, accepted).await {
+        match timeout(HANDSHAKE_TIMEOUT, accepted).await {
             Ok(Ok(messages)) => {
                 progress.set_served(true);
                 let is_private = is_secure || address.ip().to_canonical().is_loopback();

@@ -61,8 +61,8 @@ impl Exposition {
 
     fn sample(&mut self, (name, end): (&str, &str), labels: &[Label<'_>], value: impl Display) {
         self.write(format_args!("{name}{end}"));
-        for (place, (label, text)) in labels.iter().enumerate() {
-            let before = if place == 0 { '{' } else { ',' };
+        for (index, (label, text)) in labels.iter().enumerate() {
+            let before = if index == 0 { '{' } else { ',' };
             self.write(format_args!("{before}{label}=\""));
             for character in text.chars() {
                 match character {

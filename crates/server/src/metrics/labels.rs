@@ -15,7 +15,7 @@ const OTHER: &str = "_other";
 
 /// The metrics of a database, or of many.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Labelled {
+pub(super) struct DatabaseMetrics {
     pub database: String,
     pub commits: u64,
     pub conflicts: u64,
@@ -29,7 +29,7 @@ pub(super) struct View {
     pub errors: u64,
 }
 
-impl From<&DatabaseStatistics> for Labelled {
+impl From<&DatabaseStatistics> for DatabaseMetrics {
     fn from(statistics: &DatabaseStatistics) -> Self {
         let view = |view: &ViewStatistics| {
             let counted = View {
@@ -53,14 +53,14 @@ impl From<&DatabaseStatistics> for Labelled {
 pub(super) struct Labels {
     named: BTreeSet<String>,
     /// The others, as they were last.
-    others: HashMap<String, Labelled>,
+    others: HashMap<String, DatabaseMetrics>,
     /// The counters of all others that there ever were.
-    other: Labelled,
+    other: DatabaseMetrics,
 }
 
 impl Labels {
     /// Gives databases their labels. There are few in the answer, however many there are.
-    pub fn give(&mut self, databases: Vec<Labelled>) -> Vec<Labelled> {
+    pub fn assign(&mut self, databases: Vec<DatabaseMetrics>) -> Vec<DatabaseMetrics> {
         let present = databases.iter().map(|database| &*database.database);
         let present = present.collect::<BTreeSet<_>>();
         self.named.retain(|name| present.contains(&**name));
@@ -88,24 +88,24 @@ impl Labels {
         labelled
     }
 
-    fn add_other(&mut self, now: Labelled) {
+    fn add_other(&mut self, now: DatabaseMetrics) {
         let before = self.others.get(&now.database).cloned().unwrap_or_default();
         let other = &mut self.other;
-        other.commits += more(before.commits, now.commits);
-        other.conflicts += more(before.conflicts, now.conflicts);
+        other.commits += increase(before.commits, now.commits);
+        other.conflicts += increase(before.conflicts, now.conflicts);
         other.file_bytes += now.file_bytes;
         for (name, view) in &now.views {
             let sum = other.views.entry(name.clone()).or_default();
             sum.behind_documents += view.behind_documents;
             let before = before.views.get(name).map_or(0, |view| view.errors);
-            sum.errors += more(before, view.errors);
+            sum.errors += increase(before, view.errors);
         }
         self.others.insert(now.database.clone(), now);
     }
 }
 
 /// By how much a counter has grown. One that is less than before was begun anew, with its database.
-const fn more(before: u64, now: u64) -> u64 {
+const fn increase(before: u64, now: u64) -> u64 {
     if now < before { now } else { now - before }
 }
 
@@ -113,29 +113,29 @@ const fn more(before: u64, now: u64) -> u64 {
 mod tests {
     use super::*;
 
-    fn database(number: usize, commits: u64) -> Labelled {
+    fn database(number: usize, commits: u64) -> DatabaseMetrics {
         let view = View {
             behind_documents: 1,
             errors: commits,
         };
-        Labelled {
+        DatabaseMetrics {
             database: format!("db{number:03}"),
             commits,
             file_bytes: 10,
             views: BTreeMap::from([("view".to_owned(), view)]),
-            ..Labelled::default()
+            ..DatabaseMetrics::default()
         }
     }
 
-    fn databases(numbers: impl Iterator<Item = usize>, commits: u64) -> Vec<Labelled> {
+    fn databases(numbers: impl Iterator<Item = usize>, commits: u64) -> Vec<DatabaseMetrics> {
         numbers.map(|number| database(number, commits)).collect()
     }
 
     #[test]
     fn past_a_number_databases_share_a_label() {
         let mut labels = Labels::default();
-        assert_eq!(labels.give(databases(0..200, 1)).len(), 200);
-        let given = labels.give(databases(0..203, 2));
+        assert_eq!(labels.assign(databases(0..200, 1)).len(), 200);
+        let given = labels.assign(databases(0..203, 2));
         assert_eq!(given.len(), 201);
         let other = &given[200];
         assert_eq!((&*other.database, other.commits), (OTHER, 6));
@@ -147,9 +147,9 @@ mod tests {
     #[test]
     fn counters_do_not_go_back_when_databases_come_and_go() {
         let mut labels = Labels::default();
-        labels.give(databases(100..303, 2));
+        labels.assign(databases(100..303, 2));
         // Three are new, and before all others by name. One of those with a shared label is gone.
-        let given = labels.give(databases((97..301).chain(302..303), 3));
+        let given = labels.assign(databases((97..301).chain(302..303), 3));
         assert_eq!(given.len(), 201);
         assert!(given.iter().all(|one| one.database != "db097"));
         // 3 times 2 before, 2 times 1 more, and 3 times 3 of new ones.
@@ -162,7 +162,7 @@ mod tests {
         let mut labels = Labels::default();
         let mut named_so = database(1, 5);
         named_so.database = OTHER.to_owned();
-        let given = labels.give(vec![named_so, database(2, 1)]);
+        let given = labels.assign(vec![named_so, database(2, 1)]);
         let names = given.iter().map(|one| &*one.database);
         assert_eq!(names.collect::<Vec<_>>(), ["db002", OTHER]);
     }

@@ -27,13 +27,13 @@ use bonsaidb_wire::Fault;
 pub(crate) use self::exposition::CONTENT_TYPE;
 use self::labels::Labels;
 use self::slow::SlowRequests;
-pub(crate) use self::slow::{SLOW, SlowRequest};
+pub(crate) use self::slow::{SLOW_THRESHOLD, SlowRequest};
 use crate::Transport;
 use crate::sync::lock;
 
 /// How requests come.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub(crate) enum Way {
+pub(crate) enum Protocol {
     Quic,
     /// By a file of this machine.
     Socket,
@@ -43,7 +43,7 @@ pub(crate) enum Way {
     Http,
 }
 
-impl Way {
+impl Protocol {
     const ALL: &[Self] = &[
         Self::Quic,
         Self::Socket,
@@ -145,8 +145,8 @@ impl<T> From<&Result<T, Fault>> for Outcome {
 #[derive(Debug)]
 pub(crate) struct Metrics {
     begun: Instant,
-    requests: RwLock<HashMap<(Way, &'static str), Arc<Series>>>,
-    connections: [AtomicU64; Way::ALL.len()],
+    requests: RwLock<HashMap<(Protocol, &'static str), Arc<Series>>>,
+    connections: [AtomicU64; Protocol::ALL.len()],
 
     labels: Mutex<Labels>,
     slow: SlowRequests,
@@ -162,7 +162,7 @@ struct Series {
 /// What was counted of the requests of one kind.
 #[derive(Debug)]
 pub(crate) struct Requests {
-    pub way: Way,
+    pub protocol: Protocol,
     pub operation: &'static str,
     /// How many there were, in the order of [`Outcome::ALL`].
     pub results: [u64; Outcome::ALL.len()],
@@ -183,17 +183,17 @@ impl Default for Metrics {
 }
 
 impl Metrics {
-    /// Begins to carry out a request. It counts when it has [ended](Begun::end), and as cancelled if that is dropped before.
-    pub fn begin(&self, way: Way, operation: &'static str) -> Begun {
-        Begun {
-            series: self.series(way, operation),
+    /// Begins to carry out a request. It counts when it has [ended](RequestTimer::end), and as cancelled if that is dropped before.
+    pub fn begin(&self, protocol: Protocol, operation: &'static str) -> RequestTimer {
+        RequestTimer {
+            series: self.series(protocol, operation),
             since: Instant::now(),
             outcome: Outcome::Cancelled,
         }
     }
 
-    fn series(&self, way: Way, operation: &'static str) -> Arc<Series> {
-        let key = (way, operation);
+    fn series(&self, protocol: Protocol, operation: &'static str) -> Arc<Series> {
+        let key = (protocol, operation);
         let known = self.requests.read().unwrap_or_else(PoisonError::into_inner);
         if let Some(series) = known.get(&key) {
             return Arc::clone(series);
@@ -209,26 +209,31 @@ impl Metrics {
     /// Returns what was counted of each kind of requests, in order.
     pub fn requests(&self) -> Vec<Requests> {
         let known = self.requests.read().unwrap_or_else(PoisonError::into_inner);
-        let requests = known.iter().map(|(&(way, operation), series)| Requests {
-            way,
-            operation,
-            results: read_all(&series.results),
-            durations: series.durations.read(),
-        });
+        let requests = known
+            .iter()
+            .map(|(&(protocol, operation), series)| Requests {
+                protocol,
+                operation,
+                results: read_all(&series.results),
+                durations: series.durations.read(),
+            });
         let mut requests = requests.collect::<Vec<_>>();
-        requests.sort_unstable_by_key(|one| (one.way, one.operation));
+        requests.sort_unstable_by_key(|one| (one.protocol, one.operation));
         requests
     }
 
     /// Takes note of a connection until the answer is dropped.
-    pub fn connect(self: &Arc<Self>, way: Way) -> Connected {
-        self.connections[place(way)].fetch_add(1, Ordering::Relaxed);
-        Connected(Arc::clone(self), way)
+    pub fn connect(self: &Arc<Self>, protocol: Protocol) -> ConnectionGauge {
+        self.connections[index(protocol)].fetch_add(1, Ordering::Relaxed);
+        ConnectionGauge(Arc::clone(self), protocol)
     }
 
     /// Returns how many connections there are of each kind.
-    pub fn connections(&self) -> impl Iterator<Item = (Way, u64)> {
-        Way::ALL.iter().copied().zip(read_all(&self.connections))
+    pub fn connections(&self) -> impl Iterator<Item = (Protocol, u64)> {
+        Protocol::ALL
+            .iter()
+            .copied()
+            .zip(read_all(&self.connections))
     }
 
     /// Takes note of a request that took long.
@@ -256,8 +261,8 @@ fn labelled(logins: Logins) -> [(&'static str, u64); 3] {
     .map(|(outcome, count)| (outcome.label(), count))
 }
 
-fn place(way: Way) -> usize {
-    let found = Way::ALL.iter().position(|one| *one == way);
+fn index(protocol: Protocol) -> usize {
+    let found = Protocol::ALL.iter().position(|one| *one == protocol);
     found.unwrap_or_default()
 }
 
@@ -270,21 +275,21 @@ fn read_all<const N: usize>(counters: &[AtomicU64; N]) -> [u64; N] {
 /// A request that is being carried out.
 #[derive(Debug)]
 #[must_use = "it counts as cancelled"]
-pub(crate) struct Begun {
+pub(crate) struct RequestTimer {
     series: Arc<Series>,
     since: Instant,
     outcome: Outcome,
 }
 
-impl Begun {
-    /// Counts the request. Returns how long it took, if that was [long](SLOW).
+impl RequestTimer {
+    /// Counts the request. Returns how long it took, if that was [long](SLOW_THRESHOLD).
     pub fn end(mut self, outcome: impl Into<Outcome>) -> Option<Duration> {
         self.outcome = outcome.into();
-        Some(self.since.elapsed()).filter(|time| *time > SLOW)
+        Some(self.since.elapsed()).filter(|time| *time > SLOW_THRESHOLD)
     }
 }
 
-impl Drop for Begun {
+impl Drop for RequestTimer {
     fn drop(&mut self) {
         self.series.results[self.outcome as usize].fetch_add(1, Ordering::Relaxed);
         self.series.durations.record(self.since.elapsed());
@@ -293,11 +298,11 @@ impl Drop for Begun {
 
 /// A connection, as long as this is there.
 #[derive(Debug)]
-pub(crate) struct Connected(Arc<Metrics>, Way);
+pub(crate) struct ConnectionGauge(Arc<Metrics>, Protocol);
 
-impl Drop for Connected {
+impl Drop for ConnectionGauge {
     fn drop(&mut self) {
-        self.0.connections[place(self.1)].fetch_sub(1, Ordering::Relaxed);
+        self.0.connections[index(self.1)].fetch_sub(1, Ordering::Relaxed);
     }
 }
 
@@ -308,15 +313,17 @@ mod tests {
     #[test]
     fn requests_count_when_they_have_ended() {
         let metrics = Metrics::default();
-        let begun = metrics.begin(Way::Http, "GET /db");
+        let begun = metrics.begin(Protocol::Http, "GET /db");
         let counted = || metrics.requests().pop().unwrap();
         assert_eq!(counted().results, [0; 4]);
         begun.end(Outcome::of_status(200));
-        metrics.begin(Way::Http, "GET /db").end(Outcome::Failed);
-        drop(metrics.begin(Way::Http, "GET /db"));
+        metrics
+            .begin(Protocol::Http, "GET /db")
+            .end(Outcome::Failed);
+        drop(metrics.begin(Protocol::Http, "GET /db"));
         assert_eq!(counted().results, [1, 0, 1, 1]);
         assert_eq!(counted().durations.count(), 3);
-        metrics.begin(Way::Quic, "GET /db").end(Outcome::Ok);
+        metrics.begin(Protocol::Quic, "GET /db").end(Outcome::Ok);
         assert_eq!(metrics.requests().len(), 2);
     }
 
@@ -324,7 +331,7 @@ mod tests {
     fn connections_count_as_long_as_they_are_there() {
         let metrics = Arc::<Metrics>::default();
         let count = || metrics.connections().map(|(_, count)| count).sum::<u64>();
-        let connected = metrics.connect(Way::Http);
+        let connected = metrics.connect(Protocol::Http);
         assert_eq!(count(), 1);
         drop(connected);
         assert_eq!(count(), 0);

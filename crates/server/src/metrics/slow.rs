@@ -6,19 +6,19 @@ use std::collections::VecDeque;
 use std::sync::Mutex;
 use std::time::{Duration, SystemTime};
 
-use super::Way;
+use super::Protocol;
 use crate::sync::lock;
 
 /// From when on a request is slow.
-pub(crate) const SLOW: Duration = Duration::from_millis(250);
+pub(crate) const SLOW_THRESHOLD: Duration = Duration::from_millis(250);
 /// How many are kept.
-const KEPT: usize = 50;
+const CAPACITY: usize = 50;
 
 /// A request that took long.
 #[derive(Clone, Debug)]
 pub(crate) struct SlowRequest {
     pub ended_at: SystemTime,
-    pub way: Way,
+    pub protocol: Protocol,
     pub operation: &'static str,
     pub database: Option<String>,
     /// The collection, or the view with its collection.
@@ -38,23 +38,23 @@ impl SlowRequests {
             db.operation.name = request.operation,
             db.namespace = request.database,
             db.collection.name = request.collection,
-            network.protocol.name = request.way.label(),
+            network.protocol.name = request.protocol.label(),
             milliseconds = u64::try_from(request.time.as_millis()).unwrap_or(u64::MAX),
             "a request took long"
         );
-        let mut kept = lock(&self.0);
-        if kept.len() == KEPT {
-            kept.pop_front();
+        let mut recent = lock(&self.0);
+        if recent.len() == CAPACITY {
+            recent.pop_front();
         }
-        kept.push_back(request);
+        recent.push_back(request);
     }
 
     /// Returns those that are kept, the slowest first.
     pub fn slowest(&self) -> Vec<SlowRequest> {
-        let kept = lock(&self.0);
-        let mut kept = kept.iter().cloned().collect::<Vec<_>>();
-        kept.sort_by_key(|request| std::cmp::Reverse(request.time));
-        kept
+        let recent = lock(&self.0);
+        let mut recent = recent.iter().cloned().collect::<Vec<_>>();
+        recent.sort_by_key(|request| std::cmp::Reverse(request.time));
+        recent
     }
 }
 
@@ -63,12 +63,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_last_ones_are_kept_and_told_by_how_slow_they_were() {
+    fn the_most_recent_requests_are_listed_slowest_first() {
         let slow = SlowRequests::default();
         for seconds in 0..60 {
             slow.add(SlowRequest {
                 ended_at: SystemTime::now(),
-                way: Way::Http,
+                protocol: Protocol::Http,
                 operation: "GET /db",
                 database: None,
                 collection: None,

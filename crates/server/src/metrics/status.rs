@@ -11,7 +11,8 @@ impl<B: Backend> Watched for CustomServer<B> {
         let metrics = &self.shared.metrics;
         let expiry = self.shared.certificates.expires_at();
         let connections = metrics.connections();
-        let connections = connections.map(|(way, count)| (way.label().to_owned(), json!(count)));
+        let connections =
+            connections.map(|(protocol, count)| (protocol.label().to_owned(), json!(count)));
         let logins = super::labelled(self.shared.storage.as_blocking().logins()).into_iter();
         let logins = logins.map(|(result, count)| (result.to_owned(), json!(count)));
         let slowest = metrics.slowest();
@@ -48,7 +49,7 @@ impl<B: Backend> Watched for CustomServer<B> {
 fn describe(request: &SlowRequest) -> Result<Value, Problem> {
     Ok(json!({
         "operation": request.operation,
-        "transport": request.way.label(),
+        "transport": request.protocol.label(),
         "database": request.database,
         "collection": request.collection,
         "milliseconds": u64::try_from(request.time.as_millis()).unwrap_or(u64::MAX),

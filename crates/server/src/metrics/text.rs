@@ -5,7 +5,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use bonsaidb_local::statistics::{Statistics, Writing};
 
 use super::exposition::{Exposition, Kind, Metric};
-use super::labels::Labelled;
+use super::labels::DatabaseMetrics;
 use super::{Metrics, Outcome};
 use crate::certificates::HOSTED;
 
@@ -56,8 +56,8 @@ impl Metrics {
         write_storage(&mut text, statistics);
         let databases = statistics.databases.iter();
         let databases = databases.filter(|database| database.name != HOSTED);
-        let databases = databases.map(Labelled::from).collect();
-        write_databases(&mut text, &self.labels().give(databases));
+        let databases = databases.map(DatabaseMetrics::from).collect();
+        write_databases(&mut text, &self.labels().assign(databases));
         for (metric, time) in [
             (LAST_BACKUP, statistics.last_backup),
             (CERTIFICATE_EXPIRY, certificate_expiry),
@@ -76,7 +76,7 @@ impl Metrics {
             // Also those that are 0: `rate` misses the step by which a series begins.
             for (outcome, count) in Outcome::ALL.into_iter().zip(one.results) {
                 let labels = [
-                    ("transport", one.way.label()),
+                    ("transport", one.protocol.label()),
                     ("operation", one.operation),
                     ("result", outcome.label()),
                 ];
@@ -85,12 +85,15 @@ impl Metrics {
         }
         let mut samples = text.begin(REQUEST_DURATION);
         for one in &requests {
-            let labels = [("transport", one.way.label()), ("operation", one.operation)];
+            let labels = [
+                ("transport", one.protocol.label()),
+                ("operation", one.operation),
+            ];
             samples.add_durations(&labels, &one.durations);
         }
         let mut samples = text.begin(CONNECTIONS);
-        for (way, count) in self.connections() {
-            samples.add(&[("transport", way.label())], count);
+        for (protocol, count) in self.connections() {
+            samples.add(&[("transport", protocol.label())], count);
         }
     }
 }
@@ -118,9 +121,9 @@ fn write_storage(text: &mut Exposition, statistics: &Statistics) {
     text.begin(MESSAGES_LOST).add(&[], statistics.messages_lost);
 }
 
-type Count = fn(&Labelled) -> u64;
+type Count = fn(&DatabaseMetrics) -> u64;
 
-fn write_databases(text: &mut Exposition, databases: &[Labelled]) {
+fn write_databases(text: &mut Exposition, databases: &[DatabaseMetrics]) {
     let of_each: [(Metric, Count); 3] = [
         (COMMITS, |database| database.commits),
         (CONFLICTS, |database| database.conflicts),

@@ -106,7 +106,7 @@ pub(crate) struct Quota {
     cancelled: AtomicUsize,
     unsent_bytes: AtomicUsize,
     /// Held by the first request that waits for unsent answers.
-    room_queue: tokio::sync::Mutex<()>,
+    capacity_queue: tokio::sync::Mutex<()>,
     connections: AtomicUsize,
     served: AtomicU64,
     budget: Budget,
@@ -131,10 +131,10 @@ impl Detached {
 }
 
 /// The right to keep a thread at work.
-pub(crate) type Turn<'a> = [Option<SemaphorePermit<'a>>; 2];
+pub(crate) type WorkerPermit<'a> = [Option<SemaphorePermit<'a>>; 2];
 
 /// Memory for a long request.
-pub(crate) type RequestRoom = Vec<OwnedSemaphorePermit>;
+pub(crate) type MemoryPermit = Vec<OwnedSemaphorePermit>;
 
 /// Bytes of answers that a client has not taken.
 #[derive(Debug)]
@@ -142,7 +142,7 @@ pub(crate) struct Unsent(Arc<Quota>, usize);
 
 /// A connection or an open stream.
 #[derive(Debug)]
-pub(crate) struct Seat(pub Arc<Quota>);
+pub(crate) struct ConnectionPermit(pub Arc<Quota>);
 
 impl Quotas {
     pub fn new(workers: usize, cores: usize) -> Self {
@@ -178,7 +178,7 @@ impl Quotas {
 
     /// Returns whether a worker becomes free, or any request ends, within `timeout`.
     #[cfg(feature = "http")]
-    pub async fn are_served(&self, timeout: Duration) -> bool {
+    pub async fn is_making_progress(&self, timeout: Duration) -> bool {
         let ended = self.pools.ended.load(Ordering::Relaxed);
         tokio::time::timeout(timeout, self.pools.workers.acquire())
             .await
@@ -208,7 +208,7 @@ impl Quota {
             handlers: Detached::new(),
             cancelled: AtomicUsize::new(0),
             unsent_bytes: AtomicUsize::new(0),
-            room_queue: tokio::sync::Mutex::default(),
+            capacity_queue: tokio::sync::Mutex::default(),
             connections: AtomicUsize::new(0),
             served: AtomicU64::new(0),
             budget: Budget::new(pools.served.load(Ordering::Relaxed)),
@@ -217,22 +217,22 @@ impl Quota {
     }
 
     /// Waits for a worker, and for room for an answer.
-    pub async fn turn(&self) -> Turn<'_> {
+    pub async fn acquire_worker(&self) -> WorkerPermit<'_> {
         loop {
-            self.await_room().await;
+            self.await_capacity().await;
             let workers = &self.pools.workers;
-            let turn = tokio::select! {
+            let permit = tokio::select! {
                 biased;
                 first = self.first_worker.acquire() => [first.ok(), workers.try_acquire().ok()],
                 worker = workers.acquire() => [None, worker.ok()],
             };
-            if self.has_room() {
-                return turn;
+            if self.has_capacity() {
+                return permit;
             }
         }
     }
 
-    fn has_room(&self) -> bool {
+    fn has_capacity(&self) -> bool {
         let own = self.unsent_bytes.load(Ordering::Relaxed);
         self.cancelled.load(Ordering::Relaxed) < CANCELLED_MAX
             && (own == 0
@@ -241,11 +241,11 @@ impl Quota {
     }
 
     /// Waits until the clients have taken enough of their answers.
-    pub async fn await_room(&self) {
-        if !self.has_room() {
+    pub async fn await_capacity(&self) {
+        if !self.has_capacity() {
             let waiting = async {
-                let _first = self.room_queue.lock().await;
-                while !self.has_room() {
+                let _first = self.capacity_queue.lock().await;
+                while !self.has_capacity() {
                     sleep(Duration::from_millis(10)).await;
                 }
             };
@@ -254,11 +254,11 @@ impl Quota {
     }
 
     /// Polls `next` only while there is room for the message that it builds. One event can wake all streams of an identity at once.
-    pub async fn with_room<F: Future + ?Sized>(&self, mut next: Pin<&mut F>) -> F::Output {
+    pub async fn with_capacity<F: Future + ?Sized>(&self, mut next: Pin<&mut F>) -> F::Output {
         loop {
-            self.await_room().await;
+            self.await_capacity().await;
             let polled = poll_fn(|context| {
-                if self.has_room() {
+                if self.has_capacity() {
                     next.as_mut().poll(context).map(Some)
                 } else {
                     Poll::Ready(None)
@@ -281,7 +281,7 @@ impl Quota {
     }
 
     /// Waits for memory for `bytes` of a request, which are at most 64 MiB.
-    pub async fn room_for_request(&self, bytes: usize) -> RequestRoom {
+    pub async fn reserve_request_memory(&self, bytes: usize) -> MemoryPermit {
         let kibibytes = u32::try_from(bytes.div_ceil(1_024)).unwrap_or(u32::MAX);
         let mut room = Vec::new();
         for memory in &self.requests {
@@ -295,15 +295,15 @@ impl Quota {
         (PENDING_BYTES / self.connections.load(Ordering::Relaxed).max(1)).max(UNSENT_UNIT)
     }
 
-    pub fn seat(self: &Arc<Self>) -> Result<Seat, Error> {
+    pub fn admit_connection(self: &Arc<Self>) -> Result<ConnectionPermit, Error> {
         let before = self.connections.fetch_add(1, Ordering::Relaxed);
-        let seat = Seat(Arc::clone(self));
+        let permit = ConnectionPermit(Arc::clone(self));
         if before >= CONNECTIONS_MAX {
             return Err(Error::limit_exceeded(format!(
                 "one user, role or address may have {CONNECTIONS_MAX} connections"
             )));
         }
-        Ok(seat)
+        Ok(permit)
     }
 }
 
@@ -330,7 +330,7 @@ impl Drop for Unsent {
     }
 }
 
-impl Drop for Seat {
+impl Drop for ConnectionPermit {
     fn drop(&mut self) {
         self.0.connections.fetch_sub(1, Ordering::Relaxed);
     }

@@ -57,32 +57,32 @@ async fn offenders_wait_together_and_other_addresses_do_not() {
 async fn a_user_who_holds_all_workers_and_memory_holds_up_only_itself() {
     let quotas = Quotas::new(2, 1);
     let [greedy, other] = [1, 2].map(|id| quotas.of(Principal::User(id)));
-    let turns = [greedy.turn().await, greedy.turn().await];
-    assert!(!is_ready(greedy.turn()).await && is_ready(other.turn()).await);
+    let permits = [greedy.acquire_worker().await, greedy.acquire_worker().await];
+    assert!(!is_ready(greedy.acquire_worker()).await && is_ready(other.acquire_worker()).await);
     #[cfg(feature = "http")]
-    assert!(!quotas.are_served(MS).await);
-    drop(turns);
+    assert!(!quotas.is_making_progress(MS).await);
+    drop(permits);
 
     let unsent = greedy.hold(UNSENT_BYTES_EACH);
-    assert!(!is_ready(greedy.turn()).await && is_ready(other.turn()).await);
+    assert!(!is_ready(greedy.acquire_worker()).await && is_ready(other.acquire_worker()).await);
     drop(unsent);
-    assert!(is_ready(greedy.turn()).await);
+    assert!(is_ready(greedy.acquire_worker()).await);
 
     let _rooms = [
-        greedy.room_for_request(64 << 20).await,
-        greedy.room_for_request(64 << 20).await,
+        greedy.reserve_request_memory(64 << 20).await,
+        greedy.reserve_request_memory(64 << 20).await,
     ];
     assert!(
-        !is_ready(greedy.room_for_request(1)).await
-            && is_ready(other.room_for_request(64 << 20)).await
+        !is_ready(greedy.reserve_request_memory(1)).await
+            && is_ready(other.reserve_request_memory(64 << 20)).await
     );
 
     let seats = (0..CONNECTIONS_MAX)
-        .map(|_| greedy.seat().unwrap())
+        .map(|_| greedy.admit_connection().unwrap())
         .collect::<Vec<_>>();
-    assert!(greedy.seat().is_err() && other.seat().is_ok());
+    assert!(greedy.admit_connection().is_err() && other.admit_connection().is_ok());
     drop(seats);
-    assert!(greedy.seat().is_ok());
+    assert!(greedy.admit_connection().is_ok());
 }
 
 #[tokio::test(start_paused = true)]
@@ -94,9 +94,9 @@ async fn cancelled_requests_count_until_their_blocking_work_ends() {
     for meter in &meters {
         drop(meter.begin());
     }
-    assert!(!is_ready(quota.turn()).await);
+    assert!(!is_ready(quota.acquire_worker()).await);
     drop(meters);
-    assert!(is_ready(quota.turn()).await);
+    assert!(is_ready(quota.acquire_worker()).await);
 }
 
 #[tokio::test(start_paused = true)]
@@ -104,7 +104,7 @@ async fn a_stream_builds_no_message_without_room() {
     let quota = Quotas::new(16, 1).of(Principal::User(1));
     let (sender, receiver) = tokio::sync::oneshot::channel();
     let receiver = pin!(receiver);
-    let mut next = pin!(quota.with_room(receiver));
+    let mut next = pin!(quota.with_capacity(receiver));
     assert!(!is_ready(&mut next).await);
     let unsent = quota.hold(UNSENT_BYTES_EACH);
     sender.send(()).unwrap();

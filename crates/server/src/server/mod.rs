@@ -35,14 +35,14 @@ use crate::cluster::Cluster;
 use crate::http::WebSessions;
 #[cfg(feature = "gateway")]
 use crate::live;
-use crate::login_turns::LoginTurns;
+use crate::login_limiter::LoginLimiter;
 use crate::metrics::Metrics;
 use crate::outcomes::Outcomes;
 use crate::quota::{Quotas, REQUEST_BYTES};
 use crate::resuming::Resuming;
 use crate::shutdown::Shutdown;
 use crate::sync::lock;
-use crate::writing::Told;
+use crate::write_alarm::WriteAlarm;
 use crate::{
     Backend, BackendError, ConnectedClient, Error, NoBackend, ServerConfiguration, ServerDatabase,
 };
@@ -50,7 +50,7 @@ use crate::{
 /// How many connections there may be whose clients have not said hello, or may do nothing before they log in.
 const UNPROVEN_MAX: usize = 1_024;
 /// For how long clients may finish after an interrupt.
-const PATIENCE: Duration = Duration::from_secs(30);
+const GRACE_PERIOD: Duration = Duration::from_secs(30);
 /// What a client may send at least before the server takes something.
 const CREDIT_MIN: usize = 64 << 10;
 const CREDIT_MAX: usize = 1 << 20;
@@ -87,7 +87,7 @@ struct Owner(Arc<Shutdown>);
 
 impl Drop for Owner {
     fn drop(&mut self) {
-        self.0.cut_off();
+        self.0.force();
     }
 }
 
@@ -120,14 +120,14 @@ pub(crate) struct Shared<B: Backend> {
     /// What ends the connection of a client when it has another one.
     by_identity: Mutex<HashMap<Identity, Arc<Notify>>>,
     pub resuming: Resuming,
-    pub login_turns: LoginTurns,
+    pub login_limiter: LoginLimiter,
     #[cfg(feature = "http")]
     pub web: WebSessions,
     #[cfg(feature = "gateway")]
     pub live: Live,
     pub outcomes: Outcomes,
     pub metrics: Arc<Metrics>,
-    pub told: Told,
+    pub write_alarm: WriteAlarm,
     #[cfg(feature = "gateway")]
     pub tasks: Tasks,
     pub shutdown: Arc<Shutdown>,
@@ -297,14 +297,14 @@ impl<B: Backend> CustomServer<B> {
             by_identity: Mutex::default(),
             unproven: Mutex::default(),
             resuming,
-            login_turns: LoginTurns::default(),
+            login_limiter: LoginLimiter::default(),
             #[cfg(feature = "http")]
             web,
             #[cfg(feature = "gateway")]
             live: live::answers(storage.clone(), shared.clone()),
             outcomes: Outcomes::default(),
             metrics: Arc::default(),
-            told: Told::default(),
+            write_alarm: WriteAlarm::default(),
             #[cfg(feature = "gateway")]
             tasks: Tasks::default(),
             shutdown: Arc::clone(&shutdown),
@@ -489,7 +489,7 @@ impl<B: Backend> CustomServer<B> {
         if signal == Signal::Interrupt {
             tracing::info!("clients have 30 seconds to finish; another signal cuts them off");
             tokio::select! {
-                () = shutdown.end(Some(PATIENCE)) => return Ok(()),
+                () = shutdown.end(Some(GRACE_PERIOD)) => return Ok(()),
                 _ = signals.next() => {}
             }
         }

@@ -7,7 +7,7 @@ use std::path::Path;
 use bonsaidb_local::Storage;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 
-use super::super::Way;
+use super::super::Protocol;
 use super::*;
 
 /// A metric with its samples: their names, labels and values.
@@ -119,8 +119,8 @@ fn printed() -> BTreeMap<String, Parsed> {
     let storage = Storage::open(StorageConfiguration::new(folder.path())).unwrap();
     storage.note_backup(SystemTime::now());
     let metrics = Metrics::default();
-    metrics.begin(Way::Http, "GET /db").end(Outcome::Ok);
-    metrics.begin(Way::Quic, "\"\\\n").end(Outcome::Failed);
+    metrics.begin(Protocol::Http, "GET /db").end(Outcome::Ok);
+    metrics.begin(Protocol::Quic, "\"\\\n").end(Outcome::Failed);
     let statistics = storage.statistics().unwrap();
     parse(&metrics.text(&statistics, Some(SystemTime::now())))
 }

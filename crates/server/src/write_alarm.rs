@@ -9,20 +9,20 @@ use crate::{Backend, CustomServer};
 
 /// Whether the log of the server has been told that nothing can be written.
 #[derive(Debug, Default)]
-pub(crate) struct Told(AtomicBool);
+pub(crate) struct WriteAlarm(AtomicBool);
 
-impl Told {
+impl WriteAlarm {
     /// Returns what there is to tell: a problem once, and once that it is over.
-    fn news(&self, writing: Writing) -> Option<Result<(), &'static str>> {
+    fn transition(&self, writing: Writing) -> Option<Result<(), &'static str>> {
         let problem = match writing {
             Writing::DiskFull => Some("the disk is full"),
             Writing::Failed => Some("the log could not be written: start the server again"),
             _ => None,
         };
-        let was_told = self.0.swap(problem.is_some(), Ordering::Relaxed);
+        let was_raised = self.0.swap(problem.is_some(), Ordering::Relaxed);
         match problem {
-            Some(problem) => (!was_told).then_some(Err(problem)),
-            None => was_told.then_some(Ok(())),
+            Some(problem) => (!was_raised).then_some(Err(problem)),
+            None => was_raised.then_some(Ok(())),
         }
     }
 }
@@ -30,10 +30,10 @@ impl Told {
 impl<B: Backend> CustomServer<B> {
     /// Tells the log if the last request has met a storage that cannot be written, or can again.
     pub(crate) async fn tell_of_writing(&self, outcome: Outcome) {
-        let told = &self.shared.told;
-        if outcome == Outcome::Failed || told.0.load(Ordering::Relaxed) {
+        let alarm = &self.shared.write_alarm;
+        if outcome == Outcome::Failed || alarm.0.load(Ordering::Relaxed) {
             let health = self.shared.storage.health().await;
-            match told.news(health.map_or(Writing::Possible, |health| health.writing)) {
+            match alarm.transition(health.map_or(Writing::Possible, |health| health.writing)) {
                 Some(Err(problem)) => tracing::error!("nothing can be written: {problem}"),
                 Some(Ok(())) => tracing::info!("writing goes on"),
                 None => {}
@@ -47,12 +47,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_problem_is_told_once_and_its_end_as_well() {
-        let told = Told::default();
-        assert_eq!(told.news(Writing::Possible), None);
-        assert!(told.news(Writing::DiskFull).unwrap().is_err());
-        assert_eq!(told.news(Writing::DiskFull), None);
-        assert_eq!(told.news(Writing::Possible), Some(Ok(())));
-        assert_eq!(told.news(Writing::Possible), None);
+    fn a_failure_and_its_recovery_are_each_logged_once() {
+        let alarm = WriteAlarm::default();
+        assert_eq!(alarm.transition(Writing::Possible), None);
+        assert!(alarm.transition(Writing::DiskFull).unwrap().is_err());
+        assert_eq!(alarm.transition(Writing::DiskFull), None);
+        assert_eq!(alarm.transition(Writing::Possible), Some(Ok(())));
+        assert_eq!(alarm.transition(Writing::Possible), None);
     }
 }

@@ -8,18 +8,18 @@ use bonsaidb_gateway::{Body, Parts, Response};
 
 use super::sessions::Known;
 use crate::Backend;
-use crate::quota::{Meter, Seat, Unsent};
+use crate::quota::{ConnectionPermit, Meter, Unsent};
 use crate::server::Shared;
 
 /// A body whose parts are sent as long as the session goes on.
-struct Lasting<B: Backend> {
+struct SessionBoundBody<B: Backend> {
     shared: Arc<Shared<B>>,
     known: Known,
     parts: Box<dyn Parts>,
 }
 
 #[async_trait]
-impl<B: Backend> Parts for Lasting<B> {
+impl<B: Backend> Parts for SessionBoundBody<B> {
     async fn next(&mut self) -> Result<Option<Vec<u8>>, Error> {
         let part = self.parts.next().await?;
         // It may have taken hours to come.
@@ -47,7 +47,7 @@ pub(super) fn with_session<B: Backend>(
         (_, body) => return Response { body, ..response },
     };
     let shared = Arc::clone(shared);
-    let body = Body::Parts(Box::new(Lasting {
+    let body = Body::Parts(Box::new(SessionBoundBody {
         shared,
         known,
         parts,
@@ -58,7 +58,7 @@ pub(super) fn with_session<B: Backend>(
 /// A body whose parts are made within the quota of its request.
 struct Limited {
     meter: Arc<Meter>,
-    seat: Seat,
+    permit: ConnectionPermit,
     /// The last part. The next one is asked for when that is sent.
     unsent: Option<Unsent>,
     parts: Box<dyn Parts>,
@@ -68,14 +68,14 @@ struct Limited {
 impl Parts for Limited {
     async fn next(&mut self) -> Result<Option<Vec<u8>>, Error> {
         self.unsent = None;
-        let quota = &self.seat.0;
-        let _turn = if self.parts.is_endless() {
+        let quota = &self.permit.0;
+        let _permit = if self.parts.is_endless() {
             None
         } else {
-            Some(quota.turn().await)
+            Some(quota.acquire_worker().await)
         };
         let mut next = self.parts.next();
-        let next = std::pin::pin!(quota.with_room(next.as_mut()));
+        let next = std::pin::pin!(quota.with_capacity(next.as_mut()));
         let part = self.meter.run(next).await?;
         self.unsent = quota.hold(part.as_ref().map_or(0, Vec::len));
         Ok(part)
@@ -86,7 +86,7 @@ pub(super) fn with_quota(response: Response, meter: &Arc<Meter>) -> Result<Respo
     let body = match (meter.quota(), response.body) {
         (Some(quota), Body::Parts(parts)) => Body::Parts(Box::new(Limited {
             meter: Arc::clone(meter),
-            seat: quota.seat()?,
+            permit: quota.admit_connection()?,
             unsent: None,
             parts,
         })),

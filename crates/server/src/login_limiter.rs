@@ -14,13 +14,13 @@ use crate::outcomes::to_the_end;
 use crate::sync::lock;
 
 /// How many logins of an address may be under way at once.
-const AT_ONCE_MAX: usize = 4;
+const CONCURRENT_MAX: usize = 4;
 
 /// The turns of the addresses that are logging in.
 #[derive(Debug, Default)]
-pub(crate) struct LoginTurns(Mutex<HashMap<IpAddr, Weak<Semaphore>>>);
+pub(crate) struct LoginLimiter(Mutex<HashMap<IpAddr, Weak<Semaphore>>>);
 
-impl LoginTurns {
+impl LoginLimiter {
     /// Logs in; by a password, when it is the turn of `address`. Clients whose address is not known do not wait for each other.
     pub async fn authenticate(
         &self,
@@ -36,11 +36,11 @@ impl LoginTurns {
         let Some(address) = address.filter(|_| is_hashed) else {
             return storage.authenticate(authentication).await;
         };
-        let turn = self.of(address).acquire_owned().await;
+        let permit = self.of(address).acquire_owned().await;
         let storage = storage.clone();
         // A client that gives up does not get its turn back early: the login has its place in the queue of the storage.
         let login = to_the_end(async move {
-            let _turn = turn;
+            let _permit = permit;
             storage.authenticate(authentication).await
         });
         let panicked = || Err(Error::internal("the login has panicked"));
@@ -54,15 +54,15 @@ impl LoginTurns {
             IpAddr::V4(_) => address,
         };
         let mut all = lock(&self.0);
-        if let Some(turns) = all.get(&address).and_then(Weak::upgrade) {
-            return turns;
+        if let Some(permits) = all.get(&address).and_then(Weak::upgrade) {
+            return permits;
         }
         if all.len().is_power_of_two() {
-            all.retain(|_, turns| turns.strong_count() > 0);
+            all.retain(|_, permits| permits.strong_count() > 0);
         }
-        let turns = Arc::new(Semaphore::new(AT_ONCE_MAX));
-        all.insert(address, Arc::downgrade(&turns));
-        turns
+        let permits = Arc::new(Semaphore::new(CONCURRENT_MAX));
+        all.insert(address, Arc::downgrade(&permits));
+        permits
     }
 }
 
@@ -94,9 +94,9 @@ mod tests {
 
     #[test]
     fn the_logins_of_an_address_wait_for_each_other_and_for_no_others() {
-        let turns = LoginTurns::default();
-        let take = |address: &str| turns.of(address.parse().unwrap()).try_acquire_owned();
-        let taken = [(); AT_ONCE_MAX].map(|()| take("2001:db8::1").unwrap());
+        let permits = LoginLimiter::default();
+        let take = |address: &str| permits.of(address.parse().unwrap()).try_acquire_owned();
+        let taken = [(); CONCURRENT_MAX].map(|()| take("2001:db8::1").unwrap());
         assert!(take("2001:db8::2").is_err());
         assert!(take("10.0.0.1").is_ok());
         drop(taken);
