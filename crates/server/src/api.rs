@@ -28,23 +28,17 @@
 //! ```
 
 use std::collections::HashMap;
-use std::fmt::{self, Debug};
-use std::marker::PhantomData;
-use std::sync::Arc;
+use std::pin::Pin;
 
 use async_trait::async_trait;
 use bonsaidb_core as core;
 use bonsaidb_core::api::{Api, ApiName};
 use bonsaidb_core::arc_bytes::serde::Bytes;
-#[cfg(feature = "gateway")]
-use bonsaidb_core::schema::Qualified;
-use bonsaidb_core::serialization;
 use bonsaidb_wire::Fault;
-use serde::Serialize;
-use serde::de::DeserializeOwned;
 
 pub use crate::error::HandlerError;
-use crate::{Backend, ConnectedClient, CustomServer, Error, NoBackend};
+use crate::format::Format;
+use crate::{Backend, ConnectedClient, CustomServer, NoBackend};
 
 /// Answers the requests of an API. One type may handle several.
 #[async_trait]
@@ -72,62 +66,18 @@ pub struct HandlerSession<'a, B: Backend = NoBackend> {
     pub client: &'a ConnectedClient<B>,
 }
 
-/// A handler of some API.
-#[async_trait]
-pub(crate) trait AnyHandler<B: Backend>: Send + Sync {
-    /// Answers a request, in the format that it has.
-    async fn answer(
-        &self,
-        session: HandlerSession<'_, B>,
-        request: &[u8],
-        format: Format,
-    ) -> Result<Bytes, Fault>;
-}
+/// The handlers of a server, by API name.
+pub(crate) type Handlers<B> = HashMap<ApiName, AnyHandler<B>>;
+type AnyHandler<B> = for<'a> fn(HandlerSession<'a, B>, &'a [u8], Format) -> ResponseFuture<'a>;
+type ResponseFuture<'a> = Pin<Box<dyn Future<Output = Result<Bytes, Fault>> + Send + 'a>>;
 
-/// What requests and responses are written in.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum Format {
-    /// That of clients with the types.
-    Pot,
-    /// That of tools.
-    #[cfg(feature = "gateway")]
-    Json,
-}
-
-impl Format {
-    fn read<T: Serialize + DeserializeOwned>(self, bytes: &[u8]) -> Result<T, core::Error> {
-        match self {
-            Self::Pot => {
-                serialization::from_slice(bytes).map_err(|error| Error::from(error).into())
-            }
-            #[cfg(feature = "gateway")]
-            Self::Json => core::json::read(bytes).map(|read| read.value),
-        }
-    }
-
-    fn write<T: Serialize + DeserializeOwned>(self, value: &T) -> Result<Bytes, core::Error> {
-        let bytes = match self {
-            Self::Pot => serialization::to_vec(value).map_err(|error| Error::from(error).into()),
-            #[cfg(feature = "gateway")]
-            Self::Json => {
-                let mut json = Vec::new();
-                core::json::write(value, &mut json).map(|()| json)
-            }
-        };
-        bytes.map(Bytes::from)
-    }
-}
-
-struct Of<H, A>(PhantomData<fn() -> (H, A)>);
-
-#[async_trait]
-impl<A: Api, B: Backend, H: Handler<A, B>> AnyHandler<B> for Of<H, A> {
-    async fn answer(
-        &self,
-        session: HandlerSession<'_, B>,
-        request: &[u8],
-        format: Format,
-    ) -> Result<Bytes, Fault> {
+/// Decodes a request, calls `H`, and encodes its response or error in the same format.
+pub(crate) fn dispatch<'a, H: Handler<A, B>, A: Api, B: Backend>(
+    session: HandlerSession<'a, B>,
+    request: &'a [u8],
+    format: Format,
+) -> ResponseFuture<'a> {
+    Box::pin(async move {
         let fault = |error: core::Error| Fault::from(&error);
         let request = format.read::<A>(request).map_err(fault)?;
         match H::handle(session, request).await {
@@ -138,45 +88,5 @@ impl<A: Api, B: Backend, H: Handler<A, B>> AnyHandler<B> for Of<H, A> {
                 ..Fault::of_api(A::name(), format.write(&error).map_err(fault)?)
             }),
         }
-    }
-}
-
-/// The APIs of a server.
-pub(crate) struct Handlers<B: Backend>(HashMap<ApiName, Arc<dyn AnyHandler<B>>>);
-
-impl<B: Backend> Handlers<B> {
-    pub fn insert<H: Handler<A, B> + 'static, A: Api>(&mut self) {
-        self.0.insert(A::name(), Arc::new(Of::<H, A>(PhantomData)));
-    }
-
-    pub fn get(&self, name: &ApiName) -> Option<Arc<dyn AnyHandler<B>>> {
-        self.0.get(name).cloned()
-    }
-
-    /// Returns the API that people call `text`: by its name, with its authority unless that is `private`.
-    #[cfg(feature = "gateway")]
-    pub fn find(&self, text: &str) -> Option<(ApiName, Arc<dyn AnyHandler<B>>)> {
-        let private = ApiName::private(text.to_owned());
-        let mut all = self.0.iter();
-        let found = all.find(|(name, _)| **name == private || name.to_string() == text);
-        found.map(|(name, handler)| (name.clone(), Arc::clone(handler)))
-    }
-}
-
-impl<B: Backend> Default for Handlers<B> {
-    fn default() -> Self {
-        Self(HashMap::new())
-    }
-}
-
-impl<B: Backend> Clone for Handlers<B> {
-    fn clone(&self) -> Self {
-        Self(self.0.clone())
-    }
-}
-
-impl<B: Backend> Debug for Handlers<B> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_set().entries(self.0.keys()).finish()
-    }
+    })
 }

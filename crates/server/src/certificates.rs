@@ -2,58 +2,30 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock, PoisonError, RwLock};
-#[cfg(feature = "gateway")]
 use std::time::SystemTime;
 
 use bonsaidb_core::boxed;
 use bonsaidb_core::connection::AsyncConnection;
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::schema::upgrade::{Upgrade, Upgraded};
-use bonsaidb_core::schema::{
-    Collection, CollectionName, Qualified, Schema, SchemaName, Schematic, SerializedCollection,
-};
+use bonsaidb_core::schema::{Collection, CollectionName, Qualified, SerializedCollection};
 use bonsaidb_local::{AsyncDatabase, AsyncStorage, StorageNonBlocking};
 use bonsaidb_wire::tls::{Certificate, CertificateChain, KeyPair, PrivateKey};
+use rustls::crypto::aws_lc_rs::default_provider;
 #[cfg(feature = "pem")]
 use rustls::pki_types::{CertificateDer, pem, pem::PemObject};
-use rustls::server::{ClientHello, ResolvesServerCert};
+use rustls::server::{ClientHello, ResolvesServerCert, ServerConfig};
 use rustls::sign::CertifiedKey;
 use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
 use zeroize::Zeroizing;
 
 use crate::Error;
-#[cfg(feature = "acme")]
-use crate::acme::{AcmeAccount, CertificateInfo};
-use crate::resuming::StoredSession;
-use crate::web_session::WebSession;
-
-/// The database that has what the server keeps for itself. No client gets to see it.
-pub const HOSTED: &str = "_hosted";
-
-/// What the server keeps for itself.
-#[derive(Debug)]
-pub(crate) struct Hosted;
-
-impl Schema for Hosted {
-    fn schema_name() -> SchemaName {
-        SchemaName::new("bonsaidb", "hosted")
-    }
-
-    fn define_collections(schema: &mut Schematic) -> Result<(), bonsaidb_core::Error> {
-        schema.define_upgrade(|| Box::new(V05Certificates));
-        schema.define_collection::<TlsCertificate>()?;
-        schema.define_collection::<StoredSession>()?;
-        #[cfg(feature = "acme")]
-        schema.define_collection::<AcmeAccount>()?;
-        schema.define_collection::<WebSession>()
-    }
-}
 
 /// The certificate of a host. It is not `Debug`, since it has a private key.
 #[derive(Serialize, Deserialize, Collection)]
 #[collection(name = "tls-certificates", authority = "bonsaidb", primary_key = String)]
-pub(crate) struct TlsCertificate {
+pub struct TlsCertificate {
     #[natural_id]
     host: String,
     certificates: CertificateChain,
@@ -70,7 +42,7 @@ pub(crate) struct TlsCertificate {
 }
 
 /// The certificates in a backup of a server of BonsaiDb 0.5.
-struct V05Certificates;
+pub struct V05Certificates;
 
 impl Upgrade for V05Certificates {
     fn sources(&self) -> Vec<CollectionName> {
@@ -110,22 +82,29 @@ impl Upgrade for V05Certificates {
     }
 }
 
+/// What is known of a certificate.
+#[cfg(feature = "acme")]
+#[derive(Clone, Debug)]
+pub struct CertificateInfo {
+    pub validity: std::ops::Range<SystemTime>,
+    /// The address of the authority that it was ordered from, unless the program has installed it.
+    pub authority: Option<String>,
+}
+
 /// Where a certificate comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Origin<'a> {
+pub enum Origin<'a> {
     /// The program or an administrator.
     Installed,
     /// `serve`, because there was none.
-    #[cfg_attr(not(feature = "cli"), allow(dead_code))]
     Provisional,
     /// The authority of this address.
-    #[cfg_attr(not(feature = "acme"), allow(dead_code))]
     Ordered(&'a str),
 }
 
 /// The certificate of one host. Each TLS handshake uses the newest one.
 #[derive(Debug)]
-pub(crate) struct Certificates {
+pub struct Certificates {
     database: AsyncDatabase,
     /// That of the configuration.
     configured_host: String,
@@ -177,7 +156,6 @@ impl Certificates {
     }
 
     /// Uses the certificate of another host from now on, if there is one. Fails if another one was named before.
-    #[cfg(feature = "cli")]
     #[boxed]
     pub async fn name_host(&self, host: &str) -> Result<(), Error> {
         if self.named_host.get_or_init(|| host.to_owned()) != host {
@@ -202,6 +180,7 @@ impl Certificates {
         &self.pinned
     }
 
+    #[boxed]
     pub async fn stored(&self) -> Result<Option<TlsCertificate>, Error> {
         let found = TlsCertificate::get_async(&self.host().to_owned(), &self.database).await?;
         Ok(found.map(|found| found.contents))
@@ -252,7 +231,6 @@ impl Certificates {
     }
 
     /// Returns when the certificate expires that is used now.
-    #[cfg(feature = "gateway")]
     pub fn expires_at(&self) -> Option<SystemTime> {
         let present = self.present.read();
         let present = present.unwrap_or_else(PoisonError::into_inner);
@@ -385,6 +363,21 @@ pub(crate) fn chain_from_pem(text: &[u8]) -> Result<CertificateChain, Error> {
     };
     Certificate::from_der(first.as_ref())?; // Those behind it are of authorities, and name no host.
     Ok(CertificateChain::unchecked_from_certificates(certificates))
+}
+
+/// Returns a configuration for TLS over TCP that offers the non-empty `alpn_names`.
+pub(crate) fn tls_configuration(
+    resolver: Arc<dyn ResolvesServerCert>,
+    alpn_names: &[&[u8]],
+) -> Result<Arc<ServerConfig>, Error> {
+    let mut tls = ServerConfig::builder_with_provider(Arc::new(default_provider()))
+        .with_safe_default_protocol_versions()
+        .map_err(Error::configuration)?
+        .with_no_client_auth()
+        .with_cert_resolver(resolver);
+    let names = alpn_names.iter().filter(|name| !name.is_empty());
+    tls.alpn_protocols = names.map(|name| name.to_vec()).collect();
+    Ok(Arc::new(tls))
 }
 
 impl TlsCertificate {

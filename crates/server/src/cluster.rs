@@ -1,12 +1,12 @@
 //! A server that is one of several. Each serves clients: its storage sends writes to the leader.
 //!
-//! The commands `cluster init`, `add` and `join` make a cluster. A program without them calls [`CustomServer::init_cluster`] and
+//! The commands `cluster init`, `add` and `join` make a cluster. A program without them calls [`init_cluster`](crate::CustomServer::init_cluster) and
 //! [`Node::invite`] on the first server, and on each other machine [`Node::join`] and [`Node::stop`] with a new storage, before it opens its
 //! server on that folder.
 
 use std::path::Path;
+use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 pub use bonsaidb_cluster::{
@@ -16,23 +16,13 @@ pub use bonsaidb_cluster::{
 };
 use bonsaidb_core as core;
 use bonsaidb_core::boxed;
-use bonsaidb_core::connection::{AsyncConnection, AsyncStorageConnection, HasSession};
-use bonsaidb_core::permissions::Permissions;
-use bonsaidb_core::permissions::bonsai::{BonsaiAction, ServerAction, bonsaidb_resource_name};
-use bonsaidb_core::pubsub::{PubSub, Subscriber as _};
-use bonsaidb_local::{AsyncStorage, Subscriber};
+use bonsaidb_core::connection::{AsyncConnection, AsyncStorageConnection};
+use bonsaidb_local::AsyncStorage;
 use tokio::sync::SetOnce;
 use tokio::time::sleep;
 
-use crate::certificates::{HOSTED, Hosted};
-use crate::server::Shared;
-use crate::{Backend, CustomServer, Error};
-
-/// The topic of [`CustomServer::broadcast`], in the database of the servers.
-const BROADCASTS: &[u8] = b"broadcasts";
-/// How often a server looks whether another one has installed a certificate, and after how many looks it ends old sessions.
-const LOOK: Duration = Duration::from_secs(2);
-const LOOKS_PER_SWEEP: usize = 30;
+use crate::Error;
+use crate::hosted::{HOSTED, Hosted};
 
 pub(crate) type Selector = Option<Arc<dyn SelectNodes>>;
 
@@ -57,7 +47,8 @@ impl Place {
 
 /// The node of a server, if it is one of several.
 #[derive(Debug, Default)]
-pub(crate) struct Cluster {
+#[doc(hidden)]
+pub struct Cluster {
     place: Arc<Place>,
     #[cfg(all(feature = "cli", unix))]
     commands: crate::cli::cluster::Listening,
@@ -145,7 +136,15 @@ impl Cluster {
         self.place.node.get()
     }
 
+    /// Bootstraps a cluster with this server as its only node.
+    pub async fn bootstrap(&self, storage: &AsyncStorage, address: &str) -> Result<&Node, Error> {
+        self.place
+            .fill(Node::found(storage.as_blocking(), address).await?);
+        Ok(self.place.node.wait().await)
+    }
+
     /// Stops taking part.
+    #[boxed]
     pub async fn stop(&self) {
         if let Some(node) = self.node() {
             node.stop().await;
@@ -157,102 +156,6 @@ impl Cluster {
         self.place.node.wait().await.removed().await;
         NodeError::Removed.into()
     }
-}
-
-impl<B: Backend> CustomServer<B> {
-    /// Returns the node of this server if it is one of a cluster, unless the handle acts for a session.
-    pub fn node(&self) -> Option<&Node> {
-        self.shared
-            .cluster
-            .node()
-            .filter(|_| self.session().is_none())
-    }
-
-    /// Makes a cluster of this server, while it serves. Other nodes reach it at `address`, a host and a UDP port.
-    ///
-    /// # Errors
-    ///
-    /// Those of [`Node::found`]. No session may do it.
-    pub async fn init_cluster(&self, address: &str) -> Result<&Node, Error> {
-        if self.session().is_some() {
-            let action = BonsaiAction::Server(ServerAction::CreateDatabase);
-            Permissions::default()
-                .check(bonsaidb_resource_name(), &action)
-                .map_err(core::Error::from)?;
-        }
-        let place = &self.shared.cluster.place;
-        place.fill(Node::found(self.as_blocking(), address).await?);
-        Ok(place.node.wait().await)
-    }
-
-    /// Takes in what the other servers do, from when there are any.
-    pub(crate) fn follow_cluster(&self) -> Result<(), Error> {
-        let subscriber = self.shared.hosted.as_blocking().create_subscriber()?;
-        subscriber.subscribe_to_bytes(BROADCASTS.to_vec())?;
-        let shared = Arc::downgrade(&self.shared);
-        tokio::spawn(async move {
-            tokio::select! {
-                _ = pass_on_broadcasts(&shared, subscriber) => {}
-                _ = look_after(&shared) => {}
-            }
-        });
-        Ok(())
-    }
-
-    /// Has the other servers send a message to their clients.
-    pub(crate) fn broadcast_elsewhere(&self, message: &[u8]) {
-        if self.shared.cluster.node().is_some() {
-            let message = [&self.shared.identity, message].concat();
-            // This handle may do everything.
-            let _ = self
-                .shared
-                .hosted
-                .as_blocking()
-                .publish_bytes(BROADCASTS.to_vec(), message);
-        }
-    }
-}
-
-async fn pass_on_broadcasts<B: Backend>(
-    shared: &Weak<Shared<B>>,
-    subscriber: Subscriber,
-) -> Option<()> {
-    loop {
-        let message = subscriber.receiver().receive_async().await.ok()?;
-        let shared = shared.upgrade()?;
-        if let Some((server, message)) = message.payload.split_first_chunk()
-            && *server != shared.identity
-        {
-            shared.send_to_all(message);
-        }
-    }
-}
-
-async fn look_after<B: Backend>(shared: &Weak<Shared<B>>) -> Option<()> {
-    for look in (1..=LOOKS_PER_SWEEP).cycle() {
-        sleep(LOOK).await;
-        let shared = shared.upgrade()?;
-        let Some(status) = shared
-            .cluster
-            .node()
-            .map(Node::last_status)
-            .filter(|status| status.leader.is_some())
-        else {
-            continue;
-        };
-        if let Err(error) = shared.certificates.load().await {
-            tracing::debug!(%error, "the certificate stays as it is");
-        }
-        if look == LOOKS_PER_SWEEP {
-            // Sessions from before the cluster, and those of lost nodes, end by the leader.
-            let is_up = |node| status.nodes.get(&node).is_some_and(|node| node.is_up);
-            let is_orphan = |node| status.leader == Some(status.node) && !is_up(node);
-            if let Err(error) = shared.resuming.sweep(status.node, is_orphan).await {
-                tracing::debug!(%error, "sessions that have ended stay");
-            }
-        }
-    }
-    None
 }
 
 /// What helps a single server whose files are lost would harm a node: it must not forget what it has voted for.

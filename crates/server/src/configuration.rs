@@ -8,7 +8,7 @@ use bonsaidb_local::config::{Builder, StorageConfiguration};
 
 #[cfg(feature = "acme")]
 use crate::AcmeConfiguration;
-use crate::api::{Handler, Handlers};
+use crate::api::{Handler, Handlers, dispatch};
 use crate::{Backend, Error, NoBackend};
 
 /// The configuration of a server and of its storage.
@@ -52,8 +52,7 @@ impl<B: Backend> ServerConfiguration<B> {
     /// Returns the configuration of the storage, with the schema of the server's own database: for commands that need no server.
     #[doc(hidden)]
     pub fn into_storage(mut self) -> Result<StorageConfiguration, bonsaidb_local::Error> {
-        self.storage
-            .register_schema::<crate::certificates::Hosted>()?;
+        self.storage.register_schema::<crate::hosted::Hosted>()?;
         Ok(self.storage)
     }
 
@@ -138,7 +137,8 @@ impl<B: Backend> ServerConfiguration<B> {
     pub fn register_custom_api<Dispatcher: Handler<Request, B> + 'static, Request: Api>(
         &mut self,
     ) -> Result<(), Error> {
-        self.handlers.insert::<Dispatcher, Request>();
+        self.handlers
+            .insert(Request::name(), dispatch::<Dispatcher, Request, B>);
         Ok(())
     }
 

@@ -12,6 +12,7 @@ extern crate self as bonsaidb_server;
 mod acme;
 pub mod api;
 mod backend;
+#[cfg(feature = "gateway")]
 mod calls;
 mod certificates;
 #[cfg(feature = "cli")]
@@ -19,13 +20,18 @@ pub mod cli;
 mod client;
 #[cfg(feature = "cluster")]
 pub mod cluster;
+#[cfg(feature = "cluster")]
+mod cluster_sync;
 mod configuration;
+mod connected_client;
 mod connection;
 mod database;
 mod error;
+mod format;
+mod handle;
 #[cfg(feature = "http")]
 mod health;
-mod hooks;
+mod hosted;
 #[cfg(feature = "http")]
 mod http;
 mod listen;
@@ -36,10 +42,13 @@ mod login_limiter;
 mod metrics;
 mod outcomes;
 mod quota;
+mod registry;
 mod resuming;
 mod server;
 mod service;
 mod shutdown;
+mod signals;
+mod state;
 mod sync;
 mod web_session;
 mod write_alarm;
@@ -55,17 +64,29 @@ pub use bonsaidb_local as local;
 pub use bonsaidb_wire::tls as fabruic;
 #[cfg(feature = "websockets")]
 pub use bonsaidb_wire::websocket;
-#[doc(hidden)]
-pub use certificates::HOSTED;
 #[cfg(feature = "cli")]
 #[doc(hidden)]
 pub use cli::CONTROL_SOCKET;
-pub use client::{ConnectedClient, LockedClientDataGuard, Transport};
+pub use client::Transport;
 pub use configuration::{DefaultPermissions, ServerConfiguration};
+pub use connected_client::{ConnectedClient, LockedClientDataGuard};
 pub use database::ServerDatabase;
 pub use error::{BackendError, Error};
+#[doc(hidden)]
+pub use hosted::HOSTED;
 #[cfg(feature = "http")]
 pub use http::{Http, HttpBody, TrustedProxies};
 pub use listen::BonsaiListenConfig;
 pub use server::{CustomServer, Server};
 pub use service::{ApplicationProtocols, HttpService, Peer, StandardTcpProtocols, TcpService};
+
+/// The interface for the HTTP and command-line crates. It is not covered by semantic versioning.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::certificates::Origin;
+    #[cfg(feature = "http")]
+    pub use crate::http::parse_origin;
+    #[cfg(unix)]
+    pub use crate::listen::unix::bind as bind_socket;
+    pub use crate::service::BoxedStream;
+}

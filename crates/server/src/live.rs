@@ -5,24 +5,23 @@ use std::sync::Weak;
 use bonsaidb_gateway::{Access, Live, Watched, answer};
 use bonsaidb_local::AsyncStorage;
 
-use crate::certificates::HOSTED;
+use crate::hosted::HOSTED;
 use crate::quota::{Meter, Principal};
-use crate::server::Shared;
-use crate::{Backend, CustomServer};
+use crate::state::ServerState;
 
 /// Makes live answers from a storage that may do everything. They do not keep the server open.
-pub(crate) fn answers<B: Backend>(storage: AsyncStorage, server: Weak<Shared<B>>) -> Live {
+pub(crate) fn answers(storage: AsyncStorage, server: Weak<ServerState>) -> Live {
     let for_quotas = server.clone();
     Live::new(
         storage,
         move |storage, request| {
-            let server = server.upgrade().map(CustomServer::of);
+            let server = server.upgrade();
 
             Box::pin(async move {
                 let access = Access {
                     hidden: &[HOSTED],
-                    tasks: server.as_ref().map(|server| &server.shared.tasks),
-                    watched: server.as_ref().map(|server| server as &dyn Watched),
+                    tasks: server.as_ref().map(|server| &server.tasks),
+                    watched: server.as_deref().map(|server| server as &dyn Watched),
                     ..Access::default()
                 };
                 answer(&storage, access, request).await
@@ -31,7 +30,7 @@ pub(crate) fn answers<B: Backend>(storage: AsyncStorage, server: Weak<Shared<B>>
         move |owner, mut task| {
             let meter = for_quotas
                 .upgrade()
-                .map(|shared| Meter::of(&shared.quotas.of(Principal::of(owner))))
+                .map(|state| Meter::of(&state.quotas.of(Principal::of(owner))))
                 .unwrap_or_default();
             tokio::spawn(async move { meter.run(task.as_mut()).await });
         },

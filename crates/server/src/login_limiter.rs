@@ -18,7 +18,7 @@ const CONCURRENT_MAX: usize = 4;
 
 /// The turns of the addresses that are logging in.
 #[derive(Debug, Default)]
-pub(crate) struct LoginLimiter(Mutex<HashMap<IpAddr, Weak<Semaphore>>>);
+pub struct LoginLimiter(Mutex<HashMap<IpAddr, Weak<Semaphore>>>);
 
 impl LoginLimiter {
     /// Logs in; by a password, when it is the turn of `address`. Clients whose address is not known do not wait for each other.

@@ -2,6 +2,7 @@
 
 use std::fmt::Debug;
 use std::net::SocketAddr;
+use std::pin::Pin;
 
 use async_trait::async_trait;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -102,4 +103,54 @@ pub struct Peer<P: ApplicationProtocols = StandardTcpProtocols> {
     pub secure: bool,
     /// The protocol that both sides speak.
     pub protocol: P,
+}
+
+/// An ordered, bidirectional stream of bytes.
+pub trait ByteStream: AsyncRead + AsyncWrite + Send {}
+
+impl<S: AsyncRead + AsyncWrite + Send> ByteStream for S {}
+
+/// A stream of any transport.
+pub type BoxedStream = Pin<Box<dyn ByteStream>>;
+
+/// A [`TcpService`] without its types.
+#[async_trait]
+pub(crate) trait AnyTcpService: Send + Sync {
+    fn alpn_names(&self) -> Vec<&'static [u8]>;
+
+    /// Offers a connection to the service. `protocol` is an index into [`alpn_names`](Self::alpn_names).
+    async fn offer(
+        &self,
+        stream: BoxedStream,
+        address: SocketAddr,
+        secure: bool,
+        protocol: usize,
+    ) -> Result<(), BoxedStream>;
+}
+
+#[async_trait]
+impl<S: TcpService> AnyTcpService for S {
+    fn alpn_names(&self) -> Vec<&'static [u8]> {
+        let protocols = self.available_protocols().iter();
+        protocols.map(ApplicationProtocols::alpn_name).collect()
+    }
+
+    async fn offer(
+        &self,
+        stream: BoxedStream,
+        address: SocketAddr,
+        secure: bool,
+        protocol: usize,
+    ) -> Result<(), BoxedStream> {
+        let Some(protocol) = self.available_protocols().get(protocol).cloned() else {
+            return Err(stream);
+        };
+        let peer = Peer {
+            address,
+            secure,
+            protocol,
+        };
+        // Each connection has its own clone of the service.
+        self.clone().handle_connection(stream, &peer).await
+    }
 }

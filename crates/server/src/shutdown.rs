@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use bonsaidb_core::boxed;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
@@ -10,7 +11,7 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Tells listeners and connections when to end, and how many connections there are.
 #[derive(Debug)]
-pub(crate) struct Shutdown {
+pub struct Shutdown {
     phase: watch::Sender<Phase>,
     connections: watch::Sender<usize>,
 }
@@ -26,7 +27,7 @@ enum Phase {
 
 /// A connection that the end of the server waits for.
 #[derive(Debug)]
-pub(crate) struct ConnectionGuard<'a>(&'a watch::Sender<usize>);
+pub struct ConnectionGuard<'a>(&'a watch::Sender<usize>);
 
 impl Drop for ConnectionGuard<'_> {
     fn drop(&mut self) {
@@ -72,6 +73,7 @@ impl Shutdown {
     }
 
     /// Ends everything, after what is open was answered or `patience` is over.
+    #[boxed]
     pub async fn end(&self, grace_period: Option<Duration>) {
         if let Some(grace_period) = grace_period {
             self.advance(Phase::Draining);

@@ -2,14 +2,14 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use bonsaidb_local::AsyncStorage;
 use bonsaidb_local::statistics::Writing;
 
 use crate::metrics::Outcome;
-use crate::{Backend, CustomServer};
 
 /// Whether the log of the server has been told that nothing can be written.
 #[derive(Debug, Default)]
-pub(crate) struct WriteAlarm(AtomicBool);
+pub struct WriteAlarm(AtomicBool);
 
 impl WriteAlarm {
     /// Returns what there is to tell: a problem once, and once that it is over.
@@ -25,15 +25,12 @@ impl WriteAlarm {
             None => was_raised.then_some(Ok(())),
         }
     }
-}
 
-impl<B: Backend> CustomServer<B> {
     /// Tells the log if the last request has met a storage that cannot be written, or can again.
-    pub(crate) async fn tell_of_writing(&self, outcome: Outcome) {
-        let alarm = &self.shared.write_alarm;
-        if outcome == Outcome::Failed || alarm.0.load(Ordering::Relaxed) {
-            let health = self.shared.storage.health().await;
-            match alarm.transition(health.map_or(Writing::Possible, |health| health.writing)) {
+    pub async fn observe(&self, storage: &AsyncStorage, outcome: Outcome) {
+        if outcome == Outcome::Failed || self.0.load(Ordering::Relaxed) {
+            let health = storage.health().await;
+            match self.transition(health.map_or(Writing::Possible, |health| health.writing)) {
                 Some(Err(problem)) => tracing::error!("nothing can be written: {problem}"),
                 Some(Ok(())) => tracing::info!("writing goes on"),
                 None => {}

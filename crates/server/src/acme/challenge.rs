@@ -4,8 +4,6 @@
 use std::sync::{Arc, PoisonError, RwLock};
 
 use rcgen::{CertificateParams, CustomExtension};
-use rustls::ServerConfig;
-use rustls::crypto::aws_lc_rs::default_provider;
 use rustls::crypto::aws_lc_rs::sign::any_supported_type;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::{ClientHello, ResolvesServerCert};
@@ -63,15 +61,4 @@ fn certificate(
 pub(super) fn is_validation(hello: &ClientHello<'_>) -> bool {
     let mut protocols = hello.alpn().into_iter().flatten();
     protocols.any(|protocol| protocol == PROTOCOL)
-}
-
-/// Returns how TLS is spoken with authorities that ask.
-pub(super) fn configuration(challenge: Arc<Challenge>) -> Result<Arc<ServerConfig>, Error> {
-    let tls = ServerConfig::builder_with_provider(Arc::new(default_provider()));
-    let tls = tls
-        .with_safe_default_protocol_versions()
-        .map_err(Error::configuration)?;
-    let mut tls = tls.with_no_client_auth().with_cert_resolver(challenge);
-    tls.alpn_protocols = vec![PROTOCOL.to_vec()];
-    Ok(Arc::new(tls))
 }

@@ -19,12 +19,12 @@ pub(crate) use challenge::PROTOCOL;
 pub(crate) use order::AcmeAccount;
 use rustls::ServerConfig;
 use rustls::server::ClientHello;
-pub(crate) use timing::CertificateInfo;
+
 use tokio::sync::Mutex;
 use tokio::time::{sleep, timeout};
 
 use crate::Error;
-use crate::certificates::{Certificates, Origin};
+use crate::certificates::{Certificates, Origin, tls_configuration};
 
 /// The directory of Let's Encrypt.
 pub const LETS_ENCRYPT_PRODUCTION_DIRECTORY: &str =
@@ -114,7 +114,7 @@ impl Acme {
             configuration,
             certificates,
             database,
-            tls: challenge::configuration(Arc::clone(&challenge))?,
+            tls: tls_configuration(Arc::clone(&challenge) as _, &[PROTOCOL])?,
             challenge,
             permit: Mutex::default(),
         })

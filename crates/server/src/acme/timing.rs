@@ -1,7 +1,8 @@
 //! When a certificate is renewed, and when that is tried again. These functions know no clock.
 
-use std::ops::Range;
 use std::time::{Duration, SystemTime};
+
+use crate::certificates::CertificateInfo;
 
 /// How long it takes at most until the certificate is looked at again: a clock may be set, and a machine sleep.
 const CHECK_INTERVAL: Duration = Duration::from_secs(3600);
@@ -10,14 +11,6 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(3600);
 const BACKOFF_MIN: Duration = Duration::from_secs(2);
 const BACKOFF_FACTOR: u32 = 8;
 const BACKOFF_MAX: Duration = Duration::from_secs(6 * 3600);
-
-/// What is known of a certificate.
-#[derive(Clone, Debug)]
-pub(crate) struct CertificateInfo {
-    pub validity: Range<SystemTime>,
-    /// The address of the authority that it was ordered from, unless the program has installed it.
-    pub authority: Option<String>,
-}
 
 /// Returns for how long a server needs no other certificate, if new ones come from `authority`.
 ///

@@ -42,18 +42,18 @@ impl Backups {
             return Ok(());
         };
         let place = local::BackupPlace::open(folder)?;
-        server.shared.tasks.add_backups_to(folder.clone());
+        server.state().tasks.add_backups_to(folder.clone());
         loop {
             // One node of a cluster makes them, as long as each has all databases.
             #[cfg(feature = "cluster")]
             while server
-                .shared
+                .state()
                 .cluster
                 .node()
                 .is_some_and(|node| !node.is_leading() && node.has_full_replication())
             {
                 tokio::select! {
-                    () = server.shared.shutdown.begun() => return Ok(()),
+                    () = server.state().shutdown.begun() => return Ok(()),
                     () = sleep(Duration::from_secs(1)) => {}
                 }
             }
@@ -64,7 +64,7 @@ impl Backups {
             // Not one of the runtime's threads, which would keep the process until it is done.
             let thread = thread::Builder::new().name("backup".to_owned());
             thread.spawn(move || sender.send(back_up_if_due(&storage, &series, every, keep)))?;
-            let over = server.shared.shutdown.begun();
+            let over = server.state().shutdown.begun();
             let next = async {
                 let pause = match done.await {
                     Ok(Ok(pause)) => pause,

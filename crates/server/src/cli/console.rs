@@ -49,7 +49,7 @@ impl<B: Backend> Serve<B> {
     }
 
     /// What answers by HTTP, as the arguments say.
-    pub(super) fn http(&self, server: &CustomServer<B>) -> Http<B> {
+    pub(super) fn http(&self, server: &CustomServer<B>) -> Http {
         let origins = self.allow_origin.iter();
         let mut http = origins.fold(server.http(), Http::allow_origin);
         if let Some(proxies) = &self.behind_proxy {
@@ -88,7 +88,7 @@ impl<B: Backend> Serve<B> {
             },
         };
 
-        let Some(secret) = server.shared.web.await_first().await? else {
+        let Some(secret) = server.state().web.await_first().await? else {
             eprintln!("The console is at {host}/admin/");
             return Ok(());
         };
@@ -113,7 +113,7 @@ impl<B: Backend> Serve<B> {
     pub(super) async fn listen_for_console(
         &self,
         server: &CustomServer<B>,
-        http: Http<B>,
+        http: Http,
     ) -> Result<(), Error> {
         let Console::At(address) = self.console() else {
             return Ok(());
@@ -135,22 +135,14 @@ fn write_private(path: &Path, line: &str) -> io::Result<()> {
 }
 
 /// A service of the program, which takes connections before the server answers by HTTP.
-pub(super) struct Before<S, B: Backend> {
+#[derive(Clone)]
+pub(super) struct Before<S> {
     pub service: S,
-    pub http: Http<B>,
-}
-
-impl<S: Clone, B: Backend> Clone for Before<S, B> {
-    fn clone(&self) -> Self {
-        Self {
-            service: self.service.clone(),
-            http: self.http.clone(),
-        }
-    }
+    pub http: Http,
 }
 
 #[async_trait]
-impl<S: TcpService, B: Backend> TcpService for Before<S, B> {
+impl<S: TcpService> TcpService for Before<S> {
     type ApplicationProtocols = S::ApplicationProtocols;
 
     fn available_protocols(&self) -> &[Self::ApplicationProtocols] {
@@ -163,7 +155,9 @@ impl<S: TcpService, B: Backend> TcpService for Before<S, B> {
         peer: &Peer<Self::ApplicationProtocols>,
     ) -> Result<(), T> {
         if let Err(connection) = self.service.handle_connection(connection, peer).await {
-            self.http.serve(connection, peer.address, peer.secure).await;
+            self.http
+                .serve(Box::pin(connection), peer.address, peer.secure)
+                .await;
         }
         Ok(())
     }

@@ -131,6 +131,7 @@ impl<B: Backend> Serve<B> {
     ) -> Result<(), BackendError<B::Error>> {
         self.log.begin();
         server
+            .state()
             .when_available(|| self.prepare_certificate(server))
             .await?;
         let mut quic =
@@ -142,10 +143,10 @@ impl<B: Backend> Serve<B> {
         listen_to_commands(server);
         #[cfg(all(feature = "cluster", unix))]
         if self.allow_invitations {
-            server.shared.cluster.allow_invitations();
+            server.state().cluster.allow_invitations();
         }
         #[cfg(feature = "cluster")]
-        server.shared.cluster.listen(&server.shared.storage);
+        server.state().cluster.listen(&server.state().storage);
         let http = self.http(server);
         if self.domain().is_none() {
             // Before anything is said of this address, which may be that of another server.
@@ -153,7 +154,10 @@ impl<B: Backend> Serve<B> {
             let bound = TcpListener::bind(&*address).await;
             bound.map_err(|error| named(error.into(), &address))?;
         }
-        server.when_available(|| self.invite(server)).await?;
+        server
+            .state()
+            .when_available(|| self.invite(server))
+            .await?;
         let service = Before {
             service,
             http: http.clone(),
@@ -172,7 +176,7 @@ impl<B: Backend> Serve<B> {
         let serving = Box::pin(serving);
         #[cfg(feature = "cluster")]
         let serving = async {
-            let cluster = &server.shared.cluster;
+            let cluster = &server.state().cluster;
             let ended = tokio::select! {
                 ended = serving => ended,
                 removed = cluster.removed() => Err(removed),
@@ -185,7 +189,7 @@ impl<B: Backend> Serve<B> {
 
     /// Chooses the certificate, and makes one if there is none and none is ordered.
     async fn prepare_certificate(&self, server: &CustomServer<B>) -> Result<(), Error> {
-        let certificates = &server.shared.certificates;
+        let certificates = &server.state().certificates;
         if let Some(domain) = self.domain() {
             certificates.name_host(domain).await?;
         }
@@ -239,7 +243,7 @@ impl<B: Backend> Serve<B> {
         while self.orders_certificate(server) && server.certificate_chain().await.is_err() {
             tokio::select! {
                 () = sleep(Duration::from_secs(1)) => {}
-                () = server.shared.shutdown.begun() => return Ok(()),
+                () = server.state().shutdown.begun() => return Ok(()),
             }
         }
         server.listen_on(address).await
@@ -292,7 +296,7 @@ impl<B: Backend> Serve<B> {
 #[cfg_attr(not(all(feature = "cluster", unix)), allow(unused_variables))]
 pub(super) fn usual_port<B: Backend>(server: &CustomServer<B>) -> u16 {
     #[cfg(all(feature = "cluster", unix))]
-    if let Some(node) = server.shared.cluster.node() {
+    if let Some(node) = server.state().cluster.node() {
         return super::cluster::client_port(&node.address());
     }
     PORT
@@ -319,7 +323,7 @@ fn allow_many_connections() {
 /// nothing.
 fn listen_to_commands<B: Backend>(server: &CustomServer<B>) {
     #[cfg(unix)]
-    if !server.shared.keeps_vault_key_elsewhere
+    if !server.state().keeps_vault_key_elsewhere
         && !server.as_blocking().is_memory_only()
         && let Some(owner) = server.with_effective_permissions(Permissions::allow_all())
     {

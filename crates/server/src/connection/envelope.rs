@@ -10,7 +10,6 @@ use bonsaidb_wire::{Request, decode};
 
 use super::Connection;
 use super::requests::check_length;
-use crate::Backend;
 
 /// A request, out of its envelope if it had one.
 pub(super) struct Opened<'a> {
@@ -20,9 +19,9 @@ pub(super) struct Opened<'a> {
     pub wants_bookmark: bool,
 }
 
-impl<B: Backend> Connection<B> {
+impl Connection {
     pub(super) fn open<'a>(&self, body: &'a [u8]) -> Result<Opened<'a>, Error> {
-        let shared = &self.server.shared;
+        let state = &self.server.state;
         let (mut request, mut call) = (decode::<Request<'_>>(body)?, Call::default());
         check_length(request.database.unwrap_or_default())?;
         let envelope = (request.tag == Envelope::TAG)
@@ -41,7 +40,7 @@ impl<B: Backend> Connection<B> {
         }
         if let Some(write) = request.write {
             if is_recorded(request.tag)
-                || shared.node_id().is_some()
+                || state.node_id().is_some()
                     && is_repeatable_on_any_node(request.tag, request.arguments)
             {
                 let client = self.identity.get().copied().unwrap_or_default();
@@ -52,7 +51,7 @@ impl<B: Backend> Connection<B> {
                 });
             } else if envelope
                 .and_then(|envelope| envelope.first_server)
-                .is_some_and(|first| first != shared.identity)
+                .is_some_and(|first| first != state.identity)
             {
                 // Only that server knows what became of it.
                 return Err(Error::Networking(networking::Error::Disconnected));
@@ -67,7 +66,7 @@ impl<B: Backend> Connection<B> {
     }
 
     pub(super) fn bookmark(&self, database: Option<&str>) -> Bookmark {
-        let storage = self.server.shared.storage.as_blocking();
+        let storage = self.server.state.storage.as_blocking();
         storage
             .bookmark(database.unwrap_or(ADMIN_DATABASE_NAME))
             .unwrap_or_default()

@@ -13,9 +13,9 @@ use bonsaidb_wire::{Operation, Request, decode, encode};
 use tokio::time::sleep;
 
 use super::Connection;
+use crate::Transport;
 use crate::calls::Calls;
-use crate::certificates::HOSTED;
-use crate::{Backend, Transport};
+use crate::hosted::HOSTED;
 
 /// How long a part of a body is that there is at once.
 const PART_BYTES: usize = 64 << 10;
@@ -23,7 +23,7 @@ const HEADERS_MAX: usize = 1_024;
 /// How long the next part may take of a server that is to end.
 const LAST_PART: Duration = Duration::from_secs(1);
 
-impl<B: Backend> Connection<B> {
+impl Connection {
     /// Serves the operations for the gateway. Of a body in parts all is sent, and an empty answer returned.
     pub(super) async fn serve_gateway(
         &self,
@@ -65,9 +65,9 @@ impl<B: Backend> Connection<B> {
             hidden: &[HOSTED],
             names_folders: self.is_on_this_machine(),
             apis: Some(&apis),
-            tasks: Some(&self.server.shared.tasks),
-            live: Some(&self.server.shared.live),
-            watched: Some(&self.server),
+            tasks: Some(&self.server.state.tasks),
+            live: Some(&self.server.state.live),
+            watched: Some(&**self.server.state),
             ..Access::default()
         };
         let (method, target, headers) = decode_prefix::<(Method, &str, usize)>(request)?;
@@ -130,7 +130,7 @@ impl<B: Backend> Connection<B> {
             Some(self.acquire_worker().await)
         };
         let over = async {
-            self.server.shared.shutdown.begun().await;
+            self.server.state.shutdown.begun().await;
             sleep(LAST_PART).await;
         };
         tokio::select! {

@@ -28,7 +28,6 @@ use bonsaidb_wire::{Fault, Operation, Request};
 use tokio::time::Instant;
 
 use super::Connection;
-use crate::Backend;
 use crate::quota::{Meter, Principal, Quota, Unsent, paced};
 
 /// How many bytes of requests an unproven connection may have waiting, and how many of answers it may leave unread.
@@ -41,7 +40,7 @@ const FAULT_MAX: usize = 2_000;
 /// How many sessions and how many subscribers a connection may have.
 const HANDLES_MAX: usize = 4_096;
 
-impl<B: Backend> Connection<B> {
+impl Connection {
     /// The quota of the first login, or else that of the address.
     pub(super) fn quota(&self) -> &Arc<Quota> {
         self.identity_permit
@@ -68,7 +67,7 @@ impl<B: Backend> Connection<B> {
         if session.identity().is_some() && self.identity_permit.get().is_none() {
             let quota = self
                 .server
-                .shared
+                .state
                 .quotas
                 .of(Principal::of(session.identity()));
             let _ = self.identity_permit.set(quota.admit_connection()?);
@@ -79,7 +78,7 @@ impl<B: Backend> Connection<B> {
 
     fn prove(&self) {
         self.is_proven.store(true, Ordering::Relaxed);
-        self.server.shared.remove_unproven(&self.close_signal);
+        self.server.state.unproven.remove(&self.close_signal);
     }
 
     /// Returns the meter for a new request.

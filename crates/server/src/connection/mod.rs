@@ -7,30 +7,34 @@ mod limits;
 mod pages;
 mod replies;
 mod requests;
+mod sessions;
 mod slow_log;
 
 use std::collections::{HashMap, VecDeque};
-use std::future::Future;
 use std::net::SocketAddr;
+use std::pin::Pin;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::task::{Context, Waker};
 use std::time::Duration;
 
+use bonsaidb_core::boxed;
 use bonsaidb_local::CpuMeter;
 use bonsaidb_local::Subscriber;
 use bonsaidb_wire::handles::Secret;
 use bonsaidb_wire::{Connection as Driven, Driver, Event, Identity, Limits, Side};
-use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::{Notify, Semaphore};
 use tokio::task::AbortHandle;
 use tokio::time::Instant;
 
+use crate::Transport;
+use crate::client::Client;
+use crate::handle::ServerHandle;
 use crate::login_limiter::counted_address;
 use crate::metrics::Protocol;
 use crate::quota::{ConnectionPermit, MemoryPermit, Meter, Principal, Quota, Unsent};
-use crate::{Backend, ConnectedClient, CustomServer, Transport};
+use crate::service::ByteStream;
 
 /// Codes of a goodbye.
 const SHUTTING_DOWN: u16 = 0;
@@ -44,10 +48,10 @@ const REJECTION_TIMEOUT: Duration = Duration::from_secs(5);
 const UNPROVEN_NANOSECONDS_PER_BYTE: u64 = 4;
 
 /// What the task that carries a connection shares with the requests of its client.
-struct Connection<B: Backend> {
+struct Connection {
     number: u64,
-    server: CustomServer<B>,
-    client: ConnectedClient<B>,
+    server: ServerHandle,
+    client: Arc<Client>,
     driver: Driver,
     /// Who the client is, in all its connections.
     identity: OnceLock<Identity>,
@@ -81,87 +85,78 @@ struct State {
     last_session: u64,
 }
 
-impl<B: Backend> CustomServer<B> {
-    /// Serves a client over anything that carries bytes in order, until it is gone.
-    #[doc(hidden)]
-    pub async fn serve<S: AsyncRead + AsyncWrite>(
-        &self,
-        stream: S,
-        address: SocketAddr,
-        transport: Transport,
-    ) {
-        self.serve_client(stream, address, transport, true).await;
+/// Serves a client until it disconnects. Passwords are refused unless the connection `is_private`.
+#[boxed]
+pub(crate) async fn serve(
+    server: &ServerHandle,
+    stream: Pin<Box<dyn ByteStream + '_>>,
+    address: SocketAddr,
+    transport: Transport,
+    is_private: bool,
+) {
+    static LAST: AtomicU64 = AtomicU64::new(0);
+    let shutdown = &server.state.shutdown;
+    let _counted = shutdown.count();
+    if shutdown.has_begun() {
+        return;
     }
-
-    /// The same. Passwords are refused unless the connection `is_private`.
-    pub(crate) async fn serve_client<S: AsyncRead + AsyncWrite>(
-        &self,
-        stream: S,
-        address: SocketAddr,
-        transport: Transport,
-        is_private: bool,
-    ) {
-        static LAST: AtomicU64 = AtomicU64::new(0);
-        let shutdown = &self.shared.shutdown;
-        let _counted = shutdown.count();
-        if shutdown.has_begun() {
-            return;
-        }
-        let _connected = self
-            .shared
-            .metrics
-            .connect(Protocol::of(transport, &address));
-        let limits = Limits {
-            request_credit: self.shared.request_credit(),
-            ..Limits::new(Side::Server)
-        };
-        let client = ConnectedClient::new(address, transport, &self.for_anonymous());
-        let connection = Arc::new(Connection {
-            number: LAST.fetch_add(1, Ordering::Relaxed) + 1,
-            server: self.for_connection(),
-            client,
-            driver: Driver::new(Side::Server, self.shared.identity, limits),
-            identity: OnceLock::new(),
-            state: Mutex::new(State {
-                waiting: Some(VecDeque::new()),
-                running: HashMap::new(),
-                subscribers: HashMap::new(),
-                long: HashMap::new(),
-                unsent: None,
-                secrets: HashMap::new(),
-                last_session: 0,
-            }),
-            credit: Notify::new(),
-            close_signal: Arc::default(),
-            permits: Semaphore::new(self.shared.requests_per_client),
-            is_private,
-            is_proven: AtomicBool::new(false),
-            unproven_meter: Arc::default(),
-            address_quota: self
-                .shared
-                .quotas
-                .of(Principal::Address(counted_address(address))),
-            address_permit: OnceLock::new(),
-            identity_permit: OnceLock::new(),
-        });
-        self.shared
-            .clients()
-            .insert(connection.number, connection.client.clone());
-        self.shared
-            .add_unproven(counted_address(address), &connection.close_signal);
-        let end = connection.drive(stream).await;
-        tracing::debug!(%address, end, "a connection has ended");
-        connection.end().await;
-    }
+    let _connected = server
+        .state
+        .metrics
+        .connect(Protocol::of(transport, &address));
+    let limits = Limits {
+        request_credit: server.state.clients.request_credit(),
+        ..Limits::new(Side::Server)
+    };
+    let client = server.new_client(address, transport);
+    let connection = Arc::new(Connection {
+        number: LAST.fetch_add(1, Ordering::Relaxed) + 1,
+        server: server.for_connection(),
+        client,
+        driver: Driver::new(Side::Server, server.state.identity, limits),
+        identity: OnceLock::new(),
+        state: Mutex::new(State {
+            waiting: Some(VecDeque::new()),
+            running: HashMap::new(),
+            subscribers: HashMap::new(),
+            long: HashMap::new(),
+            unsent: None,
+            secrets: HashMap::new(),
+            last_session: 0,
+        }),
+        credit: Notify::new(),
+        close_signal: Arc::default(),
+        permits: Semaphore::new(server.state.requests_per_client),
+        is_private,
+        is_proven: AtomicBool::new(false),
+        unproven_meter: Arc::default(),
+        address_quota: server
+            .state
+            .quotas
+            .of(Principal::Address(counted_address(address))),
+        address_permit: OnceLock::new(),
+        identity_permit: OnceLock::new(),
+    });
+    server
+        .state
+        .clients
+        .insert(connection.number, &connection.client);
+    server
+        .state
+        .unproven
+        .add(counted_address(address), &connection.close_signal);
+    let end = connection.drive(stream).await;
+    tracing::debug!(%address, end, "a connection has ended");
+    connection.end().await;
 }
 
-impl<B: Backend> Connection<B> {
+impl Connection {
     fn lock(&self) -> MutexGuard<'_, State> {
         crate::sync::lock(&self.state)
     }
 
-    async fn drive<S: AsyncRead + AsyncWrite>(self: &Arc<Self>, stream: S) -> String {
-        let shutdown = &self.server.shared.shutdown;
+    async fn drive(self: &Arc<Self>, stream: Pin<Box<dyn ByteStream + '_>>) -> String {
+        let shutdown = &self.server.state.shutdown;
         let driven = self.driver.run(stream, |event| self.handle_event(event));
         tokio::pin!(driven);
         let driven = self.limited(driven);
@@ -185,15 +180,10 @@ impl<B: Backend> Connection<B> {
             Event::Ready(identity) => {
                 let _ = self.identity.set(identity); // There is one hello.
 
-                // What is left of its last connection must not run beside what it asks again.
-                let last = self
-                    .server
-                    .shared
-                    .by_identity()
-                    .insert(identity, Arc::clone(&self.close_signal));
-                if let Some(last) = last {
-                    last.notify_one();
-                }
+                self.server
+                    .state
+                    .clients
+                    .identify(identity, &self.close_signal);
                 let connection = Arc::clone(self);
                 self.run(0, async move { connection.accept().await });
             }
@@ -316,7 +306,7 @@ impl<B: Backend> Connection<B> {
 
     /// Ends what the client has left, and tells the backend.
     async fn end(&self) {
-        let shared = &self.server.shared;
+        let server = &self.server.state;
         let (running, subscribers, secrets) = {
             let mut state = self.lock();
             state.long.clear();
@@ -329,20 +319,14 @@ impl<B: Backend> Connection<B> {
             task.abort();
         }
         drop(subscribers);
-        shared
+        server
             .resuming
             .disconnected(self.number, secrets.into_values());
-        shared.clients().remove(&self.number);
-        shared.remove_unproven(&self.close_signal);
-        if let Some(identity) = self.identity.get() {
-            let mut present = shared.by_identity();
-            if present
-                .get(identity)
-                .is_some_and(|last| Arc::ptr_eq(last, &self.close_signal))
-            {
-                present.remove(identity);
-            }
-        }
+        server
+            .clients
+            .remove(self.number, self.identity.get(), &self.close_signal);
+        server.unproven.remove(&self.close_signal);
+
         self.server.notify_disconnected(&self.client).await;
     }
 }

@@ -10,12 +10,11 @@ use bonsaidb_wire::{Operation, decode, encode};
 use serde::Serialize;
 
 use super::Connection;
-use crate::Backend;
 
 /// How long a page is, about: so long that others hardly wait for it.
 const PAGE_BYTES: usize = 64 << 10;
 
-impl<B: Backend> Connection<B> {
+impl Connection {
     /// Serves the operations whose results may be large. All pages but the last one are sent, which is returned.
     pub(super) async fn serve_in_pages(
         &self,

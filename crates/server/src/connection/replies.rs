@@ -13,7 +13,6 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use super::Connection;
-use crate::Backend;
 use crate::outcomes::Outcome;
 
 /// An answer of this length is counted for the quota at once, before the next request begins.
@@ -54,7 +53,7 @@ impl Messages {
     }
 }
 
-impl<B: Backend> Connection<B> {
+impl Connection {
     pub(super) async fn answer(self: Arc<Self>, id: u32, body: Vec<u8>) {
         let reply = self.reply(id, body).await;
         match reply {
@@ -90,7 +89,7 @@ impl<B: Backend> Connection<B> {
             }
         };
         let client = self.identity.get().copied().unwrap_or_default();
-        let outcomes = &self.server.shared.outcomes;
+        let outcomes = &self.server.state.outcomes;
         let outcome = outcomes.once(client, is_logged_in, write, work).await;
         outcome.map(Reply::Whole)
     }

@@ -3,14 +3,13 @@
 //! Every request runs through a handle of its session, so the guard of the storage is the only check. The numbers of
 //! sessions and subscribers mean something on their own connection alone.
 
-use std::iter::once;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 
 use bonsaidb_core::arc_bytes::serde::Bytes;
+use bonsaidb_core::connection::AsyncStorageConnection;
 use bonsaidb_core::connection::Authentication;
-use bonsaidb_core::connection::{AsyncStorageConnection, HasSession};
 
 use bonsaidb_core::pubsub::{AsyncPubSub, AsyncSubscriber};
 use bonsaidb_core::transaction::WriteToken;
@@ -19,7 +18,7 @@ use bonsaidb_local::{AsyncDatabase, AsyncStorage};
 use bonsaidb_wire::cluster::is_recorded;
 use bonsaidb_wire::handles::{
     AssumeIdentity, Authenticate, CallApi, CreateSubscriber, EndSession, EndSubscriber,
-    ListenToApis, NewSession, ReadInPages, ResumeSession, Secret,
+    ListenToApis, ReadInPages, ResumeSession,
 };
 use bonsaidb_wire::tables::{self, database, key_value, low_level, pubsub, storage, subscriber};
 use bonsaidb_wire::{Fault, Operation, Request, decode, encode};
@@ -27,10 +26,10 @@ use bonsaidb_wire::{Fault, Operation, Request, decode, encode};
 use super::envelope::Opened;
 use super::replies::{Messages, Reply};
 use super::{Connection, limits, slow_log};
-use crate::Backend;
-use crate::api::Format;
-use crate::certificates::HOSTED;
-use crate::login_limiter::{counted_address, for_address};
+use crate::format::Format;
+use crate::handle::ApiCall;
+use crate::hosted::HOSTED;
+use crate::login_limiter::counted_address;
 use crate::metrics::{Protocol, SlowRequest};
 
 /// How long the name of a database may be, as that of its folder.
@@ -58,7 +57,7 @@ const fn is_light(tag: u32) -> bool {
     )
 }
 
-impl<B: Backend> Connection<B> {
+impl Connection {
     /// Carries out a request, and counts it.
     pub(super) async fn carry_out(
         self: &Arc<Self>,
@@ -68,7 +67,7 @@ impl<B: Backend> Connection<B> {
         let request = &opened.request;
         let operation = tables::name(request.tag).unwrap_or("unknown");
         let protocol = Protocol::of(*self.client.transport(), self.client.address());
-        let begun = self.server.shared.metrics.begin(protocol, operation);
+        let begun = self.server.state.metrics.begin(protocol, operation);
         let meter = self.meter();
         let running = meter.begin();
         let reply = meter.run(pin!(self.reply_to(id, opened))).await;
@@ -79,11 +78,15 @@ impl<B: Backend> Connection<B> {
                     AssumeIdentity::TAG | Authenticate::TAG | ResumeSession::TAG | EndSession::TAG
                 ),
         );
-        self.server.tell_of_writing((&reply).into()).await;
+        self.server
+            .state
+            .write_alarm
+            .observe(&self.server.state.storage, (&reply).into())
+            .await;
         if let Some(time) = begun.end(&reply)
             && !slow_log::may_wait(request.tag)
         {
-            self.server.shared.metrics.add_slow(SlowRequest {
+            self.server.state.metrics.add_slow(SlowRequest {
                 ended_at: SystemTime::now(),
                 protocol,
                 operation,
@@ -142,21 +145,11 @@ impl<B: Backend> Connection<B> {
     }
 
     /// Waits until this client, and all together, may have another thread at work.
-    pub(super) async fn acquire_worker(&self) -> impl Sized + Send + use<'_, B> {
+    pub(super) async fn acquire_worker(&self) -> impl Sized + Send + use<'_> {
         (
             self.permits.acquire().await,
             self.quota().acquire_worker().await,
         )
-    }
-
-    /// What the session of a request may do. One that has ended may do what a client may without a login.
-    pub(super) fn storage_for(&self, session: u64) -> AsyncStorage {
-        let anonymous = self.client.anonymous();
-        if session == 0 {
-            return anonymous.clone();
-        }
-        let sessions = self.client.sessions();
-        sessions.get(&session).unwrap_or(anonymous).clone()
     }
 
     async fn serve(&self, id: u32, opened: &Opened<'_>) -> Result<Reply, Error> {
@@ -203,7 +196,7 @@ impl<B: Backend> Connection<B> {
         } = *opened;
         check_name(name)?;
         let mut database = storage.database_by_name(name).await?;
-        if self.server.shared.node_id().is_some() {
+        if self.server.state.node_id().is_some() {
             database = database.as_blocking().with_call(call).into_async();
         }
         if tag == CreateSubscriber::TAG {
@@ -234,7 +227,7 @@ impl<B: Backend> Connection<B> {
         let tag = database::FollowTransactions::TAG;
         tokio::select! {
             answer = serve_database(database, tag, arguments) => answer,
-            () = self.server.shared.shutdown.begun() => {
+            () = self.server.state.shutdown.begun() => {
                 let mut asked = decode::<database::FollowTransactions>(arguments)?;
                 asked.wait = false;
                 serve_database(database, tag, &encode(&asked)?).await
@@ -283,7 +276,7 @@ impl<B: Backend> Connection<B> {
                 let address = counted_address(*self.client.address());
                 let login =
                     self.server
-                        .shared
+                        .state
                         .login_limiter
                         .authenticate(address, storage, authentication);
                 let storage = login.await?;
@@ -318,103 +311,6 @@ impl<B: Backend> Connection<B> {
         encode(&new).map(Reply::Whole)
     }
 
-    pub(super) fn check_privacy(&self) -> Result<(), Error> {
-        if self.is_private {
-            return Ok(());
-        }
-        Err(Error::invalid_request(
-            "passwords need an encrypted connection: use `wss://` or `bonsaidb://`, or serve with `--behind-proxy` and the address of a proxy that terminates TLS",
-        ))
-    }
-
-    /// Returns the session that a secret has on this connection already.
-    fn resumed_before(&self, secret: &Secret) -> Option<NewSession> {
-        let number = *self
-            .lock()
-            .secrets
-            .iter()
-            .find(|(_, other)| *other == secret && *secret != Secret::default())?
-            .0;
-        let storage = self
-            .client
-            .sessions()
-            .get(&number)
-            .filter(|storage| !storage.as_blocking().is_revoked())
-            .cloned()?;
-        Some(NewSession {
-            number,
-            secret: *secret,
-            session: storage.session()?.clone(),
-        })
-    }
-
-    /// Returns what acts for the session of a secret, unless its token or its password does not count any more.
-    async fn resume(&self, secret: &Secret) -> Result<AsyncStorage, Error> {
-        let shared = &self.server.shared;
-        if let Some(node) = shared.node_id() {
-            shared.resuming.fetch(node, secret).await?;
-        }
-        let kept = shared.resuming.resume(secret, self.number);
-        let (identity, proof) = kept.ok_or(Error::InvalidCredentials)?;
-        let storage = shared.storage.to_blocking();
-        match bonsaidb_local::run_blocking(move || storage.resume_session(&identity, proof)).await {
-            Ok(storage) => Ok(storage.into_async()),
-            Err(error) if error.is_unavailable() => Err(error),
-            Err(_) => {
-                // No connection has it, so none would tell of its end.
-                shared.resuming.disconnected(self.number, once(*secret));
-                Err(Error::InvalidCredentials)
-            }
-        }
-    }
-
-    /// Gives requests a session that acts as `storage` does. One that goes on has its secret already.
-    async fn begin_session(
-        &self,
-        storage: AsyncStorage,
-        secret: Option<Secret>,
-    ) -> Result<NewSession, Error> {
-        let session = storage.session().cloned().unwrap_or_default();
-        self.prove_by_login(&session)?;
-        let storage = for_address(&storage, counted_address(*self.client.address()));
-        let secret = if let Some(secret) = secret {
-            secret
-        } else {
-            let shared = &self.server.shared;
-            let proof = storage.as_blocking().proof();
-            shared
-                .resuming
-                .keep(shared.node_id(), self.number, &session, proof)
-                .await?
-        };
-        let mut state = self.lock();
-        limits::check_handles(state.secrets.len(), "sessions")?;
-        state.last_session += 1;
-        let number = state.last_session;
-        state.secrets.insert(number, secret);
-        drop(state);
-        self.client.sessions().insert(number, storage);
-        Ok(NewSession {
-            number,
-            secret,
-            session,
-        })
-    }
-
-    async fn end_session(&self, number: u64) {
-        let ended = self.client.sessions().remove(&number);
-        let secret = self.lock().secrets.remove(&number);
-        if let Some(secret) = secret {
-            self.server.shared.resuming.forget(&secret).await;
-        }
-        let session = ended.and_then(|storage| storage.session().cloned());
-        if let Some(session) = session {
-            self.server
-                .notify_session_ended(&self.client, session, false)
-                .await;
-        }
-    }
-
     /// Has the handler of a custom API answer. It is not interrupted when the client does not wait any more.
     async fn call_api(&self, request: &Request<'_>) -> Result<Bytes, Fault> {
         let told = |error: Error| Fault::from(&error);
@@ -422,16 +318,19 @@ impl<B: Backend> Connection<B> {
             name,
             request: body,
         } = decode(request.arguments).map_err(told)?;
-        let Some(handler) = self.server.shared.handlers.get(&name) else {
+        if !self.server.api_names().contains(&name) {
             return Err(told(Error::ApiNotFound(name)));
-        };
+        }
         let storage = self.storage_for(request.session);
         let _permit = self.permits.acquire().await;
-        let client = &self.client;
-        let answer = self
-            .server
-            .handle(client, &name, handler, storage, body, Format::Pot);
-        answer.await
+        let call = ApiCall {
+            client: Arc::clone(&self.client),
+            storage,
+            name,
+            request: body,
+            format: Format::Pot,
+        };
+        self.server.call_api(call).await
     }
 }
 

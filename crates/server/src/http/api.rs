@@ -10,28 +10,27 @@ use hyper::header::{self, HeaderValue};
 use hyper::{Request, Response, StatusCode};
 use tokio::time::timeout;
 
-use super::body::{self, HttpBody, Incoming};
+use super::body::{self, HttpBody, RequestBody};
 use super::logins::Asking;
 use super::origin::Site;
 use super::streaming_body::{with_quota, with_session};
 use super::visitor::Visitor;
 use super::{Http, problem_response};
-use crate::Backend;
-use crate::calls::Calls;
-use crate::certificates::HOSTED;
+use crate::calls::{Calls, find_api};
+use crate::handle::ServerHandle;
+use crate::hosted::HOSTED;
 use crate::quota::{Meter, Principal};
-use crate::server::Shared;
 
 /// How long an answer may take until it begins.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 
-impl<B: Backend> Http<B> {
-    pub(super) async fn answer_api<Body: Incoming>(
+impl Http {
+    pub(super) async fn answer_api(
         &self,
-        visitor: &Visitor<B>,
+        visitor: &Visitor,
         meter: &Arc<Meter>,
         host: &str,
-        request: Request<Body>,
+        request: Request<RequestBody>,
     ) -> Response<HttpBody> {
         let site = Site::of(request.headers(), host, &self.settings.origins);
         let uri = request.uri().clone();
@@ -62,12 +61,12 @@ impl<B: Backend> Http<B> {
         response
     }
 
-    async fn ask_gateway<Body: Incoming>(
+    async fn ask_gateway(
         &self,
-        visitor: &Visitor<B>,
+        visitor: &Visitor,
         meter: &Arc<Meter>,
         (host, site): (&str, &Site),
-        request: Request<Body>,
+        request: Request<RequestBody>,
     ) -> Result<Response<HttpBody>, Problem> {
         visitor.admit(&self.server).await?;
         let method = method(request.method())?;
@@ -83,12 +82,12 @@ impl<B: Backend> Http<B> {
         let headers = headers
             .filter_map(|(name, value)| Some((name.to_string(), value.to_str().ok()?.to_owned())));
         let headers = headers.collect();
-        let shared = &self.server.shared;
+        let state = &self.server.state;
         let identity = asking.storage().session().and_then(Session::identity);
         let quota = if identity.is_some() {
-            Some(meter.assign(shared.quotas.of(Principal::of(identity))))
-        } else if visitor.client.has_anonymous_rights() || names_api(&target, shared) {
-            Some(meter.assign(shared.quotas.of(Principal::Address(asking.address))))
+            Some(meter.assign(state.quotas.of(Principal::of(identity))))
+        } else if visitor.client.has_anonymous_rights() || names_api(&target, &self.server) {
+            Some(meter.assign(state.quotas.of(Principal::Address(asking.address))))
         } else {
             None
         };
@@ -103,9 +102,9 @@ impl<B: Backend> Http<B> {
             hidden: &[HOSTED],
             apis: Some(&apis),
             logins: Some(&asking),
-            live: Some(&shared.live),
-            watched: Some(&self.server),
-            tasks: Some(&shared.tasks),
+            live: Some(&state.live),
+            watched: Some(&**self.server.state),
+            tasks: Some(&state.tasks),
             ..Access::default()
         };
         gateway::authorize(asking.storage(), access, method, &target)?;
@@ -136,7 +135,7 @@ impl<B: Backend> Http<B> {
         let answered = if quota.is_some() {
             Some(answered.await)
         } else {
-            shared.as_unproven(asking.address, answered).await
+            state.unproven.run(asking.address, answered).await
         };
         let answered = answered.ok_or_else(|| {
             Problem::new(
@@ -145,21 +144,22 @@ impl<B: Backend> Http<B> {
                 "too many requests without a login are open: try again",
             )
         })??;
-        let answered = with_quota(with_session(answered, asking.known.as_ref(), shared), meter)?;
-        Ok(body::response(answered, quota, Some(&shared.shutdown)))
+        let answered = with_quota(with_session(answered, asking.known.as_ref(), state), meter)?;
+        Ok(body::response(answered, quota, Some(&state.shutdown)))
     }
 }
 
 /// Whether a target calls a custom API of this server, which decides itself who may.
-fn names_api<B: Backend>(target: &str, shared: &Shared<B>) -> bool {
+fn names_api(target: &str, server: &ServerHandle) -> bool {
     let name = target
         .strip_prefix("/call/")
         .and_then(|rest| rest.split('?').next());
     name.is_some_and(|name| {
-        shared
-            .handlers
-            .find(&percent_encoding::percent_decode_str(name).decode_utf8_lossy())
-            .is_some()
+        find_api(
+            server,
+            &percent_encoding::percent_decode_str(name).decode_utf8_lossy(),
+        )
+        .is_ok()
     })
 }
 

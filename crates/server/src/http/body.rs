@@ -2,7 +2,7 @@
 
 use std::error::Error as StdError;
 use std::fmt::{self, Debug};
-use std::pin::{Pin, pin};
+use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -18,7 +18,7 @@ use hyper::{Request, Response, StatusCode};
 
 use tokio::time::timeout;
 
-use crate::listen::Progress;
+use crate::listen::half_open::Progress;
 use crate::quota::{MemoryPermit, Quota, Unsent};
 use crate::shutdown::Shutdown;
 
@@ -36,13 +36,27 @@ impl<T> Incoming for T where
 {
 }
 
+/// A request body of any type, with its announced size.
+pub(super) struct RequestBody {
+    body: UnsyncBoxBody<Bytes, BoxError>,
+    size: SizeHint,
+}
+
+pub(super) fn erase(body: impl Incoming) -> RequestBody {
+    let size = body.size_hint();
+    let body =
+        body.map_frame(|frame| frame.map_data(|mut data| data.copy_to_bytes(data.remaining())));
+    let body = body.map_err(Into::into).boxed_unsync();
+    RequestBody { body, size }
+}
+
 /// How much of a body needs no room of its own, so that short ones never wait for long ones.
 const SHORT: usize = 64 << 10;
 
 /// Reads the body of a request. One that is long takes room in memory. Returns that as well.
 /// Without a quota, the client may do nothing but log in, and the body has to be short.
 pub(super) async fn read(
-    request: Request<impl Incoming>,
+    request: Request<RequestBody>,
     quota: Option<&Quota>,
 ) -> Result<(Vec<u8>, MemoryPermit), Problem> {
     let limit = if quota.is_some() {
@@ -50,28 +64,25 @@ pub(super) async fn read(
     } else {
         SHORT
     };
-    let mut body = pin!(request.into_body());
+    let RequestBody { mut body, size } = request.into_body();
     let too_long = || {
         let detail = format!("the body of this request has up to {} KiB", limit >> 10);
         Problem::new(413, "body-too-long", detail)
     };
-    if body.size_hint().lower() > limit as u64 {
+    if size.lower() > limit as u64 {
         return Err(too_long());
     }
     let read = async {
         let mut read = Vec::new();
         let mut room = None;
         // All at once: bodies that each hold a part of what they need could wait for each other.
-        let announced = body
-            .size_hint()
-            .exact()
-            .and_then(|length| usize::try_from(length).ok());
+        let announced = size.exact().and_then(|length| usize::try_from(length).ok());
         while let Some(frame) = body.frame().await {
             let frame = frame.map_err(|error| {
-                let detail = format!("the body: {}", error.into());
+                let detail = format!("the body: {error}");
                 Problem::new(400, "invalid-request", detail)
             })?;
-            let Ok(mut part) = frame.into_data() else {
+            let Ok(part) = frame.into_data() else {
                 continue;
             };
             let length = read.len() + part.remaining();
@@ -85,11 +96,7 @@ pub(super) async fn read(
                         .await,
                 );
             }
-            while part.has_remaining() {
-                let length = part.chunk().len();
-                read.extend_from_slice(part.chunk());
-                part.advance(length);
-            }
+            read.extend_from_slice(&part);
         }
         Ok((read, room.unwrap_or_default()))
     };

@@ -3,7 +3,7 @@
 use hyper::header::{self, HeaderValue};
 use hyper::{Request, Response, StatusCode};
 
-use super::body::HttpBody;
+use super::body::{HttpBody, RequestBody};
 use super::empty;
 
 /// A page may load what this server has, and nothing else; and no other page may show it.
@@ -69,7 +69,7 @@ pub(super) fn lead_there(path: &'static str) -> Response<HttpBody> {
 }
 
 /// Answers with a file.
-pub(super) fn answer<Body>(path: &str, request: &Request<Body>) -> Response<HttpBody> {
+pub(super) fn answer(path: &str, request: &Request<RequestBody>) -> Response<HttpBody> {
     if !matches!(*request.method(), hyper::Method::GET | hyper::Method::HEAD) {
         return empty(StatusCode::METHOD_NOT_ALLOWED);
     }

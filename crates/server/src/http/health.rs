@@ -8,8 +8,8 @@ use hyper::header::{self, HeaderValue};
 use hyper::{Response, StatusCode};
 
 use super::body::HttpBody;
+use crate::handle::ServerHandle;
 use crate::health::Checks;
-use crate::{Backend, CustomServer};
 
 /// How long the check waits for its turn among the requests.
 const WORKER_WAIT: Duration = Duration::from_secs(2);
@@ -20,12 +20,12 @@ pub(super) fn live() -> Response<HttpBody> {
 }
 
 /// Says whether requests can be carried out, and if not, why.
-pub(super) async fn ready<B: Backend>(server: &CustomServer<B>) -> Response<HttpBody> {
-    let checks = Checks::from(server.shared.storage.health().await);
+pub(super) async fn ready(server: &ServerHandle) -> Response<HttpBody> {
+    let checks = Checks::from(server.state.storage.health().await);
     let (lines, is_ready) = (checks.text(), checks.are_passed());
     #[cfg(feature = "cluster")]
     let (lines, is_ready) = match server
-        .shared
+        .state
         .cluster
         .node()
         .map(|node| (node.leader(), node.has_failed_database()))
@@ -42,7 +42,7 @@ pub(super) async fn ready<B: Backend>(server: &CustomServer<B>) -> Response<Http
         ),
     };
     // All workers may be stuck while the storage is well.
-    let (lines, is_ready) = if server.shared.quotas.is_making_progress(WORKER_WAIT).await {
+    let (lines, is_ready) = if server.state.quotas.is_making_progress(WORKER_WAIT).await {
         (lines, is_ready)
     } else {
         (lines + "requests: are not being served\n", false)

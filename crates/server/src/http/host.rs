@@ -7,16 +7,16 @@ use hyper::Request;
 use hyper::header;
 
 use super::Http;
+use super::body::RequestBody;
 use super::visitor::Visitor;
-use crate::Backend;
 
-impl<B: Backend> Http<B> {
+impl Http {
     /// Returns the host that a request is for, with its port. It has to be one that this server is known as: a page whose name
     /// leads here for a moment could read answers otherwise (DNS rebinding).
-    pub(super) fn check_host<Body>(
+    pub(super) fn check_host(
         &self,
-        visitor: &Visitor<B>,
-        request: &Request<Body>,
+        visitor: &Visitor,
+        request: &Request<RequestBody>,
     ) -> Result<String, Problem> {
         let headers = request.headers();
         let by_proxy = headers.get("x-forwarded-host");
@@ -41,7 +41,7 @@ impl<B: Backend> Http<B> {
         // No page has a number for its name that another server has.
         is_local(host)
             || name.parse::<IpAddr>().is_ok()
-            || name == self.server.primary_domain()
+            || name == self.server.state.certificates.host()
             || self.settings.origins.iter().any(is_allowed)
     }
 }

@@ -17,13 +17,12 @@ use super::cookie::Cookie;
 use super::origin::Site;
 use super::sessions::Known;
 use super::visitor::Visitor;
-use crate::Backend;
 use crate::login_limiter::counted_address;
 
 /// What a request was proven with, and what it can be answered with.
-pub(super) struct Asking<'a, B: Backend> {
-    pub http: &'a Http<B>,
-    pub visitor: &'a Visitor<B>,
+pub(super) struct Asking<'a> {
+    pub http: &'a Http,
+    pub visitor: &'a Visitor,
     /// The address of the client, as far as it is known.
     pub address: Option<IpAddr>,
     cookie: Cookie,
@@ -32,11 +31,11 @@ pub(super) struct Asking<'a, B: Backend> {
     pub known: Option<Known>,
 }
 
-impl<'a, B: Backend> Asking<'a, B> {
+impl<'a> Asking<'a> {
     /// Finds out who asks: by the header `Authorization`, a ticket, or the cookie, which counts for pages of this server alone.
     pub async fn find(
-        http: &'a Http<B>,
-        visitor: &'a Visitor<B>,
+        http: &'a Http,
+        visitor: &'a Visitor,
         headers: &HeaderMap,
         (host, site): (&str, &Site),
         ticket: Option<&str>,
@@ -48,7 +47,7 @@ impl<'a, B: Backend> Asking<'a, B> {
         if has_credentials {
             http.check_privacy(visitor)?;
         }
-        let (sessions, anonymous) = (&http.server.shared.web, visitor.client.anonymous());
+        let (sessions, anonymous) = (&http.server.state.web, visitor.client.anonymous());
         let known = if let Some(bearer) = bearer {
             let text = bearer.to_str().unwrap_or_default();
             let (scheme, token) = text.split_once(' ').unwrap_or_default();
@@ -94,13 +93,13 @@ impl<'a, B: Backend> Asking<'a, B> {
         let http = self.http;
         http.check_privacy(self.visitor)?;
         let anonymous = self.visitor.client.anonymous();
-        let web = &http.server.shared.web;
+        let web = &http.server.state.web;
         if self.address.is_none() && self.visitor.is_of_router {
             static UNKNOWN: std::sync::Once = std::sync::Once::new();
             UNKNOWN.call_once(|| tracing::warn!("the router does not tell the addresses of clients, so a guesser can delay the owner of an account: serve it with `into_make_service_with_connect_info::<SocketAddr>()`"));
         }
         let password = Authentication::password(username, password)?;
-        let permits = &http.server.shared.login_limiter;
+        let permits = &http.server.state.login_limiter;
         let begun = match permits
             .authenticate(self.address, anonymous, password)
             .await
@@ -122,7 +121,7 @@ impl<'a, B: Backend> Asking<'a, B> {
 
     /// Begins a session of a user who has just proven to be that.
     async fn log_in_again(&self, username: &str, id: u64) -> Result<LoggedIn, Problem> {
-        let (token, known) = self.http.server.shared.web.begin_as(id).await?;
+        let (token, known) = self.http.server.state.web.begin_as(id).await?;
         self.welcome(username, token, &known).await
     }
 
@@ -148,9 +147,9 @@ fn refused(detail: &str) -> Problem {
     Problem::new(401, "invalid-credentials", detail)
 }
 
-impl<B: Backend> Http<B> {
+impl Http {
     /// Fails where others could read what proves a session.
-    fn check_privacy(&self, visitor: &Visitor<B>) -> Result<(), Problem> {
+    fn check_privacy(&self, visitor: &Visitor) -> Result<(), Problem> {
         if self.is_private(visitor) {
             return Ok(());
         }
@@ -160,13 +159,13 @@ impl<B: Backend> Http<B> {
 }
 
 #[async_trait]
-impl<B: Backend> Logins for Asking<'_, B> {
+impl Logins for Asking<'_> {
     async fn log_in(&self, username: &str, password: SensitiveString) -> Result<LoggedIn, Problem> {
         self.log_in_as(username, password).await
     }
 
     async fn awaits_first(&self) -> bool {
-        self.http.server.shared.web.awaits_first().await
+        self.http.server.state.web.awaits_first().await
     }
 
     async fn log_in_first(
@@ -176,7 +175,7 @@ impl<B: Backend> Logins for Asking<'_, B> {
         password: SensitiveString,
     ) -> Result<LoggedIn, Problem> {
         self.http.check_privacy(self.visitor)?;
-        let web = &self.http.server.shared.web;
+        let web = &self.http.server.state.web;
         let created = web.create_first(secret, username, password).await?;
         let Some(id) = created else {
             let detail = "the link does not count any more: it works once, for 30 minutes, and as long as there are no users; without any, starting the server again gives another one";
@@ -196,14 +195,14 @@ impl<B: Backend> Logins for Asking<'_, B> {
             return Err(refused("log in as a user before"));
         };
         self.log_in_as(username, present).await?;
-        let storage = &self.http.server.shared.storage;
+        let storage = &self.http.server.state.storage;
         storage.set_user_password(*id, new).await?;
         self.log_in_again(username, *id).await
     }
 
     async fn log_out(&self) -> Result<String, Problem> {
         if let Some(known) = &self.known {
-            self.http.server.shared.web.end(known).await?;
+            self.http.server.state.web.end(known).await?;
         }
         Ok(self.cookie.clear())
     }
@@ -213,7 +212,7 @@ impl<B: Backend> Logins for Asking<'_, B> {
         let known = self.known.clone().filter(|_| !self.is_by_ticket);
         let known =
             known.ok_or_else(|| refused("log in before: a ticket does not get another one"))?;
-        let ticket = self.http.server.shared.web.give_ticket(known)?;
+        let ticket = self.http.server.state.web.give_ticket(known)?;
         ticket.ok_or_else(|| {
             Problem::new(
                 429,
@@ -224,7 +223,7 @@ impl<B: Backend> Logins for Asking<'_, B> {
     }
 }
 
-impl<B: Backend> Debug for Asking<'_, B> {
+impl Debug for Asking<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_tuple("Asking").finish_non_exhaustive()
     }

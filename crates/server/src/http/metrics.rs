@@ -9,29 +9,29 @@ use bonsaidb_local::AsyncStorage;
 use hyper::header::{self, HeaderMap, HeaderValue};
 use hyper::{Request, Response};
 
-use super::body::{HttpBody, Incoming};
+use super::body::{HttpBody, RequestBody};
 use super::logins::Asking;
 use super::origin::Site;
 use super::visitor::Visitor;
 use super::{Http, api, asks_for_websocket, problem_response};
+use crate::handle::ServerHandle;
 use crate::login_limiter::counted_address;
 use crate::metrics::{CONTENT_TYPE, Outcome, Protocol, SlowRequest};
 use crate::quota::{Meter, Principal};
-use crate::{Backend, CustomServer};
 
 /// Custom APIs take as long as their programs want.
 const CALL: &str = "POST /call/{api}";
 
-impl<B: Backend> Http<B> {
+impl Http {
     /// Answers a request, and counts it.
-    pub(super) async fn respond<Body: Incoming>(
+    pub(super) async fn respond(
         &self,
-        visitor: &Visitor<B>,
-        request: Request<Body>,
+        visitor: &Visitor,
+        request: Request<RequestBody>,
     ) -> Response<HttpBody> {
         let about = about(&request);
         let is_check = matches!(request.uri().path(), "/livez" | "/readyz");
-        let metrics = Arc::clone(&self.server.shared.metrics);
+        let metrics = Arc::clone(&self.server.state.metrics);
         let begun = metrics.begin(Protocol::Http, about.operation);
         let is_about_login = request.uri().path().starts_with("/api/login");
         let address = counted_address(self.address(visitor, request.headers()));
@@ -46,7 +46,11 @@ impl<B: Backend> Http<B> {
             503 if is_check => Outcome::Ok,
             status => Outcome::of_status(status),
         };
-        self.server.tell_of_writing(outcome).await;
+        self.server
+            .state
+            .write_alarm
+            .observe(&self.server.state.storage, outcome)
+            .await;
         if let Some(time) = begun.end(outcome)
             && about.operation != CALL
         {
@@ -61,13 +65,14 @@ impl<B: Backend> Http<B> {
         }
         // The request has got no quota if its client may do nothing. The next one of its connection comes after this answer.
         if meter.quota().is_none() && !self.settings.is_for_metrics {
-            let quota = self.server.shared.quotas.of(Principal::Address(address));
+            let quota = self.server.state.quotas.of(Principal::Address(address));
             quota.charge_without_rights(&meter);
             if let Some(budget) = quota.offenders_pause()
                 && self
                     .server
-                    .shared
-                    .as_unproven(address, budget.wait())
+                    .state
+                    .unproven
+                    .run(address, budget.wait())
                     .await
                     .is_none()
             {
@@ -82,7 +87,7 @@ impl<B: Backend> Http<B> {
     /// Answers with the metrics of the server, for those who may list databases.
     pub(super) async fn answer_metrics(
         &self,
-        visitor: &Visitor<B>,
+        visitor: &Visitor,
         host: &str,
         headers: &HeaderMap,
     ) -> Response<HttpBody> {
@@ -110,16 +115,16 @@ impl<B: Backend> Http<B> {
 }
 
 /// Answers with all metrics, if `storage` may list databases.
-pub(super) async fn all<B: Backend>(
-    server: &CustomServer<B>,
+pub(super) async fn all(
+    server: &ServerHandle,
     storage: &AsyncStorage,
 ) -> Result<Response<HttpBody>, Problem> {
     let statistics = storage.statistics().await?;
-    let shared = &server.shared;
-    let expiry = shared.certificates.expires_at();
-    let text = shared.metrics.text(&statistics, expiry);
+    let state = &server.state;
+    let expiry = state.certificates.expires_at();
+    let text = state.metrics.text(&statistics, expiry);
     #[cfg(feature = "cluster")]
-    let text = match shared.cluster.node() {
+    let text = match state.cluster.node() {
         Some(node) => text + &crate::metrics::cluster::text(&node.last_status()),
         None => text,
     };
@@ -130,7 +135,7 @@ pub(super) async fn all<B: Backend>(
 }
 
 /// What a request is about. There are few operations, whatever clients ask for.
-fn about<Body>(request: &Request<Body>) -> About {
+fn about(request: &Request<RequestBody>) -> About {
     let path = request.uri().path();
     let asked = path.strip_prefix("/api").and_then(|target| {
         let method = api::method(request.method()).ok()?;

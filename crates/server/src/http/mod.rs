@@ -19,14 +19,13 @@ mod visitor;
 mod write_timeout;
 
 use std::convert::Infallible;
-use std::fmt::{self, Debug};
-use std::future::{Future, ready};
 
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use async_trait::async_trait;
+use bonsaidb_core::boxed;
 use bonsaidb_gateway::Problem;
 use hyper::header::{self, HeaderValue};
 use hyper::{Request, Response, StatusCode};
@@ -34,17 +33,18 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tower_service::Service;
 
 pub use self::body::HttpBody;
-use self::body::Incoming;
+use self::body::{Incoming, RequestBody};
 use self::origin::Site;
 pub use self::proxies::TrustedProxies;
 pub(crate) use self::sessions::WebSessions;
 use self::settings::Settings;
-#[cfg(feature = "cli")]
-pub(crate) use self::settings::parse_origin;
+pub use self::settings::parse_origin;
 use self::visitor::Visitor;
-use crate::listen::HalfOpen;
+use crate::handle::ServerHandle;
+use crate::listen::half_open::HalfOpen;
+use crate::listen::upgrade::upgrade;
 use crate::quota::Meter;
-use crate::{Backend, CustomServer, HttpService, NoBackend, Peer};
+use crate::{Backend, CustomServer, HttpService, Peer};
 
 /// Answers by HTTP for a server. It takes the connections of [`listen_for_tcp_on`](CustomServer::listen_for_tcp_on), and is a
 /// service for routers such as axum's:
@@ -56,9 +56,10 @@ use crate::{Backend, CustomServer, HttpService, NoBackend, Peer};
 /// There, the API is at `/db/api`. The router decides who may reach it, and has to speak TLS or stand behind something that does.
 /// Serve it with `into_make_service_with_connect_info::<SocketAddr>()`, or put the peer's `SocketAddr` into the extensions of each
 /// request. Otherwise the limits on logins cannot tell clients apart.
+#[derive(Clone, Debug)]
 #[must_use]
-pub struct Http<B: Backend = NoBackend> {
-    server: CustomServer<B>,
+pub struct Http {
+    server: ServerHandle,
     settings: Arc<Settings>,
     /// Connections that have no request under way.
     idle: HalfOpen,
@@ -66,27 +67,52 @@ pub struct Http<B: Backend = NoBackend> {
 
 impl<B: Backend> CustomServer<B> {
     /// Returns what answers by HTTP: documents, views, keys and more as JSON, and WebSockets of clients.
-    pub fn http(&self) -> Http<B> {
+    pub fn http(&self) -> Http {
         Http {
-            server: self.for_connection(),
+            server: self.handle().for_connection(),
             settings: Arc::default(),
             idle: HalfOpen::default(),
         }
     }
 }
 
-impl<B: Backend> Http<B> {
-    async fn find_answer<Body: Incoming>(
+impl Http {
+    #[boxed]
+    async fn respond_to_router(
+        self,
+        request: Request<RequestBody>,
+    ) -> Result<Response<HttpBody>, Infallible> {
+        if self.server.state.shutdown.has_begun() {
+            return Ok(empty(StatusCode::SERVICE_UNAVAILABLE));
+        }
+        let visitor = Visitor::of_router(&self.server, request.extensions());
+        Ok(self.respond(&visitor, request).await)
+    }
+
+    /// Returns a one-time secret that creates the first administrator, or `None` if there are users.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn await_first(&self) -> Result<Option<String>, bonsaidb_core::Error> {
+        self.server.state.web.await_first().await
+    }
+
+    /// Sets the location of the backups that the console starts.
+    #[doc(hidden)]
+    pub fn add_backups_to(&self, folder: std::path::PathBuf) {
+        self.server.state.tasks.add_backups_to(folder);
+    }
+
+    async fn find_answer(
         &self,
-        visitor: &Visitor<B>,
+        visitor: &Visitor,
         meter: &Arc<Meter>,
-        request: Request<Body>,
+        request: Request<RequestBody>,
     ) -> Response<HttpBody> {
         match request.uri().path() {
             "/livez" => return health::live(),
             "/readyz" => return health::ready(&self.server).await,
             "/metrics" if self.settings.is_for_metrics => {
-                let all = metrics::all(&self.server, &self.server.shared.storage).await;
+                let all = metrics::all(&self.server, &self.server.state.storage).await;
                 return all.unwrap_or_else(problem_response);
             }
             path if self.settings.is_for_metrics => {
@@ -126,10 +152,10 @@ impl<B: Backend> Http<B> {
     }
 
     /// Gives a WebSocket to programs and to pages that may ask. What it may do is up to the logins within.
-    fn answer_upgrade<Body: Incoming>(
+    fn answer_upgrade(
         &self,
-        visitor: &Visitor<B>,
-        request: Request<Body>,
+        visitor: &Visitor,
+        request: Request<RequestBody>,
     ) -> Response<HttpBody> {
         let headers = request.headers();
         // Browsers let any page connect, and say which one it is.
@@ -146,15 +172,12 @@ impl<B: Backend> Http<B> {
                 return problem_response(Problem::new(403, "origin-not-allowed", detail));
             }
         }
-        self.server.upgrade(
-            self.address(visitor, headers),
-            self.is_private(visitor),
-            request,
-        )
+        let (address, is_private) = (self.address(visitor, headers), self.is_private(visitor));
+        upgrade(&self.server, address, is_private, request.map(drop)).map(|()| HttpBody::default())
     }
 }
 
-fn asks_for_websocket<Body>(request: &Request<Body>) -> bool {
+fn asks_for_websocket(request: &Request<RequestBody>) -> bool {
     let upgrade = request.headers().get(header::UPGRADE);
     upgrade.is_some_and(|value| value.as_bytes().eq_ignore_ascii_case(b"websocket"))
 }
@@ -170,20 +193,21 @@ fn empty(status: StatusCode) -> Response<HttpBody> {
 }
 
 #[async_trait]
-impl<B: Backend> HttpService for Http<B> {
+impl HttpService for Http {
     async fn handle_connection<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
         &self,
         connection: S,
         peer: &Peer,
     ) -> Result<(), S> {
-        self.serve(connection, peer.address, peer.secure).await;
+        self.serve(Box::pin(connection), peer.address, peer.secure)
+            .await;
         Ok(())
     }
 }
 
 type Answering = Pin<Box<dyn Future<Output = Result<Response<HttpBody>, Infallible>> + Send>>;
 
-impl<B: Backend, Body: Incoming> Service<Request<Body>> for Http<B> {
+impl<Body: Incoming> Service<Request<Body>> for Http {
     type Error = Infallible;
     type Future = Answering;
     type Response = Response<HttpBody>;
@@ -193,31 +217,6 @@ impl<B: Backend, Body: Incoming> Service<Request<Body>> for Http<B> {
     }
 
     fn call(&mut self, request: Request<Body>) -> Answering {
-        if self.server.shared.shutdown.has_begun() {
-            return Box::pin(ready(Ok(empty(StatusCode::SERVICE_UNAVAILABLE))));
-        }
-        let http = self.clone();
-        Box::pin(async move {
-            let visitor = Visitor::of_router(&http.server, request.extensions());
-            Ok(http.respond(&visitor, request).await)
-        })
-    }
-}
-
-impl<B: Backend> Clone for Http<B> {
-    fn clone(&self) -> Self {
-        Self {
-            server: self.server.clone(),
-            settings: Arc::clone(&self.settings),
-            idle: self.idle.clone(),
-        }
-    }
-}
-
-impl<B: Backend> Debug for Http<B> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Http")
-            .field("settings", &self.settings)
-            .finish_non_exhaustive()
+        self.clone().respond_to_router(request.map(body::erase))
     }
 }

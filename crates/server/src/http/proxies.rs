@@ -9,7 +9,6 @@ use ipnet::IpNet;
 
 use super::Http;
 use super::visitor::Visitor;
-use crate::Backend;
 
 /// The reverse proxies whose headers a server believes, and which it trusts to terminate TLS.
 ///
@@ -98,15 +97,15 @@ impl FromStr for TrustedProxies {
     }
 }
 
-impl<B: Backend> Http<B> {
+impl Http {
     /// Whether the peer is a trusted proxy. A router that does not tell its peer is believed if there are any.
-    pub(super) fn is_by_proxy(&self, visitor: &Visitor<B>) -> bool {
+    pub(super) fn is_by_proxy(&self, visitor: &Visitor) -> bool {
         let (proxies, peer) = (&self.settings.proxies, visitor.address.ip());
         proxies.has_peer(peer) || (peer.is_unspecified() && *proxies != TrustedProxies::default())
     }
 
     /// Whether others cannot read the connection, so that it may carry passwords and tokens.
-    pub(super) fn is_private(&self, visitor: &Visitor<B>) -> bool {
+    pub(super) fn is_private(&self, visitor: &Visitor) -> bool {
         visitor.is_secure
             || visitor.is_of_router
             || visitor.address.ip().to_canonical().is_loopback()
@@ -114,7 +113,7 @@ impl<B: Backend> Http<B> {
     }
 
     /// The address of the client: what trusted proxies say, or else that of the peer.
-    pub(super) fn address(&self, visitor: &Visitor<B>, headers: &HeaderMap) -> SocketAddr {
+    pub(super) fn address(&self, visitor: &Visitor, headers: &HeaderMap) -> SocketAddr {
         static UNTRUSTED: Once = Once::new();
         static MISSING: Once = Once::new();
         let peer = visitor.address;

@@ -301,7 +301,7 @@ impl WebSessions {
     }
 
     /// Returns a secret by which the first administrator can be created, unless there are users.
-    #[cfg(feature = "cli")]
+
     pub async fn await_first(&self) -> Result<Option<String>, Error> {
         if User::all_async(&self.admin).limit(1).count().await? > 0 {
             return Ok(None);

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use super::Http;
 use super::TrustedProxies;
-use crate::Backend;
 
 /// What a program decides.
 #[derive(Clone, Debug, Default)]
@@ -20,7 +19,7 @@ pub(super) struct Settings {
     pub origins: Vec<String>,
 }
 
-impl<B: Backend> Http<B> {
+impl Http {
     fn with(mut self, change: impl FnOnce(&mut Settings)) -> Self {
         change(Arc::make_mut(&mut self.settings));
         self
@@ -55,19 +54,19 @@ impl<B: Backend> Http<B> {
     }
 
     /// Answers with metrics, for everyone, and with nothing else.
-    #[cfg(feature = "cli")]
-    pub(crate) fn for_metrics(self) -> Self {
+    #[doc(hidden)]
+    pub fn for_metrics(self) -> Self {
         self.with(|settings| settings.is_for_metrics = true)
     }
 
-    #[cfg(feature = "cli")]
-    pub(crate) fn for_domain(self) -> Self {
+    #[doc(hidden)]
+    pub fn for_domain(self) -> Self {
         self.with(|settings| settings.has_domain = true)
     }
 }
 
 /// Reads an origin, as browsers write it: a scheme, a host, and its port if it is not the usual one.
-pub(crate) fn parse_origin(text: &str) -> Result<String, String> {
+pub fn parse_origin(text: &str) -> Result<String, String> {
     let origin = text.trim_end_matches('/').to_ascii_lowercase();
     let parsed = origin.parse::<hyper::Uri>().ok();
     let is_whole = parsed.is_some_and(|uri| {

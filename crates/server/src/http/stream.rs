@@ -5,31 +5,30 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bonsaidb_core::boxed;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
-use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::oneshot;
 
 use super::Http;
-use super::body::Serving;
+use super::body::{Serving, erase};
 use super::visitor::Visitor;
 use super::write_timeout::WriteTimeout;
-use crate::Backend;
-use crate::listen::Progress;
+use crate::listen::half_open::Progress;
 use crate::metrics::Protocol;
+use crate::service::BoxedStream;
 
 /// How long the head of a request may take to come, how long a connection lasts without one, and how long a client may take nothing.
 const IDLE: Duration = Duration::from_secs(60);
 /// How much of an answer without an end is kept for a client that does not read it. A head has no more, either.
 const UNREAD_BYTES: usize = 64 << 10;
 
-impl<B: Backend> Http<B> {
+impl Http {
     /// Serves a connection until it ends. When there are too many that ask nothing, the oldest is closed.
-    pub(crate) async fn serve<S>(&self, stream: S, address: SocketAddr, is_secure: bool)
-    where
-        S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
-    {
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn serve(&self, stream: BoxedStream, address: SocketAddr, is_secure: bool) {
         let (ended, end) = oneshot::channel::<()>();
         let http = self.clone();
         self.idle.begin(move |progress| async move {
@@ -39,15 +38,19 @@ impl<B: Backend> Http<B> {
         let _ = end.await; // Nothing is sent: it is dropped at the end, however that comes.
     }
 
-    async fn carry<S>(&self, stream: S, address: SocketAddr, is_secure: bool, progress: Progress)
-    where
-        S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
-    {
-        let shutdown = Arc::clone(&self.server.shared.shutdown);
+    async fn carry(
+        &self,
+        stream: BoxedStream,
+        address: SocketAddr,
+        is_secure: bool,
+        progress: Progress,
+    ) {
+        let shutdown = Arc::clone(&self.server.state.shutdown);
         let _counted = shutdown.count();
-        let _connected = self.server.shared.metrics.connect(Protocol::Http);
+        let _connected = self.server.state.metrics.connect(Protocol::Http);
         let visitor = Arc::new(Visitor::new(&self.server, address, is_secure));
-        let service = service_fn(|request| {
+        let service = service_fn(|request: hyper::Request<_>| {
+            let request = request.map(erase);
             let serving = Serving::begin(&progress);
             let (http, visitor) = (self.clone(), Arc::clone(&visitor));
             async move {

@@ -7,23 +7,22 @@ use bonsaidb_core::Error;
 use bonsaidb_gateway::{Body, Parts, Response};
 
 use super::sessions::Known;
-use crate::Backend;
 use crate::quota::{ConnectionPermit, Meter, Unsent};
-use crate::server::Shared;
+use crate::state::ServerState;
 
 /// A body whose parts are sent as long as the session goes on.
-struct SessionBoundBody<B: Backend> {
-    shared: Arc<Shared<B>>,
+struct SessionBoundBody {
+    state: Arc<ServerState>,
     known: Known,
     parts: Box<dyn Parts>,
 }
 
 #[async_trait]
-impl<B: Backend> Parts for SessionBoundBody<B> {
+impl Parts for SessionBoundBody {
     async fn next(&mut self) -> Result<Option<Vec<u8>>, Error> {
         let part = self.parts.next().await?;
         // It may have taken hours to come.
-        let goes_on = self.shared.web.is_known(&self.known).await?;
+        let goes_on = self.state.web.is_known(&self.known).await?;
         // A list that ends early must not look complete.
         if part.is_some() && !goes_on && !self.parts.is_endless() {
             return Err(Error::InvalidCredentials);
@@ -37,18 +36,18 @@ impl<B: Backend> Parts for SessionBoundBody<B> {
 }
 
 /// Has a response end when the session does.
-pub(super) fn with_session<B: Backend>(
+pub(super) fn with_session(
     response: Response,
     known: Option<&Known>,
-    shared: &Arc<Shared<B>>,
+    state: &Arc<ServerState>,
 ) -> Response {
     let (known, parts) = match (known, response.body) {
         (Some(known), Body::Parts(parts)) => (known.clone(), parts),
         (_, body) => return Response { body, ..response },
     };
-    let shared = Arc::clone(shared);
+    let state = Arc::clone(state);
     let body = Body::Parts(Box::new(SessionBoundBody {
-        shared,
+        state,
         known,
         parts,
     }));

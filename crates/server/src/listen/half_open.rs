@@ -14,11 +14,11 @@ const HALF_OPEN_MAX: usize = 1_024;
 
 /// The half-open connections of a listener.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct HalfOpen(Arc<Mutex<VecDeque<(AbortHandle, Progress)>>>);
+pub struct HalfOpen(Arc<Mutex<VecDeque<(AbortHandle, Progress)>>>);
 
 /// Whether a connection is served: by the protocol or by a service, which decide how long it lives.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Progress(Arc<AtomicBool>);
+pub struct Progress(Arc<AtomicBool>);
 
 impl Progress {
     pub fn set_served(&self, is_served: bool) {

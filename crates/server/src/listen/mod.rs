@@ -1,19 +1,14 @@
 //! Where clients come in.
 
-mod half_open;
-mod quic;
-mod tcp;
+pub(crate) mod half_open;
+pub(crate) mod quic;
+pub(crate) mod tcp;
 #[cfg(unix)]
-mod unix;
+pub(crate) mod unix;
 #[cfg(all(feature = "hyper", feature = "websockets"))]
-mod upgrade;
+pub(crate) mod upgrade;
 #[cfg(feature = "websockets")]
 mod websocket;
-
-#[cfg(feature = "http")]
-pub(crate) use self::half_open::{HalfOpen, Progress};
-#[cfg(all(feature = "cli", feature = "cluster", unix))]
-pub(crate) use self::unix::bind as bind_socket;
 
 use std::net::{Ipv6Addr, SocketAddr};
 use std::time::Duration;

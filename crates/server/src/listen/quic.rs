@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aws_lc_rs::hmac;
+use bonsaidb_core::boxed;
 use bonsaidb_core::networking::CURRENT_PROTOCOL_VERSION;
 use bonsaidb_wire::quic::{QuicStream, transport};
 use quinn::crypto::rustls::QuicServerConfig;
@@ -16,101 +17,83 @@ use tokio::time::timeout;
 
 use super::half_open::HalfOpen;
 use super::{BonsaiListenConfig, HANDSHAKE_TIMEOUT};
-use crate::{Backend, CustomServer, Error, Transport};
+use crate::handle::ServerHandle;
+use crate::{Error, Transport, connection};
 
 /// How long clients may take to hear that the server has ended.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 
-impl<B: Backend> CustomServer<B> {
-    /// Serves clients by QUIC until the server is shut down. A node of a cluster begins when it reaches a leader.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Core`] if there is no certificate, or the port is taken.
-    pub async fn listen_on(
-        &self,
-        config: impl Into<BonsaiListenConfig> + Send,
-    ) -> Result<(), Error> {
-        let config = config.into();
-        self.check_serving()?;
-        self.open_databases();
-        let read_secret = || async {
-            self.certificate_chain().await?; // QUIC is always encrypted.
-            self.shared.certificates.secret().await
+#[boxed]
+pub(crate) async fn listen(server: &ServerHandle, config: BonsaiListenConfig) -> Result<(), Error> {
+    server.state.check_serving()?;
+    server.state.open_databases();
+    let read_secret = || async {
+        server.state.certificates.chain().await?; // QUIC is always encrypted.
+        server.state.certificates.secret().await
+    };
+    let secret = tokio::select! {
+        biased;
+        () = server.state.shutdown.begun() => return Ok(()),
+        secret = server.state.when_available(read_secret) => secret?,
+    };
+    let endpoint = endpoint(server, config, &*secret)
+        .map_err(|error| Error::quic(format!("cannot listen on {}: {error}", config.address)))?;
+    let half_open = HalfOpen::default();
+    loop {
+        let incoming = tokio::select! {
+            incoming = endpoint.accept() => incoming,
+            () = server.state.shutdown.begun() => None,
         };
-        let secret = tokio::select! {
-            biased;
-            () = self.shared.shutdown.begun() => return Ok(()),
-            secret = self.when_available(read_secret) => secret?,
+        let Some(incoming) = incoming else {
+            break;
         };
-        let endpoint = self.endpoint(config, &*secret).map_err(|error| {
-            Error::quic(format!("cannot listen on {}: {error}", config.address))
-        })?;
-        let half_open = HalfOpen::default();
-        loop {
-            let incoming = tokio::select! {
-                incoming = endpoint.accept() => incoming,
-                () = self.shared.shutdown.begun() => None,
-            };
-            let Some(incoming) = incoming else {
-                break;
-            };
-            let server = self.for_connection();
-            half_open.begin(|progress| async move {
-                let address = incoming.remote_address();
-                match timeout(HANDSHAKE_TIMEOUT, handshake(incoming)).await {
-                    Ok(Ok(stream)) => {
-                        progress.set_served(true);
-                        server.serve(stream, address, Transport::Bonsai).await;
-                    }
-                    Ok(Err(error)) => {
-                        tracing::debug!(%address, %error, "a client did not get through");
-                    }
-                    Err(_) => tracing::debug!(%address, "a client takes too long to begin"),
+        let server = server.for_connection();
+        half_open.begin(|progress| async move {
+            let address = incoming.remote_address();
+            match timeout(HANDSHAKE_TIMEOUT, handshake(incoming)).await {
+                Ok(Ok(stream)) => {
+                    progress.set_served(true);
+                    connection::serve(&server, Box::pin(stream), address, Transport::Bonsai, true)
+                        .await;
                 }
-            });
-        }
-        endpoint.set_server_config(None); // No new clients.
-        self.shared.shutdown.over().await;
-        // Closing discards what is unsent, and each connection has a goodbye to send.
-        let _ = timeout(CLOSE_TIMEOUT, self.shared.shutdown.idle()).await;
-        endpoint.close(0_u8.into(), b"the server has shut down");
-        let _ = timeout(CLOSE_TIMEOUT, endpoint.wait_idle()).await;
-        Ok(())
+                Ok(Err(error)) => {
+                    tracing::debug!(%address, %error, "a client did not get through");
+                }
+                Err(_) => tracing::debug!(%address, "a client takes too long to begin"),
+            }
+        });
     }
+    endpoint.set_server_config(None); // No new clients.
+    server.state.shutdown.over().await;
+    // Closing discards what is unsent, and each connection has a goodbye to send.
+    let _ = timeout(CLOSE_TIMEOUT, server.state.shutdown.idle()).await;
+    endpoint.close(0_u8.into(), b"the server has shut down");
+    let _ = timeout(CLOSE_TIMEOUT, endpoint.wait_idle()).await;
+    Ok(())
+}
 
-    /// Begins to listen. By the `secret`, which is the same after a restart, clients believe this server that it does not know
-    /// their connections any more, and connect again at once.
-    fn endpoint(
-        &self,
-        config: BonsaiListenConfig,
-        secret: &[u8],
-    ) -> Result<Endpoint, Box<dyn std::error::Error>> {
-        let tls = rustls::ServerConfig::builder_with_provider(Arc::new(default_provider()));
-        let tls = tls.with_protocol_versions(&[&rustls::version::TLS13])?;
-        let certificates = Arc::clone(&self.shared.certificates);
-        let mut tls = tls.with_no_client_auth().with_cert_resolver(certificates);
-        tls.alpn_protocols = vec![CURRENT_PROTOCOL_VERSION.as_bytes().to_vec()];
-        let mut server = ServerConfig::with_crypto(Arc::new(QuicServerConfig::try_from(tls)?));
-        server.transport_config(Arc::new(transport()));
-        let secret = hmac::Key::new(hmac::HMAC_SHA256, secret);
-        let ids = hmac::sign(&secret, b"connection ids");
-        let ids = ids.as_ref().first_chunk().copied();
-        let ids = ids.map_or(0, u64::from_le_bytes);
-        let mut endpoint = EndpointConfig::new(Arc::new(secret));
-        endpoint.cid_generator(move || Box::new(HashedConnectionIdGenerator::from_key(ids)));
-        let (socket, runtime) = (socket(config)?, Arc::new(TokioRuntime));
-        Ok(Endpoint::new(endpoint, Some(server), socket, runtime)?)
-    }
-
-    /// Fails if the server was shut down.
-    pub(crate) fn check_serving(&self) -> Result<(), Error> {
-        if self.shared.shutdown.has_begun() {
-            let text = "the server was shut down, and cannot listen any more";
-            return Err(Error::configuration(text));
-        }
-        Ok(())
-    }
+/// Begins to listen. By the `secret`, which is the same after a restart, clients believe this server that it does not know
+/// their connections any more, and connect again at once.
+fn endpoint(
+    server: &ServerHandle,
+    config: BonsaiListenConfig,
+    secret: &[u8],
+) -> Result<Endpoint, Box<dyn std::error::Error>> {
+    let tls = rustls::ServerConfig::builder_with_provider(Arc::new(default_provider()));
+    let tls = tls.with_protocol_versions(&[&rustls::version::TLS13])?;
+    let certificates = Arc::clone(&server.state.certificates);
+    let mut tls = tls.with_no_client_auth().with_cert_resolver(certificates);
+    tls.alpn_protocols = vec![CURRENT_PROTOCOL_VERSION.as_bytes().to_vec()];
+    let mut server = ServerConfig::with_crypto(Arc::new(QuicServerConfig::try_from(tls)?));
+    server.transport_config(Arc::new(transport()));
+    let secret = hmac::Key::new(hmac::HMAC_SHA256, secret);
+    let ids = hmac::sign(&secret, b"connection ids");
+    let ids = ids.as_ref().first_chunk().copied();
+    let ids = ids.map_or(0, u64::from_le_bytes);
+    let mut endpoint = EndpointConfig::new(Arc::new(secret));
+    endpoint.cid_generator(move || Box::new(HashedConnectionIdGenerator::from_key(ids)));
+    let (socket, runtime) = (socket(config)?, Arc::new(TokioRuntime));
+    Ok(Endpoint::new(endpoint, Some(server), socket, runtime)?)
 }
 
 fn socket(config: BonsaiListenConfig) -> std::io::Result<UdpSocket> {

@@ -33,7 +33,7 @@ use crate::sync::lock;
 
 /// How requests come.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub(crate) enum Protocol {
+pub enum Protocol {
     Quic,
     /// By a file of this machine.
     Socket,
@@ -75,7 +75,7 @@ impl Protocol {
 
 /// What a request came to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Outcome {
+pub enum Outcome {
     /// It was carried out.
     Ok,
     /// It cannot be carried out: a mistake of the client, or what it relied on has changed.
@@ -143,7 +143,7 @@ impl<T> From<&Result<T, Fault>> for Outcome {
 
 /// The counters of a server.
 #[derive(Debug)]
-pub(crate) struct Metrics {
+pub struct Metrics {
     begun: Instant,
     requests: RwLock<HashMap<(Protocol, &'static str), Arc<Series>>>,
     connections: [AtomicU64; Protocol::ALL.len()],
@@ -161,7 +161,7 @@ struct Series {
 
 /// What was counted of the requests of one kind.
 #[derive(Debug)]
-pub(crate) struct Requests {
+pub struct Requests {
     pub protocol: Protocol,
     pub operation: &'static str,
     /// How many there were, in the order of [`Outcome::ALL`].
@@ -275,7 +275,7 @@ fn read_all<const N: usize>(counters: &[AtomicU64; N]) -> [u64; N] {
 /// A request that is being carried out.
 #[derive(Debug)]
 #[must_use = "it counts as cancelled"]
-pub(crate) struct RequestTimer {
+pub struct RequestTimer {
     series: Arc<Series>,
     since: Instant,
     outcome: Outcome,
@@ -298,7 +298,7 @@ impl Drop for RequestTimer {
 
 /// A connection, as long as this is there.
 #[derive(Debug)]
-pub(crate) struct ConnectionGauge(Arc<Metrics>, Protocol);
+pub struct ConnectionGauge(Arc<Metrics>, Protocol);
 
 impl Drop for ConnectionGauge {
     fn drop(&mut self) {

@@ -16,7 +16,7 @@ const CAPACITY: usize = 50;
 
 /// A request that took long.
 #[derive(Clone, Debug)]
-pub(crate) struct SlowRequest {
+pub struct SlowRequest {
     pub ended_at: SystemTime,
     pub protocol: Protocol,
     pub operation: &'static str,

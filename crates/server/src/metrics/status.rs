@@ -4,22 +4,21 @@ use bonsaidb_gateway::{Problem, Watched, rfc3339};
 use serde_json::{Map, Value, json};
 
 use super::SlowRequest;
-use crate::{Backend, CustomServer};
+use crate::state::ServerState;
 
-impl<B: Backend> Watched for CustomServer<B> {
+impl Watched for ServerState {
     fn status(&self) -> Result<Map<String, Value>, Problem> {
-        let metrics = &self.shared.metrics;
-        let expiry = self.shared.certificates.expires_at();
+        let metrics = &self.metrics;
+        let expiry = self.certificates.expires_at();
         let connections = metrics.connections();
         let connections =
             connections.map(|(protocol, count)| (protocol.label().to_owned(), json!(count)));
-        let logins = super::labelled(self.shared.storage.as_blocking().logins()).into_iter();
+        let logins = super::labelled(self.storage.as_blocking().logins()).into_iter();
         let logins = logins.map(|(result, count)| (result.to_owned(), json!(count)));
         let slowest = metrics.slowest();
         let slowest = slowest.iter().map(describe).collect::<Result<Vec<_>, _>>();
         #[cfg(feature = "cluster")]
         let cluster = self
-            .shared
             .cluster
             .node()
             .map(|node| ("cluster".to_owned(), cluster(&node.last_status())));

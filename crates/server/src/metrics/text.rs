@@ -7,7 +7,7 @@ use bonsaidb_local::statistics::{Statistics, Writing};
 use super::exposition::{Exposition, Kind, Metric};
 use super::labels::DatabaseMetrics;
 use super::{Metrics, Outcome};
-use crate::certificates::HOSTED;
+use crate::hosted::HOSTED;
 
 macro_rules! metrics {
     ($($constant:ident $kind:ident $name:literal $help:literal;)*) => {

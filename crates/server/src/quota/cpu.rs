@@ -37,7 +37,7 @@ const ALLOWANCE_PERIOD: Duration = Duration::from_secs(10);
 
 /// A token bucket, kept as the time at which its debt is paid.
 #[derive(Debug)]
-pub(crate) struct Budget {
+pub struct Budget {
     state: Mutex<State>,
     /// Spares polls the lock.
     may_be_spent: AtomicBool,
@@ -169,7 +169,7 @@ impl Quota {
 
 /// The processor time of one request. It is charged to a quota once one is assigned.
 #[derive(Debug, Default)]
-pub(crate) struct Meter {
+pub struct Meter {
     quota: OnceLock<Arc<Quota>>,
     nanoseconds: AtomicU64,
     /// Set when the request was cancelled. Its blocking work may go on, and has a reference to this.
@@ -177,7 +177,8 @@ pub(crate) struct Meter {
 }
 
 /// A request that has begun. Dropping it cancels it.
-pub(crate) struct Running<'a>(&'a Meter);
+#[derive(Debug)]
+pub struct Running<'a>(&'a Meter);
 
 impl Running<'_> {
     pub fn end(self, is_ordinary: bool) {

@@ -50,7 +50,7 @@ const CONNECTIONS_MAX: usize = 16_384;
 
 /// The owner of a quota.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) enum Principal {
+pub enum Principal {
     User(u64),
     Role(u64),
     /// A client without a login. Those of unknown addresses are one.
@@ -69,7 +69,7 @@ impl Principal {
 
 /// The quotas of a server.
 #[derive(Debug)]
-pub(crate) struct Quotas {
+pub struct Quotas {
     /// With the number at which idle ones are removed.
     all: Mutex<(HashMap<Principal, Arc<Quota>>, usize)>,
     pools: Arc<Pools>,
@@ -95,7 +95,7 @@ struct Pools {
 
 /// The share of one [`Principal`].
 #[derive(Debug)]
-pub(crate) struct Quota {
+pub struct Quota {
     pools: Arc<Pools>,
     first_worker: Arc<Semaphore>,
     /// Its own share and the pool, in KiB.
@@ -116,7 +116,7 @@ pub(crate) struct Quota {
 
 /// Memory for work that a client cannot cancel once it has begun, in KiB.
 #[derive(Debug)]
-pub(crate) struct Detached(Arc<Semaphore>);
+pub struct Detached(Arc<Semaphore>);
 
 impl Detached {
     fn new() -> Self {
@@ -131,18 +131,18 @@ impl Detached {
 }
 
 /// The right to keep a thread at work.
-pub(crate) type WorkerPermit<'a> = [Option<SemaphorePermit<'a>>; 2];
+pub type WorkerPermit<'a> = [Option<SemaphorePermit<'a>>; 2];
 
 /// Memory for a long request.
-pub(crate) type MemoryPermit = Vec<OwnedSemaphorePermit>;
+pub type MemoryPermit = Vec<OwnedSemaphorePermit>;
 
 /// Bytes of answers that a client has not taken.
 #[derive(Debug)]
-pub(crate) struct Unsent(Arc<Quota>, usize);
+pub struct Unsent(Arc<Quota>, usize);
 
 /// A connection or an open stream.
 #[derive(Debug)]
-pub(crate) struct ConnectionPermit(pub Arc<Quota>);
+pub struct ConnectionPermit(pub Arc<Quota>);
 
 impl Quotas {
     pub fn new(workers: usize, cores: usize) -> Self {

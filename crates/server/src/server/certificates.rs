@@ -16,14 +16,14 @@ impl<B: Backend> CustomServer<B> {
     /// Returns the name of the host that the certificate is for.
     #[must_use]
     pub fn primary_domain(&self) -> &str {
-        self.shared.certificates.host()
+        self.state().certificates.host()
     }
 
     /// Returns where the certificate is written that
     /// [`install_self_signed_certificate`](Self::install_self_signed_certificate) makes, for clients on this machine.
     #[must_use]
     pub fn pinned_certificate_path(&self) -> PathBuf {
-        self.shared.certificates.pinned_path().to_owned()
+        self.state().certificates.pinned_path().to_owned()
     }
 
     /// Makes a self-signed certificate. Clients have to know it, since no authority vouches for it.
@@ -32,7 +32,7 @@ impl<B: Backend> CustomServer<B> {
     ///
     /// [`Error::Core`] if there is one already, unless it is to be `overwrite`n.
     pub async fn install_self_signed_certificate(&self, overwrite: bool) -> Result<(), Error> {
-        self.shared
+        self.state()
             .certificates
             .install_self_signed(overwrite, Origin::Installed)
             .await
@@ -49,7 +49,7 @@ impl<B: Backend> CustomServer<B> {
         private_key: &PrivateKey,
     ) -> Result<(), Error> {
         let pair = KeyPair::unchecked_from_parts(certificate_chain.clone(), private_key.clone());
-        self.shared.certificates.install(pair).await
+        self.state().certificates.install(pair).await
     }
 
     /// Installs a certificate and its private key from files in the format PEM. The key may be in DER as well.
@@ -86,7 +86,7 @@ impl<B: Backend> CustomServer<B> {
     ///
     /// Those of the storage.
     pub async fn remove_certificate(&self) -> Result<(), Error> {
-        self.shared.certificates.remove().await
+        self.state().certificates.remove().await
     }
 
     /// Returns the certificate that is used.
@@ -95,12 +95,12 @@ impl<B: Backend> CustomServer<B> {
     ///
     /// [`Error::Core`] if there is none.
     pub async fn certificate_chain(&self) -> Result<CertificateChain, Error> {
-        self.shared.certificates.chain().await
+        self.state().certificates.chain().await
     }
 }
 
 impl<B: Backend> ResolvesServerCert for CustomServer<B> {
     fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
-        self.shared.certificates.resolve(hello)
+        self.state().certificates.resolve(hello)
     }
 }

@@ -10,7 +10,7 @@ use crate::{Backend, CustomServer, ServerDatabase};
 
 macro_rules! through_storage {
     ($this:expr, $inner:ident => $call:expr) => {{
-        let $inner = &$this.storage;
+        let $inner = &$this.handle.storage;
         $call
     }};
 }
@@ -29,7 +29,7 @@ macro_rules! storage {
                 }
 
                 async fn database<DB: Schema>(&self, name: &str) -> Result<Self::Database, Error> {
-                    let database = self.storage.database::<DB>(name).await?;
+                    let database = self.handle.storage.database::<DB>(name).await?;
                     Ok(ServerDatabase::new(self.clone(), database))
                 }
 
@@ -37,14 +37,14 @@ macro_rules! storage {
                     &self,
                     authentication: Authentication,
                 ) -> Result<Self::Authenticated, Error> {
-                    Ok(self.acting_as(self.storage.authenticate(authentication).await?))
+                    Ok(self.acting_as(self.handle.storage.authenticate(authentication).await?))
                 }
 
                 async fn assume_identity(
                     &self,
                     identity: IdentityReference<'_>,
                 ) -> Result<Self::Authenticated, Error> {
-                    Ok(self.acting_as(self.storage.assume_identity(identity).await?))
+                    Ok(self.acting_as(self.handle.storage.assume_identity(identity).await?))
                 }
             };
             $($rows)*

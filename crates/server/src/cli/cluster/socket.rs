@@ -16,7 +16,7 @@ use tokio::task::JoinSet;
 use super::{addresses, refuse};
 use crate::Error;
 use crate::cluster::{Labels, Mode, Node, NodeError, NodeId, Place, Plan, Settings, Status, Wish};
-use crate::listen::bind_socket;
+use crate::internal::bind_socket;
 
 /// The socket in the folder of a storage.
 const SOCKET: &str = "_cluster";

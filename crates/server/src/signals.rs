@@ -1,10 +1,37 @@
 //! The signals that end a program.
 
 use std::io;
+use std::time::Duration;
+
+use bonsaidb_core::boxed;
+
+use crate::shutdown::Shutdown;
+
+/// For how long clients may finish after an interrupt.
+const GRACE_PERIOD: Duration = Duration::from_secs(30);
+
+/// Waits for a signal and shuts down, or returns when the server has shut down otherwise.
+#[boxed]
+pub(crate) async fn listen(shutdown: &Shutdown) -> io::Result<()> {
+    let mut signals = Signals::new()?;
+    let signal = tokio::select! {
+        signal = signals.next() => signal,
+        () = shutdown.over() => return Ok(()),
+    };
+    if signal == Signal::Interrupt {
+        tracing::info!("clients have 30 seconds to finish; another signal cuts them off");
+        tokio::select! {
+            () = shutdown.end(Some(GRACE_PERIOD)) => return Ok(()),
+            _ = signals.next() => {}
+        }
+    }
+    shutdown.end(None).await;
+    Ok(())
+}
 
 /// What a signal wants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Signal {
+enum Signal {
     /// The program is to end soon.
     Interrupt,
     /// It is to end at once.
@@ -12,7 +39,7 @@ pub(super) enum Signal {
 }
 
 #[cfg(unix)]
-pub(super) struct Signals {
+struct Signals {
     interrupt: tokio::signal::unix::Signal,
     terminate: tokio::signal::unix::Signal,
     quit: tokio::signal::unix::Signal,
@@ -39,7 +66,7 @@ impl Signals {
 }
 
 #[cfg(not(unix))]
-pub(super) struct Signals;
+struct Signals;
 
 #[cfg(not(unix))]
 impl Signals {

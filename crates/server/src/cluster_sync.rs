@@ -1,0 +1,84 @@
+//! Background tasks that keep the servers of a cluster in step: broadcasts, the certificate and session expiry.
+
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use bonsaidb_core::pubsub::{PubSub, Subscriber as _};
+use bonsaidb_local::Subscriber;
+use tokio::time::sleep;
+
+use crate::Error;
+use crate::cluster::Node;
+use crate::state::ServerState;
+
+/// The topic of `CustomServer::broadcast`, in the internal database.
+const BROADCASTS: &[u8] = b"broadcasts";
+
+/// How often a server looks whether another one has installed a certificate, and after how many looks it ends old sessions.
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
+const POLLS_PER_SWEEP: usize = 30;
+
+/// Starts the tasks. They are idle until the server is part of a cluster, and do not keep it open.
+pub(crate) fn start(state: &Arc<ServerState>) -> Result<(), Error> {
+    let subscriber = state.hosted.as_blocking().create_subscriber()?;
+    subscriber.subscribe_to_bytes(BROADCASTS.to_vec())?;
+    let state = Arc::downgrade(state);
+    tokio::spawn(async move {
+        tokio::select! {
+            _ = relay_broadcasts(&state, subscriber) => {}
+            _ = poll(&state) => {}
+        }
+    });
+    Ok(())
+}
+
+/// Publishes a message that the other servers relay to their clients.
+pub(crate) fn broadcast(state: &ServerState, message: &[u8]) {
+    if state.cluster.node().is_some() {
+        let (hosted, message) = (
+            state.hosted.as_blocking(),
+            [&state.identity, message].concat(),
+        );
+        // An unrestricted handle is never refused.
+        let _ = hosted.publish_bytes(BROADCASTS.to_vec(), message);
+    }
+}
+
+async fn relay_broadcasts(state: &Weak<ServerState>, subscriber: Subscriber) -> Option<()> {
+    loop {
+        let message = subscriber.receiver().receive_async().await.ok()?;
+        let state = state.upgrade()?;
+        if let Some((server, message)) = message.payload.split_first_chunk()
+            && *server != state.identity
+        {
+            state.clients.send_to_all(message);
+        }
+    }
+}
+
+async fn poll(state: &Weak<ServerState>) -> Option<()> {
+    for round in (1..=POLLS_PER_SWEEP).cycle() {
+        sleep(POLL_INTERVAL).await;
+        let state = state.upgrade()?;
+        let Some(status) = state
+            .cluster
+            .node()
+            .map(Node::last_status)
+            .filter(|status| status.leader.is_some())
+        else {
+            continue;
+        };
+        if let Err(error) = state.certificates.load().await {
+            tracing::debug!(%error, "the certificate stays as it is");
+        }
+        if round == POLLS_PER_SWEEP {
+            // Sessions from before the cluster, and those of lost nodes, end by the leader.
+            let is_up = |node| status.nodes.get(&node).is_some_and(|node| node.is_up);
+            let is_orphan = |node| status.leader == Some(status.node) && !is_up(node);
+            if let Err(error) = state.resuming.sweep(status.node, is_orphan).await {
+                tracing::debug!(%error, "sessions that have ended stay");
+            }
+        }
+    }
+    None
+}

@@ -1,0 +1,122 @@
+//! The typed handle of a connected client, as backends and API handlers see it.
+
+use std::net::SocketAddr;
+use std::ops::{Deref, DerefMut};
+use std::sync::Arc;
+
+use bonsaidb_core::api::Api;
+use bonsaidb_core::connection::{HasSession, Session, SessionId};
+use bonsaidb_core::serialization;
+use bonsaidb_wire::encode;
+use bonsaidb_wire::handles::ApiMessage;
+
+use crate::client::Client;
+use crate::{Backend, Error, NoBackend, Transport};
+
+pub(crate) type ClientData<B> = tokio::sync::Mutex<Option<<B as Backend>::ClientData>>;
+
+/// A connected client. Clones refer to the same client.
+#[derive(Debug)]
+pub struct ConnectedClient<B: Backend = NoBackend> {
+    client: Arc<Client>,
+    data: Arc<ClientData<B>>,
+}
+
+impl<B: Backend> ConnectedClient<B> {
+    pub(crate) fn new(client: &Arc<Client>) -> Self {
+        // The type differs only for a handle from `CustomServer::erased`, which has no client data.
+        let data = Arc::clone(&client.data).downcast().unwrap_or_default();
+        Self {
+            client: Arc::clone(client),
+            data,
+        }
+    }
+
+    /// Returns the client's address.
+    #[must_use]
+    pub fn address(&self) -> &SocketAddr {
+        self.client.address()
+    }
+
+    /// Returns the client's transport.
+    #[must_use]
+    pub fn transport(&self) -> &Transport {
+        self.client.transport()
+    }
+
+    /// Returns whether the client is still connected.
+    #[must_use]
+    pub fn connected(&self) -> bool {
+        self.client.connected()
+    }
+
+    /// Sends a response of an API that the client has not asked for. It gets there if the client has a callback for the
+    /// API.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::InternalCommunication`] if the client is gone, or does not take what was sent before.
+    pub fn send<A: Api>(
+        &self,
+        _session: Option<&Session>,
+        response: &A::Response,
+    ) -> Result<(), Error> {
+        self.client.send_message(encode_message::<A>(response)?)
+    }
+
+    /// Locks what the program keeps for this client.
+    pub async fn client_data(&self) -> LockedClientDataGuard<'_, B::ClientData> {
+        LockedClientDataGuard(self.data.lock().await)
+    }
+
+    /// Sets what the program keeps for this client.
+    pub async fn set_client_data(&self, data: B::ClientData) {
+        *self.data.lock().await = Some(data);
+    }
+
+    /// Returns a session of the client, or without an id the one of those who have not logged in.
+    #[must_use]
+    pub fn session(&self, id: Option<SessionId>) -> Option<Session> {
+        let sessions = self.all_sessions::<Vec<_>>();
+        sessions.into_iter().find(|session| session.id == id)
+    }
+
+    /// Returns all sessions of the client, the one of those who have not logged in included.
+    #[must_use]
+    pub fn all_sessions<C: FromIterator<Session>>(&self) -> C {
+        let sessions = self.client.sessions();
+        let all = sessions.values().chain([self.client.anonymous()]);
+        all.filter_map(|storage| storage.session().cloned())
+            .collect()
+    }
+}
+
+impl<B: Backend> Clone for ConnectedClient<B> {
+    fn clone(&self) -> Self {
+        Self::new(&self.client)
+    }
+}
+
+/// Encodes an unsolicited response of a custom API.
+pub(crate) fn encode_message<A: Api>(response: &A::Response) -> Result<Vec<u8>, Error> {
+    let (name, response) = (A::name(), serialization::to_vec(response)?.into());
+    Ok(encode(&ApiMessage { name, response })?)
+}
+
+/// What a program keeps for a client, locked.
+#[derive(Debug)]
+pub struct LockedClientDataGuard<'a, ClientData>(tokio::sync::MutexGuard<'a, Option<ClientData>>);
+
+impl<ClientData> Deref for LockedClientDataGuard<'_, ClientData> {
+    type Target = Option<ClientData>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.0
+    }
+}
+
+impl<ClientData> DerefMut for LockedClientDataGuard<'_, ClientData> {
+    fn deref_mut(&mut self) -> &mut Self::Target {
+        &mut self.0
+    }
+}

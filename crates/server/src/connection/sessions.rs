@@ -1,0 +1,119 @@
+//! The sessions of one connection: login, resumption and logout. Their numbers are local to the connection.
+
+use std::iter::once;
+
+use bonsaidb_core::Error;
+use bonsaidb_core::connection::HasSession;
+use bonsaidb_local::AsyncStorage;
+use bonsaidb_wire::handles::{NewSession, Secret};
+
+use super::{Connection, limits};
+use crate::login_limiter::{counted_address, for_address};
+
+impl Connection {
+    /// What the session of a request may do. One that has ended may do what a client may without a login.
+    pub(super) fn storage_for(&self, session: u64) -> AsyncStorage {
+        let anonymous = self.client.anonymous();
+        if session == 0 {
+            return anonymous.clone();
+        }
+        let sessions = self.client.sessions();
+        sessions.get(&session).unwrap_or(anonymous).clone()
+    }
+
+    pub(super) fn check_privacy(&self) -> Result<(), Error> {
+        if self.is_private {
+            return Ok(());
+        }
+        Err(Error::other(
+            "server",
+            "passwords need an encrypted connection: use `wss://` or `bonsaidb://`, or serve with `--behind-proxy` and the address of a proxy that terminates TLS",
+        ))
+    }
+
+    /// Returns the session that a secret has on this connection already.
+    pub(super) fn resumed_before(&self, secret: &Secret) -> Option<NewSession> {
+        let number = *self
+            .lock()
+            .secrets
+            .iter()
+            .find(|(_, other)| *other == secret && *secret != Secret::default())?
+            .0;
+        let storage = self
+            .client
+            .sessions()
+            .get(&number)
+            .filter(|storage| !storage.as_blocking().is_revoked())
+            .cloned()?;
+        Some(NewSession {
+            number,
+            secret: *secret,
+            session: storage.session()?.clone(),
+        })
+    }
+
+    /// Returns what acts for the session of a secret, unless its token or its password does not count any more.
+    pub(super) async fn resume(&self, secret: &Secret) -> Result<AsyncStorage, Error> {
+        let state = &self.server.state;
+        if let Some(node) = state.node_id() {
+            state.resuming.fetch(node, secret).await?;
+        }
+        let kept = state.resuming.resume(secret, self.number);
+        let (identity, proof) = kept.ok_or(Error::InvalidCredentials)?;
+        let storage = state.storage.to_blocking();
+        match bonsaidb_local::run_blocking(move || storage.resume_session(&identity, proof)).await {
+            Ok(storage) => Ok(storage.into_async()),
+            Err(error) if error.is_unavailable() => Err(error),
+            Err(_) => {
+                // No connection has it, so none would tell of its end.
+                state.resuming.disconnected(self.number, once(*secret));
+                Err(Error::InvalidCredentials)
+            }
+        }
+    }
+
+    /// Gives requests a session that acts as `storage` does. One that goes on has its secret already.
+    pub(super) async fn begin_session(
+        &self,
+        storage: AsyncStorage,
+        secret: Option<Secret>,
+    ) -> Result<NewSession, Error> {
+        let session = storage.session().cloned().unwrap_or_default();
+        self.prove_by_login(&session)?;
+        let storage = for_address(&storage, counted_address(*self.client.address()));
+        let secret = if let Some(secret) = secret {
+            secret
+        } else {
+            let state = &self.server.state;
+            let proof = storage.as_blocking().proof();
+            state
+                .resuming
+                .keep(state.node_id(), self.number, &session, proof)
+                .await?
+        };
+        let mut state = self.lock();
+        limits::check_handles(state.secrets.len(), "sessions")?;
+        state.last_session += 1;
+        let number = state.last_session;
+        state.secrets.insert(number, secret);
+        drop(state);
+        self.client.sessions().insert(number, storage);
+        Ok(NewSession {
+            number,
+            secret,
+            session,
+        })
+    }
+
+    pub(super) async fn end_session(&self, number: u64) {
+        let ended = self.client.sessions().remove(&number);
+        let secret = self.lock().secrets.remove(&number);
+        if let Some(secret) = secret {
+            self.server.state.resuming.forget(&secret).await;
+        }
+        let session = ended.and_then(|storage| storage.session().cloned());
+        if let Some(session) = session {
+            self.server.notify_logged_out(&self.client, session).await;
+        }
+    }
+}

@@ -1,0 +1,133 @@
+//! The listening methods of a server. Each erases its type parameters and calls a listener.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+#[cfg(feature = "websockets")]
+use bonsaidb_wire::websocket::{Message, MessageStream};
+use tokio::net::{TcpListener, ToSocketAddrs};
+
+use crate::service::{AnyTcpService, ByteStream};
+use crate::{
+    Backend, BonsaiListenConfig, CustomServer, Error, TcpService, Transport, connection, listen,
+};
+
+impl<B: Backend> CustomServer<B> {
+    /// Serves clients by QUIC until the server is shut down. A node of a cluster begins when it reaches a leader.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Core`] if there is no certificate, or the port is taken.
+    pub async fn listen_on(
+        &self,
+        config: impl Into<BonsaiListenConfig> + Send,
+    ) -> Result<(), Error> {
+        listen::quic::listen(&self.handle, config.into()).await
+    }
+
+    /// Serves clients by WebSockets until the server is shut down.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Io`] if the port is taken.
+    #[cfg(feature = "websockets")]
+    pub async fn listen_for_websockets_on<T: ToSocketAddrs + Send + Sync>(
+        &self,
+        address: T,
+        with_tls: bool,
+    ) -> Result<(), Error> {
+        self.listen_for_streams_on(address, Arc::new(()), with_tls)
+            .await
+    }
+
+    /// Serves clients by TCP until the server is shut down: `service` first, and what it does not take as a WebSocket.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Io`] if the port is taken.
+    pub async fn listen_for_tcp_on<S: TcpService, T: ToSocketAddrs + Send + Sync>(
+        &self,
+        address: T,
+        service: S,
+    ) -> Result<(), Error> {
+        self.listen_for_streams_on(address, Arc::new(service), false)
+            .await
+    }
+
+    /// The same with TLS and the certificate of the server. New connections use the newest one. With the feature `acme`, it
+    /// is ordered and renewed meanwhile, as `AcmeConfiguration` describes.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Io`] if the port is taken.
+    pub async fn listen_for_secure_tcp_on<S: TcpService, T: ToSocketAddrs + Send + Sync>(
+        &self,
+        address: T,
+        service: S,
+    ) -> Result<(), Error> {
+        self.listen_for_streams_on(address, Arc::new(service), true)
+            .await
+    }
+
+    async fn listen_for_streams_on(
+        &self,
+        address: impl ToSocketAddrs,
+        service: Arc<dyn AnyTcpService>,
+        with_tls: bool,
+    ) -> Result<(), Error> {
+        self.state().check_serving()?;
+        let listener = TcpListener::bind(address).await?;
+        listen::tcp::listen(&self.handle, listener, service, with_tls).await
+    }
+
+    /// Serves clients on this machine by the socket `path` until the server is shut down. Those can connect that may write
+    /// the file: its owner alone, by the `mode` 0600.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Io`] if there is another file, or another process listens there.
+    #[cfg(unix)]
+    pub async fn listen_on_socket(
+        &self,
+        path: impl AsRef<std::path::Path> + Send,
+        mode: u32,
+    ) -> Result<(), Error> {
+        listen::unix::listen(&self.handle, path.as_ref().to_owned(), mode).await
+    }
+
+    /// Answers a request for a WebSocket, and serves the client as soon as the answer was sent. For web servers that stand on
+    /// hyper, such as axum:
+    ///
+    /// ```ignore
+    /// let route = any(|ConnectInfo(peer), request| async move { server.upgrade_websocket(peer, request) });
+    /// let router = Router::new().route("/ws", route);
+    /// ```
+    #[cfg(all(feature = "hyper", feature = "websockets"))]
+    pub fn upgrade_websocket<Body, ResponseBody: Default>(
+        &self,
+        peer: SocketAddr,
+        request: hyper::Request<Body>,
+    ) -> hyper::Response<ResponseBody> {
+        listen::upgrade::upgrade(&self.handle, peer, true, request.map(drop))
+            .map(|()| ResponseBody::default())
+    }
+
+    /// Serves one established WebSocket, whose messages may be those of `tungstenite` or any others that are a
+    /// [`Message`]. It may carry passwords, so the program has to provide TLS.
+    #[cfg(feature = "websockets")]
+    pub async fn handle_websocket<S, M, E>(&self, connection: S, peer: SocketAddr)
+    where
+        S: futures_core::Stream<Item = Result<M, E>> + futures_sink::Sink<M> + Send + 'static,
+        M: Message,
+        E: std::fmt::Debug + Send,
+    {
+        let stream = MessageStream::<S, M>::new(connection);
+        self.serve(stream, peer, Transport::WebSocket).await;
+    }
+
+    /// Serves a client over anything that carries bytes in order, until it is gone.
+    #[doc(hidden)]
+    pub async fn serve<S: ByteStream>(&self, stream: S, address: SocketAddr, transport: Transport) {
+        connection::serve(&self.handle, Box::pin(stream), address, transport, true).await;
+    }
+}

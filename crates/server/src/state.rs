@@ -1,0 +1,210 @@
+//! The components of a running server, and their startup. Nothing here depends on the type of the backend.
+
+use std::sync::{Arc, Weak};
+
+use bonsaidb_core::connection::AsyncStorageConnection;
+use bonsaidb_core::permissions::Permissions;
+#[cfg(feature = "gateway")]
+use bonsaidb_gateway::{Live, Tasks};
+use bonsaidb_local::AsyncStorage;
+use bonsaidb_local::config::StorageConfiguration;
+use bonsaidb_wire::Identity;
+
+use crate::Error;
+#[cfg(feature = "acme")]
+use crate::acme::{Acme, AcmeConfiguration};
+use crate::certificates::Certificates;
+#[cfg(feature = "cluster")]
+use crate::cluster::{Cluster, Selector};
+use crate::hosted::{HOSTED, Hosted};
+#[cfg(feature = "http")]
+use crate::http::WebSessions;
+use crate::login_limiter::LoginLimiter;
+use crate::metrics::Metrics;
+use crate::outcomes::Outcomes;
+use crate::quota::Quotas;
+use crate::registry::{Clients, UnprovenConnections};
+use crate::resuming::Resuming;
+use crate::shutdown::Shutdown;
+use crate::write_alarm::WriteAlarm;
+
+/// The part of a `ServerConfiguration` that does not depend on the backend.
+pub(crate) struct Options {
+    pub storage: StorageConfiguration,
+    pub server_name: String,
+    pub default_permissions: Permissions,
+    pub requests_per_client: usize,
+    pub request_workers: usize,
+    #[cfg(feature = "acme")]
+    pub acme: AcmeConfiguration,
+    #[cfg(feature = "cluster")]
+    pub selector: Selector,
+}
+
+/// The components that all handles of a server share. Each owns its state and its locks.
+#[derive(Debug)]
+pub struct ServerState {
+    /// The unrestricted storage handle.
+    pub storage: AsyncStorage,
+    pub(crate) default_permissions: Permissions,
+    /// A random id, by which clients detect a restart or another server.
+    pub(crate) identity: Identity,
+    pub(crate) requests_per_client: usize,
+    /// Whether the vault key is outside the folder, so that access to the folder must not give access to the data.
+    pub keeps_vault_key_elsewhere: bool,
+    pub certificates: Arc<Certificates>,
+    #[cfg(feature = "acme")]
+    pub(crate) acme: Acme,
+    #[cfg(feature = "cluster")]
+    pub cluster: Cluster,
+    #[cfg(feature = "cluster")]
+    pub(crate) hosted: bonsaidb_local::AsyncDatabase,
+    pub(crate) clients: Clients,
+    pub unproven: UnprovenConnections,
+    pub(crate) resuming: Resuming,
+    pub login_limiter: LoginLimiter,
+    #[cfg(feature = "http")]
+    pub(crate) web: WebSessions,
+    #[cfg(feature = "gateway")]
+    pub(crate) live: Live,
+    #[cfg(feature = "gateway")]
+    pub tasks: Tasks,
+    pub(crate) outcomes: Outcomes,
+    pub quotas: Quotas,
+    pub metrics: Arc<Metrics>,
+    pub write_alarm: WriteAlarm,
+    pub shutdown: Arc<Shutdown>,
+}
+
+impl ServerState {
+    pub(crate) async fn open(mut options: Options) -> Result<Arc<Self>, Error> {
+        options.storage.register_schema::<Hosted>()?;
+        let mut identity = Identity::default();
+        let filled = getrandom::fill(&mut identity);
+        filled.map_err(|error| bonsaidb_core::Error::other("random numbers", error))?;
+        #[cfg(feature = "encryption")]
+        let keeps_vault_key_elsewhere = options.storage.vault_key_storage.is_some();
+        #[cfg(not(feature = "encryption"))]
+        let keeps_vault_key_elsewhere = false;
+        #[cfg(feature = "cluster")]
+        let folder = options.storage.path.clone();
+
+        let storage = AsyncStorage::open(options.storage).await;
+        #[cfg(feature = "cluster")]
+        let storage = storage.map_err(|error| crate::cluster::advise(folder.as_deref(), error));
+        let storage = storage?;
+        #[cfg(feature = "cluster")]
+        let cluster = Cluster::open(&storage, options.selector, keeps_vault_key_elsewhere).await?;
+        #[cfg(feature = "cluster")]
+        let node = cluster.node().map(crate::cluster::Node::id);
+        #[cfg(not(feature = "cluster"))]
+        let node = None;
+        let name = &options.server_name;
+        let read_hosted = || async {
+            let hosted = storage.create_database::<Hosted>(HOSTED, true).await?;
+            let resuming = Resuming::open(hosted.clone(), node).await?;
+            let certificates = Certificates::open(hosted.clone(), &storage, name).await?;
+            Ok::<_, Error>((hosted, resuming, Arc::new(certificates)))
+        };
+        #[cfg(feature = "cluster")]
+        let read_hosted = || cluster.when_available(read_hosted);
+        #[cfg_attr(
+            not(any(feature = "acme", feature = "cluster", feature = "http")),
+            allow(unused_variables)
+        )]
+        let (hosted, resuming, certificates) = read_hosted().await?;
+        #[cfg(feature = "http")]
+        let web = WebSessions::new(storage.clone(), hosted.clone()).await;
+        #[cfg(feature = "acme")]
+        let acme = Acme::new(options.acme, Arc::clone(&certificates), hosted.clone())?;
+        let cores = std::thread::available_parallelism().map_or(1, usize::from);
+        #[cfg_attr(not(feature = "gateway"), allow(unused_variables))]
+        let state = Arc::new_cyclic(|state: &Weak<Self>| Self {
+            default_permissions: options.default_permissions,
+            identity,
+            requests_per_client: options.requests_per_client.max(1),
+            keeps_vault_key_elsewhere,
+            certificates,
+            #[cfg(feature = "acme")]
+            acme,
+            #[cfg(feature = "cluster")]
+            cluster,
+            #[cfg(feature = "cluster")]
+            hosted,
+            clients: Clients::default(),
+            unproven: UnprovenConnections::default(),
+            resuming,
+            login_limiter: LoginLimiter::default(),
+            #[cfg(feature = "http")]
+            web,
+            #[cfg(feature = "gateway")]
+            live: crate::live::answers(storage.clone(), state.clone()),
+            #[cfg(feature = "gateway")]
+            tasks: Tasks::default(),
+            outcomes: Outcomes::default(),
+            quotas: Quotas::new(options.request_workers.max(1), cores),
+            metrics: Arc::default(),
+            write_alarm: WriteAlarm::default(),
+            shutdown: Arc::default(),
+            storage,
+        });
+        if node.is_some() {
+            state.upgrade_storage();
+        }
+        Ok(state)
+    }
+
+    /// The id of this server's node, if it is one of a cluster.
+    #[cfg_attr(not(feature = "cluster"), allow(clippy::unused_self))]
+    pub fn node_id(&self) -> Option<u64> {
+        #[cfg(feature = "cluster")]
+        return self.cluster.node().map(crate::cluster::Node::id);
+        #[cfg(not(feature = "cluster"))]
+        None
+    }
+
+    /// Does in the background what a single storage does while it opens, and a node cannot: it needs a leader to write.
+    fn upgrade_storage(&self) {
+        let storage = self.storage.to_blocking();
+        tokio::task::spawn_blocking(move || {
+            if let Err(error) = storage.convert_tokens() {
+                tracing::warn!(%error, "tokens of an earlier version may still be stored with their secrets");
+            }
+            #[cfg(feature = "encryption")]
+            storage.encrypt_databases();
+        });
+    }
+
+    /// Opens the databases of a single server in the background, which starts the builds of their indexes.
+    pub(crate) fn open_databases(&self) {
+        if self.node_id().is_some() {
+            return;
+        }
+        let storage = self.storage.to_blocking();
+        let shutdown = Arc::clone(&self.shutdown);
+        tokio::task::spawn_blocking(move || storage.open_databases(|| shutdown.has_begun()));
+    }
+
+    /// Takes a step towards serving. A node of a cluster repeats it until it reaches a leader.
+    pub async fn when_available<T, F>(&self, step: impl Fn() -> F) -> Result<T, Error>
+    where
+        F: Future<Output = Result<T, Error>>,
+    {
+        let step = || async {
+            self.check_serving()?;
+            step().await
+        };
+        #[cfg(feature = "cluster")]
+        let step = || self.cluster.when_available(step);
+        step().await
+    }
+
+    /// Fails if the server was shut down.
+    pub(crate) fn check_serving(&self) -> Result<(), Error> {
+        if self.shutdown.has_begun() {
+            let text = "the server was shut down, and cannot listen any more";
+            return Err(Error::configuration(text));
+        }
+        Ok(())
+    }
+}
