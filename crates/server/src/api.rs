@@ -1,4 +1,4 @@
-//! Custom APIs: requests of a program's own.
+//! Custom APIs: application-defined requests and their handlers.
 //!
 //! ```
 //! use bonsaidb_core::api::Api;
@@ -40,27 +40,27 @@ pub use crate::error::HandlerError;
 use crate::format::Format;
 use crate::{Backend, ConnectedClient, CustomServer, NoBackend};
 
-/// Answers the requests of an API. One type may handle several.
+/// The handler of a custom API. One type may handle several APIs.
 #[async_trait]
 pub trait Handler<Request: Api, B: Backend = NoBackend>: Send + Sync {
-    /// Answers a request.
+    /// Handles a request.
     ///
     /// # Errors
     ///
-    /// [`HandlerError::Api`] reaches the client as it is, [`HandlerError::Server`] as the error of any operation.
+    /// [`HandlerError::Api`] reaches the client unchanged. [`HandlerError::Server`] reaches it as a core error.
     async fn handle(session: HandlerSession<'_, B>, request: Request) -> HandlerResult<Request>;
 }
 
-/// How a request is answered.
+/// The result of a handler.
 pub type HandlerResult<Request> =
     Result<<Request as Api>::Response, HandlerError<<Request as Api>::Error>>;
 
-/// Who asks, and two ways to the storage.
+/// The context of a request: its client, and an unrestricted and a restricted server handle.
 #[derive(Debug)]
 pub struct HandlerSession<'a, B: Backend = NoBackend> {
-    /// The server, which may do everything.
+    /// The unrestricted server handle.
     pub server: &'a CustomServer<B>,
-    /// The server as the client sees it: it may do what the session of the request may.
+    /// The server handle with the permissions of the request's session.
     pub as_client: CustomServer<B>,
     /// The client.
     pub client: &'a ConnectedClient<B>,

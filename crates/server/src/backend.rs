@@ -1,4 +1,4 @@
-//! What a program adds to its server: it is asked when clients come and go.
+//! The `Backend` trait: application hooks for server startup and client life cycles.
 
 use std::convert::Infallible;
 use std::fmt::Debug;
@@ -8,21 +8,21 @@ use bonsaidb_core::connection::Session;
 
 use crate::{BackendError, ConnectedClient, CustomServer, ServerConfiguration};
 
-/// What a program adds to its server. All methods have defaults.
+/// Application hooks for a server. All methods have defaults.
 ///
-/// Errors of the methods that are about clients are logged. No client hears of them.
+/// Errors of the `client_*` methods are logged, and never sent to a client.
 #[async_trait]
 pub trait Backend: Debug + Send + Sync + Sized + 'static {
-    /// Errors of its own.
+    /// The backend's error type.
     type Error: std::error::Error + Send + Sync;
-    /// What is kept for each client as long as it is connected.
+    /// Data that is attached to each client while it is connected.
     type ClientData: Send + Sync + Debug;
 
     /// Changes the configuration before the server opens, for example to register schemas and APIs.
     ///
     /// # Errors
     ///
-    /// Then the server does not open.
+    /// An error prevents the server from opening.
     fn configure(
         configuration: ServerConfiguration<Self>,
     ) -> Result<ServerConfiguration<Self>, BackendError<Self::Error>> {
@@ -33,7 +33,7 @@ pub trait Backend: Debug + Send + Sync + Sized + 'static {
     ///
     /// # Errors
     ///
-    /// Then the server does not open.
+    /// An error prevents the server from opening.
     async fn initialize(
         &self,
         _server: &CustomServer<Self>,
@@ -41,11 +41,11 @@ pub trait Backend: Debug + Send + Sync + Sized + 'static {
         Ok(())
     }
 
-    /// Says whether a client is wanted, before its first request.
+    /// Accepts or rejects a client, before its first request.
     ///
     /// # Errors
     ///
-    /// Then the client is not wanted.
+    /// An error rejects the client.
     async fn client_connected(
         &self,
         client: &ConnectedClient<Self>,
@@ -55,11 +55,11 @@ pub trait Backend: Debug + Send + Sync + Sized + 'static {
         Ok(ConnectionHandling::Accept)
     }
 
-    /// Hears that a client has logged in, or goes on with a session after it has connected again.
+    /// Called when a client logs in, or resumes a session after reconnecting.
     ///
     /// # Errors
     ///
-    /// They are logged.
+    /// Errors are logged.
     async fn client_authenticated(
         &self,
         client: ConnectedClient<Self>,
@@ -71,12 +71,12 @@ pub trait Backend: Debug + Send + Sync + Sized + 'static {
         Ok(())
     }
 
-    /// Hears that a session of a client has ended: by a log-out, or because the client is `disconnecting`. There is one
-    /// without id for what the client does before it logs in.
+    /// Called when a session ends, by a logout or because the client is `disconnecting`. This includes the anonymous
+    /// session, which has no id.
     ///
     /// # Errors
     ///
-    /// They are logged.
+    /// Errors are logged.
     async fn client_session_ended(
         &self,
         session: Session,
@@ -89,11 +89,11 @@ pub trait Backend: Debug + Send + Sync + Sized + 'static {
         Ok(())
     }
 
-    /// Hears that a client is gone.
+    /// Called after a client has disconnected.
     ///
     /// # Errors
     ///
-    /// They are logged.
+    /// Errors are logged.
     async fn client_disconnected(
         &self,
         client: ConnectedClient<Self>,
@@ -113,11 +113,11 @@ impl Backend for NoBackend {
     type Error = Infallible;
 }
 
-/// Whether a client is wanted.
+/// The backend's decision about a new client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ConnectionHandling {
-    /// It is.
+    /// Serve the client.
     Accept,
-    /// It is not: the connection is closed.
+    /// Close the connection.
     Reject,
 }

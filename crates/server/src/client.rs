@@ -1,4 +1,4 @@
-//! Clients that are connected, as the program of the server sees them.
+//! Per-client state: address, sessions and the queue of unsolicited API responses.
 
 use std::any::Any;
 use std::collections::HashMap;
@@ -16,15 +16,15 @@ use crate::Error;
 use crate::login_limiter::{counted_address, for_address};
 use crate::sync::lock;
 
-/// How many messages of custom APIs may wait for a client.
+/// The capacity of a client's queue of API responses.
 const MESSAGES_MAX: usize = 1_024;
 
-/// How a client is connected.
+/// The transport of a client's connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Transport {
-    /// By QUIC, or by a socket of this machine.
+    /// QUIC or a Unix socket.
     Bonsai,
-    /// By HTTP: with a WebSocket, or with single requests.
+    /// A WebSocket or plain HTTP requests.
     #[cfg(feature = "websockets")]
     WebSocket,
 }
@@ -35,7 +35,7 @@ pub struct Client {
     address: SocketAddr,
     transport: Transport,
     is_connected: AtomicBool,
-    /// What requests without a session run as.
+    /// The handle for requests without a session.
     anonymous: AsyncStorage,
     sessions: Mutex<HashMap<u64, AsyncStorage>>,
     has_rights: OnceLock<bool>,
@@ -72,12 +72,12 @@ impl Client {
         &self.address
     }
 
-    /// Returns how it is connected.
+    /// Returns the transport of the client.
     pub fn transport(&self) -> &Transport {
         &self.transport
     }
 
-    /// Returns whether it is still there.
+    /// Returns whether the client is still connected.
     pub fn connected(&self) -> bool {
         self.is_connected.load(Ordering::Acquire)
     }
@@ -87,7 +87,7 @@ impl Client {
         is_sent.then_some(()).ok_or(Error::InternalCommunication)
     }
 
-    /// Returns what APIs send to the client, once.
+    /// Takes the receiver of unsolicited API responses. Later calls return `None`.
     pub(crate) fn take_messages(&self) -> Option<mpsc::Receiver<Vec<u8>>> {
         lock(&self.receiver).take()
     }
@@ -96,7 +96,7 @@ impl Client {
         lock(&self.sessions)
     }
 
-    /// What requests without a session run as.
+    /// Returns the handle for requests without a session.
     pub(crate) fn anonymous(&self) -> &AsyncStorage {
         &self.anonymous
     }
@@ -122,7 +122,7 @@ impl Client {
         })
     }
 
-    /// Takes note that the client is gone, and returns the sessions that end with it.
+    /// Marks the client as disconnected, and returns the sessions that this ends.
     pub(crate) fn disconnect(&self) -> Vec<Session> {
         self.is_connected.store(false, Ordering::Release);
         let sessions = std::mem::take(&mut *self.sessions());

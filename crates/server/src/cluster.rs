@@ -1,4 +1,4 @@
-//! A server that is one of several. Each serves clients: its storage sends writes to the leader.
+//! Cluster membership of a server. Every node serves clients, and forwards writes to the leader.
 //!
 //! The commands `cluster init`, `add` and `join` make a cluster. A program without them calls [`init_cluster`](crate::CustomServer::init_cluster) and
 //! [`Node::invite`] on the first server, and on each other machine [`Node::join`] and [`Node::stop`] with a new storage, before it opens its
@@ -158,7 +158,8 @@ impl Cluster {
     }
 }
 
-/// What helps a single server whose files are lost would harm a node: it must not forget what it has voted for.
+/// Adds advice to an error about lost files. Restoring older files is unsafe on a node, which must not forget its Raft
+/// vote.
 pub(crate) fn advise(folder: Option<&Path>, error: bonsaidb_local::Error) -> Error {
     if !(folder.is_some_and(is_node) && error.is_about_lost_files()) {
         return error.into();

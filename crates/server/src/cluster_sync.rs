@@ -14,7 +14,7 @@ use crate::state::ServerState;
 /// The topic of `CustomServer::broadcast`, in the internal database.
 const BROADCASTS: &[u8] = b"broadcasts";
 
-/// How often a server looks whether another one has installed a certificate, and after how many looks it ends old sessions.
+/// The interval for reloading the certificate, which another node may replace, and the polls between session sweeps.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 const POLLS_PER_SWEEP: usize = 30;
 
@@ -72,7 +72,7 @@ async fn poll(state: &Weak<ServerState>) -> Option<()> {
             tracing::debug!(%error, "the certificate stays as it is");
         }
         if round == POLLS_PER_SWEEP {
-            // Sessions from before the cluster, and those of lost nodes, end by the leader.
+            // The leader expires the sessions of lost nodes, and those older than the cluster.
             let is_up = |node| status.nodes.get(&node).is_some_and(|node| node.is_up);
             let is_orphan = |node| status.leader == Some(status.node) && !is_up(node);
             if let Err(error) = state.resuming.sweep(status.node, is_orphan).await {

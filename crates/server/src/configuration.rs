@@ -26,21 +26,20 @@ use crate::{Backend, Error, NoBackend};
 #[must_use]
 #[non_exhaustive]
 pub struct ServerConfiguration<B: Backend = NoBackend> {
-    /// What the program adds.
+    /// The application's hooks.
     pub backend: B,
-    /// The name of the host, which its certificate is for. `bonsaidb` unless set.
+    /// The host name in the server's certificate. The default is `bonsaidb`.
     pub server_name: String,
-    /// How many requests of one client are worked on at once; the others wait. 16 unless set. Reading single documents and
-    /// small transactions do not count.
+    /// The maximum number of concurrent requests per client; further ones wait. The default is 16. Reads of single
+    /// documents and small transactions do not count.
     pub client_simultaneous_request_limit: usize,
-    /// How many requests of all clients together are worked on at once; the others wait. 16 unless set. The same do not
-    /// count.
+    /// The maximum number of concurrent requests of all clients, with the same exceptions. The default is 16.
     pub request_workers: usize,
     /// The configuration of the storage.
     pub storage: StorageConfiguration,
-    /// What clients may do that have not logged in. Nothing unless set, not even connect.
+    /// The permissions of anonymous clients. By default they have none, and cannot connect.
     pub default_permissions: DefaultPermissions,
-    /// Which authority certificates are ordered from.
+    /// The ACME settings.
     #[cfg(feature = "acme")]
     pub acme: AcmeConfiguration,
     pub(crate) handlers: Handlers<B>,
@@ -78,7 +77,7 @@ impl<B: Backend> ServerConfiguration<B> {
         Self::default_for(backend).path(path)
     }
 
-    /// Has `selector` choose the nodes of new databases, when this server is part of a cluster.
+    /// Sets the strategy that chooses the nodes of new databases in a cluster.
     #[cfg(feature = "cluster")]
     pub fn select_nodes(mut self, selector: impl crate::cluster::SelectNodes) -> Self {
         self.selector = Some(std::sync::Arc::new(selector));
@@ -129,7 +128,7 @@ impl<B: Backend> ServerConfiguration<B> {
         self
     }
 
-    /// Has `Dispatcher` answer the requests of an API. An earlier one for the same name is replaced.
+    /// Registers `Dispatcher` as the handler of an API. It replaces an earlier handler for the same name.
     ///
     /// # Errors
     ///
@@ -142,7 +141,7 @@ impl<B: Backend> ServerConfiguration<B> {
         Ok(())
     }
 
-    /// Has `Dispatcher` answer the requests of an API.
+    /// Registers `Dispatcher` as the handler of an API.
     ///
     /// # Errors
     ///
@@ -167,12 +166,12 @@ impl<B: Backend> Builder for ServerConfiguration<B> {
     }
 }
 
-/// What clients may do that have not logged in.
+/// The permissions of anonymous clients.
 #[derive(Clone, Debug)]
 pub enum DefaultPermissions {
-    /// Everything.
+    /// All permissions.
     AllowAll,
-    /// What these say.
+    /// The given permissions.
     Permissions(Permissions),
 }
 

@@ -50,12 +50,11 @@ impl<B: Backend> ConnectedClient<B> {
         self.client.connected()
     }
 
-    /// Sends a response of an API that the client has not asked for. It gets there if the client has a callback for the
-    /// API.
+    /// Sends an unsolicited API response. The client receives it if it has registered a callback for the API.
     ///
     /// # Errors
     ///
-    /// [`Error::InternalCommunication`] if the client is gone, or does not take what was sent before.
+    /// [`Error::InternalCommunication`] if the client has disconnected, or 1,024 responses are queued for it.
     pub fn send<A: Api>(
         &self,
         _session: Option<&Session>,
@@ -64,24 +63,24 @@ impl<B: Backend> ConnectedClient<B> {
         self.client.send_message(encode_message::<A>(response)?)
     }
 
-    /// Locks what the program keeps for this client.
+    /// Locks the backend's data for this client.
     pub async fn client_data(&self) -> LockedClientDataGuard<'_, B::ClientData> {
         LockedClientDataGuard(self.data.lock().await)
     }
 
-    /// Sets what the program keeps for this client.
+    /// Sets the backend's data for this client.
     pub async fn set_client_data(&self, data: B::ClientData) {
         *self.data.lock().await = Some(data);
     }
 
-    /// Returns a session of the client, or without an id the one of those who have not logged in.
+    /// Returns a session of the client. `None` selects the anonymous session.
     #[must_use]
     pub fn session(&self, id: Option<SessionId>) -> Option<Session> {
         let sessions = self.all_sessions::<Vec<_>>();
         sessions.into_iter().find(|session| session.id == id)
     }
 
-    /// Returns all sessions of the client, the one of those who have not logged in included.
+    /// Returns all sessions of the client, including the anonymous one.
     #[must_use]
     pub fn all_sessions<C: FromIterator<Session>>(&self) -> C {
         let sessions = self.client.sessions();
@@ -103,7 +102,7 @@ pub(crate) fn encode_message<A: Api>(response: &A::Response) -> Result<Vec<u8>, 
     Ok(encode(&ApiMessage { name, response })?)
 }
 
-/// What a program keeps for a client, locked.
+/// A lock guard for the backend's data of a client.
 #[derive(Debug)]
 pub struct LockedClientDataGuard<'a, ClientData>(tokio::sync::MutexGuard<'a, Option<ClientData>>);
 

@@ -26,10 +26,10 @@ pub enum Error {
     /// A request failed.
     #[error("request: {0}")]
     Request(Arc<dyn AnyError>),
-    /// An operation failed as it does on every connection.
+    /// A database operation failed.
     #[error(transparent)]
     Core(#[from] core::Error),
-    /// What was to be told is gone, such as a client that has left.
+    /// A client has disconnected, or its message queue is full.
     #[error("the client has left, or does not take what it is sent")]
     InternalCommunication,
     /// The storage failed.
@@ -38,15 +38,15 @@ pub enum Error {
     /// A certificate cannot be used.
     #[error(transparent)]
     Certificate(#[from] tls::error::Certificate),
-    /// A file is not in the format PEM.
+    /// A file is not valid PEM.
     #[cfg(feature = "pem")]
     #[error("pem: {0}")]
     Pem(String),
-    /// The authority that certificates are ordered from cannot be reached, or gives no account.
+    /// The certificate authority is unreachable, or refused to create an account.
     #[cfg(feature = "acme")]
     #[error("the certificate authority cannot be used: {0}")]
     Acme(String),
-    /// The authority that certificates are ordered from gives none.
+    /// The certificate authority refused an order.
     #[cfg(feature = "acme")]
     #[error("the certificate authority gives no certificate: {0}")]
     AcmeOrder(String),
@@ -56,7 +56,7 @@ pub enum Error {
 }
 
 impl Error {
-    /// Something is missing in the configuration.
+    /// Returns a configuration error, with the origin that BonsaiDb 0.5 documents.
     pub(crate) fn configuration(text: impl std::fmt::Display) -> Self {
         Self::Core(core::Error::other("bonsaidb-server config", text))
     }
@@ -82,10 +82,10 @@ impl From<Error> for core::Error {
 /// An error of a [`Backend`](crate::Backend).
 #[derive(thiserror::Error, Debug)]
 pub enum BackendError<E = std::convert::Infallible> {
-    /// One of its own.
+    /// An error of the backend.
     #[error("backend: {0}")]
     Backend(E),
-    /// One of the server.
+    /// An error of the server.
     #[error("server: {0}")]
     Server(Error),
 }
@@ -93,15 +93,15 @@ pub enum BackendError<E = std::convert::Infallible> {
 /// An error of a [`Handler`](crate::api::Handler).
 #[derive(thiserror::Error, Debug)]
 pub enum HandlerError<E: ApiError = Infallible> {
-    /// One that belongs to the API. The client gets it as it is.
+    /// The API's error type, which the client receives unchanged.
     #[error("api: {0}")]
     Api(E),
-    /// One of the server.
+    /// An error of the server.
     #[error("server: {0}")]
     Server(Error),
 }
 
-/// Errors that `?` turns into one of these.
+/// Implements conversions into [`BackendError`] and [`HandlerError`].
 macro_rules! convert {
     ($($error:ty),*) => {
         $(
@@ -130,7 +130,7 @@ convert!(
     core::transmog_pot::pot::Error
 );
 
-/// The same by way of the errors that all connections have.
+/// Implements conversions into [`Error::Core`].
 macro_rules! convert_by_core {
     ($($error:ty),*) => {
         $(impl From<$error> for Error {

@@ -5,12 +5,12 @@ use bonsaidb_core::{Error, serialization};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-/// What requests and responses are written in.
+/// The encoding of a request and its response.
 #[derive(Clone, Copy, Debug)]
 pub enum Format {
-    /// That of clients with the types.
+    /// For Rust clients.
     Pot,
-    /// That of tools.
+    /// For HTTP and the command line.
     #[cfg(feature = "gateway")]
     Json,
 }

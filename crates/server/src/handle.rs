@@ -76,7 +76,7 @@ pub struct ServerHandle {
     owner: Option<Arc<Owner>>,
 }
 
-/// Ends the connections when the program and its listeners have dropped the server.
+/// Closes all connections when the application and its listeners have dropped the server.
 struct Owner(Arc<Shutdown>);
 
 impl Drop for Owner {

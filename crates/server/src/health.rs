@@ -1,14 +1,14 @@
-//! Whether a server can carry out requests, for those who send them there.
+//! Readiness checks of the storage, the WAL and the disk.
 
 use std::fmt::Write;
 
 use bonsaidb_local::Error;
 use bonsaidb_local::statistics::{Health, Writing};
 
-/// With less room than this, the next transactions may be refused.
+/// With less free disk space, the next transactions may fail.
 const FREE_BYTES_MIN: u64 = 16 << 20;
 
-/// What is looked at, and what is wrong with it.
+/// The result of each check: a problem, or `None`.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Checks {
     storage: Option<&'static str>,
@@ -28,7 +28,7 @@ impl From<Result<Health, Error>> for Checks {
         };
         let is_full = match health.disk_free_bytes {
             Some(free) => free < FREE_BYTES_MIN,
-            // The next transaction may have room. So it has to come, if there is another way to know.
+            // Only a fallback: this state lasts until the next write, and an unready server gets none.
             None => health.writing == Writing::DiskFull,
         };
         let has_failed = health.writing == Writing::Failed;
@@ -41,12 +41,12 @@ impl From<Result<Health, Error>> for Checks {
 }
 
 impl Checks {
-    /// Whether all is well.
+    /// Returns whether all checks passed.
     pub fn are_passed(&self) -> bool {
         self.all().iter().all(|(_, problem)| problem.is_none())
     }
 
-    /// Returns a line for each.
+    /// Returns one line per check.
     pub fn text(&self) -> String {
         let mut text = String::new();
         for (name, problem) in self.all() {

@@ -1,9 +1,9 @@
-//! BonsaiDb for programs that serve others.
+//! The BonsaiDb server: network access to a storage.
 //!
 //! A [`Server`] is a storage that clients reach by QUIC ([`listen_on`](CustomServer::listen_on)), by WebSockets
-//! ([`listen_for_websockets_on`](CustomServer::listen_for_websockets_on)) and by a socket of this machine
-//! ([`listen_on_socket`](CustomServer::listen_on_socket)). What they may do before they log in is up to
-//! [`default_permissions`](ServerConfiguration::default_permissions), and nothing unless set.
+//! ([`listen_for_websockets_on`](CustomServer::listen_for_websockets_on)) and by a Unix socket
+//! ([`listen_on_socket`](CustomServer::listen_on_socket)). Anonymous clients have the
+//! [`default_permissions`](ServerConfiguration::default_permissions), which are empty by default.
 
 // The derive macros name this crate by its own name, also inside of it.
 extern crate self as bonsaidb_server;

@@ -1,4 +1,4 @@
-//! Logins by password take turns for each address, so that one client cannot keep the threads that hash from all others.
+//! A per-address concurrency limit on password logins, so that one client cannot occupy all hashing threads.
 
 use std::collections::HashMap;
 use std::net::SocketAddr;
@@ -13,15 +13,15 @@ use tokio::sync::Semaphore;
 use crate::outcomes::to_the_end;
 use crate::sync::lock;
 
-/// How many logins of an address may be under way at once.
+/// The maximum number of concurrent logins per address.
 const CONCURRENT_MAX: usize = 4;
 
-/// The turns of the addresses that are logging in.
+/// A semaphore for each address with a login in progress.
 #[derive(Debug, Default)]
 pub struct LoginLimiter(Mutex<HashMap<IpAddr, Weak<Semaphore>>>);
 
 impl LoginLimiter {
-    /// Logs in; by a password, when it is the turn of `address`. Clients whose address is not known do not wait for each other.
+    /// Authenticates. A password login first waits for a permit of `address`, unless that is unknown.
     pub async fn authenticate(
         &self,
         address: Option<IpAddr>,
@@ -38,7 +38,7 @@ impl LoginLimiter {
         };
         let permit = self.of(address).acquire_owned().await;
         let storage = storage.clone();
-        // A client that gives up does not get its turn back early: the login has its place in the queue of the storage.
+        // Cancelling does not release the permit early, since the login stays in the hashing queue.
         let login = to_the_end(async move {
             let _permit = permit;
             storage.authenticate(authentication).await
@@ -48,7 +48,7 @@ impl LoginLimiter {
     }
 
     fn of(&self, address: IpAddr) -> Arc<Semaphore> {
-        // One site can have 65,536 networks of version 6, which would fill the queue of the storage.
+        // Count IPv6 by /48: one site can have 65,536 networks, which would fill the hashing queue.
         let address = match address {
             IpAddr::V6(address) => Ipv6Addr::from(u128::from(address) >> 80 << 80).into(),
             IpAddr::V4(_) => address,
@@ -66,7 +66,7 @@ impl LoginLimiter {
     }
 }
 
-/// Returns the address by which the limits count a client. There is none for a local socket, or if a router does not tell.
+/// Returns the address for rate limits, or `None` for a Unix socket or an unknown peer.
 pub(crate) fn counted_address(address: SocketAddr) -> Option<IpAddr> {
     let is_socket = address.port() == 0 && address.ip().is_loopback();
     (!is_socket && !address.ip().is_unspecified()).then(|| network(address.ip()))
@@ -77,7 +77,7 @@ pub(crate) fn for_address(storage: &AsyncStorage, address: Option<IpAddr>) -> As
     storage.as_blocking().for_address(address).into_async()
 }
 
-/// A client has many addresses of version 6, which share their first half.
+/// Reduces an IPv6 address to its /64 prefix, since one client controls all addresses in it.
 fn network(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
         IpAddr::V6(address) => {

@@ -71,7 +71,7 @@ impl Clients {
 pub struct UnprovenConnections(Mutex<VecDeque<(Option<IpAddr>, Arc<Notify>)>>);
 
 impl UnprovenConnections {
-    /// Adds a connection that has no rights yet. When there are too many, the oldest one of the address with the most ends.
+    /// Adds a connection. A full queue evicts the oldest connection of the address that has the most.
     pub fn add(&self, address: Option<IpAddr>, connection: &Arc<Notify>) {
         let mut unproven = lock(&self.0);
         if unproven.len() >= UNPROVEN_MAX {

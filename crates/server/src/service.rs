@@ -1,4 +1,4 @@
-//! Services of a program's own on the ports of a server.
+//! Traits for application-defined TCP and HTTP services that share a port with the server.
 
 use std::fmt::Debug;
 use std::net::SocketAddr;
@@ -7,16 +7,16 @@ use std::pin::Pin;
 use async_trait::async_trait;
 use tokio::io::{AsyncRead, AsyncWrite};
 
-/// Takes TCP connections before the server does.
+/// A service that is offered each TCP connection before the server.
 #[async_trait]
 pub trait TcpService: Clone + Send + Sync + 'static {
-    /// The protocols that it speaks.
+    /// The type of its protocols.
     type ApplicationProtocols: ApplicationProtocols;
 
-    /// Returns the protocols that it speaks. The first one is spoken where nothing is agreed on.
+    /// Returns the supported protocols. The first is the default when ALPN selects none.
     fn available_protocols(&self) -> &[Self::ApplicationProtocols];
 
-    /// Serves a connection, or returns it as it was: then it is a WebSocket of the server.
+    /// Serves a connection, or returns it unread for the server to handle as a WebSocket.
     async fn handle_connection<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
         &self,
         connection: S,
@@ -24,10 +24,10 @@ pub trait TcpService: Clone + Send + Sync + 'static {
     ) -> Result<(), S>;
 }
 
-/// Takes HTTP connections before the server does.
+/// A service that is offered each HTTP connection before the server.
 #[async_trait]
 pub trait HttpService: Clone + Send + Sync + 'static {
-    /// Serves a connection, or returns it as it was: then it is a WebSocket of the server.
+    /// Serves a connection, or returns it unread for the server to handle as a WebSocket.
     async fn handle_connection<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
         &self,
         connection: S,
@@ -35,7 +35,7 @@ pub trait HttpService: Clone + Send + Sync + 'static {
     ) -> Result<(), S>;
 }
 
-/// Takes none.
+/// Declines every connection.
 #[async_trait]
 impl HttpService for () {
     async fn handle_connection<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
@@ -64,19 +64,19 @@ impl<T: HttpService> TcpService for T {
     }
 }
 
-/// Protocols that the two sides of a TLS connection agree on.
+/// Protocols that a TLS handshake can negotiate (ALPN, RFC 7301).
 pub trait ApplicationProtocols: Clone + Debug + Send + Sync {
-    /// Returns the name that stands for the protocol (ALPN), or nothing if it has none.
+    /// Returns the ALPN name of the protocol, which is empty if it has none.
     fn alpn_name(&self) -> &'static [u8];
 }
 
-/// The protocols of a server that has no others.
+/// The built-in protocols.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum StandardTcpProtocols {
     /// HTTP/1.1.
     #[default]
     Http1,
-    /// The question of a certificate authority. The server answers it, so that no service gets to see one.
+    /// An ACME TLS-ALPN-01 validation. The server handles these, and never offers one to a service.
     #[cfg(feature = "acme")]
     Acme,
     /// Anything else.
@@ -94,14 +94,14 @@ impl ApplicationProtocols for StandardTcpProtocols {
     }
 }
 
-/// The other side of a connection.
+/// The remote end of a connection.
 #[derive(Clone, Debug)]
 pub struct Peer<P: ApplicationProtocols = StandardTcpProtocols> {
     /// Its address.
     pub address: SocketAddr,
     /// Whether the connection is encrypted.
     pub secure: bool,
-    /// The protocol that both sides speak.
+    /// The negotiated protocol.
     pub protocol: P,
 }
 

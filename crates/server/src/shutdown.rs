@@ -1,4 +1,4 @@
-//! The end of a server.
+//! Graceful and forced shutdown of listeners and connections.
 
 use std::time::Duration;
 
@@ -6,10 +6,10 @@ use bonsaidb_core::boxed;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-/// How long connections may take to end that are closed at once.
+/// The time that connections get to close after a forced shutdown.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Tells listeners and connections when to end, and how many connections there are.
+/// The shutdown phase and the number of open connections.
 #[derive(Debug)]
 pub struct Shutdown {
     phase: watch::Sender<Phase>,
@@ -19,13 +19,13 @@ pub struct Shutdown {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Phase {
     Serving,
-    /// New clients are refused. What is open is answered.
+    /// New clients are refused. Requests in flight complete.
     Draining,
     /// All connections end.
     Closed,
 }
 
-/// A connection that the end of the server waits for.
+/// A guard for a connection that a graceful shutdown waits for.
 #[derive(Debug)]
 pub struct ConnectionGuard<'a>(&'a watch::Sender<usize>);
 
@@ -53,7 +53,7 @@ impl Shutdown {
 
     async fn reached(&self, wanted: Phase) {
         let mut phase = self.phase.subscribe();
-        // It cannot fail as long as there is a sender, which this is.
+        // This cannot fail, since `self` holds the sender.
         let _ = phase.wait_for(|phase| *phase >= wanted).await;
     }
 
@@ -67,23 +67,23 @@ impl Shutdown {
         self.reached(Phase::Draining).await;
     }
 
-    /// Waits until all connections are to end.
+    /// Waits until connections must close.
     pub async fn over(&self) {
         self.reached(Phase::Closed).await;
     }
 
-    /// Ends everything, after what is open was answered or `patience` is over.
+    /// Closes all connections, after they have drained or `grace_period` has passed.
     #[boxed]
     pub async fn end(&self, grace_period: Option<Duration>) {
         if let Some(grace_period) = grace_period {
             self.advance(Phase::Draining);
-            let _ = timeout(grace_period, self.idle()).await; // Then it ends without them.
+            let _ = timeout(grace_period, self.idle()).await; // The remaining ones are closed.
         }
         self.advance(Phase::Closed);
         let _ = timeout(CLOSE_TIMEOUT, self.idle()).await;
     }
 
-    /// Ends everything at once, without waiting for it.
+    /// Closes all connections, without waiting.
     pub fn force(&self) {
         self.advance(Phase::Closed);
     }

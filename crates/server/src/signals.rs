@@ -1,4 +1,4 @@
-//! The signals that end a program.
+//! Shutdown on process signals.
 
 use std::io;
 use std::time::Duration;
@@ -7,7 +7,7 @@ use bonsaidb_core::boxed;
 
 use crate::shutdown::Shutdown;
 
-/// For how long clients may finish after an interrupt.
+/// The time that clients get to finish after an interrupt.
 const GRACE_PERIOD: Duration = Duration::from_secs(30);
 
 /// Waits for a signal and shuts down, or returns when the server has shut down otherwise.
@@ -29,12 +29,12 @@ pub(crate) async fn listen(shutdown: &Shutdown) -> io::Result<()> {
     Ok(())
 }
 
-/// What a signal wants.
+/// The kind of a signal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Signal {
-    /// The program is to end soon.
+    /// Shut down gracefully.
     Interrupt,
-    /// It is to end at once.
+    /// Shut down at once.
     Terminate,
 }
 
@@ -76,7 +76,7 @@ impl Signals {
 
     pub async fn next(&mut self) -> Signal {
         if tokio::signal::ctrl_c().await.is_err() {
-            std::future::pending::<()>().await; // There will be none.
+            std::future::pending::<()>().await; // No signal can arrive.
         }
         Signal::Interrupt
     }

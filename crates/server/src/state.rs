@@ -163,7 +163,8 @@ impl ServerState {
         None
     }
 
-    /// Does in the background what a single storage does while it opens, and a node cannot: it needs a leader to write.
+    /// Runs in the background the migrations that a standalone storage runs while opening. A node needs a leader for
+    /// them.
     fn upgrade_storage(&self) {
         let storage = self.storage.to_blocking();
         tokio::task::spawn_blocking(move || {
@@ -185,7 +186,7 @@ impl ServerState {
         tokio::task::spawn_blocking(move || storage.open_databases(|| shutdown.has_begun()));
     }
 
-    /// Takes a step towards serving. A node of a cluster repeats it until it reaches a leader.
+    /// Runs a startup step. A cluster node retries it until it reaches a leader.
     pub async fn when_available<T, F>(&self, step: impl Fn() -> F) -> Result<T, Error>
     where
         F: Future<Output = Result<T, Error>>,

@@ -1,6 +1,6 @@
-//! Locking that a panicking thread cannot spoil for the others.
+//! Mutex locking that ignores poisoning.
 //!
-//! Every structure behind these locks is changed in steps that each leave it whole.
+//! Every step under these locks leaves its data consistent.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 

@@ -1,4 +1,4 @@
-//! Says in the log of a server when nothing can be written, and when writing goes on: once each, however many requests fail.
+//! The write alarm: one log message when the storage becomes unwritable, and one when it recovers.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -7,12 +7,12 @@ use bonsaidb_local::statistics::Writing;
 
 use crate::metrics::Outcome;
 
-/// Whether the log of the server has been told that nothing can be written.
+/// Whether the alarm is raised.
 #[derive(Debug, Default)]
 pub struct WriteAlarm(AtomicBool);
 
 impl WriteAlarm {
-    /// Returns what there is to tell: a problem once, and once that it is over.
+    /// Updates the alarm. Returns a new problem, `Ok` on recovery, or `None` without a change.
     fn transition(&self, writing: Writing) -> Option<Result<(), &'static str>> {
         let problem = match writing {
             Writing::DiskFull => Some("the disk is full"),
@@ -26,7 +26,7 @@ impl WriteAlarm {
         }
     }
 
-    /// Tells the log if the last request has met a storage that cannot be written, or can again.
+    /// Checks the storage after a failed request, or while the alarm is raised, and logs a change.
     pub async fn observe(&self, storage: &AsyncStorage, outcome: Outcome) {
         if outcome == Outcome::Failed || self.0.load(Ordering::Relaxed) {
             let health = storage.health().await;

@@ -1,5 +1,4 @@
-//! The question of an authority whether this server has a name: it connects by TLS, and asks for a certificate that only the
-//! one who has ordered can make (TLS-ALPN-01, RFC 8737).
+//! The responder for TLS-ALPN-01 challenges (RFC 8737), by which a CA validates control of a domain.
 
 use std::sync::{Arc, PoisonError, RwLock};
 
@@ -11,25 +10,25 @@ use rustls::sign::CertifiedKey;
 
 use crate::Error;
 
-/// The name of the protocol in which authorities ask.
+/// The ALPN name of validation connections.
 pub(crate) const PROTOCOL: &[u8] = b"acme-tls/1";
 
-/// What is answered while an order is open.
+/// The challenge certificate of the order in progress.
 #[derive(Debug, Default)]
 pub(super) struct Challenge(RwLock<Option<Arc<CertifiedKey>>>);
 
 impl Challenge {
-    /// Has authorities get the answer `digest` for the host `name`.
+    /// Presents the key authorization `digest` for the host `name`.
     pub fn set_response(&self, name: &str, digest: &[u8]) -> Result<(), Error> {
         let (certificate, key) =
             certificate(name, digest).map_err(|error| Error::AcmeOrder(error.to_string()))?;
-        // Not `CertifiedKey::from_der`, which knows no certificates with such an answer.
+        // `CertifiedKey::from_der` would reject the critical `acmeIdentifier` extension.
         let key = any_supported_type(&key).map_err(|_| Error::TlsSigningError)?;
         self.set(Some(Arc::new(CertifiedKey::new(vec![certificate], key))));
         Ok(())
     }
 
-    /// Has authorities get no answer any more.
+    /// Withdraws the challenge certificate.
     pub fn close(&self) {
         self.set(None);
     }
@@ -57,7 +56,7 @@ fn certificate(
     Ok((certificate.der().clone(), key.into()))
 }
 
-/// Whether a client is an authority that asks.
+/// Returns whether a handshake is a validation by a CA.
 pub(super) fn is_validation(hello: &ClientHello<'_>) -> bool {
     let mut protocols = hello.alpn().into_iter().flatten();
     protocols.any(|protocol| protocol == PROTOCOL)

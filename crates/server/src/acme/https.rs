@@ -1,4 +1,4 @@
-//! Requests to an authority.
+//! The HTTPS client for ACME requests.
 
 use std::future::Future;
 use std::io;
@@ -14,10 +14,10 @@ use hyper_util::rt::TokioExecutor;
 use instant_acme::{BodyWrapper, BytesResponse, Error, HttpClient};
 use rustls::crypto::aws_lc_rs::default_provider;
 
-/// How long an answer may be. Certificates take a few KiB.
+/// The size limit of a response. Certificates take a few KiB.
 const RESPONSE_BYTES_MAX: usize = 1 << 20;
 
-/// Trusts the authorities that this system trusts, as clients of BonsaiDb do.
+/// A client that trusts the system's root certificates.
 pub(super) struct Https(Client<HttpsConnector<HttpConnector>, BodyWrapper<Bytes>>);
 
 impl Https {

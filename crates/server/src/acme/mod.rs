@@ -1,8 +1,8 @@
-//! Certificates by ACME (RFC 8555): from an authority that looks by itself whether a server has its name.
+//! Automatic certificate issuance and renewal by ACME (RFC 8555).
 //!
-//! 1. One listener of a server keeps the certificate up to date. When it ends, the next one does.
+//! 1. One listener at a time renews the certificate. When it ends, the next takes over.
 //! 2. A certificate is used until its successor is stored.
-//! 3. A failure is logged, and tried again after a pause. It ends nothing.
+//! 3. A failure is logged and retried with backoff. It never stops the listener.
 
 mod challenge;
 mod https;
@@ -29,25 +29,25 @@ use crate::certificates::{Certificates, Origin, tls_configuration};
 /// The directory of Let's Encrypt.
 pub const LETS_ENCRYPT_PRODUCTION_DIRECTORY: &str =
     "https://acme-v02.api.letsencrypt.org/directory";
-/// The directory of Let's Encrypt for trials. No client trusts its certificates, and it allows many more orders.
+/// The staging directory of Let's Encrypt. Its certificates are untrusted, and its rate limits are higher.
 pub const LETS_ENCRYPT_STAGING_DIRECTORY: &str =
     "https://acme-staging-v02.api.letsencrypt.org/directory";
 
-/// How long an order may take.
+/// The timeout of a whole order.
 const ORDER_TIMEOUT: Duration = Duration::from_secs(300);
 
-/// Which authority a server orders its certificate from, by ACME.
+/// The ACME settings of a server.
 ///
-/// [`listen_for_secure_tcp_on`](crate::CustomServer::listen_for_secure_tcp_on) does so, for
-/// [`server_name`](crate::ServerConfiguration::server_name), when there is no certificate: clients reach it on port 443 of
-/// that host, and so does the authority, which looks whether the server has the name (TLS-ALPN-01). The certificate is for
-/// QUIC as well. It is kept in the storage, and replaced when a third of its time is left, while the server goes on. What
-/// fails is logged, and tried again after 2 seconds, then after pauses that grow to 6 hours.
+/// [`listen_for_secure_tcp_on`](crate::CustomServer::listen_for_secure_tcp_on) orders a certificate for
+/// [`server_name`](crate::ServerConfiguration::server_name) when there is none. The certificate authority (CA) must
+/// reach the listener on port 443 of that host, for the TLS-ALPN-01 challenge. The certificate also serves QUIC. It is
+/// kept in the storage, and renewed without downtime when a third of its lifetime is left. Failures are logged and
+/// retried, with a backoff from 2 seconds to 6 hours.
 ///
-/// A certificate that `serve` has made by itself is replaced at once. One that was installed stays until it expires.
-/// [`remove_certificate`](crate::CustomServer::remove_certificate) makes room for an ordered one before that.
+/// A placeholder that `serve` generated is replaced at once. An installed certificate stays until it expires, or until
+/// [`remove_certificate`](crate::CustomServer::remove_certificate) is called.
 ///
-/// To order is to agree to the terms of the authority.
+/// Ordering a certificate accepts the CA's terms of service.
 ///
 /// ```no_run
 /// # async fn example() -> Result<(), Box<dyn std::error::Error>> {
@@ -73,11 +73,11 @@ const ORDER_TIMEOUT: Duration = Duration::from_secs(300);
 /// ```
 #[derive(Clone, Debug)]
 pub struct AcmeConfiguration {
-    /// Where the authority reaches those who run the server, such as `mailto:admin@example.com`. Nothing unless set. It is
-    /// told when the account is made, with the first order.
+    /// The operator's contact address, such as `mailto:admin@example.com`. It is sent when the first order creates the
+    /// account. The default is `None`.
     pub contact_email: Option<String>,
-    /// The address of the authority. [`LETS_ENCRYPT_PRODUCTION_DIRECTORY`] unless set. When it is another one than before, a
-    /// new certificate is ordered at once.
+    /// The CA's directory URL. The default is [`LETS_ENCRYPT_PRODUCTION_DIRECTORY`]. A change causes a new order at
+    /// once.
     pub directory: String,
 }
 
@@ -97,9 +97,9 @@ pub(crate) struct Acme {
     certificates: Arc<Certificates>,
     database: AsyncDatabase,
     challenge: Arc<Challenge>,
-    /// How TLS is spoken with authorities that ask.
+    /// The TLS configuration for validation connections.
     tls: Arc<ServerConfig>,
-    /// The listener has it that keeps the certificate up to date.
+    /// Held by the listener that renews the certificate.
     permit: Mutex<()>,
 }
 
@@ -120,12 +120,12 @@ impl Acme {
         })
     }
 
-    /// Returns how TLS is spoken with a client that is an authority and asks whether this server has its name.
+    /// Returns the TLS configuration for a validation connection, or `None` for any other client.
     pub fn tls_for(&self, hello: &ClientHello<'_>) -> Option<Arc<ServerConfig>> {
         challenge::is_validation(hello).then(|| Arc::clone(&self.tls))
     }
 
-    /// Orders certificates when it is time, for as long as there is a listener that authorities reach.
+    /// Renews the certificate whenever it is due, until the future is dropped.
     pub async fn keep_certificate(&self) -> Infallible {
         let _permit = self.permit.lock().await;
         let mut failures = 0;
@@ -153,7 +153,7 @@ impl Acme {
         }
     }
 
-    /// Orders a certificate if it is time. Returns for how long none is needed.
+    /// Orders a certificate if one is due. Returns the time until the next renewal.
     async fn renew(&self) -> Result<Duration, Error> {
         let renewal_in = self.renewal_in().await?;
         if !renewal_in.is_zero() {

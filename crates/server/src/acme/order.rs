@@ -1,4 +1,4 @@
-//! An order: from the account at an authority to the certificate.
+//! An ACME order: account, authorization and finalization.
 
 use bonsaidb_core::boxed;
 use bonsaidb_core::connection::AsyncConnection;
@@ -18,10 +18,10 @@ use super::https::Https;
 use crate::Error;
 use crate::certificates::chain_from_pem;
 
-/// What an authority says when it has forgotten an account, as those for trials do now and then.
+/// The error type for an unknown account. Staging CAs delete accounts from time to time.
 const ACCOUNT_UNKNOWN: &str = "urn:ietf:params:acme:error:accountDoesNotExist";
 
-/// The account of a server at an authority. It has a private key, and is not to be printed.
+/// An ACME account. It is not `Debug`, since it has a private key.
 #[derive(Serialize, Deserialize, Collection)]
 #[collection(name = "acme-accounts", authority = "bonsaidb", primary_key = String)]
 pub(crate) struct AcmeAccount {
@@ -30,7 +30,7 @@ pub(crate) struct AcmeAccount {
     credentials: AccountCredentials,
 }
 
-/// Orders a certificate for the host `name`, and answers what the authority asks by `challenge`.
+/// Orders a certificate for the host `name`, and responds to its validation through `challenge`.
 #[boxed]
 pub(super) async fn certificate(
     name: &str,
@@ -96,13 +96,13 @@ async fn forget_account(
     Ok(())
 }
 
-/// Shows the authority that this server has the name.
+/// Completes the order's authorizations.
 async fn prove(order: &mut Order, name: &str, challenge: &Challenge) -> Result<(), Error> {
     let mut authorizations = order.authorizations();
     while let Some(authorization) = authorizations.next().await {
         let mut authorization = authorization.map_err(refused)?;
         if authorization.status == AuthorizationStatus::Valid {
-            continue; // It remembers an earlier order.
+            continue; // It is valid from an earlier order.
         }
         let validation = authorization.challenge(ChallengeType::TlsAlpn01);
         let mut validation = validation.ok_or_else(|| {
@@ -118,7 +118,7 @@ async fn prove(order: &mut Order, name: &str, challenge: &Challenge) -> Result<(
     }
 }
 
-/// Returns why the authority does not believe that this server has the name.
+/// Returns the reason why the validation failed.
 async fn reason(order: &mut Order) -> String {
     let mut authorizations = order.authorizations();
     while let Some(Ok(mut authorization)) = authorizations.next().await {
@@ -131,7 +131,7 @@ async fn reason(order: &mut Order) -> String {
     "it does not say why".to_owned()
 }
 
-/// Has the authority sign a new key.
+/// Finalizes the order with a new key, and downloads the certificate.
 async fn finish(order: &mut Order, name: &str) -> Result<KeyPair, Error> {
     let (key, request) =
         signing_request(name).map_err(|error| Error::AcmeOrder(error.to_string()))?;
@@ -155,7 +155,7 @@ fn refused(error: instant_acme::Error) -> Error {
     Error::AcmeOrder(with_causes(&error))
 }
 
-/// The text of an error and of those behind it, which say what is wrong: `client error (Connect)` does not.
+/// Formats an error with its sources, since `client error (Connect)` alone explains nothing.
 fn with_causes(error: &dyn std::error::Error) -> String {
     let causes = std::iter::successors(Some(error), |error| error.source());
     let texts: Vec<_> = causes.map(ToString::to_string).collect();

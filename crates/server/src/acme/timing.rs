@@ -1,21 +1,21 @@
-//! When a certificate is renewed, and when that is tried again. These functions know no clock.
+//! The renewal schedule and retry backoff of certificates, as pure functions.
 
 use std::time::{Duration, SystemTime};
 
 use crate::certificates::CertificateInfo;
 
-/// How long it takes at most until the certificate is looked at again: a clock may be set, and a machine sleep.
+/// The longest time between checks, since the clock may change or the machine may be suspended.
 const CHECK_INTERVAL: Duration = Duration::from_secs(3600);
-/// How long it takes until an order is repeated that has failed. Each pause is `GROWTH` times as long as the last one: five
-/// attempts in the first hour, which is what Let's Encrypt allows, and at least four a day.
+/// The exponential backoff after failed orders: five attempts in the first hour, which is the limit of Let's Encrypt,
+/// and at least four a day.
 const BACKOFF_MIN: Duration = Duration::from_secs(2);
 const BACKOFF_FACTOR: u32 = 8;
 const BACKOFF_MAX: Duration = Duration::from_secs(6 * 3600);
 
-/// Returns for how long a server needs no other certificate, if new ones come from `authority`.
+/// Returns the time until a certificate must be ordered from `authority`.
 ///
-/// A certificate that was ordered is renewed when a third of its time is left, and at once if it is from elsewhere, such as
-/// from an authority for trials. One that the program has installed stays until it expires.
+/// An ACME certificate is renewed when a third of its lifetime is left, and at once if another CA issued it. An
+/// installed one stays until it expires.
 pub(super) fn renewal_in(
     info: Option<&CertificateInfo>,
     authority: &str,
@@ -39,18 +39,18 @@ pub(super) fn renewal_in(
     }
 }
 
-/// Returns when to look at a certificate again that is enough for a while.
+/// Returns the time until the next check.
 pub(super) fn next_check(renewal_in: Duration) -> Duration {
     renewal_in.min(CHECK_INTERVAL)
 }
 
-/// Returns how long to wait after so many failures in a row.
+/// Returns the delay after this many consecutive failures.
 pub(super) fn backoff(failures: u32) -> Duration {
     let growth = BACKOFF_FACTOR.saturating_pow(failures.saturating_sub(1));
     BACKOFF_MIN.saturating_mul(growth).min(BACKOFF_MAX)
 }
 
-/// Makes a pause longer by up to a tenth, so that servers which began together do not go on together.
+/// Adds up to 10 % to a delay, so that servers do not retry in step.
 pub(super) fn jitter(pause: Duration, random: u8) -> Duration {
     pause + pause / 10 * u32::from(random) / u32::from(u8::MAX)
 }

@@ -1,7 +1,7 @@
 //! The quota of a connection, and the limits that are checked before a request is decoded.
 //!
-//! A connection is *unproven* until it may do something: by the default permissions, a login, or a custom API that has answered it.
-//! Until then all its work counts for its address, its buffers are small, and it ends when there are too many such connections.
+//! A connection is *unproven* until it has a permission: from the default permissions, a login, or a successful custom
+//! API call. Until then its work is charged to its address, its buffers are small, and it can be evicted.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -30,14 +30,15 @@ use tokio::time::Instant;
 use super::Connection;
 use crate::quota::{Meter, Principal, Quota, Unsent, paced};
 
-/// How many bytes of requests an unproven connection may have waiting, and how many of answers it may leave unread.
+/// The limits of an unproven connection: bytes of pending requests, and of unread responses.
 const UNPROVEN_PENDING_BYTES: usize = 64 << 10;
 const UNPROVEN_UNSENT_BYTES: usize = 256 << 10;
-/// How long the arguments of a request may be that writes nothing.
+/// The maximum size of a read request's arguments.
 const READ_BYTES_MAX: usize = 8 << 20;
-/// How much of an error is sent as text, in characters; and to an unproven connection at all, in bytes.
+/// The maximum length of an error text, in characters. A longer error reaches an unproven connection without its
+/// detail.
 const FAULT_MAX: usize = 2_000;
-/// How many sessions and how many subscribers a connection may have.
+/// The maximum number of sessions, and of subscribers, per connection.
 const HANDLES_MAX: usize = 4_096;
 
 impl Connection {
@@ -52,7 +53,7 @@ impl Connection {
         self.is_proven.load(Ordering::Relaxed)
     }
 
-    /// Has the connection count as one that may do something without a login.
+    /// Marks the connection as proven without a login.
     pub(super) fn prove_anonymous(&self) -> Result<(), Error> {
         if !self.is_proven() {
             let _ = self
@@ -90,7 +91,7 @@ impl Connection {
         }
     }
 
-    /// Runs the task that reads and writes. That of an offender is paused, so that it gets no further requests in.
+    /// Runs the connection's I/O future within its limits. An offender's is paused, which applies back-pressure.
     pub(super) fn limited<'a, F: Future>(
         &'a self,
         mut driven: Pin<&'a mut F>,
@@ -127,7 +128,7 @@ impl Connection {
         })
     }
 
-    /// Counts the unsent answers for the quota, and ends a connection that keeps memory without using it.
+    /// Charges unsent responses to the quota, and closes a connection that holds memory without making progress.
     pub(super) fn count_buffers(&self) {
         let mut state = self.lock();
         let unsent = self
@@ -168,7 +169,7 @@ impl Connection {
     }
 }
 
-/// When a long request that is admitted now has to be whole: after 30 seconds, and one more for each 256 KiB.
+/// Returns the deadline for receiving a large request: 30 seconds, plus one per 256 KiB.
 pub(super) fn deadline(length: u32) -> Instant {
     Instant::now() + Duration::from_secs(30 + u64::from(length >> 18))
 }

@@ -1,4 +1,4 @@
-//! One client, from its hello to its end.
+//! The server side of one wire-protocol connection: admission, request tasks and teardown.
 
 mod envelope;
 #[cfg(feature = "gateway")]
@@ -39,28 +39,28 @@ use crate::service::ByteStream;
 /// Codes of a goodbye.
 const SHUTTING_DOWN: u16 = 0;
 const REJECTED: u16 = 1;
-/// How long the goodbye of a server that shuts down has to get out.
+/// The time for sending the goodbye at shutdown.
 const GOODBYE_TIMEOUT: Duration = Duration::from_millis(50);
-/// How long a client that is not wanted has to read why.
+/// The time that a rejected client gets to read the reason.
 const REJECTION_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// What receiving a long request is charged, to a client that may do nothing.
+/// The CPU time charged to an unproven connection for receiving a large request.
 const UNPROVEN_NANOSECONDS_PER_BYTE: u64 = 4;
 
-/// What the task that carries a connection shares with the requests of its client.
+/// The state that a connection's I/O task shares with its request tasks.
 struct Connection {
     number: u64,
     server: ServerHandle,
     client: Arc<Client>,
     driver: Driver,
-    /// Who the client is, in all its connections.
+    /// The client's id, which is the same across reconnects.
     identity: OnceLock<Identity>,
     state: Mutex<State>,
-    /// Told when messages may be sent again.
+    /// Notified when the client grants flow-control credit.
     credit: Notify,
-    /// Told when the connection has to end: the client has another one, or there are too many that say nothing.
+    /// Notified when the connection must close: it was replaced or evicted, or exceeded a limit.
     close_signal: Arc<Notify>,
-    /// For requests that take a while.
+    /// The per-client limit on concurrent requests.
     permits: Semaphore,
     /// Whether others cannot read the connection, so that it may carry passwords.
     is_private: bool,
@@ -73,11 +73,11 @@ struct Connection {
 }
 
 struct State {
-    /// Requests that wait until the client was accepted, or has taken what it was sent.
+    /// Requests that wait for admission, or for the send buffer to drain.
     waiting: Option<VecDeque<(u32, Vec<u8>)>>,
     running: HashMap<u32, AbortHandle>,
     subscribers: HashMap<u32, Subscriber>,
-    /// The memory of long requests, and until when each has to be whole.
+    /// The memory reserved for each large request, and the deadline for receiving it.
     long: HashMap<u32, (MemoryPermit, Option<Instant>)>,
     unsent: Option<Unsent>,
     /// The secrets of sessions, by their numbers.
@@ -225,13 +225,13 @@ impl Connection {
         }
     }
 
-    /// Answers a request.
+    /// Starts a request.
     fn begin(self: &Arc<Self>, id: u32, body: Vec<u8>) {
         let connection = Arc::clone(self);
         self.run(id, async move { connection.answer(id, body).await });
     }
 
-    /// Does something for the client. What is done at once is done in this task, which saves two others to be woken.
+    /// Polls `work` once, and spawns a task only if it is pending. This saves two wake-ups for short requests.
     fn run(self: &Arc<Self>, id: u32, work: impl Future<Output = ()> + Send + 'static) {
         let mut work = Box::pin(work);
         let mut context = Context::from_waker(Waker::noop());
@@ -252,7 +252,7 @@ impl Connection {
         state.running.insert(id, task.abort_handle());
     }
 
-    /// Asks whether the client is wanted, and then takes its requests.
+    /// Admits or rejects the client, and then starts its requests.
     async fn accept(self: &Arc<Self>) {
         let mut admitted = self.server.admit(&self.client).await;
         if admitted.is_ok() && self.client.has_anonymous_rights() {
@@ -267,7 +267,7 @@ impl Connection {
         self.begin_waiting();
     }
 
-    /// Answers the requests that have waited, as long as the client takes what it is sent.
+    /// Starts waiting requests until the send buffer is full.
     fn begin_waiting(self: &Arc<Self>) {
         loop {
             let mut state = self.lock();
@@ -286,16 +286,16 @@ impl Connection {
         }
     }
 
-    /// Waits until there is room in memory for a long request, and lets it come.
+    /// Reserves memory for a large request, and then lets the client send it.
     async fn admit(&self, id: u32, length: u32) {
         if !self.is_proven() {
-            // In advance: the client waits for its refusal before it has sent most of the request.
+            // Charge in advance, so that throttling starts before most of the request is sent.
             self.unproven_meter.add(Duration::from_nanos(
                 u64::from(length) * UNPROVEN_NANOSECONDS_PER_BYTE,
             ));
         }
         let room = self.quota().reserve_request_memory(length as usize).await;
-        // Under the lock, so that a cancellation finds the room.
+        // Hold the lock, so that a cancellation finds the reservation.
         let mut state = self.lock();
         if self.driver.with(|connection| connection.admit(id, length)) {
             state
@@ -304,7 +304,7 @@ impl Connection {
         }
     }
 
-    /// Ends what the client has left, and tells the backend.
+    /// Cancels the client's requests, releases its resources, and notifies the backend.
     async fn end(&self) {
         let server = &self.server.state;
         let (running, subscribers, secrets) = {

@@ -1,4 +1,4 @@
-//! From a reply to what is sent: a whole answer, one in pages, or messages without end.
+//! Sending of responses and message streams, under flow control.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -15,28 +15,28 @@ use tokio::time::Instant;
 use super::Connection;
 use crate::outcomes::Outcome;
 
-/// An answer of this length is counted for the quota at once, before the next request begins.
+/// A response of this size is charged to the quota before the next request starts.
 const LONG_BYTES: usize = 64 << 10;
 
-/// How long a part that is built may wait for credit.
+/// The timeout for credit while an encoded message is held in memory.
 const UNREAD_TIMEOUT: Duration = Duration::from_secs(60);
-/// How long a stream may wait for credit while it keeps only its snapshot.
+/// The timeout for credit while a stream holds only its snapshot.
 pub(super) const STALL_TIMEOUT: Duration = Duration::from_secs(60 * 60);
-/// How often a stream that waits checks its login.
+/// The interval at which a stalled stream checks for revocation.
 const REVOCATION_INTERVAL: Duration = Duration::from_secs(2);
 
-/// How a request is answered.
+/// The response to a request.
 pub(super) enum Reply {
     Whole(Vec<u8>),
-    /// It is, and then come messages.
+    /// An empty response, followed by a stream of messages.
     Messages(Messages),
 }
 
-/// What comes without having been asked.
+/// A source of messages that the server pushes.
 pub(super) enum Messages {
-    /// Those of a subscriber.
+    /// Pub/sub messages.
     Subscriber(Receiver),
-    /// Those of custom APIs.
+    /// Unsolicited responses of custom APIs.
     Apis(mpsc::Receiver<Vec<u8>>),
 }
 
@@ -70,14 +70,14 @@ impl Connection {
         let room = self.lock().long.remove(&id);
         let told = |error: Error| Fault::from(&error);
         let opened = self.open(&body).map_err(told)?;
-        // A login is for its connection alone, and does not wait for its turn when that has ended.
+        // A login belongs to its connection, and is cancelled with it.
         let is_remembered = opened.call.token.is_none() && opened.request.tag != Authenticate::TAG;
         let Some(write) = opened.request.write.filter(|_| is_remembered) else {
             return self.carry_out(id, &opened).await;
         };
         let storage = self.storage_for(opened.request.session);
         let is_logged_in = storage.session().and_then(Session::identity).is_some();
-        // It goes on although the client is gone, which may ask for the outcome over another connection.
+        // The write completes even if the client disconnects, since a retry may need its result.
         let connection = Arc::clone(self);
         let rooms = (room, self.quota().writes.admit(body.len()).await);
         let work = async move {
@@ -94,7 +94,7 @@ impl Connection {
         outcome.map(Reply::Whole)
     }
 
-    /// Sends an answer. If it `is_kept`, messages follow.
+    /// Sends a response. If the request `is_kept` open, messages follow.
     fn send(&self, id: u32, answer: Outcome, is_kept: bool) {
         let is_long = answer
             .as_ref()
@@ -121,7 +121,7 @@ impl Connection {
         }
     }
 
-    /// Sends messages as the client takes them, until there are no more.
+    /// Sends messages under flow control until their source ends.
     async fn forward(&self, id: u32, mut messages: Messages) {
         loop {
             if self.await_credit(id, Duration::MAX).await.is_err() {
@@ -137,7 +137,7 @@ impl Connection {
         self.send(id, Ok(Vec::new()), false);
     }
 
-    /// Sends a message when the client takes it.
+    /// Sends a message as soon as there is credit.
     pub(super) async fn push(&self, id: u32, mut message: Vec<u8>) -> Result<(), Gone> {
         let is_long = message.len() >= LONG_BYTES;
         loop {
@@ -154,8 +154,8 @@ impl Connection {
         Ok(())
     }
 
-    /// Waits until the client takes another message for a request, so that none is built to lie in memory. Fails after `timeout`,
-    /// or when the logins of the connection are revoked.
+    /// Waits for credit for one message, so that none is built before it can be sent. Fails after `timeout`, or when
+    /// the connection's logins are revoked.
     pub(super) async fn await_credit(&self, id: u32, timeout: Duration) -> Result<(), Gone> {
         let mut since = None;
         loop {
@@ -176,7 +176,7 @@ impl Connection {
     }
 }
 
-/// The client does not take more.
+/// The error of a stream that was cancelled, timed out or revoked.
 pub(super) struct Gone;
 
 impl From<Gone> for Error {

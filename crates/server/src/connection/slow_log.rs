@@ -42,7 +42,7 @@ pub(super) fn collection(request: &Request<'_>) -> Option<String> {
     }
 }
 
-/// Whether a request may wait for something to happen, so that its time says nothing.
+/// Returns whether a request may be a long poll, whose duration is no sign of slowness.
 pub(super) const fn may_wait(tag: u32) -> bool {
     use bonsaidb_wire::handles::{CallApi, ReadGateway};
     use bonsaidb_wire::tables::database::FollowTransactions;

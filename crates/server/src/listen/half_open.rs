@@ -1,4 +1,4 @@
-//! Connections whose clients have not said yet what they want.
+//! A bounded set of half-open connections: accepted, but idle or still in a handshake.
 
 use std::collections::VecDeque;
 use std::future::Future;
@@ -9,14 +9,14 @@ use tokio::task::AbortHandle;
 
 use crate::sync::lock;
 
-/// How many there may be. When one more comes, the oldest goes: most likely it never wanted anything.
+/// The limit per listener. A new connection evicts the oldest one.
 const HALF_OPEN_MAX: usize = 1_024;
 
 /// The half-open connections of a listener.
 #[derive(Clone, Debug, Default)]
 pub struct HalfOpen(Arc<Mutex<VecDeque<(AbortHandle, Progress)>>>);
 
-/// Whether a connection is served: by the protocol or by a service, which decide how long it lives.
+/// A flag that exempts a connection from eviction while the protocol or a service handles it.
 #[derive(Clone, Debug, Default)]
 pub struct Progress(Arc<AtomicBool>);
 
@@ -27,7 +27,7 @@ impl Progress {
 }
 
 impl HalfOpen {
-    /// Has a new connection live in a task of its own, which says what progress it makes.
+    /// Spawns the task of a new connection.
     pub fn begin<F: Future<Output = ()> + Send + 'static>(
         &self,
         connection: impl FnOnce(Progress) -> F,

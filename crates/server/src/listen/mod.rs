@@ -1,4 +1,4 @@
-//! Where clients come in.
+//! Listeners for QUIC, TCP, WebSockets and Unix sockets.
 
 pub(crate) mod half_open;
 pub(crate) mod quic;
@@ -13,17 +13,17 @@ mod websocket;
 use std::net::{Ipv6Addr, SocketAddr};
 use std::time::Duration;
 
-/// How long a client may take until the protocol begins: for TLS, for the request of a WebSocket.
+/// The timeout of a TLS, QUIC or WebSocket handshake.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Where a server listens for clients by QUIC.
+/// The socket options of a QUIC listener.
 #[derive(Clone, Copy, Debug)]
 #[must_use]
 #[non_exhaustive]
 pub struct BonsaiListenConfig {
-    /// The address. `[::]:5645` unless set: all addresses of this machine.
+    /// The UDP address. The default is `[::]:5645`, on all interfaces.
     pub address: SocketAddr,
-    /// Whether several processes may listen there.
+    /// Whether to set `SO_REUSEADDR` and `SO_REUSEPORT`, so that several processes can bind the address.
     pub reuse_address: bool,
 }
 

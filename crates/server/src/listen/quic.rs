@@ -1,4 +1,4 @@
-//! Clients by QUIC.
+//! The QUIC listener.
 
 use std::net::UdpSocket;
 use std::sync::Arc;
@@ -20,7 +20,7 @@ use super::{BonsaiListenConfig, HANDSHAKE_TIMEOUT};
 use crate::handle::ServerHandle;
 use crate::{Error, Transport, connection};
 
-/// How long clients may take to hear that the server has ended.
+/// The time for delivering the last packets at shutdown.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 
 #[boxed]
@@ -72,8 +72,8 @@ pub(crate) async fn listen(server: &ServerHandle, config: BonsaiListenConfig) ->
     Ok(())
 }
 
-/// Begins to listen. By the `secret`, which is the same after a restart, clients believe this server that it does not know
-/// their connections any more, and connect again at once.
+/// Binds the endpoint. `secret` survives restarts and keys the stateless resets (RFC 9000, section 10.3), so clients of
+/// the previous process reconnect at once.
 fn endpoint(
     server: &ServerHandle,
     config: BonsaiListenConfig,

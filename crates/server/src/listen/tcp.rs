@@ -1,4 +1,4 @@
-//! Clients by TCP, with or without TLS: those of a program's own service, and the WebSockets of the server.
+//! The TCP listener, with optional TLS. It offers each connection to the application's service, then tries a WebSocket.
 
 use std::io;
 use std::net::SocketAddr;
@@ -19,7 +19,7 @@ use crate::certificates::tls_configuration;
 use crate::handle::ServerHandle;
 use crate::service::{AnyTcpService, BoxedStream};
 
-/// How long the listener waits when the system has no file for another connection.
+/// The delay after a failed `accept`, which usually means that file descriptors have run out.
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// Accepts connections until the server shuts down. With TLS, it also renews the certificate by ACME.

@@ -1,4 +1,4 @@
-//! Clients on this machine, by a socket that is a file.
+//! The Unix socket listener.
 
 use std::fs::{self, Permissions};
 use std::io;
@@ -40,7 +40,7 @@ pub(crate) async fn listen(server: &ServerHandle, path: PathBuf, mode: u32) -> R
     Ok(fs::remove_file(&path)?)
 }
 
-/// Makes the socket, in the place of one without a listener.
+/// Binds the socket, and replaces a stale one.
 pub async fn bind(path: &Path, mode: u32) -> io::Result<UnixListener> {
     if let Ok(found) = fs::symlink_metadata(path) {
         if !found.file_type().is_socket() {
@@ -52,7 +52,7 @@ pub async fn bind(path: &Path, mode: u32) -> io::Result<UnixListener> {
             return Err(io::Error::new(io::ErrorKind::AddrInUse, text));
         }
     }
-    // Under another name until it has its permissions.
+    // Use a temporary name until the permissions are set.
     let mut new = path.to_owned().into_os_string();
     new.push(".new");
     let new = Path::new(&new);

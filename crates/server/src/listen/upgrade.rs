@@ -1,4 +1,4 @@
-//! WebSockets inside of a web server of the program's own.
+//! WebSocket upgrades for web servers built on hyper.
 
 use std::net::SocketAddr;
 
@@ -61,7 +61,7 @@ pub fn upgrade(
     response
 }
 
-/// Returns what proves to a client that its request was understood, or the status of a refusal.
+/// Returns the `Sec-WebSocket-Accept` value (RFC 6455), or an error status.
 fn accept_key(headers: &HeaderMap) -> Result<HeaderValue, StatusCode> {
     let upgrade = headers.get(header::UPGRADE);
     let wants_websocket =

@@ -1,4 +1,4 @@
-//! Clients by WebSockets.
+//! The WebSocket handshake and subprotocol negotiation.
 
 use std::net::SocketAddr;
 
@@ -16,7 +16,7 @@ use crate::handle::ServerHandle;
 use crate::service::BoxedStream;
 use crate::{Transport, connection};
 
-/// The header that says which protocol a WebSocket carries.
+/// The header that names the subprotocol.
 const PROTOCOL: &str = "Sec-WebSocket-Protocol";
 
 /// Serves an established WebSocket. Passwords are refused unless the connection `is_private`.
@@ -30,7 +30,7 @@ pub(super) async fn serve(
     connection::serve(server, stream, peer, Transport::WebSocket, is_private).await;
 }
 
-/// Has a client that speaks HTTP upgrade to a WebSocket, and serves it.
+/// Performs the WebSocket handshake, and serves the client.
 pub(super) async fn accept(
     server: &ServerHandle,
     stream: BoxedStream,
@@ -38,7 +38,7 @@ pub(super) async fn accept(
     is_secure: bool,
     progress: Progress,
 ) {
-    #[allow(clippy::result_large_err)] // as the library wants it
+    #[allow(clippy::result_large_err)] // tungstenite's callback signature
     let agree = |request: &Request, mut response: Response| {
         if !speaks_our_protocol(request.headers()) {
             return Err(refusal());

@@ -1,4 +1,4 @@
-//! The metrics of a node of a cluster. Each node tells of all, as it sees them.
+//! Cluster metrics. Each node reports its view of all nodes.
 
 use super::exposition::{Exposition, Kind, Metric};
 use crate::cluster::{NodeId, Status};

@@ -1,20 +1,20 @@
-//! The format in which Prometheus reads metrics, version 0.0.4.
+//! A writer for the Prometheus text exposition format, version 0.0.4.
 
 use std::fmt::{Display, Write};
 
 use bonsaidb_local::statistics::Durations;
 
-/// The type of a response in this format.
+/// The media type of the format.
 pub(crate) const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
 
-/// What a metric is.
+/// The type of a metric.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
-    /// A number that grows until the server ends.
+    /// A number that only increases, until a restart.
     Counter,
-    /// A number of now.
+    /// A current value.
     Gauge,
-    /// How long something took.
+    /// A distribution of durations.
     Histogram,
 }
 
@@ -29,7 +29,7 @@ pub(super) struct Metric {
 /// A label and its value.
 pub(super) type Label<'a> = (&'static str, &'a str);
 
-/// Metrics that were written.
+/// The output buffer.
 #[derive(Debug, Default)]
 pub(super) struct Exposition {
     text: String,
@@ -56,7 +56,7 @@ impl Exposition {
     }
 
     fn write(&mut self, text: std::fmt::Arguments<'_>) {
-        let _ = self.text.write_fmt(text); // Nothing goes wrong in memory.
+        let _ = self.text.write_fmt(text); // Writing to a string cannot fail.
     }
 
     fn sample(&mut self, (name, end): (&str, &str), labels: &[Label<'_>], value: impl Display) {
@@ -90,7 +90,7 @@ impl Samples<'_> {
         self.exposition.sample((self.name, ""), labels, value);
     }
 
-    /// Adds how long something took, as a sample for each bucket, the sum and the count.
+    /// Adds a histogram: a sample for each bucket, the sum and the count.
     pub fn add_durations(&mut self, labels: &[Label<'_>], durations: &Durations) {
         let bounds = durations.up_to();
         let bounds = bounds.map(|(bound, count)| (bound.as_secs_f64().to_string(), count));

@@ -1,16 +1,15 @@
-//! Which databases have metrics of their own: the first ones. All others are one, so that a server with many of them does not make a
-//! time series for each.
+//! A cardinality limit for the `database` label: the first 200 databases get their own, and the rest share `_other`.
 //!
-//! 1. A database that has a label keeps it for as long as it is there.
-//! 2. The counters of the others never go back, whichever of them are deleted: what each has counted more is added.
+//! 1. A database keeps its label until it is deleted.
+//! 2. The counters of `_other` never decrease, since they accumulate the increase of each database.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use bonsaidb_local::statistics::{DatabaseStatistics, ViewStatistics};
 
-/// How many databases have metrics of their own.
+/// The maximum number of databases with their own label.
 const NAMED_MAX: usize = 200;
-/// What all others are called, and one of this name.
+/// The shared label. A database of this name also gets it.
 const OTHER: &str = "_other";
 
 /// The metrics of a database, or of many.
@@ -48,18 +47,18 @@ impl From<&DatabaseStatistics> for DatabaseMetrics {
     }
 }
 
-/// What was printed before.
+/// The label assignments and counters of earlier scrapes.
 #[derive(Debug, Default)]
 pub(super) struct Labels {
     named: BTreeSet<String>,
-    /// The others, as they were last.
+    /// The last values of each database under the shared label.
     others: HashMap<String, DatabaseMetrics>,
-    /// The counters of all others that there ever were.
+    /// The accumulated counters of the shared label.
     other: DatabaseMetrics,
 }
 
 impl Labels {
-    /// Gives databases their labels. There are few in the answer, however many there are.
+    /// Assigns labels, and merges the databases beyond the limit into one entry.
     pub fn assign(&mut self, databases: Vec<DatabaseMetrics>) -> Vec<DatabaseMetrics> {
         let present = databases.iter().map(|database| &*database.database);
         let present = present.collect::<BTreeSet<_>>();
@@ -104,7 +103,7 @@ impl Labels {
     }
 }
 
-/// By how much a counter has grown. One that is less than before was begun anew, with its database.
+/// Returns the increase of a counter. A lower value means that the counter was reset.
 const fn increase(before: u64, now: u64) -> u64 {
     if now < before { now } else { now - before }
 }

@@ -1,7 +1,7 @@
 //! Server metrics: requests, their durations, and connections.
 //!
-//! A request is [begun](Metrics::begin) where it is carried out, and counts when it has ended. Labels are words of ours, such as the
-//! names of operations: never what clients write, so there is a bounded number of them.
+//! A request is counted when its [timer](Metrics::begin) ends. Labels are static strings and never client input, so
+//! their cardinality is bounded.
 
 #[cfg(all(feature = "cluster", feature = "http"))]
 pub(crate) mod cluster;
@@ -31,15 +31,15 @@ pub(crate) use self::slow::{SLOW_THRESHOLD, SlowRequest};
 use crate::Transport;
 use crate::sync::lock;
 
-/// How requests come.
+/// The protocol of a request or connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum Protocol {
     Quic,
-    /// By a file of this machine.
+    /// A Unix socket.
     Socket,
     #[cfg(feature = "websockets")]
     WebSocket,
-    /// One by one, in JSON.
+    /// The JSON API.
     Http,
 }
 
@@ -52,7 +52,7 @@ impl Protocol {
         Self::Http,
     ];
 
-    /// How a client is connected. Those by a socket have no port.
+    /// Returns the protocol of a client. Clients of a Unix socket have port 0.
     pub const fn of(transport: Transport, address: &SocketAddr) -> Self {
         match transport {
             Transport::Bonsai if address.port() == 0 => Self::Socket,
@@ -73,23 +73,23 @@ impl Protocol {
     }
 }
 
-/// What a request came to.
+/// The result label of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// It was carried out.
+    /// The request succeeded.
     Ok,
-    /// It cannot be carried out: a mistake of the client, or what it relied on has changed.
+    /// A client error or a conflict.
     Refused,
-    /// The server is at fault.
+    /// A server error.
     Failed,
-    /// The client did not wait for it.
+    /// The client cancelled the request or disconnected.
     Cancelled,
 }
 
 impl Outcome {
     pub const ALL: [Self; 4] = [Self::Ok, Self::Refused, Self::Failed, Self::Cancelled];
 
-    /// What a status of HTTP says.
+    /// Classifies an HTTP status.
     pub const fn of_status(status: u16) -> Self {
         match status {
             ..400 => Self::Ok,
@@ -98,17 +98,17 @@ impl Outcome {
         }
     }
 
-    /// Classifies an error: the server's failure, or the refusal of a faulty request.
-    const fn of_error(error: &Error) -> Self {
-        match error {
-            Error::DiskFull(_)
-            | Error::Internal(_)
-            | Error::Networking(_)
-            | Error::Other { .. }
-            | Error::Storage { .. }
-            | Error::Unavailable(_)
-            | Error::UserCode(_) => Self::Failed,
-            _ => Self::Refused,
+    /// Classifies an error code.
+    fn of_code(code: u16) -> Self {
+        let ours = [
+            Error::DiskFull(String::new()).code(),
+            Error::Networking(bonsaidb_core::networking::Error::RequestTimeout).code(),
+            Error::other("", "").code(),
+        ];
+        if ours.contains(&code) {
+            Self::Failed
+        } else {
+            Self::Refused
         }
     }
 
@@ -152,19 +152,19 @@ pub struct Metrics {
     slow: SlowRequests,
 }
 
-/// The requests of one kind.
+/// The counters for one protocol and operation.
 #[derive(Debug, Default)]
 struct Series {
     results: [AtomicU64; Outcome::ALL.len()],
     durations: Histogram,
 }
 
-/// What was counted of the requests of one kind.
+/// A snapshot of the counters for one protocol and operation.
 #[derive(Debug)]
 pub struct Requests {
     pub protocol: Protocol,
     pub operation: &'static str,
-    /// How many there were, in the order of [`Outcome::ALL`].
+    /// The counts, in the order of [`Outcome::ALL`].
     pub results: [u64; Outcome::ALL.len()],
     pub durations: Durations,
 }
@@ -183,7 +183,7 @@ impl Default for Metrics {
 }
 
 impl Metrics {
-    /// Begins to carry out a request. It counts when it has [ended](RequestTimer::end), and as cancelled if that is dropped before.
+    /// Starts timing a request. It counts as cancelled if the timer is dropped before its [end](RequestTimer::end).
     pub fn begin(&self, protocol: Protocol, operation: &'static str) -> RequestTimer {
         RequestTimer {
             series: self.series(protocol, operation),
@@ -206,7 +206,7 @@ impl Metrics {
         Arc::clone(known.entry(key).or_default())
     }
 
-    /// Returns what was counted of each kind of requests, in order.
+    /// Returns the request counters, sorted by protocol and operation.
     pub fn requests(&self) -> Vec<Requests> {
         let known = self.requests.read().unwrap_or_else(PoisonError::into_inner);
         let requests = known
@@ -222,7 +222,7 @@ impl Metrics {
         requests
     }
 
-    /// Takes note of a connection until the answer is dropped.
+    /// Counts a connection until the guard is dropped.
     pub fn connect(self: &Arc<Self>, protocol: Protocol) -> ConnectionGauge {
         self.connections[index(protocol)].fetch_add(1, Ordering::Relaxed);
         ConnectionGauge(Arc::clone(self), protocol)
@@ -236,12 +236,12 @@ impl Metrics {
             .zip(read_all(&self.connections))
     }
 
-    /// Takes note of a request that took long.
+    /// Adds a request to the slow-request log.
     pub fn add_slow(&self, request: SlowRequest) {
         self.slow.add(request);
     }
 
-    /// Returns the last requests that took long, the slowest first.
+    /// Returns the recent slow requests, slowest first.
     pub fn slowest(&self) -> Vec<SlowRequest> {
         self.slow.slowest()
     }
@@ -272,7 +272,7 @@ fn read_all<const N: usize>(counters: &[AtomicU64; N]) -> [u64; N] {
         .map(|count| count.load(Ordering::Relaxed))
 }
 
-/// A request that is being carried out.
+/// The timer of a request in flight.
 #[derive(Debug)]
 #[must_use = "it counts as cancelled"]
 pub struct RequestTimer {
@@ -282,7 +282,7 @@ pub struct RequestTimer {
 }
 
 impl RequestTimer {
-    /// Counts the request. Returns how long it took, if that was [long](SLOW_THRESHOLD).
+    /// Counts the request. Returns its duration if that exceeds [`SLOW_THRESHOLD`].
     pub fn end(mut self, outcome: impl Into<Outcome>) -> Option<Duration> {
         self.outcome = outcome.into();
         Some(self.since.elapsed()).filter(|time| *time > SLOW_THRESHOLD)
@@ -296,7 +296,7 @@ impl Drop for RequestTimer {
     }
 }
 
-/// A connection, as long as this is there.
+/// A guard that counts an open connection.
 #[derive(Debug)]
 pub struct ConnectionGauge(Arc<Metrics>, Protocol);
 

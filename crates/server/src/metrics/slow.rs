@@ -1,6 +1,6 @@
-//! Requests that took long: each is a warning, and the last ones are kept for those who look after the server.
+//! The slow-request log: a warning for each slow request, and a ring buffer of the most recent ones.
 //!
-//! They say what was done, and to which database and collection: never ids, keys or contents.
+//! Entries name the operation, database and collection, but never ids, keys or contents.
 
 use std::collections::VecDeque;
 use std::sync::Mutex;
@@ -9,12 +9,12 @@ use std::time::{Duration, SystemTime};
 use super::Protocol;
 use crate::sync::lock;
 
-/// From when on a request is slow.
+/// The duration above which a request is slow.
 pub(crate) const SLOW_THRESHOLD: Duration = Duration::from_millis(250);
-/// How many are kept.
+/// The size of the ring buffer.
 const CAPACITY: usize = 50;
 
-/// A request that took long.
+/// An entry of the slow-request log.
 #[derive(Clone, Debug)]
 pub struct SlowRequest {
     pub ended_at: SystemTime,
@@ -26,12 +26,12 @@ pub struct SlowRequest {
     pub time: Duration,
 }
 
-/// The last ones, the newest last.
+/// The most recent entries, oldest first.
 #[derive(Debug, Default)]
 pub(super) struct SlowRequests(Mutex<VecDeque<SlowRequest>>);
 
 impl SlowRequests {
-    /// Warns of a request, and keeps it.
+    /// Logs and records a request.
     pub fn add(&self, request: SlowRequest) {
         tracing::warn!(
             db.system.name = "bonsaidb",
@@ -49,7 +49,7 @@ impl SlowRequests {
         recent.push_back(request);
     }
 
-    /// Returns those that are kept, the slowest first.
+    /// Returns the entries, slowest first.
     pub fn slowest(&self) -> Vec<SlowRequest> {
         let recent = lock(&self.0);
         let mut recent = recent.iter().cloned().collect::<Vec<_>>();

@@ -36,7 +36,7 @@ impl Watched for ServerState {
             ("logins".to_owned(), Value::Object(logins.collect())),
             (
                 "certificate_expires".to_owned(),
-                // One of the server's own ends in thousands of years.
+                // A self-signed certificate expires beyond the range of timestamps.
                 expiry.and_then(|expiry| rfc3339(expiry).ok()).into(),
             ),
             ("slowest".to_owned(), Value::Array(slowest?)),

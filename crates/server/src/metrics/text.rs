@@ -1,4 +1,4 @@
-//! All metrics of a server, as text.
+//! The catalog of a server's metrics, and their rendering for Prometheus.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -17,7 +17,7 @@ macro_rules! metrics {
             help: $help,
         };)*
 
-        /// All that there are.
+        /// All metrics.
         #[cfg(test)]
         const ALL: &[Metric] = &[$($constant),*];
     };
@@ -73,7 +73,7 @@ impl Metrics {
         let requests = self.requests();
         let mut samples = text.begin(REQUESTS);
         for one in &requests {
-            // Also those that are 0: `rate` misses the step by which a series begins.
+            // Include zeros: `rate` misses the first increment of a new series.
             for (outcome, count) in Outcome::ALL.into_iter().zip(one.results) {
                 let labels = [
                     ("transport", one.protocol.label()),

@@ -1,4 +1,4 @@
-//! Shares of processor time: token buckets that pause expensive and failing work while others are being served.
+//! CPU quotas: token buckets that throttle expensive and failing requests under contention.
 //!
 //! A request is charged for the time of its polls and of its blocking work. The first millisecond of one that succeeds is free, so
 //! ordinary requests are never paused by their own cost. `docs/decisions/0050-quotas.md` has the reasons.
@@ -18,17 +18,17 @@ use crate::sync::lock;
 
 /// The time of a successful request that is not charged.
 const FREE: Duration = Duration::from_millis(1);
-/// About what a request costs outside of its polls: system calls, TLS, HTTP.
+/// The approximate cost of a request outside its polls: system calls, TLS and HTTP.
 const OVERHEAD: Duration = Duration::from_micros(100);
 /// At this many short requests of others, for each second and core, the server counts as fully contended.
 const CONTENDED_RATE: f64 = 80.;
-/// How often that rate is sampled.
+/// The sampling interval of that rate.
 const SAMPLE: Duration = Duration::from_millis(100);
 /// The inverse of the share of all cores, with little and with full contention. Without any, an identity has no limit.
 const IDENTITY_COST: [f64; 2] = [1., 10.];
-/// The same for all offenders together, who always have one.
+/// The same for all offenders together, who are always limited.
 const OFFENDER_COST: [f64; 2] = [4., 25.];
-/// The debt that causes no pause, and the greatest one.
+/// The debt that is tolerated without throttling, and the maximum debt.
 const BURST: Duration = Duration::from_millis(250);
 const DEBT_MAX: Duration = Duration::from_secs(5);
 /// An address without rights may use this much in each period. Beyond it, it is an offender.
@@ -39,16 +39,16 @@ const ALLOWANCE_PERIOD: Duration = Duration::from_secs(10);
 #[derive(Debug)]
 pub struct Budget {
     state: Mutex<State>,
-    /// Spares polls the lock.
+    /// A hint that lets polls skip the lock.
     may_be_spent: AtomicBool,
-    /// Paused work goes on in order, and only the first has a timer.
+    /// Throttled work resumes in FIFO order, and only the first waiter has a timer.
     queue: tokio::sync::Mutex<()>,
 }
 
 #[derive(Debug)]
 struct State {
     paid_at: Instant,
-    /// When the requests of others were last counted, and their number.
+    /// The time of the last sample, and the count of other principals' requests then.
     sample: (Instant, u64),
     /// From 0 to 1.
     contention: f64,
@@ -69,7 +69,7 @@ impl Budget {
         }
     }
 
-    /// Adds `time`, multiplied by what `cost` makes of the contention. `served` counts the short requests of others.
+    /// Charges `time`, multiplied by `cost(contention)`. `served` counts the short requests of other principals.
     fn charge(&self, time: Duration, served: u64, cores: f64, cost: impl FnOnce(f64) -> f64) {
         let (mut state, now) = (lock(&self.state), Instant::now());
         let (since, before) = state.sample;
@@ -86,20 +86,20 @@ impl Budget {
         }
     }
 
-    /// Returns when work may go on, unless that is now.
+    /// Returns the end of the current pause, if any.
     fn paused_until(&self) -> Option<Instant> {
         let (state, now) = (lock(&self.state), Instant::now());
         let left = state
             .paid_at
             .saturating_duration_since(now)
             .saturating_sub(BURST);
-        // Until all is paid, work goes on one poll at a time.
+        // Until the debt is paid, work proceeds one poll at a time.
         self.may_be_spent
             .store(state.paid_at > now, Ordering::Relaxed);
         (!left.is_zero()).then(|| now + left)
     }
 
-    /// Waits until work may go on. The next one waits for the guard, and so for the charge of this one.
+    /// Waits for the end of the pause. The guard holds back the next waiter until this one is charged.
     pub async fn wait(&self) -> tokio::sync::MutexGuard<'_, ()> {
         let first = self.queue.lock().await;
         while let Some(until) = self.paused_until() {
@@ -172,11 +172,11 @@ impl Quota {
 pub struct Meter {
     quota: OnceLock<Arc<Quota>>,
     nanoseconds: AtomicU64,
-    /// Set when the request was cancelled. Its blocking work may go on, and has a reference to this.
+    /// Set when the request is cancelled. Its blocking work may continue, and holds a reference to the meter.
     is_cancelled: AtomicBool,
 }
 
-/// A request that has begun. Dropping it cancels it.
+/// A guard for a request in flight. Dropping it marks the request as cancelled.
 #[derive(Debug)]
 pub struct Running<'a>(&'a Meter);
 

@@ -1,8 +1,8 @@
-//! Quotas: the share of workers, memory and processor time that one identity or address gets.
+//! Per-principal quotas of workers, memory, connections and CPU time.
 //!
-//! 1. An identity with no request at work never waits for the workers that others hold.
-//! 2. A request takes the share of its own quota before it waits for a pool of the server, so one identity cannot drain a pool.
-//! 3. Limits on [processor time](cpu) delay work, and never refuse it.
+//! 1. An identity without a running request never waits for workers that others hold.
+//! 2. A request acquires its own quota before it waits for a global pool, so one identity cannot drain a pool.
+//! 3. [CPU limits](cpu) delay work, and never refuse it.
 
 mod cpu;
 #[cfg(test)]
@@ -26,26 +26,27 @@ use self::cpu::Budget;
 pub(crate) use self::cpu::{Meter, paced};
 use crate::sync::lock;
 
-/// The memory for long requests: of all clients with a login, of one identity, and of all clients without a login.
+/// The memory for large requests: of all authenticated clients, of one identity, and of all anonymous clients.
 pub(crate) const REQUEST_BYTES: usize = 256 << 20;
 const REQUEST_BYTES_EACH: usize = 128 << 20;
 const REQUEST_BYTES_ANONYMOUS: usize = 64 << 20;
-/// With more bytes of unsent answers, the requests of an identity wait. With more in all, those of all that have a part in it do.
+/// Back-pressure thresholds for unsent responses: per identity, and in total. The total stalls only identities with
+/// unsent responses.
 const UNSENT_BYTES_EACH: usize = 128 << 20;
 const UNSENT_BYTES: usize = 512 << 20;
-/// Unsent answers are counted in these units, so that short ones cost nothing.
+/// Unsent responses are rounded down to this unit, so that small ones are free.
 const UNSENT_UNIT: usize = 64 << 10;
-/// The bytes of short requests that may wait for their answers, on all connections of an identity together.
+/// The limit on bytes of pending small requests, over all connections of an identity.
 const PENDING_BYTES: usize = 64 << 20;
-/// How many single documents an identity may read from the disk at once.
+/// The maximum number of concurrent single-document reads per identity.
 const READS_MAX: usize = 32;
-/// How many cancelled requests of an identity may still keep a thread at work, before its next ones wait.
+/// An identity's requests wait while this many of its cancelled requests still occupy threads.
 const CANCELLED_MAX: usize = 16;
-/// The memory for writes that go on without their client; and the same for handlers of custom APIs.
+/// The memory for writes that outlive their connection, and separately for custom API handlers.
 const DETACHED_BYTES: usize = 64 << 20;
-/// What each of those counts for beside its request.
+/// The overhead charged for each of those, in addition to its request.
 const TASK_BYTES: usize = 16 << 10;
-/// How many connections and open HTTP streams an identity may have.
+/// The maximum number of connections and open HTTP streams per identity.
 const CONNECTIONS_MAX: usize = 16_384;
 
 /// The owner of a quota.
@@ -53,7 +54,7 @@ const CONNECTIONS_MAX: usize = 16_384;
 pub enum Principal {
     User(u64),
     Role(u64),
-    /// A client without a login. Those of unknown addresses are one.
+    /// An anonymous client. All clients with an unknown address share one quota.
     Address(Option<IpAddr>),
 }
 
@@ -70,26 +71,26 @@ impl Principal {
 /// The quotas of a server.
 #[derive(Debug)]
 pub struct Quotas {
-    /// With the number at which idle ones are removed.
+    /// The quotas, and the map size that triggers the next sweep of idle ones.
     all: Mutex<(HashMap<Principal, Arc<Quota>>, usize)>,
     pools: Arc<Pools>,
 }
 
-/// What all quotas draw on.
+/// The global resources that all quotas share.
 #[derive(Debug)]
 struct Pools {
     cores: f64,
     workers: Semaphore,
-    /// The first worker that all addresses share: anyone can have many addresses.
+    /// One reserved worker for all anonymous clients, since anyone can have many addresses.
     anonymous_worker: Arc<Semaphore>,
     /// In KiB.
     requests: Arc<Semaphore>,
     anonymous_requests: Arc<Semaphore>,
     unsent_bytes: AtomicUsize,
-    /// How many short requests have succeeded, and how many requests have ended.
+    /// The counts of successful short requests, and of all completed requests.
     served: AtomicU64,
     ended: AtomicU64,
-    /// The processor time of clients that may do nothing, beyond their allowance.
+    /// The CPU budget of clients without permissions that have exceeded their allowance.
     offenders: Budget,
 }
 
@@ -105,12 +106,12 @@ pub struct Quota {
     pub handlers: Detached,
     cancelled: AtomicUsize,
     unsent_bytes: AtomicUsize,
-    /// Held by the first request that waits for unsent answers.
+    /// Held by the first request that waits for unsent responses to drain.
     capacity_queue: tokio::sync::Mutex<()>,
     connections: AtomicUsize,
     served: AtomicU64,
     budget: Budget,
-    /// When the allowance of an address without rights is full again.
+    /// The time at which the allowance of an address without permissions has refilled.
     allowance_full_at: Mutex<Instant>,
 }
 
@@ -123,24 +124,24 @@ impl Detached {
         Self(Arc::new(Semaphore::new(DETACHED_BYTES >> 10)))
     }
 
-    /// Waits for room for a request of this length. The work has to own the result.
+    /// Reserves memory for a request of this size. The detached work must own the permit.
     pub async fn admit(&self, bytes: usize) -> Option<OwnedSemaphorePermit> {
         let kibibytes = u32::try_from((bytes + TASK_BYTES).min(DETACHED_BYTES / 2) >> 10).ok()?;
         Arc::clone(&self.0).acquire_many_owned(kibibytes).await.ok()
     }
 }
 
-/// The right to keep a thread at work.
+/// A permit to occupy a worker thread.
 pub type WorkerPermit<'a> = [Option<SemaphorePermit<'a>>; 2];
 
-/// Memory for a long request.
+/// Memory reserved for a large request.
 pub type MemoryPermit = Vec<OwnedSemaphorePermit>;
 
-/// Bytes of answers that a client has not taken.
+/// A guard that charges unsent response bytes to a quota.
 #[derive(Debug)]
 pub struct Unsent(Arc<Quota>, usize);
 
-/// A connection or an open stream.
+/// A permit for a connection or an open stream.
 #[derive(Debug)]
 pub struct ConnectionPermit(pub Arc<Quota>);
 
@@ -216,7 +217,7 @@ impl Quota {
         }
     }
 
-    /// Waits for a worker, and for room for an answer.
+    /// Waits for a worker, and for capacity for a response.
     pub async fn acquire_worker(&self) -> WorkerPermit<'_> {
         loop {
             self.await_capacity().await;
@@ -240,7 +241,7 @@ impl Quota {
                     && self.pools.unsent_bytes.load(Ordering::Relaxed) < UNSENT_BYTES))
     }
 
-    /// Waits until the clients have taken enough of their answers.
+    /// Waits while the principal has too many unsent responses or cancelled requests.
     pub async fn await_capacity(&self) {
         if !self.has_capacity() {
             let waiting = async {
@@ -253,7 +254,8 @@ impl Quota {
         }
     }
 
-    /// Polls `next` only while there is room for the message that it builds. One event can wake all streams of an identity at once.
+    /// Polls `next` only while there is capacity for its message. One event can wake all streams of an identity at
+    /// once.
     pub async fn with_capacity<F: Future + ?Sized>(&self, mut next: Pin<&mut F>) -> F::Output {
         loop {
             self.await_capacity().await;
@@ -270,7 +272,7 @@ impl Quota {
         }
     }
 
-    /// Counts an answer until the result is dropped.
+    /// Charges an unsent response until the guard is dropped.
     pub fn hold(self: &Arc<Self>, bytes: usize) -> Option<Unsent> {
         let bytes = Unsent::rounded(bytes);
         (bytes > 0).then(|| {
@@ -290,7 +292,7 @@ impl Quota {
         room
     }
 
-    /// How many bytes of short requests may wait on each connection.
+    /// Returns the limit on bytes of pending small requests for each connection.
     pub fn pending_bytes_each(&self) -> usize {
         (PENDING_BYTES / self.connections.load(Ordering::Relaxed).max(1)).max(UNSENT_UNIT)
     }
@@ -312,7 +314,7 @@ impl Unsent {
         bytes / UNSENT_UNIT * UNSENT_UNIT
     }
 
-    /// Has `held` count `bytes` for `quota`.
+    /// Changes the charge of `held` to `bytes`.
     pub fn update(held: &mut Option<Self>, quota: &Arc<Quota>, bytes: usize) {
         if held.as_ref().map_or(0, |held| held.1) != Self::rounded(bytes) {
             *held = quota.hold(bytes);

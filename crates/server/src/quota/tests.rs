@@ -1,4 +1,4 @@
-//! Quotas under a clock that stands still.
+//! Tests of quotas, with a paused clock.
 
 use std::pin::pin;
 

@@ -1,4 +1,4 @@
-//! The certificate of a server, as its program installs and reads it.
+//! The certificate methods of a server.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -19,18 +19,18 @@ impl<B: Backend> CustomServer<B> {
         self.state().certificates.host()
     }
 
-    /// Returns where the certificate is written that
-    /// [`install_self_signed_certificate`](Self::install_self_signed_certificate) makes, for clients on this machine.
+    /// Returns the path to which [`install_self_signed_certificate`](Self::install_self_signed_certificate) exports the
+    /// certificate, in DER format.
     #[must_use]
     pub fn pinned_certificate_path(&self) -> PathBuf {
         self.state().certificates.pinned_path().to_owned()
     }
 
-    /// Makes a self-signed certificate. Clients have to know it, since no authority vouches for it.
+    /// Generates and installs a self-signed certificate. Clients must pin it.
     ///
     /// # Errors
     ///
-    /// [`Error::Core`] if there is one already, unless it is to be `overwrite`n.
+    /// [`Error::Core`] if a certificate exists and `overwrite` is false.
     pub async fn install_self_signed_certificate(&self, overwrite: bool) -> Result<(), Error> {
         self.state()
             .certificates
@@ -52,7 +52,7 @@ impl<B: Backend> CustomServer<B> {
         self.state().certificates.install(pair).await
     }
 
-    /// Installs a certificate and its private key from files in the format PEM. The key may be in DER as well.
+    /// Installs a certificate chain and its private key in PEM format. The key may also be DER.
     ///
     /// # Errors
     ///
@@ -89,7 +89,7 @@ impl<B: Backend> CustomServer<B> {
         self.state().certificates.remove().await
     }
 
-    /// Returns the certificate that is used.
+    /// Returns the installed certificate chain.
     ///
     /// # Errors
     ///

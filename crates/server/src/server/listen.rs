@@ -40,7 +40,7 @@ impl<B: Backend> CustomServer<B> {
             .await
     }
 
-    /// Serves clients by TCP until the server is shut down: `service` first, and what it does not take as a WebSocket.
+    /// Accepts TCP connections until the server is shut down. Those that `service` declines are served as WebSockets.
     ///
     /// # Errors
     ///
@@ -54,8 +54,8 @@ impl<B: Backend> CustomServer<B> {
             .await
     }
 
-    /// The same with TLS and the certificate of the server. New connections use the newest one. With the feature `acme`, it
-    /// is ordered and renewed meanwhile, as `AcmeConfiguration` describes.
+    /// Like [`listen_for_tcp_on`](Self::listen_for_tcp_on), with TLS and the server's newest certificate. With the
+    /// feature `acme`, it also orders and renews the certificate, as `AcmeConfiguration` describes.
     ///
     /// # Errors
     ///
@@ -80,8 +80,8 @@ impl<B: Backend> CustomServer<B> {
         listen::tcp::listen(&self.handle, listener, service, with_tls).await
     }
 
-    /// Serves clients on this machine by the socket `path` until the server is shut down. Those can connect that may write
-    /// the file: its owner alone, by the `mode` 0600.
+    /// Serves clients on the Unix socket `path` until the server is shut down. Connecting needs write access to the
+    /// file: `mode` 0o600 admits only its owner.
     ///
     /// # Errors
     ///
@@ -95,7 +95,7 @@ impl<B: Backend> CustomServer<B> {
         listen::unix::listen(&self.handle, path.as_ref().to_owned(), mode).await
     }
 
-    /// Answers a request for a WebSocket, and serves the client as soon as the answer was sent. For web servers that stand on
+    /// Responds to a WebSocket upgrade request, and serves the client in a new task. This is for web servers built on
     /// hyper, such as axum:
     ///
     /// ```ignore

@@ -1,4 +1,4 @@
-//! The server: a storage that others can reach.
+//! `CustomServer`: the public server handle, a typed shell around [`ServerHandle`].
 
 mod certificates;
 #[cfg(feature = "cluster")]
@@ -50,7 +50,7 @@ pub struct CustomServer<B: Backend = NoBackend> {
     backend: Arc<B>,
 }
 
-/// A server without a backend of the program.
+/// A server without a custom backend.
 pub type Server = CustomServer<NoBackend>;
 
 impl<B: Backend> CustomServer<B> {
@@ -112,8 +112,8 @@ impl<B: Backend> CustomServer<B> {
         ServerDatabase::new(self.clone(), self.handle.storage.admin().await)
     }
 
-    /// Returns a handle limited to `effective_permissions`, or `None` if this one already acts for a session. Clients that
-    /// reach the server through it may do as much without a login.
+    /// Returns a handle limited to `effective_permissions`, or `None` if this one already acts for a session. Anonymous
+    /// clients of its listeners get these permissions.
     #[must_use]
     pub fn with_effective_permissions(&self, effective_permissions: Permissions) -> Option<Self> {
         let storage = self
@@ -123,7 +123,7 @@ impl<B: Backend> CustomServer<B> {
         Some(self.acting_as(storage))
     }
 
-    /// The same server, with other rights.
+    /// Returns a handle with the permissions of `storage`.
     pub(crate) fn acting_as(&self, storage: AsyncStorage) -> Self {
         Self::new(self.handle.acting_as(storage), &self.backend)
     }
@@ -158,7 +158,7 @@ impl<B: Backend> CustomServer<B> {
         clients.iter().map(ConnectedClient::new).collect()
     }
 
-    /// Sends a response of an API to all clients, in a cluster to those of all nodes. They have not asked for it. Those get it that have a callback.
+    /// Sends an unsolicited API response to all clients with a callback for the API, in a cluster on all nodes.
     pub fn broadcast<A: Api>(&self, response: &A::Response) {
         match encode_message::<A>(response) {
             Ok(message) => self.handle.broadcast(&message),
@@ -168,8 +168,8 @@ impl<B: Backend> CustomServer<B> {
         }
     }
 
-    /// Ends the server. With a time, no client can connect any more, what clients have asked for is answered, and this
-    /// returns when all are gone, or after that time, when the rest is cut off. Without one, all are cut off at once.
+    /// Shuts the server down. With a `timeout`, it refuses new clients, completes requests in flight, and closes the
+    /// remaining connections after that time. Without one, it closes all connections at once.
     ///
     /// # Errors
     ///
@@ -179,8 +179,8 @@ impl<B: Backend> CustomServer<B> {
         Ok(())
     }
 
-    /// Waits until the process is told to end, or [`shutdown`](Self::shutdown) is called. An interrupt (Ctrl+C) lets
-    /// clients finish within 30 seconds; a second one, or a signal to terminate, cuts them off.
+    /// Waits for a signal or for [`shutdown`](Self::shutdown). SIGINT (Ctrl+C) starts a graceful shutdown of up to 30
+    /// seconds. A second signal, SIGTERM or SIGQUIT forces it.
     ///
     /// # Errors
     ///
