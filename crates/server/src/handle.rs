@@ -73,7 +73,7 @@ pub struct ServerHandle {
     pub(crate) storage: AsyncStorage,
     hooks: Arc<dyn Hooks>,
     /// Set in the handles of the application and of listeners. Those of connections do not keep the server open.
-    owner: Option<Arc<Owner>>,
+    _owner: Option<Arc<Owner>>,
 }
 
 /// Closes all connections when the application and its listeners have dropped the server.
@@ -94,7 +94,7 @@ impl ServerHandle {
         Ok(Self {
             storage: state.storage.clone(),
             hooks,
-            owner: Some(Arc::new(Owner(Arc::clone(&state.shutdown)))),
+            _owner: Some(Arc::new(Owner(Arc::clone(&state.shutdown)))),
             state: Opaque::new(state),
         })
     }
@@ -121,7 +121,7 @@ impl ServerHandle {
     #[must_use]
     pub fn for_connection(&self) -> Self {
         Self {
-            owner: None,
+            _owner: None,
             ..self.clone()
         }
     }
