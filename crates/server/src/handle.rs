@@ -205,7 +205,7 @@ impl ServerHandle {
         });
         task.await.map_err(|_| {
             let text = format!("the handler of `{name}` has panicked");
-            Fault::from(&core::Error::other("server", text))
+            Fault::from(&core::Error::internal(text))
         })?
     }
 

@@ -81,7 +81,7 @@ impl ServerState {
         options.storage.register_schema::<Hosted>()?;
         let mut identity = Identity::default();
         let filled = getrandom::fill(&mut identity);
-        filled.map_err(|error| bonsaidb_core::Error::other("random numbers", error))?;
+        filled.map_err(bonsaidb_core::Error::no_entropy)?;
         #[cfg(feature = "encryption")]
         let keeps_vault_key_elsewhere = options.storage.vault_key_storage.is_some();
         #[cfg(not(feature = "encryption"))]

@@ -135,7 +135,7 @@ impl Connection {
         };
         tokio::select! {
             part = async { self.quota().with_capacity(parts.next().as_mut()).await } => part,
-            () = over => Err(Error::other("server", "the server shuts down")),
+            () = over => Err(Error::unavailable( "the server shuts down")),
         }
     }
 

@@ -25,8 +25,7 @@ impl Connection {
         if self.is_private {
             return Ok(());
         }
-        Err(Error::other(
-            "server",
+        Err(Error::invalid_request(
             "passwords need an encrypted connection: use `wss://` or `bonsaidb://`, or serve with `--behind-proxy` and the address of a proxy that terminates TLS",
         ))
     }

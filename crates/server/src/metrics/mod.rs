@@ -98,17 +98,17 @@ impl Outcome {
         }
     }
 
-    /// Classifies an error code.
-    fn of_code(code: u16) -> Self {
-        let ours = [
-            Error::DiskFull(String::new()).code(),
-            Error::Networking(bonsaidb_core::networking::Error::RequestTimeout).code(),
-            Error::other("", "").code(),
-        ];
-        if ours.contains(&code) {
-            Self::Failed
-        } else {
-            Self::Refused
+    /// Classifies an error: the server's failure, or the refusal of a faulty request.
+    const fn of_error(error: &Error) -> Self {
+        match error {
+            Error::DiskFull(_)
+            | Error::Internal(_)
+            | Error::Networking(_)
+            | Error::Other { .. }
+            | Error::Storage { .. }
+            | Error::Unavailable(_)
+            | Error::UserCode(_) => Self::Failed,
+            _ => Self::Refused,
         }
     }
 
