@@ -18,15 +18,16 @@ use bonsaidb_core::schema::view::map::{
 };
 use bonsaidb_core::schema::{CollectionName, ViewName};
 use bonsaidb_core::transaction::{Executed, Operation, OperationResult, Transaction, WriteToken};
-use bonsaidb_store::{Pending, Snapshot};
+use bonsaidb_store::Snapshot;
 
-use crate::Error;
 use crate::database::Engine;
-use crate::documents::{self, Collection, Documents, List};
+use crate::documents::packed::UNKNOWN;
+use crate::documents::{Collection, Documents, List};
 use crate::limits::Budget;
 use crate::limits::Room;
-use crate::transactions;
-use crate::views::{Query, Reads, UNKNOWN, ViewIndex, ViewSnapshot};
+use crate::views::{Query, Reads, ViewIndex, ViewSnapshot};
+use crate::write::{PendingWrite, Write};
+use crate::{Error, transactions};
 
 /// How often documents of a view are looked up again because they changed meanwhile.
 pub const DELETE_ATTEMPTS_MAX: usize = 64;
@@ -90,20 +91,25 @@ impl Access<'_> {
         &self,
         transaction: &Transaction,
         token: Option<&WriteToken>,
-    ) -> Result<Pending<Vec<OperationResult>, Error>, Error> {
-        documents::submit(self.data, transaction, token)
+    ) -> Result<PendingWrite<Vec<OperationResult>>, Error> {
+        let pending = self.data.writer.submit(Write {
+            operations: &transaction.operations,
+            token,
+            ..Write::default()
+        })?;
+        Ok(pending.map(|applied| applied.map_or_else(Vec::new, |applied| applied.documents)))
     }
 
     #[inline]
     pub fn execute_key_operation(&self, operation: KeyOperation) -> Result<Output, Error> {
-        self.data.key_value.execute(self.data, operation)
+        self.data.key_value.execute(operation)
     }
 
     pub fn execute_key_transaction(
         &self,
         transaction: KeyTransaction,
     ) -> Result<Option<Vec<Output>>, Error> {
-        self.data.key_value.execute_all(self.data, &transaction)
+        self.data.key_value.execute_all(&transaction)
     }
 
     pub fn apply_transaction_with_keys(
@@ -111,7 +117,15 @@ impl Access<'_> {
         transaction: Transaction,
         keys: KeyTransaction,
     ) -> Result<Option<AppliedWithKeys>, Error> {
-        documents::apply_with_keys(self.data, &transaction, &keys, None, None)
+        self.data
+            .writer
+            .submit(Write {
+                operations: &transaction.operations,
+                kv: Some(&keys),
+                token: None,
+                restored: None,
+            })?
+            .wait()
     }
 
     pub fn apply_transaction_with_keys_once(
@@ -120,11 +134,19 @@ impl Access<'_> {
         transaction: &Transaction,
         keys: &KeyTransaction,
     ) -> Result<Option<AppliedWithKeys>, Error> {
-        documents::apply_with_keys(self.data, transaction, keys, Some(token), None)
+        self.data
+            .writer
+            .submit(Write {
+                operations: &transaction.operations,
+                kv: Some(keys),
+                token: Some(token),
+                restored: None,
+            })?
+            .wait()
     }
 
     pub fn list_keys_in(&self, range: KeyRange) -> Result<Vec<String>, Error> {
-        self.data.key_value.list(self.data, &range)
+        self.data.key_value.list(&range)
     }
 
     #[inline]
@@ -323,7 +345,12 @@ impl Access<'_> {
         loop {
             let (ids, snapshot) = self.to_delete(&query)?;
             attempts += 1;
-            match documents::delete_all(self.data, collection, &ids, &snapshot) {
+            match self
+                .data
+                .writer
+                .submit_deletions(collection, &ids, &snapshot)
+                .and_then(PendingWrite::wait)
+            {
                 // One of them was changed since: what matches now?
                 Err(Error::Core(
                     core::Error::DocumentConflict(..) | core::Error::DocumentNotFound(..),
@@ -366,7 +393,7 @@ impl Access<'_> {
     ) -> Result<Vec<Executed>, Error> {
         transactions::list(
             &self.data.store.snapshot()?,
-            self.data.transactions,
+            self.data.transaction_log.table,
             starting_id,
             result_limit,
         )
@@ -378,9 +405,12 @@ impl Access<'_> {
         collection: Option<CollectionName>,
         wait: bool,
     ) -> Result<TransactionsAfter, Error> {
-        let next = wait.then(|| self.data.commits.next());
+        let next = wait.then(|| self.data.transaction_log.commits.next());
         let snapshot = self.data.store.snapshot()?;
-        let page = transactions::follow::after(&snapshot, self.data, id, collection.as_ref())?;
+        let page = self
+            .data
+            .transaction_log
+            .after(&snapshot, id, collection.as_ref())?;
         drop(snapshot);
         if let Some(next) = next.filter(|_| page.newest == id) {
             // Then the caller asks again, and has to be allowed to do so still.
@@ -391,16 +421,16 @@ impl Access<'_> {
 
     pub fn last_transaction_id(&self) -> Result<Option<u64>, Error> {
         let last = self.data.store.snapshot()?.sequence().as_u64();
-        Ok((last > self.data.epoch).then_some(last))
+        Ok((last > self.data.transaction_log.epoch).then_some(last))
     }
 
     pub fn compact(&self) -> Result<(), Error> {
-        self.data.convert()?;
-        self.data.compact()
+        self.data.housekeeper.convert()?;
+        self.data.housekeeper.compact()
     }
 
     pub fn compact_key_value_store(&self) -> Result<(), Error> {
-        self.data.key_value.write_all(self.data)?;
+        self.data.key_value.write_all()?;
         self.compact()
     }
 

@@ -11,7 +11,7 @@ use bonsaidb_store::{Plan, Read, Scope, Snapshot, TableId};
 use serde::{Deserialize, Serialize};
 
 use crate::Error;
-use crate::documents::{self, META_TABLE};
+use crate::tables::{META_TABLE, has_rows, id_keys, table_name};
 
 /// What the keys of a collection or view are, and in which format what they lead to is.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -112,7 +112,7 @@ fn changed_version(schematic: &Schematic, collection: &CollectionName) -> Option
 /// Refuses documents that have keys of another type than the schema says, and warns of those that are newer than the program.
 pub fn check_keys(database: &str, snapshot: &Snapshot, schematic: &Schematic) -> Result<(), Error> {
     for (collection, wanted) in wanted(schematic) {
-        let documents = documents::table_name(collection);
+        let documents = table_name(collection);
         let documents = snapshot.find_table(&documents, Scope::Replicated);
         let stored = Description::of_stored(snapshot, collection)?;
         let (Some(documents), Some(stored)) = (documents, stored) else {
@@ -126,7 +126,7 @@ pub fn check_keys(database: &str, snapshot: &Snapshot, schematic: &Schematic) ->
                  types were removed from `previous`, put them or `_` in their places"
             );
         }
-        if !wanted.key.reads(&stored.key) && documents::has_rows(snapshot, documents)? {
+        if !wanted.key.reads(&stored.key) && has_rows(snapshot, documents)? {
             return Err(Error::ChangedPrimaryKey {
                 database: database.to_owned(),
                 collection: collection.clone(),
@@ -145,11 +145,26 @@ pub fn update(plan: &mut Plan<'_>, meta: TableId, schematic: &Schematic) -> Resu
         let former = Description::read(plan, meta, &row)?;
         if former.is_some_and(|former| !wanted.key.reads(&former.key)) {
             // There are no documents, but there may have been: their ids are no keys of this type.
-            for key in documents::id_keys(collection) {
+            for key in id_keys(collection) {
                 plan.delete(meta, key);
             }
         }
         wanted.store(plan, meta, row)?;
     }
     Ok(())
+}
+
+/// Formats the first of `count` document ids for a message, even if the description of their collection is damaged.
+pub fn show_ids(
+    snapshot: &Snapshot,
+    collection: &CollectionName,
+    first: &[u8],
+    count: u64,
+) -> String {
+    let description = Description::of_stored(snapshot, collection).ok().flatten();
+    let id = crate::json::from_key(description.as_ref().map(|found| &found.key), first);
+    match count {
+        1 => id.to_string(),
+        _ => format!("{id} (and {} others)", count - 1),
+    }
 }

@@ -88,6 +88,12 @@ pub fn quote_large_integers(id: &mut Value) {
     }
 }
 
+/// Converts an encoded key. Without a matching layout, the result is its [`bytes`].
+pub fn from_key(layout: Option<&core::key::KeyLayout>, key: &[u8]) -> Value {
+    let value = layout.and_then(|layout| layout.decode(key).ok());
+    value.map_or_else(|| bytes(key), from_value)
+}
+
 fn long_number(number: impl Display) -> Value {
     json!({ "$number": number.to_string() })
 }

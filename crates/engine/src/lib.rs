@@ -11,37 +11,44 @@
 mod access;
 pub mod changeset;
 pub mod compression;
+mod context;
 mod database;
 pub mod description;
 pub mod documents;
 pub mod encryption;
 mod error;
-#[cfg(feature = "replication")]
-mod follower;
-mod ids;
+mod housekeeping;
+pub mod index;
 pub mod jobs;
 pub mod json;
 pub mod keyvalue;
 pub mod limits;
+mod options;
 pub mod progress;
+mod replica;
 pub mod sort;
 pub mod statistics;
 pub mod sync;
+pub mod tables;
 #[cfg(test)]
 mod testing;
 pub mod transactions;
 pub mod user_code;
 pub mod views;
 mod watch;
+pub mod write;
 
 pub use access::{Access, DELETE_ATTEMPTS_MAX, Policy, Unrestricted};
 use bonsaidb_store::varint;
 pub use compression::Compression;
-pub use database::{Engine, EngineOptions, described, stored_schema, unrepaired, update_tables};
+pub use context::Context;
+#[cfg(feature = "replication")]
+pub use database::follower::note_entry;
+pub use database::kinds::{drop_indexes, is_index_table, stored_indexes};
+pub use database::{Engine, described, stored_schema, unrepaired, update_tables};
+pub use documents::IdPartition;
 #[cfg(feature = "encryption")]
 pub use error::VaultError;
 pub use error::{Error, ReadPasswordError};
-#[cfg(feature = "replication")]
-pub use follower::note_entry;
-pub use ids::IdPartition;
+pub use options::{EngineOptions, KeyValuePersistence, PersistenceThreshold};
 pub use watch::{Position, Watch};

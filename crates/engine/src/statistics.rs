@@ -3,11 +3,6 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use bonsaidb_core::schema::ViewName;
-use bonsaidb_store::Snapshot;
-
-use crate::Error;
-use crate::database::Engine;
-use crate::views::{ViewIndex, behind};
 
 /// Up to how many documents that a view does not have are counted.
 pub const BEHIND_MAX: u64 = 100_000;
@@ -34,34 +29,19 @@ pub struct ViewCounters {
 }
 
 impl ViewCounters {
+    /// Returns the statistics of an index. Without `behind`, it reports the last known lag.
+    pub fn statistics(&self, name: &ViewName, behind: Option<u64>) -> ViewStatistics {
+        if let Some(behind) = behind {
+            self.behind.store(behind, Ordering::Relaxed);
+        }
+        ViewStatistics {
+            name: name.clone(),
+            behind_documents: self.behind.load(Ordering::Relaxed),
+            errors: self.errors.load(Ordering::Relaxed),
+        }
+    }
+
     pub fn add_error(&self) {
         self.errors.fetch_add(1, Ordering::Relaxed);
-    }
-}
-
-impl Engine {
-    pub fn count_views(&self) -> Vec<ViewStatistics> {
-        // Whatever is wrong with the database is told to those who use it.
-        let snapshot = self.store.snapshot_if_open().ok().flatten();
-        let views = self.views().map(|view| {
-            if let Some(snapshot) = &snapshot
-                && let Ok(behind) = self.documents_behind(view, snapshot)
-            {
-                view.counters.behind.store(behind, Ordering::Relaxed);
-            }
-            ViewStatistics {
-                name: view.name.clone(),
-                behind_documents: view.counters.behind.load(Ordering::Relaxed),
-                errors: view.counters.errors.load(Ordering::Relaxed),
-            }
-        });
-        views.collect()
-    }
-
-    fn documents_behind(&self, view: &ViewIndex, snapshot: &Snapshot) -> Result<u64, Error> {
-        let state = view.state(snapshot, self.view_states.of(view.policy))?;
-        state.map_or(Ok(0), |state| {
-            behind(&view.name, &state, snapshot, BEHIND_MAX)
-        })
     }
 }

@@ -12,7 +12,7 @@ use bonsaidb_core::transaction::{Operation, Transaction};
 use bonsaidb_store::{MemoryFolder, Options, Store};
 
 use crate::jobs::Jobs;
-use crate::keyvalue::KeyValuePersistence;
+use crate::options::KeyValuePersistence;
 use crate::progress::ProgressListener;
 use crate::transactions::kept::Retention;
 use crate::{Access, Engine, EngineOptions, Error, Unrestricted, update_tables};
@@ -35,8 +35,8 @@ impl TestDatabase {
 
     /// Closes the engine, and opens another one on the same tables.
     pub fn reopen<S: Schema>(self) -> Self {
-        self.jobs.stop();
-        self.close();
+        self.options.jobs.stop();
+        self.indexes.close();
         Self::open_in::<S>(self.storage, |_| {})
     }
 
@@ -67,7 +67,7 @@ impl TestDatabase {
             .unwrap();
         let engine = Arc::new(Engine::open("test", schematic, store, options, None).unwrap());
         engine.start(|| {}, || {}).unwrap();
-        engine.start_housekeeping();
+        engine.housekeeper.start();
         Self { engine, storage }
     }
 

@@ -104,7 +104,7 @@ impl connection::Pages for ReadAhead {
         // Long documents would be in memory several at a time, and a session may lose its permission meanwhile.
         if self.count == SHORT_PAGES
             && page.flat.count() > 1
-            && self.database.data.parallelization > 1
+            && self.database.data.options.parallelization > 1
             && self.database.session().is_none()
         {
             self.start();

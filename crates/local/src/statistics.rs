@@ -124,7 +124,7 @@ impl Storage {
         let databases = stored.databases.into_iter().map(|database| {
             let data = self.data_in_use(&database.name);
             DatabaseStatistics {
-                views: data.map_or_else(Vec::new, |data| data.count_views()),
+                views: data.map_or_else(Vec::new, |data| data.index_statistics()),
                 name: database.name,
                 commits: database.commits,
                 conflicts: database.conflicts,

@@ -10,7 +10,7 @@ use bonsaidb_store::Snapshot;
 
 use crate::Error;
 use crate::description::Description;
-use crate::documents::collection_of;
+use crate::tables::collection_of;
 use crate::views::stored_views;
 
 /// The format that is known by its name.

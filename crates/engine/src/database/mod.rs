@@ -1,12 +1,16 @@
-//! An open database: its tables, indexes and background work.
+//! An open database: the engine, the migration of its tables, and the registry of index kinds.
 
 pub mod described;
 mod engine;
-mod housekeeping;
-mod replica;
+#[cfg(feature = "replication")]
+pub mod follower;
+pub mod kinds;
+mod migrate;
 mod schema;
-mod trim;
+#[cfg(test)]
+mod tests;
 pub mod unrepaired;
 
-pub use engine::{Engine, EngineOptions, update_tables};
+pub use engine::Engine;
+pub use migrate::update_tables;
 pub use schema::stored_schema;

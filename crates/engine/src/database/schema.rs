@@ -4,7 +4,7 @@ use bonsaidb_core::schema::{Qualified, SchemaName};
 use bonsaidb_store::{Plan, Read, Scope, Snapshot, TableId};
 
 use crate::Error;
-use crate::documents::META_TABLE;
+use crate::tables::META_TABLE;
 
 /// The row of the meta table with the name of the schema.
 const SCHEMA_KEY: &[u8] = b"schema";

@@ -4,7 +4,7 @@
 use bonsaidb_store::{Read, Scope, Snapshot};
 
 use crate::Error;
-use crate::documents::META_TABLE;
+use crate::tables::META_TABLE;
 
 /// The key of the marker row in the meta table. Recovery writes it first, and removes it last.
 pub const UNFINISHED_RECOVERY_KEY: &[u8] = b"recovery";

@@ -12,7 +12,7 @@ use super::packing::{PLAIN, Packing, damaged};
 use crate::Error;
 
 /// Longer contents stand apart.
-pub(super) const HERE_BYTES_MAX: usize = 32_000;
+pub(crate) const HERE_BYTES_MAX: usize = 32_000;
 
 /// The length of a piece, with which a row takes 16 pages of the file unless the id is long.
 const PIECE_BYTES: usize = 65_000;
@@ -32,14 +32,14 @@ pub const fn piece_count(length: usize) -> usize {
 }
 
 /// The pieces of contents that are stored as they are.
-pub(super) fn split(contents: &[u8]) -> Vec<Vec<u8>> {
+pub(crate) fn split(contents: &[u8]) -> Vec<Vec<u8>> {
     contents.chunks(PIECE_BYTES).map(<[u8]>::to_vec).collect()
 }
 
 /// The pieces of a document's contents as they are stored, and the bits of its form that say how.
 ///
 /// If these are not [`PLAIN`], each piece begins with a byte of its own: some may have become shorter, and others not.
-pub(super) fn encode(packing: &Packing, contents: &[u8]) -> (u8, Vec<Vec<u8>>) {
+pub(crate) fn encode(packing: &Packing, contents: &[u8]) -> (u8, Vec<Vec<u8>>) {
     let pieces = contents.chunks(PIECE_BYTES);
     let pieces = pieces.map(|piece| packing.encode(piece));
     let pieces = pieces.collect::<Vec<_>>();
@@ -52,7 +52,7 @@ pub(super) fn encode(packing: &Packing, contents: &[u8]) -> (u8, Vec<Vec<u8>>) {
 }
 
 /// Replaces contents of the length `before`, 0 if there were none apart.
-pub(super) fn replace(
+pub(crate) fn replace(
     plan: &mut Plan<'_>,
     table: TableId,
     id: &[u8],
@@ -68,7 +68,7 @@ pub(super) fn replace(
 }
 
 /// Whether all pieces of contents of a known length are there and can be read.
-pub(super) fn is_whole(
+pub(crate) fn is_whole(
     reader: &impl Read,
     table: TableId,
     id: &[u8],
@@ -83,7 +83,7 @@ pub(super) fn is_whole(
 }
 
 /// The greatest length that contents may have had of which the pieces alone are known.
-pub(super) fn length_of_pieces(
+pub(crate) fn length_of_pieces(
     reader: &impl Read,
     table: TableId,
     id: &[u8],
@@ -111,7 +111,7 @@ fn find(reader: &impl Read, table: TableId, id: &[u8], number: usize) -> Result<
 }
 
 /// Reads the contents of a document, which [`encode`] has made pieces of.
-pub(super) fn decode(
+pub(crate) fn decode(
     packing: &Packing,
     reader: &impl Read,
     id: &[u8],
@@ -138,7 +138,7 @@ pub(super) fn decode(
 }
 
 /// Reads contents of a known length that are stored as they are; returns nothing if they are not there.
-pub(super) fn read(
+pub(crate) fn read(
     reader: &impl Read,
     table: TableId,
     id: &[u8],

@@ -6,11 +6,10 @@
 use std::ops::{Bound, ControlFlow};
 
 use bonsaidb_core::schema::{CollectionName, Qualified};
-use bonsaidb_store::{Direction, Plan, Read};
+use bonsaidb_store::{Database, Direction, Plan, Read};
 
 use super::{Collection, packed};
 use crate::Error;
-use crate::database::Engine;
 
 /// A batch is small, since each write to one of its documents has it planned again.
 const BATCH_BYTES: usize = 256 << 10;
@@ -21,18 +20,17 @@ pub(super) fn unconverted_key(collection: &CollectionName) -> Vec<u8> {
 }
 
 impl Collection {
-    pub fn is_converted(&self, data: &Engine) -> Result<bool, Error> {
-        Ok(data
-            .store
+    pub fn is_converted(&self, store: &Database) -> Result<bool, Error> {
+        Ok(store
             .snapshot()?
-            .get(data.meta, &unconverted_key(&self.name))?
+            .get(self.meta, &unconverted_key(&self.name))?
             .is_none())
     }
 
     /// Plans the conversion of the next documents, and returns their number.
-    pub fn convert_batch(&self, data: &Engine, plan: &mut Plan<'_>) -> Result<u64, Error> {
+    pub fn convert_batch(&self, store: &Database, plan: &mut Plan<'_>) -> Result<u64, Error> {
         let key = unconverted_key(&self.name);
-        let Some(from) = plan.get_guarded(data.meta, &key)? else {
+        let Some(from) = plan.get_guarded(self.meta, &key)? else {
             return Ok(0);
         };
         let (mut documents, mut next, mut bytes) = (Vec::new(), None, 0);
@@ -62,11 +60,7 @@ impl Collection {
         let mut names = None;
         for document in &documents {
             let (header, contents) = (&document.header, &document.contents);
-            if let Some(stripped) =
-                self.packing
-                    .names
-                    .strip(&data.store, plan, &mut names, contents)
-            {
+            if let Some(stripped) = self.packing.names.strip(store, plan, &mut names, contents) {
                 plan.guard(self.documents, &header.id);
                 plan.put(
                     self.documents,
@@ -81,8 +75,8 @@ impl Collection {
             }
         }
         match next {
-            Some(next) => plan.put(data.meta, key, next),
-            None => plan.delete(data.meta, key),
+            Some(next) => plan.put(self.meta, key, next),
+            None => plan.delete(self.meta, key),
         }
         Ok(documents.len() as u64)
     }

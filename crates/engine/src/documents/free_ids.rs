@@ -14,7 +14,6 @@ use bonsaidb_store::{Plan, Read};
 
 use super::Collection;
 use crate::Error;
-use crate::database::Engine;
 
 /// Ids that no document ever had, between two that were the greatest.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -47,8 +46,8 @@ impl Gap {
     }
 
     /// Reads the longest one so far.
-    pub fn read(plan: &Plan<'_>, data: &Engine, collection: &Collection) -> Result<Self, Error> {
-        let Some(row) = plan.get(data.meta, &collection.gap_key)? else {
+    pub fn read(plan: &Plan<'_>, collection: &Collection) -> Result<Self, Error> {
+        let Some(row) = plan.get(collection.meta, &collection.gap_key)? else {
             return Ok(Self::default());
         };
         let parts = row
@@ -61,11 +60,11 @@ impl Gap {
         })
     }
 
-    pub fn store(&self, plan: &mut Plan<'_>, data: &Engine, collection: &Collection) {
+    pub fn store(&self, plan: &mut Plan<'_>, collection: &Collection) {
         let bytes = u32::try_from(self.length.len()).unwrap_or(u32::MAX);
         let before = self.before.as_deref().unwrap_or_default();
         let row = [&bytes.to_be_bytes(), &self.length[..], before].concat();
-        plan.put(data.meta, collection.gap_key.clone(), row);
+        plan.put(collection.meta, collection.gap_key.clone(), row);
     }
 }
 
@@ -78,9 +77,9 @@ pub(super) struct Place {
 }
 
 impl Place {
-    pub fn read(plan: &Plan<'_>, data: &Engine, collection: &Collection) -> Result<Self, Error> {
-        let Some(row) = plan.get(data.meta, &collection.place_key)? else {
-            let Gap { before: id, .. } = Gap::read(plan, data, collection)?;
+    pub fn read(plan: &Plan<'_>, collection: &Collection) -> Result<Self, Error> {
+        let Some(row) = plan.get(collection.meta, &collection.place_key)? else {
+            let Gap { before: id, .. } = Gap::read(plan, collection)?;
             return Ok(Self { round: 0, id });
         };
         let (round, id) = row.split_first_chunk().ok_or_else(|| damaged(collection))?;
@@ -90,10 +89,10 @@ impl Place {
         })
     }
 
-    pub fn store(&self, plan: &mut Plan<'_>, data: &Engine, collection: &Collection) {
+    pub fn store(&self, plan: &mut Plan<'_>, collection: &Collection) {
         let id = self.id.as_deref().unwrap_or_default();
         let row = [&self.round.to_be_bytes(), id].concat();
-        plan.raise(data.meta, collection.place_key.clone(), row);
+        plan.raise(collection.meta, collection.place_key.clone(), row);
     }
 
     /// Moves on to the next id that no document has. Returns nothing if all are taken.

@@ -10,12 +10,11 @@ use bonsaidb_store::{Direction, Plan, Read};
 
 use super::Collection;
 use super::free_ids::{Gap, Place};
+use super::id_allocator::Reservation;
 use crate::Error;
-use crate::database::Engine;
-use crate::ids::Reservation;
 
 #[derive(Default)]
-pub(super) struct Ids {
+pub(crate) struct Ids {
     reservation: Reservation,
     /// How many documents are pushed without an id.
     pub pushes: usize,
@@ -58,17 +57,17 @@ impl Ids {
     pub fn next(
         &mut self,
         plan: &mut Plan<'_>,
-        data: &Engine,
         collection: &Collection,
+        is_replicated: bool,
     ) -> Result<DocumentId, Error> {
         if self.pushed == 0 {
             // No id is taken out of a gap that comes to be meanwhile: it would be assigned twice.
-            plan.guard(data.meta, &collection.gap_key);
+            plan.guard(collection.meta, &collection.gap_key);
         }
         let count = self.pushes.saturating_sub(self.pushed);
-        let greatest = self.planned.greatest_ever(plan, data, collection)?;
+        let greatest = self.planned.greatest_ever(plan, collection)?;
         // A retry keeps its ids, so that it leaves no gap. Another leader may have assigned them.
-        let kept = (self.is_retry && !data.store.is_replicated())
+        let kept = (self.is_retry && !is_replicated)
             .then(|| collection.ids.next_reserved(&mut self.reservation));
         let next = kept.flatten().map_or_else(
             || collection.ids.next(&mut self.reservation, count, greatest),
@@ -80,7 +79,7 @@ impl Ids {
                 id
             }
             Err(error) if error.is_last_id() => {
-                let free = self.planned.next_free(plan, data, collection)?;
+                let free = self.planned.next_free(plan, collection)?;
                 free.inspect(|id| collection.ids.note_unreserved(id))
                     .ok_or(error)?
             }
@@ -94,7 +93,6 @@ impl Ids {
     pub fn note(
         &mut self,
         plan: &mut Plan<'_>,
-        data: &Engine,
         collection: &Collection,
         id: &DocumentId,
     ) -> Result<(), Error> {
@@ -105,22 +103,22 @@ impl Ids {
         if planned.greatest.as_ref() >= Some(id) || !collection.ids.is_followed(id) {
             return Ok(());
         }
-        let greatest = planned.greatest_ever(plan, data, collection)?.cloned();
+        let greatest = planned.greatest_ever(plan, collection)?.cloned();
         if greatest.as_ref() < Some(id) {
-            planned.note_gap(plan, data, collection, greatest.as_ref(), id)?;
+            planned.note_gap(plan, collection, greatest.as_ref(), id)?;
             planned.greatest = Some(id.clone());
         }
         Ok(())
     }
 
     /// Plans what is stored of the ids themselves.
-    pub fn finish(&self, plan: &mut Plan<'_>, data: &Engine, collection: &Collection) {
+    pub fn finish(&self, plan: &mut Plan<'_>, collection: &Collection) {
         if let Some(greatest) = &self.planned.greatest {
             let key = collection.greatest_id_key.clone();
-            plan.raise(data.meta, key, greatest.to_vec());
+            plan.raise(collection.meta, key, greatest.to_vec());
         }
         if let Some(place) = &self.planned.place {
-            place.store(plan, data, collection);
+            place.store(plan, collection);
         }
     }
 }
@@ -130,11 +128,10 @@ impl Planned {
     fn greatest_ever(
         &mut self,
         plan: &mut Plan<'_>,
-        data: &Engine,
         collection: &Collection,
     ) -> Result<Option<&DocumentId>, Error> {
         if !self.is_stored_read {
-            let stored = plan.get_to_raise(data.meta, &collection.greatest_id_key)?;
+            let stored = plan.get_to_raise(collection.meta, &collection.greatest_id_key)?;
             self.stored = match stored {
                 Some(id) => Some(DocumentId::try_from(&id[..])?),
                 None => last_followed(plan, collection)?,
@@ -148,7 +145,6 @@ impl Planned {
     fn note_gap(
         &mut self,
         plan: &mut Plan<'_>,
-        data: &Engine,
         collection: &Collection,
         greatest: Option<&DocumentId>,
         id: &DocumentId,
@@ -158,13 +154,13 @@ impl Planned {
         };
         let longest = match &mut self.gap {
             Some(longest) => longest,
-            None => self.gap.insert(Gap::read(plan, data, collection)?),
+            None => self.gap.insert(Gap::read(plan, collection)?),
         };
         if gap.is_longer_than(longest) {
             // Other transactions may be taking ids out of it.
-            plan.guard(data.meta, &collection.greatest_id_key);
-            plan.guard(data.meta, &collection.gap_key);
-            gap.store(plan, data, collection);
+            plan.guard(collection.meta, &collection.greatest_id_key);
+            plan.guard(collection.meta, &collection.gap_key);
+            gap.store(plan, collection);
             *longest = gap;
         }
         Ok(())
@@ -174,12 +170,11 @@ impl Planned {
     fn next_free(
         &mut self,
         plan: &Plan<'_>,
-        data: &Engine,
         collection: &Collection,
     ) -> Result<Option<DocumentId>, Error> {
         let place = match &mut self.place {
             Some(place) => place,
-            None => self.place.insert(Place::read(plan, data, collection)?),
+            None => self.place.insert(Place::read(plan, collection)?),
         };
         place.advance(plan, collection)
     }

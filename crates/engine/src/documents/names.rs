@@ -12,8 +12,8 @@ use bonsaidb_core::schema::{CollectionName, Qualified, versions};
 use bonsaidb_pot::{Dictionary, Unstripped};
 use bonsaidb_store::{Database, Plan, Read, TableId, Value};
 
-use super::META_TABLE;
 use crate::Error;
+use crate::tables::META_TABLE;
 
 /// The name of the table with the second copy, and the key of both.
 pub(super) fn names_name(collection: &CollectionName) -> String {

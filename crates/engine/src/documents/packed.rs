@@ -33,8 +33,14 @@ const HEADER_BYTES: usize = 1 + REVISION_BYTES;
 /// How many bytes a revision takes, here and in view entries.
 pub const REVISION_BYTES: usize = 4 + 32;
 
+/// The placeholder for a revision that is unreadable, or that an index entry does not store.
+pub const UNKNOWN: Revision = Revision {
+    id: 0,
+    sha256: [0; 32],
+};
+
 /// Returns the stored form of a document, and the pieces of its contents if they stand apart.
-pub(super) fn pack(
+pub(crate) fn pack(
     packing: &Packing,
     revision: Revision,
     contents: &[u8],
@@ -53,7 +59,7 @@ pub(super) fn pack(
 }
 
 /// Returns the stored form of a document whose contents have `length` bytes with their names.
-pub(super) fn pack_stripped(
+pub(crate) fn pack_stripped(
     packing: &Packing,
     revision: Revision,
     length: usize,
@@ -73,7 +79,7 @@ pub(super) fn pack_stripped(
 }
 
 /// Whether a stored document has its contents in it, with their names.
-pub(super) fn has_names(bytes: &[u8]) -> bool {
+pub(crate) fn has_names(bytes: &[u8]) -> bool {
     bytes
         .first()
         .is_some_and(|form| form & (HERE | STRIPPED) == HERE)
@@ -155,7 +161,7 @@ pub fn length_apart(bytes: &[u8], id: &[u8]) -> Result<usize, Error> {
 
 /// How many bytes a document and its id take in memory.
 #[inline]
-pub(super) fn length(bytes: &[u8], id: &[u8]) -> Result<usize, Error> {
+pub(crate) fn length(bytes: &[u8], id: &[u8]) -> Result<usize, Error> {
     Ok(id.len() + HEADER_BYTES + split(bytes, id)?.length)
 }
 
@@ -194,7 +200,7 @@ pub fn document(
 
 /// Appends the contents of a stored document, and returns its header.
 #[inline]
-pub(super) fn append_contents(
+pub(crate) fn append_contents(
     reader: &impl Read,
     packing: &Packing,
     bytes: &[u8],

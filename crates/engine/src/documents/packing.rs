@@ -12,8 +12,8 @@ use bonsaidb_core::shown;
 use bonsaidb_store::{Scope, Snapshot, TableId};
 
 use super::names::Names;
-use super::{ABSENT, contents_name};
 use crate::compression::Compression;
+use crate::tables::{ABSENT, contents_name};
 use crate::{Error, compression};
 
 /// A bit of a form: the bytes are compressed.

@@ -10,9 +10,10 @@ use bonsaidb_core::shown;
 use bonsaidb_store::{self as store, Between, Direction, Read};
 
 use crate::Error;
+use crate::documents::Collection;
 use crate::documents::packed::{self, REVISION_BYTES};
-use crate::documents::{ABSENT, Collection};
 use crate::limits::{Budget, Room};
+use crate::tables::{ABSENT, continue_if};
 
 /// The documents of a collection in one snapshot, or in a plan.
 pub struct Documents<'a, R> {
@@ -234,11 +235,7 @@ impl<R: Read> Documents<'_, R> {
             }
             add(bytes.map_err(Error::from), key)?;
             found += 1;
-            Ok(if found == list.limit {
-                ControlFlow::Break(())
-            } else {
-                ControlFlow::Continue(())
-            })
+            Ok(continue_if(found != list.limit))
         })?;
         if let Some(next) = next {
             list.pass(found, next);

@@ -1,78 +1,29 @@
 //! The tables of a collection.
 
-use std::ops::{Bound, ControlFlow};
+use std::ops::ControlFlow;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::document::KeyId;
 use bonsaidb_core::schema::checked;
 use bonsaidb_core::schema::contents::Decode;
-use bonsaidb_core::schema::{CollectionName, Qualified, Schematic};
-use bonsaidb_store::{Direction, LogIndex, Plan, Read, Scope, Snapshot, TableId};
+use bonsaidb_core::schema::{CollectionName, Schematic};
+use bonsaidb_store::{LogIndex, Plan, Scope, Snapshot, TableId};
 
+use super::id_allocator::IdAllocator;
+use super::id_allocator::IdPartition;
 use crate::Error;
 use crate::compression::Compression;
 use crate::documents::Packing;
 use crate::documents::changes::{self, ChangePosition};
 use crate::documents::names::{Names, names_name};
-use crate::ids::IdAllocator;
-use crate::ids::IdPartition;
+use crate::tables::{
+    ABSENT, META_TABLE, changes_name, contents_name, has_rows, id_keys, table_name,
+};
 use crate::user_code;
-
-/// Id high-water marks of collections, and whatever else is one row.
-pub const META_TABLE: &str = "meta";
-
-/// What the names of tables with documents begin with.
-const DOCUMENTS_PREFIX: &str = "documents/";
-
-/// What stands for a table that a read-only storage does not have.
-pub const ABSENT: TableId = TableId::new(u32::MAX);
-
-/// The name of the table that holds the documents of a collection.
-pub fn table_name(collection: &CollectionName) -> String {
-    format!("{DOCUMENTS_PREFIX}{}", collection.encoded())
-}
-
-/// The name of the table that holds the long contents of documents.
-pub fn contents_name(collection: &CollectionName) -> String {
-    format!("contents/{}", collection.encoded())
-}
-
-/// The name of the table that holds the [index of changes](super::changes).
-pub fn changes_name(collection: &CollectionName) -> String {
-    format!("changed/{}", collection.encoded())
-}
 
 /// What the names of the tables began with that former versions had for the changes.
 const FORMER_CHANGES_PREFIX: &str = "changes/";
-
-/// The row of the meta table with the greatest id that a document of the collection ever had.
-pub fn greatest_id_key(collection: &CollectionName) -> Vec<u8> {
-    format!("greatest-id/{}", collection.encoded()).into_bytes()
-}
-
-/// The rows of the meta table about the ids of a collection: the greatest, the longest gap, and the last that was assigned
-/// below the greatest.
-pub fn id_keys(collection: &CollectionName) -> [Vec<u8>; 3] {
-    let key = |name| format!("{name}/{}", collection.encoded()).into_bytes();
-    [
-        greatest_id_key(collection),
-        key("longest-gap"),
-        key("last-free-id"),
-    ]
-}
-
-/// The collection whose documents a table holds.
-pub fn collection_of(table: &str) -> Option<CollectionName> {
-    table.strip_prefix(DOCUMENTS_PREFIX)?.parse().ok()
-}
-
-/// Whether there is anything in a table.
-pub fn has_rows(reader: &impl Read, table: TableId) -> Result<bool, Error> {
-    let all = (Bound::Unbounded, Bound::Unbounded);
-    let mut rows = reader.range(table, all, Direction::Ascending)?;
-    Ok(rows.next().transpose()?.is_some())
-}
 
 /// Creates the tables of one scope that the collections of a schema do not have yet, and drops those that are
 /// not used any more.
@@ -118,6 +69,8 @@ pub struct Collection {
     pub name: CollectionName,
     /// Document id -> stored document.
     pub documents: TableId,
+    /// The meta table, which holds the id counters.
+    pub meta: TableId,
     pub packing: Packing,
     /// How many bytes of documents are indexed at once.
     pub batch_bytes: usize,
@@ -150,21 +103,21 @@ impl Collection {
         compression: Option<Compression>,
         partition: Option<IdPartition>,
         memory_bytes: usize,
+        has_lazy_views: bool,
     ) -> Result<Self, Error> {
         let [greatest_id_key, gap_key, place_key] = id_keys(name);
         let table = |name: &str, scope| snapshot.find_table(name, scope).unwrap_or(ABSENT);
         Ok(Self {
             name: name.clone(),
             documents: table(&table_name(name), Scope::Replicated),
+            meta: table(META_TABLE, Scope::Replicated),
             packing: Packing {
                 compression,
                 ..Packing::to_read(snapshot, name)
             },
             batch_bytes: (memory_bytes / 128).clamp(256 << 10, 8 << 20),
             changes: table(&changes_name(name), Scope::Node),
-            has_lazy_views: schematic
-                .views_in_collection(name)
-                .any(|view| !view.update_policy().is_eager()),
+            has_lazy_views,
             encryption_key: schematic
                 .encryption_key_for_collection(name)
                 .cloned()

@@ -6,9 +6,12 @@
 //! are compressed ‖ its expiration if there is one: seconds, 8 bytes, and nanoseconds, 4, both big-endian ‖ the bytes, or their length,
 //! varint, and a [block](crate::compression), or the number, 8 bytes little-endian.
 
+use std::time::Duration;
+
 use bonsaidb_core::keyvalue::{KeyOperation, Numeric, Timestamp, Value};
 
 use crate::compression::Compression;
+use crate::tables::split_row_key;
 use crate::{Error, compression, varint};
 
 /// The longest namespace and key together. Bytes of keys are part of keys of the database, twice.
@@ -17,6 +20,9 @@ pub(super) const KEY_BYTES_MAX: usize = 1 << 19;
 /// The longest value, and the longest values of a transaction together. All that has changed is written in one
 /// transaction of the store.
 pub(super) const VALUE_BYTES_MAX: usize = 256 << 20;
+
+/// How far what a node knows of the leader's clock may be off.
+const CLOCK_MARGIN: Duration = Duration::from_secs(1);
 
 const EXPIRES: u8 = 4;
 
@@ -69,14 +75,6 @@ pub fn row_key_of(namespace: Option<&str>, key: &str) -> Result<Vec<u8>, Error> 
     Ok(row)
 }
 
-/// The namespace and the key of a row.
-pub fn split_row_key(mut row: &[u8]) -> Option<(&str, &str)> {
-    let length = usize::try_from(varint::split(&mut row)?).ok()?;
-    let (namespace, key) = row.split_at_checked(length)?;
-    let text = |bytes| std::str::from_utf8(bytes).ok();
-    Some((text(namespace)?, text(key)?))
-}
-
 impl Entry {
     /// About how much memory it takes beside the key.
     pub fn bytes(&self) -> usize {
@@ -84,6 +82,11 @@ impl Entry {
             Value::Bytes(bytes) => bytes.len(),
             Value::Numeric(_) => 0,
         }
+    }
+
+    /// Whether only the leader can tell if the entry is still there.
+    pub fn expires_soon(&self, now: Timestamp) -> bool {
+        self.has_expired(now + CLOCK_MARGIN)
     }
 
     /// Whether the key counts as absent.

@@ -6,16 +6,11 @@
 //! A record is a [changeset](crate::changeset) from the key of a row to its [entry](Entry::encode): all changes of one operation or
 //! transaction. Expiry is not journaled, since replay finds the entry expired as well.
 
-use std::sync::Arc;
-
-use bonsaidb_store::{self as store, Read};
+use bonsaidb_store as store;
 
 use crate::Error;
 use crate::changeset;
-use crate::database::Engine;
-use crate::documents::ABSENT;
 use crate::keyvalue::entry::Entry;
-use crate::keyvalue::store::{KeyValueStore, damaged};
 
 /// The row of the meta table with the number of the last record that is committed: 8 bytes, little-endian.
 pub(super) const COMMITTED_KEY: &[u8] = b"key-journal";
@@ -31,6 +26,18 @@ pub(super) struct Journal {
 }
 
 impl Journal {
+    pub const fn new(records: store::Journal, committed: u64, is_used: bool) -> Self {
+        Self {
+            records,
+            committed,
+            is_used,
+        }
+    }
+
+    pub fn remove(&mut self) -> Result<(), Error> {
+        Ok(self.records.remove()?)
+    }
+
     /// Appends the changes of one operation or transaction.
     pub fn append<'a>(
         &mut self,
@@ -53,71 +60,5 @@ impl Journal {
 
     pub fn note_committed(&mut self, number: u64) {
         self.committed = self.committed.max(number);
-    }
-}
-
-impl KeyValueStore {
-    /// Opens the journal, and replays what an earlier run has acknowledged and not committed.
-    pub(super) fn recover(&self, data: &Arc<Engine>) -> Result<(), Error> {
-        if self.keys == ABSENT || data.meta == ABSENT {
-            return Ok(());
-        }
-        let committed = match data
-            .store
-            .snapshot()?
-            .get(data.meta, COMMITTED_KEY)
-            .map_err(Error::from)
-        {
-            Err(error) if error.is_damaged_value() || error.is_damaged_page() => None,
-            row => row?.and_then(|row| row.first_chunk().copied()),
-        };
-        let committed = committed.map_or(0, u64::from_le_bytes);
-        let salt = crc32fast::hash(&data.epoch.to_le_bytes());
-        let (records, replayed) = store::Journal::open(&data.store, salt, committed)?;
-        let is_used = self.persistence.is_immediate();
-        self.memory.lock().journal = Some(Journal {
-            records,
-            committed,
-            is_used,
-        });
-        for record in &replayed {
-            self.replay(data, record)?;
-        }
-        if !replayed.is_empty() && !data.is_read_only {
-            // No change is taken until these are written. If the disk is full, they can be read meanwhile.
-            self.memory.lock().is_failing = true;
-            if let Err(error) = self.write_all(data) {
-                tracing::warn!(db.namespace = %data.name, %error, "the keys of the journal are not written yet");
-            }
-        }
-        self.remove_journal()
-    }
-
-    fn replay(&self, data: &Engine, mut record: &[u8]) -> Result<(), Error> {
-        let mut key = Vec::new();
-        while !record.is_empty() {
-            let value = changeset::take(&mut record, &mut key).ok_or_else(damaged)?;
-            let entry = value.map(|value| Entry::decode(&key, value)).transpose()?;
-            let read = |key: &[u8]| {
-                self.read(data, key).or_else(|error| {
-                    if error.is_damaged_value() {
-                        Ok(None)
-                    } else {
-                        Err(error)
-                    }
-                })
-            };
-            let (mut memory, slot) = self.with_entry_read(data, &key, read)?;
-            memory.change(slot, entry);
-        }
-        Ok(())
-    }
-
-    /// Removes the files of the journal if all its records are committed. The next change makes new ones.
-    pub fn remove_journal(&self) -> Result<(), Error> {
-        match &mut self.memory.lock().journal {
-            Some(journal) if journal.uncommitted().is_none() => Ok(journal.records.remove()?),
-            _ => Ok(()),
-        }
     }
 }

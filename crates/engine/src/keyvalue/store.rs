@@ -1,6 +1,5 @@
 //! Executing single operations, and listing keys.
 
-use std::collections::BTreeMap;
 use std::ops::{Bound, ControlFlow};
 use std::sync::{Arc, Condvar, Mutex};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
@@ -8,24 +7,18 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 #[cfg(feature = "async")]
 use bonsaidb_core::circulate::flume;
 use bonsaidb_core::keyvalue::{Command, KeyOperation, KeyRange, Numeric, Output, Timestamp, Value};
-use bonsaidb_store::{self as store, Direction, Read, Snapshot, TableId};
+use bonsaidb_store::{self as store, Snapshot};
 
 use super::command::{self, Change};
-use super::entry::{Entry, SHORT_KEY_BYTES, row_key, row_key_of, short_row_key, split_row_key};
+use super::entry::{Entry, SHORT_KEY_BYTES, row_key, row_key_of, short_row_key};
 use super::memory::{Key, Memory, Presence, STEP, Slot};
+use super::snapshot::Moment;
+use super::tables::{EXPIRATIONS_TABLE, KEYS_TABLE, KvTables};
 use crate::Error;
-use crate::database::Engine;
-use crate::documents::{ABSENT, has_rows};
-use crate::keyvalue::KeyValuePersistence;
+use crate::context::Context;
 use crate::sync::{Latch, LatchGuard, lock};
+use crate::tables::{ABSENT, continue_if, has_rows, split_row_key};
 use crate::transactions::follow::Commits;
-
-/// The table of entries.
-pub const KEYS_TABLE: &str = "keys";
-
-/// The table that has the entries which expire in the order in which they do: expiration, 12 bytes
-/// big-endian ‖ key of the entry -> nothing.
-pub const EXPIRATIONS_TABLE: &str = "expirations";
 
 /// Stands for an entry that cannot be read, where a command does not look at it.
 pub(super) const DAMAGED: Entry = Entry {
@@ -34,11 +27,10 @@ pub(super) const DAMAGED: Entry = Entry {
 };
 
 /// The key-value store of one database.
-#[derive(Debug)]
 pub struct KeyValueStore {
-    pub(super) keys: TableId,
-    pub(super) expirations: TableId,
-    pub(super) persistence: KeyValuePersistence,
+    pub(super) context: Arc<Context>,
+    /// The persistent part.
+    pub tables: KvTables,
     /// Held for moments; entries are not read from the disk meanwhile.
     pub(super) memory: Latch<Memory>,
     /// Told when a key is not busy any more.
@@ -61,24 +53,27 @@ pub(super) fn now() -> Timestamp {
 impl KeyValueStore {
     /// Returns the expiration time of the key of `operation`.
     pub fn expiration(
-        &self,
-        data: &Arc<Engine>,
+        self: &Arc<Self>,
         operation: &KeyOperation,
     ) -> Result<Option<Timestamp>, Error> {
-        let (mut memory, slot) = self.with_entry(data, &row_key(operation)?)?;
+        let (mut memory, slot) = self.with_entry(&row_key(operation)?)?;
         Ok(memory.get(slot).and_then(|entry| entry.expiration))
     }
 
-    pub fn new(
-        keys: TableId,
-        expirations: TableId,
-        persistence: KeyValuePersistence,
-        reservation: bonsaidb_store::Reservation,
-    ) -> Self {
+    pub fn new(context: &Arc<Context>, snapshot: &Snapshot) -> Self {
+        let [keys, expirations] = [KEYS_TABLE, EXPIRATIONS_TABLE].map(|name| {
+            snapshot
+                .find_table(name, store::Scope::Replicated)
+                .unwrap_or(ABSENT)
+        });
+        let reservation = context.store.memory().reserve(store::Usage::Entries);
         Self {
-            keys,
-            expirations,
-            persistence,
+            context: Arc::clone(context),
+            tables: KvTables {
+                context: Arc::clone(context),
+                keys,
+                expirations,
+            },
             memory: Latch::new(Memory::new(reservation)),
             released: Condvar::new(),
             writing: Mutex::default(),
@@ -88,19 +83,19 @@ impl KeyValueStore {
     }
 
     /// Replays the journal, and has what has expired removed, if anything expires.
-    pub fn begin(&self, data: &Arc<Engine>) -> Result<(), Error> {
-        self.recover(data)?;
-        if self.expirations == ABSENT || data.is_read_only {
+    pub fn begin(self: &Arc<Self>) -> Result<(), Error> {
+        self.recover()?;
+        if self.tables.expirations == ABSENT || self.context.options.read_only {
             return Ok(());
         }
-        if has_rows(&data.store.snapshot()?, self.expirations)? {
-            self.attend(data, Instant::now());
+        if has_rows(&self.context.store.snapshot()?, self.tables.expirations)? {
+            self.attend(Instant::now());
         }
         Ok(())
     }
 
     /// Executes one operation.
-    pub fn execute(&self, data: &Arc<Engine>, operation: KeyOperation) -> Result<Output, Error> {
+    pub fn execute(self: &Arc<Self>, operation: KeyOperation) -> Result<Output, Error> {
         let long;
         let mut buffer = [0; SHORT_KEY_BYTES];
         let key = if let Some(short) = short_row_key(&operation, &mut buffer) {
@@ -110,13 +105,13 @@ impl KeyValueStore {
             &long
         };
         if !matches!(operation.command, Command::Get { delete: false }) {
-            self.make_way(data)?;
+            self.make_way()?;
         }
-        let (mut memory, slot) = match self.with_entry(data, key) {
+        let (mut memory, slot) = match self.with_entry(key) {
             Err(error)
                 if error.is_damaged_value() && command::is_unconditional(&operation.command) =>
             {
-                return self.replace(data, key, operation.command);
+                return self.replace(key, operation.command);
             }
             found => found?,
         };
@@ -131,7 +126,7 @@ impl KeyValueStore {
             return Ok(output);
         }
         let after = change.into_entry();
-        if !self.is_writable(data) {
+        if !self.is_writable() {
             // A read-only storage has no need to forget what has expired.
             return match (has_expired, after) {
                 (true, None) => Ok(output),
@@ -142,59 +137,59 @@ impl KeyValueStore {
             memory.journal([(key, after.as_ref())])?;
         }
         memory.change(slot, after);
-        self.changed(data, memory);
+        self.changed(memory);
         Ok(output)
     }
 
     /// Executes an unconditional command on a key whose entry is damaged.
-    fn replace(&self, data: &Arc<Engine>, key: &[u8], command: Command) -> Result<Output, Error> {
+    fn replace(self: &Arc<Self>, key: &[u8], command: Command) -> Result<Output, Error> {
         let (output, change) = command::execute(Some(&DAMAGED), command, now)?;
-        if !self.is_writable(data) {
+        if !self.is_writable() {
             return Err(store::Error::ReadOnly.into());
         }
-        let (mut memory, slot) = self.with_entry_read(data, key, |_| Ok(None))?;
+        let (mut memory, slot) = self.with_entry_read(key, |_| Ok(None))?;
         let after = change.into_entry();
         if let Err(error) = memory.journal([(key, after.as_ref())]) {
             memory.forget_stored(slot); // It must not pass for absent.
             return Err(error);
         }
         memory.change(slot, after);
-        self.changed(data, memory);
+        self.changed(memory);
         Ok(output)
     }
 
-    pub(super) fn is_writable(&self, data: &Engine) -> bool {
-        self.keys != ABSENT && !data.is_read_only
+    pub(super) fn is_writable(&self) -> bool {
+        self.tables.keys != ABSENT && !self.context.options.read_only
     }
 
     /// Writes what has changed if that takes too much memory, or if the last write has failed. When it fails, nothing
     /// more can be changed: what is answered should not be lost for a reason that is known.
-    pub(super) fn make_way(&self, data: &Arc<Engine>) -> Result<(), Error> {
-        data.store.check_process()?;
-        if data.store.is_replicated() && !data.is_read_only {
+    pub(super) fn make_way(self: &Arc<Self>) -> Result<(), Error> {
+        self.context.store.check_process()?;
+        if self.context.store.is_replicated() && !self.context.options.read_only {
             // Its node does not run. A change in memory would never be written.
-            let database = data.name.clone();
+            let database = self.context.name.clone();
             return Err(store::Error::NotLeading { database }.into());
         }
         if self.memory.lock().has_to_be_written() {
-            self.write_all(data)?;
+            self.write_all()?;
         }
         Ok(())
     }
 
     /// Whether an operation may have to wait, for the disk or for a key.
     #[cfg(feature = "async")]
-    pub fn may_wait(&self, data: &Engine) -> bool {
+    pub fn may_wait(&self) -> bool {
         let memory = self.memory.lock();
-        memory.has_claims() || memory.has_to_be_written() || data.store.is_replicated()
+        memory.has_claims() || memory.has_to_be_written() || self.context.store.is_replicated()
     }
 
     /// Returns what receives something when entries have changed, or the database is gone. What is read after this call
     /// has all changes that it does not tell of.
     #[cfg(feature = "async")]
-    pub fn next_change(&self, data: &Engine) -> flume::Receiver<()> {
-        if data.store.is_replicated() {
-            return data.commits.next();
+    pub fn next_change(&self) -> flume::Receiver<()> {
+        if self.context.store.is_replicated() {
+            return self.context.transaction_log.commits.next();
         }
         let next = self.changes.next();
         if self.memory.lock().is_closed {
@@ -204,33 +199,37 @@ impl KeyValueStore {
     }
 
     /// Sees to it that changes are written when the configuration says so.
-    pub(super) fn changed(&self, data: &Arc<Engine>, memory: LatchGuard<'_, Memory>) {
+    pub(super) fn changed(self: &Arc<Self>, memory: LatchGuard<'_, Memory>) {
         let due = self.next_write(&memory);
         drop(memory);
         self.changes.notify();
         if let Some(due) = due {
-            self.attend(data, due);
+            self.attend(due);
         }
     }
 
     /// Has a thread of the storage look after the store at some time, if none comes before.
-    pub(super) fn attend(&self, data: &Arc<Engine>, at: Instant) {
+    pub(super) fn attend(self: &Arc<Self>, at: Instant) {
         if !self.memory.lock().attend(at) {
             return;
         }
-        let weak = Arc::downgrade(data);
-        data.key_writer.spawn_at(at, move || {
+        let weak = Arc::downgrade(self);
+        self.context.options.key_writer.spawn_at(at, move || {
             // One that is closed has written everything.
-            if let Some(data) = weak.upgrade() {
-                data.key_value.memory.lock().attended(at);
-                data.key_value.tend(&data);
+            if let Some(store) = weak.upgrade() {
+                store.memory.lock().attended(at);
+                store.tend();
             }
         });
     }
 
     /// When the configuration wants what has changed to be written.
     pub(super) fn next_write(&self, memory: &Memory) -> Option<Instant> {
-        let wait = self.persistence.wait_after(memory.changes());
+        let wait = self
+            .context
+            .options
+            .key_value_persistence
+            .wait_after(memory.changes());
         // Early enough, so that no operation has to wait.
         let wait = if memory.is_half_full() {
             Some(Duration::ZERO)
@@ -241,28 +240,23 @@ impl KeyValueStore {
     }
 
     /// Locks the entries when that of `key` is among them. Returns where it is.
-    pub(super) fn with_entry(
-        &self,
-        data: &Engine,
-        key: &[u8],
-    ) -> Result<(LatchGuard<'_, Memory>, Slot), Error> {
-        self.with_entry_read(data, key, |key| self.read(data, key))
+    pub(super) fn with_entry(&self, key: &[u8]) -> Result<(LatchGuard<'_, Memory>, Slot), Error> {
+        self.with_entry_read(key, |key| self.tables.read(key))
     }
 
     /// Does what [`with_entry`](Self::with_entry) does, and has `read` find an entry that is not in memory.
     pub(super) fn with_entry_read(
         &self,
-        data: &Engine,
         key: &[u8],
         read: impl FnOnce(&[u8]) -> Result<Option<Entry>, Error>,
     ) -> Result<(LatchGuard<'_, Memory>, Slot), Error> {
-        data.store.check_process()?;
+        self.context.store.check_process()?;
         let mut memory = self.memory.lock();
         loop {
             if memory.is_closed {
                 drop(memory);
                 // It was closed or deleted, or is about to be.
-                return match data.store.snapshot() {
+                return match self.context.store.snapshot() {
                     Ok(_) => Err(store::Error::Closed.into()),
                     Err(error) => Err(error.into()),
                 };
@@ -291,26 +285,19 @@ impl KeyValueStore {
         }
     }
 
-    pub(super) fn read(&self, data: &Engine, key: &[u8]) -> Result<Option<Entry>, Error> {
-        if self.keys == ABSENT {
-            return Ok(None);
-        }
-        let stored = data.store.snapshot()?.get(self.keys, key)?;
-        stored.map(|value| Entry::decode(key, &value)).transpose()
+    /// Returns the entry that an operation is about, also if it has expired.
+    pub fn committed(self: &Arc<Self>, operation: &KeyOperation) -> Result<Option<Entry>, Error> {
+        self.write_all()?; // Nothing, but right after the database became replicated.
+        self.tables.read(&row_key(operation)?)
     }
 
     /// Lists keys in the order of their bytes.
-    pub fn list(&self, data: &Engine, range: &KeyRange) -> Result<Vec<String>, Error> {
-        self.list_at(data, range, now())
+    pub fn list(&self, range: &KeyRange) -> Result<Vec<String>, Error> {
+        self.list_at(range, now())
     }
 
     /// Lists the keys that have not expired at some time.
-    pub fn list_at(
-        &self,
-        data: &Engine,
-        range: &KeyRange,
-        now: Timestamp,
-    ) -> Result<Vec<String>, Error> {
+    pub fn list_at(&self, range: &KeyRange, now: Timestamp) -> Result<Vec<String>, Error> {
         let row = |key| row_key_of(range.namespace.as_deref(), key);
         let (prefix, after) = (row(&range.prefix)?, range.after.as_deref().map(row));
         let after = after.transpose()?.filter(|after| *after >= prefix);
@@ -323,7 +310,7 @@ impl KeyValueStore {
             return Ok(keys);
         }
         let is_present = |entry: &Entry| (!entry.has_expired(now)).then_some(());
-        let moment = self.moment(data, is_listed, is_present)?;
+        let moment = self.moment(is_listed, is_present)?;
         let is_stored = |_: &[u8], value: &[u8]| {
             let has_expired = Entry::is_expired(value, now).ok_or_else(damaged)?;
             Ok((!has_expired).then_some(()))
@@ -339,11 +326,7 @@ impl KeyValueStore {
             entry?;
             let (_, key) = split_row_key(key).ok_or_else(damaged)?;
             keys.push(key.to_owned());
-            Ok(if keys.len() >= limit {
-                ControlFlow::Break(())
-            } else {
-                ControlFlow::Continue(())
-            })
+            Ok(continue_if(keys.len() < limit))
         })?;
         Ok(keys)
     }
@@ -352,25 +335,24 @@ impl KeyValueStore {
     /// what `take` makes of them: nothing for one that counts as absent.
     pub fn moment<T>(
         &self,
-        data: &Engine,
         is_wanted: impl Fn(&[u8]) -> bool,
         take: impl Fn(&Entry) -> Option<T>,
     ) -> Result<Moment<T>, Error> {
         // A database with a snapshot has its file open. So the one below is taken without a file being opened.
-        let _open = data.store.snapshot()?;
+        let _open = self.context.store.snapshot()?;
         let memory = self.memory.lock();
         let unwritten = memory.unwritten().filter(|(key, _)| is_wanted(key));
         let unwritten = unwritten.map(|(key, entry)| (Arc::clone(key), entry.and_then(&take)));
         Ok(Moment {
             unwritten: unwritten.collect(),
             // With the latch held, so that nothing is written between the two.
-            snapshot: data.store.snapshot()?,
-            keys: self.keys,
+            snapshot: self.context.store.snapshot()?,
+            keys: self.tables.keys,
         })
     }
 
     /// Returns the state of this moment, which has all or nothing of a transaction on documents and keys.
-    pub fn whole_moment(&self, data: &Engine) -> Result<Moment<Entry>, Error> {
+    pub fn whole_moment(&self) -> Result<Moment<Entry>, Error> {
         // Such a transaction is seen in snapshots before its keys are in memory. No other begins meanwhile.
         let _planning = lock(&self.planning);
         let mut memory = self.memory.lock();
@@ -378,7 +360,7 @@ impl KeyValueStore {
             memory = memory.wait(&self.released);
         }
         drop(memory);
-        self.moment(data, |_| true, |entry| Some(entry.clone()))
+        self.moment(|_| true, |entry| Some(entry.clone()))
     }
 
     /// Forgets entries that are only kept in case that they are of use, and closes the journal.
@@ -397,103 +379,6 @@ impl KeyValueStore {
             looks = looks.saturating_sub(STEP);
         }
         self.memory.lock().shrink();
-    }
-}
-
-/// The entries of one moment.
-pub struct Moment<T> {
-    /// Those that are not in the snapshot as they were.
-    unwritten: BTreeMap<Key, Option<T>>,
-    pub snapshot: Snapshot,
-    keys: TableId,
-}
-
-impl<T> Moment<T> {
-    /// Returns an entry; `decode` reads a stored one.
-    pub fn get(
-        &self,
-        key: &[u8],
-        decode: impl Fn(&[u8], &[u8]) -> Result<Option<T>, Error>,
-    ) -> Result<Option<T>, Error>
-    where
-        T: Clone,
-    {
-        match self.unwritten.get(key) {
-            Some(entry) => Ok(entry.clone()),
-            None => self.stored(key, decode),
-        }
-    }
-
-    /// Returns an entry as it is stored, whatever it is now.
-    pub fn stored(
-        &self,
-        key: &[u8],
-        decode: impl Fn(&[u8], &[u8]) -> Result<Option<T>, Error>,
-    ) -> Result<Option<T>, Error> {
-        if self.keys == ABSENT {
-            return Ok(None);
-        }
-        match self.snapshot.get(self.keys, key)? {
-            Some(value) => decode(key, &value),
-            None => Ok(None),
-        }
-    }
-
-    /// The keys of the rows that are not in the snapshot as they were.
-    pub fn unwritten_keys(&self) -> impl Iterator<Item = &[u8]> {
-        self.unwritten.keys().map(|key| &**key)
-    }
-
-    /// Calls `visit` with each entry, or why it cannot be read, in the order of the keys of their rows, until that breaks.
-    /// `decode` reads the stored one of a row; it returns nothing if that counts as absent.
-    pub fn visit(
-        &self,
-        start: Bound<&[u8]>,
-        decode: impl Fn(&[u8], &[u8]) -> Result<Option<T>, Error>,
-        mut visit: impl FnMut(&[u8], Result<&T, Error>) -> Result<ControlFlow<()>, Error>,
-    ) -> Result<(), Error> {
-        let range = (start, Bound::Unbounded);
-        let mut unwritten = self.unwritten.range::<[u8], _>(range).peekable();
-        let mut flow = ControlFlow::Continue(());
-        if self.keys != ABSENT {
-            let mut rows =
-                self.snapshot
-                    .range_past_damage(self.keys, range, Direction::Ascending)?;
-            rows.visit_all(|key, value| {
-                while let Some((key, entry)) = unwritten.next_if(|(first, _)| ***first < *key) {
-                    if let Some(entry) = entry {
-                        flow = visit(key, Ok(entry))?;
-                    }
-                    if flow.is_break() {
-                        return Ok(flow);
-                    }
-                }
-                if let Some((_, entry)) = unwritten.next_if(|(first, _)| ***first == *key) {
-                    if let Some(entry) = entry {
-                        flow = visit(key, Ok(entry))?;
-                    }
-                    return Ok(flow);
-                }
-                let stored = value.map_err(Error::from);
-                let stored = stored.and_then(|value| decode(key, value)).transpose();
-                if let Some(entry) = stored {
-                    flow = match entry {
-                        Ok(entry) => visit(key, Ok(&entry))?,
-                        Err(error) => visit(key, Err(error))?,
-                    };
-                }
-                Ok::<_, Error>(flow)
-            })?;
-        }
-        for (key, entry) in unwritten {
-            if flow.is_break() {
-                break;
-            }
-            if let Some(entry) = entry {
-                flow = visit(key, Ok(entry))?;
-            }
-        }
-        Ok(())
     }
 }
 

@@ -8,14 +8,14 @@ use std::sync::Arc;
 
 use bonsaidb_core::keyvalue::Command;
 use bonsaidb_core::keyvalue::{KeyTransaction, Output, Timestamp, Value};
-use bonsaidb_store as store;
+use bonsaidb_store::{self as store, Pending, Plan};
 
 use super::command::{self, Change};
 use super::entry::{Entry, VALUE_BYTES_MAX, row_key, row_key_of};
 use super::memory::{Changes, Key};
 use super::store::{KeyValueStore, now};
+use super::write::PlannedBatch;
 use crate::Error;
-use crate::database::Engine;
 use crate::limits::Budget;
 
 /// Keys that no other thread can use, with their entries.
@@ -35,16 +35,51 @@ impl Drop for Claims<'_> {
     }
 }
 
+/// Key-value changes that are planned together with documents. Their keys stay locked until the transaction is durable.
+pub struct LockedWrite<'a> {
+    // Dropped in this order.
+    batch: PlannedBatch<'a>,
+    claims: Claims<'a>,
+}
+
 impl KeyValueStore {
+    /// Adds a key-value transaction to a plan. Fails with [`Error::ConditionFailed`] if a condition does not hold.
+    ///
+    /// An unreplicated store caches its entries, and returns locks that the caller passes to [`commit`](Self::commit). No user code may run until then.
+    pub fn plan(
+        &self,
+        plan: &mut Plan<'_>,
+        transaction: &KeyTransaction,
+    ) -> Result<(Vec<Output>, Option<Box<LockedWrite<'_>>>), Error> {
+        if self.context.store.is_replicated() {
+            let outputs = self.tables.plan(plan, transaction)?;
+            return Ok((outputs.ok_or(Error::ConditionFailed)?, None));
+        }
+        let claims = self.claim(transaction)?;
+        let (outputs, changes) = claims.execute(transaction)?.ok_or(Error::ConditionFailed)?;
+        let batch = self.plan_batch(plan, changes)?;
+        Ok((outputs, Some(Box::new(LockedWrite { batch, claims }))))
+    }
+
+    /// Waits for the transaction of `write`, then updates the cache and unlocks the keys.
+    pub fn commit<T>(
+        self: &Arc<Self>,
+        write: LockedWrite<'_>,
+        pending: Pending<T, Error>,
+    ) -> Result<T, Error> {
+        let result = self.commit_batch(Some(write.batch), pending);
+        drop(write.claims);
+        result
+    }
+
     /// Executes the operations of a transaction, or none of them.
     pub fn execute_all(
-        &self,
-        data: &Arc<Engine>,
+        self: &Arc<Self>,
         transaction: &KeyTransaction,
     ) -> Result<Option<Vec<Output>>, Error> {
-        self.make_way(data)?;
-        let claims = self.claim(data, transaction)?;
-        let Some((outputs, changes)) = claims.execute(data, transaction)? else {
+        self.make_way()?;
+        let claims = self.claim(transaction)?;
+        let Some((outputs, changes)) = claims.execute(transaction)? else {
             return Ok(None);
         };
         let mut memory = self.memory.lock();
@@ -64,19 +99,19 @@ impl KeyValueStore {
         }
         drop(memory);
         drop(claims);
-        self.changed(data, self.memory.lock());
+        self.changed(self.memory.lock());
         Ok(Some(outputs))
     }
 
     /// Claims all keys of a transaction.
-    pub fn claim(&self, data: &Engine, transaction: &KeyTransaction) -> Result<Claims<'_>, Error> {
+    pub fn claim(&self, transaction: &KeyTransaction) -> Result<Claims<'_>, Error> {
         let keys = row_keys(transaction)?;
         let mut claims = Claims {
             store: self,
             entries: Changes::new(),
         };
         for key in keys {
-            let (mut memory, slot) = self.with_entry(data, &key)?;
+            let (mut memory, slot) = self.with_entry(&key)?;
             let entry = memory.claim(slot);
             drop(memory);
             claims.entries.insert(Key::from(key), entry);
@@ -89,13 +124,12 @@ impl Claims<'_> {
     /// Finds what the operations answer and change. Nothing has changed yet.
     pub fn execute(
         &self,
-        data: &Engine,
         transaction: &KeyTransaction,
     ) -> Result<Option<(Vec<Output>, Changes)>, Error> {
         let Some((outputs, changes)) = evaluate(&self.entries, transaction, now())? else {
             return Ok(None);
         };
-        if !changes.is_empty() && !self.store.is_writable(data) {
+        if !changes.is_empty() && !self.store.is_writable() {
             return Err(store::Error::ReadOnly.into());
         }
         Ok(Some((outputs, changes)))

@@ -1,12 +1,13 @@
 //! Whether the entries that are stored can be read, and will expire when they should.
 
-use std::ops::{Bound, ControlFlow};
+use std::ops::ControlFlow;
 
-use bonsaidb_store::{Direction, Read, Snapshot, TableId};
+use bonsaidb_store::{Read, Snapshot, TableId};
 
-use super::entry::{Entry, split_row_key};
-use super::write::expiration_row;
+use super::entry::Entry;
+use super::tables::expiration_row;
 use crate::Error;
+use crate::tables::{scan, split_row_key};
 
 /// The row by which the entry that is stored as `value` expires, if it does.
 pub fn expiration(row: &[u8], value: &[u8]) -> Result<Option<Vec<u8>>, Error> {
@@ -21,8 +22,7 @@ pub fn verify(
     expirations: TableId,
     found: &mut dyn FnMut(String),
 ) -> Result<(), Error> {
-    let all = (Bound::Unbounded, Bound::Unbounded);
-    let mut rows = snapshot.range(keys, all, Direction::Ascending)?;
+    let mut rows = scan(snapshot, keys)?;
     rows.visit_all(|row, value| {
         let Ok(value) = value else {
             return Ok(ControlFlow::Continue(()));

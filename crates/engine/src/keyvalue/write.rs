@@ -1,39 +1,25 @@
 //! Writing what has changed, and removing what has expired.
 
-use std::ops::{Bound, ControlFlow};
 use std::sync::{Arc, MutexGuard};
 use std::time::{Duration, Instant};
 
 use bonsaidb_core::keyvalue::Timestamp;
-use bonsaidb_store::{Direction, Plan, Read, Snapshot};
+use bonsaidb_store::{self as store, Pending, Plan, Read};
 
-use super::entry::{Entry, decode_time, encode_time};
+use super::entry::Entry;
 use super::memory::{Batch, Changes, STEP};
 use super::store::{KeyValueStore, damaged, now};
+use super::tables::{EXPIRED_ROWS, Row};
 use crate::Error;
-use crate::changeset::{Changeset, KEYS, key_of};
-use crate::database::Engine;
-use crate::keyvalue::journal::COMMITTED_KEY;
+use crate::changeset;
+use crate::keyvalue::journal::{COMMITTED_KEY, Journal};
 use crate::sync::lock;
-use crate::transactions::{KeyRecord, history};
+use crate::tables::ABSENT;
 
-/// How many expired entries are removed at once.
-const EXPIRED_ROWS: usize = 1_024;
 /// How soon a write that failed is tried again.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 /// After how long the clock is looked at again, in case that it was set.
 const CLOCK_INTERVAL: Duration = Duration::from_secs(600);
-
-/// When an entry expires as it is stored, and its key.
-type ExpirationRow = (Timestamp, Vec<u8>);
-
-/// What is to be stored under a key.
-pub(super) struct Row<'r> {
-    pub key: &'r [u8],
-    pub entry: Option<&'r Entry>,
-    /// When the entry expires that is stored until then.
-    pub stored_expiration: Option<Timestamp>,
-}
 
 /// Entries that are part of a plan. Operations go on meanwhile, but no other write begins.
 pub struct PlannedBatch<'a> {
@@ -49,15 +35,6 @@ pub struct SubmittedBatch {
     changes: Changes,
 }
 
-impl PlannedBatch<'_> {
-    /// Takes note that the plan has its place.
-    pub fn submitted(mut self) -> Option<SubmittedBatch> {
-        let mut taken = self.taken.take()?;
-        self.store.memory.lock().submitted(&mut taken.batch);
-        Some(taken)
-    }
-}
-
 impl Drop for PlannedBatch<'_> {
     fn drop(&mut self) {
         if let Some(taken) = &self.taken {
@@ -68,23 +45,23 @@ impl Drop for PlannedBatch<'_> {
 
 impl KeyValueStore {
     /// Writes all that has changed until now, and waits until it is durable.
-    pub fn write_all(&self, data: &Arc<Engine>) -> Result<(), Error> {
-        data.store.check_process()?;
+    pub fn write_all(self: &Arc<Self>) -> Result<(), Error> {
+        self.context.store.check_process()?;
         let _writing = lock(&self.writing);
         // One batch has all of it. What comes meanwhile is not waited for: there may be no end of it.
         if self.memory.lock().is_stored() {
             return Ok(());
         }
-        self.write_batch(data)
+        self.write_batch()
     }
 
     /// Refuses changes from now on, and writes those that there were.
-    pub fn close(&self, data: &Arc<Engine>) -> Result<(), Error> {
+    pub fn close(self: &Arc<Self>) -> Result<(), Error> {
         self.end();
-        if data.is_read_only {
+        if self.context.options.read_only {
             return Ok(()); // What was replayed stays in the journal.
         }
-        self.write_all(data)?;
+        self.write_all()?;
         self.remove_journal()
     }
 
@@ -94,31 +71,111 @@ impl KeyValueStore {
         self.changes.notify();
     }
 
-    fn write_batch(&self, data: &Arc<Engine>) -> Result<(), Error> {
-        let mut submitted = None;
-        let pending = data
-            .store
-            .submit(|plan| self.plan_batch(plan, data, Changes::new()))?;
-        let pending = pending.map(|planned| {
-            submitted = planned?.0.submitted();
-            Ok::<_, Error>(())
-        });
-        let written = pending.wait();
-        if let Some(batch) = submitted {
-            self.finish_batch(data, batch, written.is_ok());
+    /// Writes what was changed in memory before the database was replicated, and takes no more changes there.
+    pub fn leave_memory(self: &Arc<Self>) -> Result<(), Error> {
+        self.close()?;
+        self.release();
+        Ok(())
+    }
+
+    /// Opens the journal, and replays what an earlier run has acknowledged and not committed.
+    pub(super) fn recover(self: &Arc<Self>) -> Result<(), Error> {
+        if self.tables.keys == ABSENT || self.context.meta == ABSENT {
+            return Ok(());
         }
-        written
+        let committed = match self
+            .context
+            .store
+            .snapshot()?
+            .get(self.context.meta, COMMITTED_KEY)
+            .map_err(Error::from)
+        {
+            Err(error) if error.is_damaged_value() || error.is_damaged_page() => None,
+            row => row?.and_then(|row| row.first_chunk().copied()),
+        };
+        let committed = committed.map_or(0, u64::from_le_bytes);
+        let salt = crc32fast::hash(&self.context.transaction_log.epoch.to_le_bytes());
+        let (records, replayed) = store::Journal::open(&self.context.store, salt, committed)?;
+        let is_used = self.context.options.key_value_persistence.is_immediate();
+        self.memory.lock().journal = Some(Journal::new(records, committed, is_used));
+        for record in &replayed {
+            self.replay(record)?;
+        }
+        if !replayed.is_empty() && !self.context.options.read_only {
+            // No change is taken until these are written. If the disk is full, they can be read meanwhile.
+            self.memory.lock().is_failing = true;
+            if let Err(error) = self.write_all() {
+                tracing::warn!(db.namespace = %self.context.name, %error, "the keys of the journal are not written yet");
+            }
+        }
+        self.remove_journal()
+    }
+
+    fn replay(&self, mut record: &[u8]) -> Result<(), Error> {
+        let mut key = Vec::new();
+        while !record.is_empty() {
+            let value = changeset::take(&mut record, &mut key).ok_or_else(damaged)?;
+            let entry = value.map(|value| Entry::decode(&key, value)).transpose()?;
+            let read = |key: &[u8]| {
+                self.tables.read(key).or_else(|error| {
+                    if error.is_damaged_value() {
+                        Ok(None)
+                    } else {
+                        Err(error)
+                    }
+                })
+            };
+            let (mut memory, slot) = self.with_entry_read(&key, read)?;
+            memory.change(slot, entry);
+        }
+        Ok(())
+    }
+
+    /// Removes the files of the journal if all its records are committed. The next change makes new ones.
+    pub fn remove_journal(&self) -> Result<(), Error> {
+        match &mut self.memory.lock().journal {
+            Some(journal) if journal.uncommitted().is_none() => journal.remove(),
+            _ => Ok(()),
+        }
+    }
+
+    fn write_batch(self: &Arc<Self>) -> Result<(), Error> {
+        let pending = self
+            .context
+            .store
+            .submit(|plan| self.plan_batch(plan, Changes::new()))?;
+        let mut batch = None;
+        let pending = pending.map(|planned| planned.map(|(planned, _)| batch = Some(planned)));
+        self.commit_batch(batch, pending)
+    }
+
+    /// Waits for the transaction that contains `planned`, and updates the cache with its outcome.
+    pub(super) fn commit_batch<T>(
+        self: &Arc<Self>,
+        planned: Option<PlannedBatch<'_>>,
+        pending: Pending<T, Error>,
+    ) -> Result<T, Error> {
+        // The next batch can be planned as soon as `planned` is dropped.
+        let submitted = planned.and_then(|mut planned| {
+            let mut taken = planned.taken.take()?;
+            self.memory.lock().submitted(&mut taken.batch);
+            Some(taken)
+        });
+        let result = pending.wait();
+        if let Some(batch) = submitted {
+            self.finish_batch(batch, result.is_ok());
+        }
+        result
     }
 
     /// Plans to write all that has changed, and `changes` of claimed keys.
     pub fn plan_batch<'a>(
         &'a self,
         plan: &mut Plan<'_>,
-        data: &Engine,
         changes: Changes,
     ) -> Result<PlannedBatch<'a>, Error> {
         let planning = lock(&self.planning);
-        let undos = data.store.undos();
+        let undos = self.context.store.undos();
         let mut memory = self.memory.lock();
         while !memory.admit_batch(undos) {
             memory = memory.wait(&self.released);
@@ -136,10 +193,10 @@ impl KeyValueStore {
                 entry: one.entry.as_ref(),
                 stored_expiration: one.stored_expiration,
             });
-            self.plan_entries(plan, data, rows)?;
+            self.tables.plan_entries(plan, rows)?;
             if let Some(number) = taken.batch.journaled {
                 plan.put(
-                    data.meta,
+                    self.context.meta,
                     COMMITTED_KEY.to_vec(),
                     number.to_le_bytes().to_vec(),
                 );
@@ -148,72 +205,9 @@ impl KeyValueStore {
         Ok(planned)
     }
 
-    pub(super) fn plan_entries<'r>(
-        &self,
-        plan: &mut Plan<'_>,
-        data: &Engine,
-        rows: impl Iterator<Item = Row<'r>>,
-    ) -> Result<(), Error> {
-        let mut record = KeyRecord::default();
-        let mut former = Changeset::default();
-        let mut is_any = false;
-        for written in rows {
-            is_any = true;
-            if data.history.is_some() {
-                self.note_former(plan, written.key, &mut former)?;
-            }
-            let row = |time| expiration_row(time, written.key);
-            let expiration = written.entry.and_then(|entry| entry.expiration);
-            if written.stored_expiration != expiration {
-                if let Some(before) = written.stored_expiration {
-                    plan.delete(self.expirations, row(before));
-                }
-                if let Some(after) = expiration {
-                    plan.put(self.expirations, row(after), Vec::new());
-                }
-            }
-            match written.entry {
-                Some(entry) => {
-                    plan.put(
-                        self.keys,
-                        written.key.to_vec(),
-                        entry.encode(data.compression),
-                    );
-                }
-                None => plan.delete(self.keys, written.key.to_vec()),
-            }
-            record.push(written.key, written.entry.is_none());
-        }
-        if is_any {
-            record.append_to(plan, data.transactions);
-            if let Some(history) = data.history {
-                history::append(plan, history, &former.bytes);
-            }
-        }
-        Ok(())
-    }
-
-    /// Keeps what is stored of an entry, or that there is none.
-    fn note_former(
-        &self,
-        plan: &mut Plan<'_>,
-        key: &[u8],
-        former: &mut Changeset,
-    ) -> Result<(), Error> {
-        // Guarded: a transaction that waited for another one to write the key began with an older state.
-        let stored = plan.get_guarded(self.keys, key).map_err(Error::from);
-        let entry = stored.and_then(|stored| {
-            let entry = stored.map(|stored| Entry::decode(key, &stored));
-            entry.transpose()
-        });
-        let entry = entry.map(|entry| entry.map(|entry| entry.encode(None)));
-        history::note(former, &key_of(KEYS, key), entry)
-    }
-
     /// Takes note of what became of a batch that was submitted.
     pub fn finish_batch(
-        &self,
-        data: &Arc<Engine>,
+        self: &Arc<Self>,
         SubmittedBatch { batch, changes }: SubmittedBatch,
         is_written: bool,
     ) {
@@ -221,7 +215,7 @@ impl KeyValueStore {
             let retry_at = Instant::now() + RETRY_AFTER;
             self.memory.lock().refused(&batch, retry_at);
             self.released.notify_all();
-            return self.attend(data, retry_at);
+            return self.attend(retry_at);
         }
         let entries = batch.entries.iter().filter_map(|one| one.entry.as_ref());
         let expiration = entries.filter_map(|entry| entry.expiration).min();
@@ -234,50 +228,50 @@ impl KeyValueStore {
         self.changes.notify();
         let bytes_max = self.memory.lock().clean_bytes_max();
         self.make_room(bytes_max);
-        data.changed(batch.entries.len() as u64);
+        self.context.count_writes(batch.entries.len() as u64);
         if let Some(due) = expiration.and_then(due_at) {
-            self.attend(data, due);
+            self.attend(due);
         }
     }
 
     /// Does what is due: writes what is to be written by now, and removes what has expired.
-    pub fn tend(&self, data: &Arc<Engine>) {
+    pub fn tend(self: &Arc<Self>) {
         let now = Instant::now();
         let due = self.next_write(&self.memory.lock());
         let written = match due {
-            Some(due) if due <= now => self.write_all(data),
+            Some(due) if due <= now => self.write_all(),
             _ => Ok(()),
         };
         // One does not keep the other from being done.
-        let expired = self.expire(data);
+        let expired = self.expire();
         for done in [written.map(|()| None), expired] {
             match done {
-                Ok(next) => next.into_iter().for_each(|next| self.attend(data, next)),
-                Err(error) if data.jobs.check_open().is_err() || error.is_final() => return,
+                Ok(next) => next.into_iter().for_each(|next| self.attend(next)),
+                Err(error) if self.context.check_open().is_err() || error.is_final() => return,
                 Err(error) => {
-                    tracing::warn!(db.namespace = %data.name, %error, "looking after keys failed");
-                    self.attend(data, now + RETRY_AFTER);
+                    tracing::warn!(db.namespace = %self.context.name, %error, "looking after keys failed");
+                    self.attend(now + RETRY_AFTER);
                 }
             }
         }
         let next = self.next_write(&self.memory.lock());
         if let Some(next) = next {
-            self.attend(data, next);
+            self.attend(next);
         }
     }
 
     /// Removes entries that have expired. Returns when the next one does.
-    fn expire(&self, data: &Arc<Engine>) -> Result<Option<Instant>, Error> {
-        if !self.is_writable(data) || data.store.is_replicated() {
+    fn expire(self: &Arc<Self>) -> Result<Option<Instant>, Error> {
+        if !self.is_writable() || self.context.store.is_replicated() {
             return Ok(None);
         }
         loop {
             let now = now();
-            let (rows, next) = self.expired(&data.store.snapshot()?, now)?;
+            let (rows, next) = self.tables.expired(&self.context.store.snapshot()?, now)?;
             let is_last = rows.len() < EXPIRED_ROWS;
             let mut orphans = Vec::new();
             for (time, key) in rows {
-                let (mut memory, slot) = self.with_entry(data, &key)?;
+                let (mut memory, slot) = self.with_entry(&key)?;
                 if memory.get(slot).is_some_and(|entry| entry.has_expired(now)) {
                     memory.change(slot, None);
                 } else if memory.stored_expiration(slot) != Some(time) {
@@ -285,53 +279,14 @@ impl KeyValueStore {
                 }
             }
             if !orphans.is_empty() {
-                self.remove_orphans(data, &orphans)?;
+                self.tables.remove_orphans(&orphans)?;
             }
             self.changes.notify();
             if is_last {
                 return Ok(next.and_then(due_at));
             }
-            self.write_all(data)?;
+            self.write_all()?;
         }
-    }
-
-    /// The first rows of the expirations that are over, and the time of the row after them.
-    pub(super) fn expired(
-        &self,
-        snapshot: &Snapshot,
-        now: Timestamp,
-    ) -> Result<(Vec<ExpirationRow>, Option<Timestamp>), Error> {
-        let all = (Bound::Unbounded, Bound::Unbounded);
-        let mut rows = snapshot.range(self.expirations, all, Direction::Ascending)?;
-        let (mut expired, mut next) = (Vec::new(), None);
-        rows.visit(|row, _| {
-            let (time, key) = row.split_first_chunk().ok_or_else(damaged)?;
-            let time = decode_time(time);
-            if time > now || expired.len() == EXPIRED_ROWS {
-                next = Some(time);
-                return Ok::<_, Error>(ControlFlow::Break(()));
-            }
-            expired.push((time, key.to_vec()));
-            Ok(ControlFlow::Continue(()))
-        })?;
-        Ok((expired, next))
-    }
-
-    /// Removes rows of expirations that their entries do not have. There are some when writes have failed.
-    fn remove_orphans(&self, data: &Engine, rows: &[ExpirationRow]) -> Result<(), Error> {
-        let removed = data.store.submit(|plan| {
-            for (time, key) in rows {
-                let entry = plan.get(self.keys, key)?;
-                let expires =
-                    entry.map(|value| Entry::expires_at(&value, *time).ok_or_else(damaged));
-                if !expires.transpose()?.unwrap_or(false) {
-                    plan.delete(self.expirations, expiration_row(*time, key));
-                }
-            }
-            Ok::<_, Error>(())
-        })?;
-        removed.wait()?;
-        Ok(())
     }
 }
 
@@ -339,9 +294,4 @@ impl KeyValueStore {
 fn due_at(time: Timestamp) -> Option<Instant> {
     let wait = (time - now()).unwrap_or_default().min(CLOCK_INTERVAL);
     Instant::now().checked_add(wait)
-}
-
-/// The row that an entry expires by.
-pub(super) fn expiration_row(time: Timestamp, key: &[u8]) -> Vec<u8> {
-    [&encode_time(time)[..], key].concat()
 }

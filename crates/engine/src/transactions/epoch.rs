@@ -8,7 +8,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use bonsaidb_store::{Plan, Read, Sequence, TableId};
 
 use crate::Error;
-use crate::documents::ABSENT;
+use crate::tables::ABSENT;
 
 /// The row of the meta table with the epoch: 8 bytes, little-endian.
 const KEY: &[u8] = b"epoch";

@@ -4,15 +4,15 @@
 //! It is kept if the configuration says so, until a backup has it. Each transaction has a [changeset](crate::changeset) of the former values, under the sequence of its
 //! [record](super) and in pieces like that.
 
-use std::ops::{Bound, ControlFlow};
+use std::ops::ControlFlow;
 
-use bonsaidb_store::{Database, Direction, Plan, Read, Scope, Snapshot, TableId};
+use bonsaidb_store::{Database, Plan, Scope, Snapshot, TableId};
 
 use super::PIECE_BYTES;
 use super::kept::{HISTORY_STRETCHES, Stretch};
 use crate::Error;
 use crate::changeset::{self, Changeset, State, key_of, split_key};
-use crate::documents::META_TABLE;
+use crate::tables::{META_TABLE, scan};
 
 /// The table of the history.
 pub const HISTORY_TABLE: &str = "history";
@@ -72,8 +72,7 @@ pub fn visit(
     history: TableId,
     mut visit: impl FnMut(u64, Result<Vec<u8>, Error>) -> Result<(), Error>,
 ) -> Result<(), Error> {
-    let all = (Bound::Unbounded, Bound::Unbounded);
-    let mut rows = snapshot.range(history, all, Direction::Ascending)?;
+    let mut rows = scan(snapshot, history)?;
     let mut last = None;
     loop {
         let mut row = None;

@@ -16,22 +16,19 @@ pub mod epoch;
 pub mod follow;
 pub mod history;
 pub mod kept;
+mod log;
 
 use std::collections::HashMap;
 use std::iter::Peekable;
-use std::ops::Bound;
 
 use bonsaidb_core::document::DocumentId;
-use bonsaidb_core::limits::{
-    LIST_TRANSACTIONS_DEFAULT_RESULT_COUNT, LIST_TRANSACTIONS_MAX_RESULTS,
-};
 use bonsaidb_core::schema::CollectionName;
-use bonsaidb_core::transaction::{ChangedDocument, ChangedKey, Changes, DocumentChanges, Executed};
-use bonsaidb_store::{Direction, Entries, Plan, Read, Snapshot, TableId};
+use bonsaidb_core::transaction::{ChangedDocument, ChangedKey, Changes, DocumentChanges};
+use bonsaidb_store::{Entries, Plan, Snapshot, TableId};
+pub use log::{TransactionLog, list};
 
 use crate::Error;
-use crate::documents::{ABSENT, collection_of};
-use crate::keyvalue::split_row_key;
+use crate::tables::{collection_of, scan, split_row_key};
 use crate::varint;
 
 /// The table of executed transactions.
@@ -51,9 +48,6 @@ const NUMBERS_BYTES: usize = 2;
 
 /// The length of a piece, with which a row takes eight pages of the file.
 const PIECE_BYTES: usize = 32_000;
-
-/// How long the records are together that are listed at once, but for the last one.
-const LISTED_BYTES_MAX: usize = 16 << 20;
 
 /// The greatest number of distinct collections in one transaction.
 pub const COLLECTIONS_MAX: usize = 1 << 16;
@@ -161,49 +155,10 @@ fn append(plan: &mut Plan<'_>, transactions: TableId, record: Vec<u8>) {
     }
 }
 
-/// Lists executed transactions from `starting_id` on.
-pub fn list(
-    snapshot: &Snapshot,
-    transactions: TableId,
-    starting_id: Option<u64>,
-    limit: Option<u32>,
-) -> Result<Vec<Executed>, Error> {
-    let limit = limit
-        .unwrap_or(LIST_TRANSACTIONS_DEFAULT_RESULT_COUNT)
-        .min(LIST_TRANSACTIONS_MAX_RESULTS);
-    if transactions == ABSENT {
-        return Ok(Vec::new());
-    }
-    let collections = collections(snapshot);
-    let start = starting_id.unwrap_or(0).to_be_bytes();
-    let range = (Bound::Included(&start[..]), Bound::Unbounded);
-    let mut rows = snapshot
-        .range(transactions, range, Direction::Ascending)?
-        .peekable();
-    let mut listed = Vec::new();
-    let mut bytes = 0;
-    while listed.len() < limit as usize
-        && bytes < LISTED_BYTES_MAX
-        && let Some((id, record)) = next_record(&mut rows)?
-    {
-        let changes = changes(&record, &collections)?;
-        bytes += changes.documents().map_or(record.len(), |changed| {
-            changed
-                .documents
-                .iter()
-                .map(|one| NUMBERS_BYTES + one.id.len())
-                .sum()
-        });
-        listed.push(Executed { id, changes });
-    }
-    Ok(listed)
-}
-
 /// Whether all records can be read.
 pub fn verify(snapshot: &Snapshot, transactions: TableId) -> Result<(), Error> {
     let collections = collections(snapshot);
-    let all = (Bound::Unbounded, Bound::Unbounded);
-    let rows = snapshot.range(transactions, all, Direction::Ascending)?;
+    let rows = scan(snapshot, transactions)?;
     let mut rows = rows.peekable();
     while let Some((_, record)) = next_record(&mut rows)? {
         changes(&record, &collections)?;

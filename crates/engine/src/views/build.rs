@@ -19,11 +19,12 @@ use bonsaidb_core::document::DocumentId;
 use bonsaidb_store::{Direction, DuplicateKey, Import, Plan, Read, Snapshot, Usage};
 
 use crate::Error;
-use crate::views::batch::Batch;
+use crate::index::Batch;
 use crate::views::entry::Layout;
 use crate::views::index::Tables;
 use crate::views::mapping::{Emissions, map_all, map_shares};
 use crate::views::update::Indexer;
+use crate::views::write::Changes;
 use crate::views::{State, ViewIndex, emitted, left_out};
 
 /// Fewer documents are not worth the syncs that an import takes.
@@ -35,16 +36,17 @@ impl Indexer<'_> {
     /// Indexes the next of the documents that `state` has not done, as they are in `snapshot`.
     pub fn build_step(&mut self, snapshot: Snapshot, state: State) -> Result<(), Error> {
         let tables = self.index.tables()?;
-        let scan_from = state.scan_from.clone().unwrap_or_default();
-        let is_left_over = has_rows(&snapshot, tables, &scan_from)?;
+        let scan_from = state.cursor.scan_from.clone().unwrap_or_default();
+        let is_left_over = has_emitted_from(&snapshot, tables, &scan_from)?;
         let is_noting = self.index.touched()?.is_noting(&snapshot)?;
         let mut batch = Batch::read(&snapshot, self.collection, state)?;
         if is_left_over {
             batch.add_gone(&snapshot, tables.emitted, &scan_from)?;
         }
-        let is_small = batch.next.scan_from.is_none() && batch.documents.len() < IMPORTED_MIN;
+        let is_small =
+            batch.next.cursor.scan_from.is_none() && batch.documents.len() < IMPORTED_MIN;
         // An import does not reach other nodes.
-        let is_replicated = self.index.policy.is_eager() && self.data.store.is_replicated();
+        let is_replicated = self.index.policy.is_eager() && self.context.store.is_replicated();
         if is_left_over || is_noting || is_small || is_replicated {
             drop(snapshot);
             return self.write(&batch, is_left_over);
@@ -52,21 +54,26 @@ impl Indexer<'_> {
         let (done, outcome) = self.import(tables, snapshot, batch)?;
         if let Some(state) = done {
             self.write_state(&state, |_| Ok(()))?;
-            self.data.store.settle()?;
+            self.context.store.settle()?;
         }
         outcome
     }
 
     /// Writes what the documents of one batch emit, with the state.
-    fn write(&mut self, batch: &Batch, is_left_over: bool) -> Result<(), Error> {
-        let (index, data) = (self.index, self.data);
+    fn write(&mut self, batch: &Batch<State>, is_left_over: bool) -> Result<(), Error> {
+        let (index, context) = (self.index, self.context);
         let documents = batch.documents.len() as u64;
-        let mapped = map_all(self.view, index, &batch.documents, data.parallelization)?;
+        let mapped = map_all(
+            self.view,
+            index,
+            &batch.documents,
+            context.options.parallelization,
+        )?;
         self.write_state(&batch.next, |plan| {
-            let mut changes = index.changes(plan)?;
+            let mut changes = Changes::new(index, plan)?;
             if is_left_over {
                 changes.rewrites = batch.next.format != super::state::EntryFormat::Compared;
-                changes.stale_from = batch.next.scan_from.as_deref();
+                changes.stale_from = batch.next.cursor.scan_from.as_deref();
                 changes.replace_all(plan, &mapped)
             } else {
                 changes.add_all(plan, &mapped)
@@ -82,19 +89,19 @@ impl Indexer<'_> {
         &mut self,
         tables: Tables,
         mut snapshot: Snapshot,
-        mut batch: Batch,
+        mut batch: Batch<State>,
     ) -> Result<(Option<State>, Result<(), Error>), Error> {
         // Nothing is gathered that cannot be written; and what the state says is never older than
         // one import.
-        self.data.store.settle()?;
+        self.context.store.settle()?;
         let mut rows = Import::default();
-        let memory = self.data.store.memory();
+        let memory = self.context.store.memory();
         let (reservation, mut done) = (memory.reserve(Usage::Imports), None);
-        let jobs = &self.data.jobs;
+        let jobs = &self.context.options.jobs;
         let outcome = loop {
             // An old snapshot pins memtables. A lazy view follows the changes afterwards in any case.
             if !self.index.policy.is_eager() {
-                snapshot = self.data.store.snapshot()?;
+                snapshot = self.context.store.snapshot()?;
             }
             let (state, following) = match self.gather(tables, &mut rows, &snapshot, batch) {
                 Ok(gathered) => gathered,
@@ -112,8 +119,8 @@ impl Indexer<'_> {
             }
         };
         drop(snapshot);
-        match self.data.store.import(&mut rows)? {
-            Some(taken) => Err(self.violation(&self.data.store.snapshot()?, &taken)),
+        match self.context.store.import(&mut rows)? {
+            Some(taken) => Err(self.violation(&self.context.store.snapshot()?, &taken)),
             None => Ok((done, outcome)),
         }
     }
@@ -125,16 +132,16 @@ impl Indexer<'_> {
         tables: Tables,
         rows: &mut Import,
         snapshot: &Snapshot,
-        batch: Batch,
-    ) -> Result<(State, Option<Batch>), Error> {
+        batch: Batch<State>,
+    ) -> Result<(State, Option<Batch<State>>), Error> {
         let (view, index) = (self.view, self.index);
-        let (collection, threads) = (self.collection, self.data.parallelization);
+        let (collection, threads) = (self.collection, self.context.options.parallelization);
         let Batch {
             documents, next, ..
         } = batch;
         let count = documents.len() as u64;
         let read = || {
-            let has_more = next.scan_from.is_some();
+            let has_more = next.cursor.scan_from.is_some();
             has_more.then(|| Batch::read(snapshot, collection, next.clone()))
         };
         let map = || {
@@ -166,17 +173,16 @@ impl Indexer<'_> {
         state: &State,
         with: impl Fn(&mut Plan<'_>) -> Result<(), Error>,
     ) -> Result<(), Error> {
-        let (index, data) = (self.index, self.data);
-        let states = data.view_states.of(index.policy);
+        let (index, context) = (self.index, self.context);
         let write = |plan: &mut Plan<'_>| {
             with(plan)?;
-            plan.put(states, index.state_key.clone(), state.encode());
+            plan.put(index.states, index.state_key.clone(), state.encode());
             Ok(())
         };
         if index.policy.is_eager() {
-            data.store.transact(write).map(drop)
+            context.store.transact(write).map(drop)
         } else {
-            data.store.derive(write)
+            context.store.derive(write)
         }
     }
 
@@ -199,7 +205,11 @@ impl Indexer<'_> {
 }
 
 /// Whether a document with this id or one behind it has emitted anything.
-pub(super) fn has_rows(snapshot: &Snapshot, tables: Tables, from: &[u8]) -> Result<bool, Error> {
+pub(super) fn has_emitted_from(
+    snapshot: &Snapshot,
+    tables: Tables,
+    from: &[u8],
+) -> Result<bool, Error> {
     let range = (Bound::Included(from), Bound::Unbounded);
     let mut rows = snapshot.range(tables.emitted, range, Direction::Ascending)?;
     Ok(rows.next().transpose()?.is_some())

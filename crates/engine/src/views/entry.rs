@@ -19,6 +19,7 @@ use bonsaidb_core::schema::ViewName;
 use bonsaidb_core::schema::view::map::Serialized;
 
 use crate::compression::Compression;
+use crate::documents::packed::UNKNOWN;
 use crate::documents::{push_revision, split_revision};
 use crate::views::entry_values::EntryValues;
 use crate::{Error, compression, varint};
@@ -31,11 +32,6 @@ const LIST: usize = 0;
 
 /// Stands for the whole revision in an entry without one.
 const NO_REVISION: [u8; 4] = [0xfe, 0xff, 0xff, 0xff];
-/// The revision in the mappings of such an entry, until it is taken from the document.
-pub const UNKNOWN: Revision = Revision {
-    id: 0,
-    sha256: [0; 32],
-};
 
 const END: u8 = 0;
 const ESCAPE: u8 = 1;

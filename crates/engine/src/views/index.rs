@@ -1,29 +1,27 @@
 //! The views of an open database, and their tables.
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64};
 
-use bonsaidb_core::document::KeyId;
+use bonsaidb_core as core;
+use bonsaidb_core::document::{Header, KeyId};
+use bonsaidb_core::schema::ViewName;
 use bonsaidb_core::schema::view::{self, ViewKind, ViewUpdatePolicy};
-use bonsaidb_core::schema::{CollectionName, Schematic, ViewName};
 use bonsaidb_store::{self as store, Plan, Read, Snapshot, TableId};
 
 use crate::Error;
 use crate::compression::Compression;
-use crate::description::{Description, view_row};
-use crate::documents::has_rows;
-use crate::documents::{ABSENT, Collection};
+use crate::documents::Collection;
 use crate::statistics::ViewCounters;
 use crate::sync::Latch;
+use crate::tables::ABSENT;
 use crate::views::State;
 use crate::views::entry::Layout;
-use crate::views::incomplete::Completeness;
 use crate::views::layout::Kind;
+use crate::views::reduce::ReduceState;
 use crate::views::runs::Runs;
 use crate::views::snapshot::Last;
-use crate::views::summary::Trials;
-use crate::views::unreadable::Reported;
+use crate::views::summary::Touched;
+use crate::views::unreadable::SkippedDocuments;
 
 /// How many times an index may be renewed while a snapshot is read.
 const RENEWED_MAX: usize = 64;
@@ -41,6 +39,8 @@ pub struct ViewIndex {
     pub compression: Option<Compression>,
     /// The key that its collection is to be encrypted with.
     pub encryption_key: KeyId,
+    /// The table with its state.
+    pub(super) states: TableId,
     /// The key of its state.
     pub(super) state_key: Vec<u8>,
     /// None in a read-only storage whose index is not the one this schema wants.
@@ -59,23 +59,12 @@ pub struct ViewIndex {
     pub(super) follows_left: AtomicU8,
     /// Set once every document is in a strict view.
     pub(super) complete: AtomicBool,
-    /// Set once it was said that reduced values are too long to be stored.
-    pub(super) warned_of_long_results: AtomicBool,
-    /// Documents that cannot be read.
-    pub(super) reported: Reported,
-    pub(super) completeness: Completeness,
     /// Set once the entries are known to come from the map function of this program.
     pub(super) is_map_checked: AtomicBool,
-    /// The same for the summary and the reduce function.
-    pub(super) is_reduce_checked: AtomicBool,
-    /// Set once the documents were mapped again that were left out when the database was opened.
-    pub(super) tried_again: AtomicBool,
-    /// When the reduce function was tried.
-    pub(super) trials: Trials,
     /// At how many changes of the database it is worth to count those that a lazy view has to look at.
     pub(super) count_changes_at: AtomicU64,
-    /// About how many entries were noted as touched since they were counted last.
-    pub(super) noted: AtomicU64,
+    pub(super) skipped: SkippedDocuments,
+    pub(super) reduce_state: ReduceState,
     pub counters: ViewCounters,
 }
 
@@ -130,8 +119,9 @@ impl Tables {
 
 impl ViewIndex {
     /// `is_new` says that this process makes all entries.
-    fn new(
+    pub(super) fn new(
         view: &dyn view::Serialized,
+        states: TableId,
         collection: &Collection,
         tables: Option<Tables>,
         is_new: bool,
@@ -139,7 +129,9 @@ impl ViewIndex {
         let policy = view.update_policy();
         let name = view.view_name();
         Self {
+            states,
             state_key: State::key(&name),
+            skipped: SkippedDocuments::new(name.clone()),
             name,
             policy,
             layout: if policy == ViewUpdatePolicy::Unique {
@@ -159,28 +151,43 @@ impl ViewIndex {
             is_queued: AtomicBool::new(false),
             follows_left: AtomicU8::new(0),
             complete: AtomicBool::new(false),
-            warned_of_long_results: AtomicBool::new(false),
-            reported: Reported::default(),
-            completeness: Completeness::default(),
             is_map_checked: AtomicBool::new(is_new),
-            is_reduce_checked: AtomicBool::new(is_new),
-            tried_again: AtomicBool::new(false),
-            trials: Trials::default(),
             count_changes_at: AtomicU64::new(0),
-            noted: AtomicU64::new(0),
+            reduce_state: ReduceState::new(is_new),
             counters: ViewCounters::default(),
         }
     }
 
-    /// Counts entries that were noted as touched for the writes of other nodes.
-    pub fn count_noted(&self, count: u64) {
-        self.noted
-            .fetch_add(count, std::sync::atomic::Ordering::Relaxed);
+    /// Reads the state from the table of lazy or of strict views.
+    pub fn state(&self, reader: &impl Read) -> Result<Option<State>, Error> {
+        State::read(reader, self.states, &self.state_key)
     }
 
-    /// Reads the state from the table of lazy or of strict views.
-    pub fn state(&self, reader: &impl Read, states: TableId) -> Result<Option<State>, Error> {
-        State::read(reader, states, &self.state_key)
+    /// The entries that changed.
+    pub(super) fn touched(&self) -> Result<Touched, Error> {
+        Ok(Touched {
+            tables: self.tables()?,
+            is_strict: self.policy.is_eager(),
+        })
+    }
+
+    pub(super) fn damaged_entry(&self) -> Error {
+        Error::damaged(format!("an entry of view `{}`", self.name))
+    }
+
+    /// What is wrong where `document` has a key that `holder` has.
+    pub(super) fn taken(&self, reader: &impl Read, document: &Header, holder: &Header) -> Error {
+        let [conflicting_document, existing_document] = [document, holder].map(|header| {
+            let mut header = Box::new(header.clone());
+            // The violation matters more than a revision that cannot be read.
+            let _ = super::revisions::fill(reader, self.documents, &mut header);
+            header
+        });
+        Error::Core(core::Error::UniqueKeyViolation {
+            view: self.name.clone(),
+            conflicting_document,
+            existing_document,
+        })
     }
 
     /// The tables of now. Those of a lazy view stay the same only in a [run](super::runs).
@@ -224,62 +231,4 @@ impl ViewIndex {
             self.renewed.lock().pop();
         })
     }
-}
-
-/// Where the states of views are kept.
-#[derive(Clone, Copy, Debug)]
-pub struct ViewTables {
-    pub lazy: TableId,
-    pub strict: TableId,
-}
-
-impl ViewTables {
-    pub fn of(self, policy: ViewUpdatePolicy) -> TableId {
-        if policy.is_eager() {
-            self.strict
-        } else {
-            self.lazy
-        }
-    }
-}
-
-/// Finds the indexes of the views of `schematic`.
-pub fn open_all(
-    snapshot: &Snapshot,
-    schematic: &Schematic,
-    collections: &BTreeMap<CollectionName, Collection>,
-    states: ViewTables,
-) -> Result<BTreeMap<ViewName, Arc<ViewIndex>>, Error> {
-    let mut views = BTreeMap::new();
-    for view in schematic.views() {
-        let name = view.view_name();
-        let Some(collection) = collections.get(&name.collection) else {
-            continue; // Its collection is not part of the schema.
-        };
-        let policy = view.update_policy();
-        let (states, key) = (states.of(policy), State::key(&name));
-        let state = State::read(snapshot, states, &key)?;
-        let is_new = state.as_ref().is_some_and(|state| {
-            !state.format.is_outdated(view.kind())
-                && (state.scan_from.as_ref().is_some_and(Vec::is_empty)
-                    || has_rows(snapshot, collection.documents).is_ok_and(|any| !any))
-        });
-        let tables = match state {
-            Some(state)
-                if state.version == view.version()
-                    && state.policy == policy
-                    && Description::of_view(view, schematic).reads_stored(
-                        snapshot,
-                        states,
-                        &view_row(&key),
-                    )? =>
-            {
-                Tables::find(snapshot, &name, &state)
-            }
-            _ => None,
-        };
-        let index = ViewIndex::new(view, collection, tables, is_new);
-        views.insert(name, Arc::new(index));
-    }
-    Ok(views)
 }

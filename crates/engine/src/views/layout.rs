@@ -8,16 +8,16 @@
 //! one write set.
 
 use std::collections::HashSet;
-use std::ops::Bound;
 
 use bonsaidb_core::schema::view::{ViewKind, ViewUpdatePolicy};
 use bonsaidb_core::schema::{Schematic, ViewName};
-use bonsaidb_store::{Direction, Plan, Read, Scope, TableId};
+use bonsaidb_store::{Plan, Scope, TableId};
 
 use crate::Error;
 use crate::description::{Description, view_row};
-use crate::documents;
 use crate::documents::changes::ChangePosition;
+use crate::index::Cursor;
+use crate::tables::{has_rows, scan, table_name};
 use crate::views::state::EntryFormat;
 use crate::views::{LAZY_VIEWS_TABLE, STRICT_VIEWS_TABLE, State};
 
@@ -40,7 +40,7 @@ impl Kind {
         Self::Touched,
     ];
 
-    const fn prefix(self) -> &'static str {
+    pub const fn prefix(self) -> &'static str {
         match self {
             Self::Entries => "entries/",
             Self::Emitted => "emitted/",
@@ -70,12 +70,6 @@ impl Kind {
 /// Whether a table belongs to a view, by its name.
 pub fn is_of_a_view(name: &str) -> bool {
     Kind::ALL.iter().any(|kind| name.starts_with(kind.prefix()))
-}
-
-/// The name of the table with the touched entries of a strict view, given that of its entries.
-pub fn touched_name(entries: &str) -> Option<String> {
-    let view = entries.strip_prefix(Kind::Entries.prefix())?;
-    Some(format!("{}{view}", Kind::Touched.prefix()))
 }
 
 /// What a schema says of a view. Its functions run before anything is planned.
@@ -130,13 +124,11 @@ impl Wanted {
                 };
                 if self.is_compared
                     && state.format == EntryFormat::Current
-                    && state.scan_from.is_none()
+                    && state.cursor.scan_from.is_none()
                     && otherwise.reads_stored(plan, states, &row)?
                 {
-                    let next_change = ChangePosition::after(plan.index());
                     return Ok(State {
-                        scan_from: Some(Vec::new()),
-                        next_change,
+                        cursor: Cursor::restart(plan.index()),
                         format: EntryFormat::Compared,
                         ..state
                     });
@@ -150,17 +142,19 @@ impl Wanted {
             Some(state) => state.generation.wrapping_add(1),
             None => 0,
         };
-        let table = documents::table_name(&self.name.collection);
+        let table = table_name(&self.name.collection);
         let has_documents = match plan.find_table(&table, Scope::Replicated) {
-            Some(documents) => documents::has_rows(plan, documents)?,
+            Some(documents) => has_rows(plan, documents)?,
             None => false,
         };
         Ok(State {
             version: self.version,
             policy: self.policy,
             generation,
-            scan_from: has_documents.then(Vec::new),
-            next_change: ChangePosition::after(plan.index()),
+            cursor: Cursor {
+                scan_from: has_documents.then(Vec::new),
+                next_change: ChangePosition::after(plan.index()),
+            },
             format: EntryFormat::Current,
         })
     }
@@ -229,9 +223,7 @@ fn forget_others(
     states: TableId,
     wanted: &HashSet<Vec<u8>>,
 ) -> Result<(), Error> {
-    let all = (Bound::Unbounded, Bound::Unbounded);
-    let stored = plan
-        .range(states, all, Direction::Ascending)?
+    let stored = scan(plan, states)?
         .map(|row| row.map(|(key, _)| key))
         .collect::<Result<Vec<_>, _>>()?;
     for key in stored {

@@ -2,14 +2,15 @@
 //!
 //! One row per document: its revision, or one of zeros if that is damaged, then the reason. So what is left out is found without reading anything else.
 
-use std::ops::{Bound, ControlFlow};
+use std::ops::ControlFlow;
 
 use bonsaidb_core::document::{DocumentId, Header, Revision};
 use bonsaidb_core::schema::ViewName;
-use bonsaidb_store::{Direction, Read, Scope, Snapshot, TableId};
+use bonsaidb_store::{Read, Scope, Snapshot, TableId};
 
 use crate::Error;
-use crate::documents::{packed, push_revision, split_revision, table_name};
+use crate::documents::{packed, push_revision, split_revision};
+use crate::tables::{scan, table_name};
 use crate::views::StoredView;
 use crate::views::layout::Kind;
 
@@ -52,8 +53,7 @@ impl StoredView {
         let (Some(left_out), Some(documents)) = (left_out, documents) else {
             return Ok(found);
         };
-        let all = (Bound::Unbounded, Bound::Unbounded);
-        let mut rows = snapshot.range(left_out, all, Direction::Ascending)?;
+        let mut rows = scan(snapshot, left_out)?;
         rows.visit(|id, row| {
             let (revision, reason) = decode(&self.name, row)?;
             let header = Header {

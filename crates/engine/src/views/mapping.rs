@@ -2,16 +2,18 @@
 
 use std::thread;
 
-use bonsaidb_core::document::{BorrowedDocument, DocumentId, Header, OwnedDocument, Revision};
+use bonsaidb_core::document::{BorrowedDocument, DocumentId, Revision};
 use bonsaidb_core::schema::ViewName;
 use bonsaidb_core::schema::view::{self, ViewKind, map};
 use bonsaidb_core::shown;
 use bonsaidb_store::KEY_BYTES_MAX;
 
 use crate::Error;
+use crate::documents::packed::UNKNOWN;
+use crate::index::Changed;
 use crate::user_code;
 use crate::views::ViewIndex;
-use crate::views::entry::{Layout, UNKNOWN};
+use crate::views::entry::Layout;
 
 /// Up to this length, a key has its place whatever is in it, and however long the id of its document is.
 const LONG_KEY_BYTES: usize = KEY_BYTES_MAX / 4;
@@ -109,32 +111,6 @@ pub fn map(
     Ok(Emissions::new(mappings))
 }
 
-/// A document that changed: what it holds now, or that it is damaged or gone.
-#[derive(Debug)]
-pub enum Changed {
-    Present(OwnedDocument),
-    Damaged(Header),
-    Gone(DocumentId),
-}
-
-impl Changed {
-    pub const fn id(&self) -> &DocumentId {
-        match self {
-            Self::Present(document) => &document.header.id,
-            Self::Damaged(header) => &header.id,
-            Self::Gone(id) => id,
-        }
-    }
-
-    /// How many bytes there are to map.
-    pub fn length(&self) -> usize {
-        match self {
-            Self::Present(document) => document.contents.len(),
-            Self::Damaged(_) | Self::Gone(_) => 0,
-        }
-    }
-}
-
 /// Maps all of `documents`, on up to `threads` threads, in the same order. Those that cannot be read emit nothing.
 pub fn map_all(
     view: &dyn view::Serialized,
@@ -196,7 +172,7 @@ fn map_changed(
         Changed::Gone(id) => Ok((id.clone(), Emissions::default())),
         Changed::Damaged(header) => {
             index.counters.add_error();
-            let emissions = index.leave_out_damaged(header);
+            let emissions = index.skipped.leave_out_damaged(header);
             Ok((header.id.clone(), emissions))
         }
         Changed::Present(document) => {
@@ -206,12 +182,12 @@ fn map_changed(
             };
             let emissions = map(view, &index.name, &document)
                 .inspect_err(|_| index.counters.add_error())
-                .or_else(|error| index.leave_out(view, &document, error))?;
+                .or_else(|error| index.skipped.leave_out(view, &document, error))?;
             // One document must not keep all others from being found.
             let emissions = match emissions.excess(index.layout, &document.header.id) {
                 Some(reason) => {
                     index.counters.add_error();
-                    index.report(&document.header, &reason)
+                    index.skipped.report(&document.header, &reason)
                 }
                 None => emissions,
             };

@@ -11,19 +11,18 @@
 //! A view that is reduced has a *summary* of its entries besides ([`summary`]), and a table of the
 //! entries *touched* since the summary took them in.
 
-mod background;
-mod batch;
 mod build;
+mod eager;
 mod emitted;
 mod entry;
 mod entry_values;
-mod incomplete;
 mod index;
+mod kind;
 mod layout;
 mod left_out;
+mod lifecycle;
 mod mapping;
 mod mends;
-mod multi_get;
 mod query;
 mod reduce;
 mod renew;
@@ -40,15 +39,11 @@ mod update;
 mod verify;
 mod write;
 
-pub use entry::UNKNOWN;
-pub use index::{ViewIndex, ViewTables, open_all};
-pub use layout::{Wanted, is_of_a_view, touched_name, update};
+pub use eager::{EagerUpdates, build_strict_views};
+pub use index::ViewIndex;
+pub use kind::MapReduce;
+pub use mapping::map;
 pub use query::Query;
-pub use runs::Run;
-pub use snapshot::{CHANGES_MAX, ReadOptions, Reads, ViewSnapshot};
-pub use state::{LAZY_VIEWS_TABLE, STRICT_VIEWS_TABLE, State};
-pub use stored::{StoredView, behind, stored_views};
-pub use summary::MARK as SUMMARY_MARK;
-pub use verify::Difference;
-
-pub use mapping::{Emissions, map};
+pub use snapshot::{ReadOptions, Reads, ViewSnapshot};
+use state::{LAZY_VIEWS_TABLE, STRICT_VIEWS_TABLE, State};
+pub use stored::{StoredView, stored_views};

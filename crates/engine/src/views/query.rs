@@ -3,19 +3,29 @@
 use std::collections::VecDeque;
 use std::mem;
 use std::ops::ControlFlow;
+use std::sync::Arc;
 
 use bonsaidb_core::connection::{Position, ViewQuery};
 use bonsaidb_core::connection::{SerializedQueryKey, Sort};
-use bonsaidb_core::document::DocumentId;
-use bonsaidb_core::schema::view::map::Serialized;
+use bonsaidb_core::document::{BorrowedDocument, DocumentId, OwnedDocument};
+use bonsaidb_core::schema::view::map::{MappedSerializedValue, Serialized};
 use bonsaidb_store::{Read, Snapshot, TableId};
 
 use crate::Error;
-use crate::documents::direction;
+use crate::context::Context;
 use crate::documents::packed::REVISION_BYTES;
-use crate::limits::Room;
+use crate::documents::packed::UNKNOWN;
+use crate::documents::{changes, direction, packed};
+use crate::limits::{Budget, Room};
+use crate::tables::continue_if;
 use crate::views::ViewIndex;
+use crate::views::ViewSnapshot;
 use crate::views::entry::{EntryRange, Layout};
+use crate::views::reduce::Reduction;
+use crate::views::revisions::fill;
+
+/// How many change records are searched for each mapping, where the view cannot be run.
+const SEARCHED_CHANGES_MAX: usize = 4_096;
 
 /// The entries that a query selects. What was read is taken out of it.
 #[derive(Debug)]
@@ -139,16 +149,118 @@ impl ViewIndex {
                 }
                 found.push(mapping);
             }
-            Ok(if found.len() == limit {
-                ControlFlow::Break(())
-            } else {
-                ControlFlow::Continue(())
-            })
+            Ok(continue_if(found.len() != limit))
         })?;
         if let Some(next) = next {
             query.pass(found.len(), next);
         }
         Ok(found)
+    }
+
+    /// Returns the next mappings of a query without documents, as many as there is room for.
+    pub fn mappings_with_revisions(
+        &self,
+        context: &Context,
+        snapshot: &ViewSnapshot,
+        query: &mut Query,
+        room: &mut Room,
+    ) -> Result<Vec<Serialized>, Error> {
+        let collection = context.collection(&self.name.collection)?;
+        let (reader, documents) = (&snapshot.documents, collection.documents);
+        self.mappings(&snapshot.index, query, room, |mapping| {
+            let is_behind = mapping.source.revision == UNKNOWN
+                && !snapshot.is_consistent
+                && !context.options.read_only;
+            // A stale mapping gets no revision, so that a write which relies on it conflicts.
+            if is_behind
+                && let Ok(Some(stored)) = reader.get(documents, &mapping.source.id)
+                && let Ok(document) = packed::document(
+                    reader,
+                    &collection.packing,
+                    &stored,
+                    mapping.source.id.clone(),
+                )
+                && !self.still_emits(context, &snapshot.index, document, mapping)?
+            {
+                return Ok(Some(0));
+            }
+            Ok(fill(reader, documents, &mut mapping.source)?.then_some(0))
+        })
+    }
+
+    /// Whether a document still emits a mapping of an index that is behind.
+    pub fn still_emits(
+        &self,
+        context: &Context,
+        snapshot: &Snapshot,
+        document: OwnedDocument,
+        mapping: &Serialized,
+    ) -> Result<bool, Error> {
+        let document = BorrowedDocument {
+            header: document.header,
+            contents: document.contents.into(),
+        };
+        if let Ok(emissions) = super::map(
+            context.schematic.view_by_name(&self.name)?,
+            &self.name,
+            &document,
+        ) {
+            return Ok(emissions
+                .iter()
+                .any(|now| now.key == mapping.key && now.value == mapping.value));
+        }
+        // A tool without the program's types can only tell whether the document has changed.
+        let outdated = || Error::OutdatedView {
+            view: self.name.clone(),
+        };
+        let state = self.state(snapshot)?;
+        let Some(state) = state.filter(|state| state.cursor.has_scanned(&document.header.id))
+        else {
+            return if context.options.read_only {
+                Err(outdated())
+            } else {
+                Ok(false)
+            };
+        };
+        let (mut has_changed, mut searched) = (false, 0);
+        changes::visit(
+            snapshot,
+            context.collection(&self.name.collection)?.changes,
+            state.cursor.next_change,
+            |_, id| {
+                searched += 1;
+                if searched > SEARCHED_CHANGES_MAX && context.options.read_only {
+                    return Err(outdated());
+                }
+                has_changed = *id == *document.header.id;
+                Ok(continue_if(!has_changed))
+            },
+        )?;
+        Ok(!has_changed)
+    }
+
+    /// Returns the reduced value of all mappings that match. O(log n) in the number of mappings, after
+    /// what changed since was taken in.
+    pub fn reduce(
+        self: &Arc<Self>,
+        context: &Arc<Context>,
+        query: &ViewQuery,
+    ) -> Result<Vec<u8>, Error> {
+        Reduction::new(self, context)
+            .answer(query.into(), &|reader| reader.reduce(query.key.as_ref()))
+    }
+
+    /// Returns the reduced value of each key that matches, in the order of the query. Reads what it returns, and
+    /// the mappings of keys that have few.
+    pub fn reduce_grouped(
+        self: &Arc<Self>,
+        context: &Arc<Context>,
+        query: &ViewQuery,
+        budget: Budget,
+    ) -> Result<Vec<MappedSerializedValue>, Error> {
+        Reduction::new(self, context).answer(query.into(), &|reader| {
+            reader.reduce_grouped(query.key.as_ref(), query.order, query.limit, budget)
+        })
     }
 
     /// Returns the ids of the documents of a query's mappings, in the order of these.

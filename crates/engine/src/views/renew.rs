@@ -8,34 +8,27 @@
 use bonsaidb_store::{Plan, Snapshot};
 
 use crate::Error;
-use crate::documents::Collection;
-use crate::views::batch::Batch;
-use crate::views::build::{IMPORTED_MIN, has_rows};
+use crate::index::Batch;
+use crate::tables::has_at_most;
+use crate::views::State;
+use crate::views::build::{IMPORTED_MIN, has_emitted_from};
 use crate::views::index::Tables;
-use crate::views::rescan::has_at_most;
 use crate::views::state::EntryFormat;
 use crate::views::update::Indexer;
-use crate::views::{State, ViewIndex};
-
-impl ViewIndex {
-    /// Whether an index that is begun anew is built beside the present one, and not in its tables: they are
-    /// not empty, and there are or were many documents.
-    pub(super) fn is_renewed(
-        &self,
-        snapshot: &Snapshot,
-        collection: &Collection,
-    ) -> Result<bool, Error> {
-        Ok(has_rows(snapshot, self.tables()?, &[])?
-            && !(has_at_most(snapshot, collection.documents, IMPORTED_MIN)?
-                && has_at_most(snapshot, self.tables()?.emitted, IMPORTED_MIN)?))
-    }
-}
 
 impl Indexer<'_> {
+    /// Whether an index that is begun anew is built beside the present one, and not in its tables: they are
+    /// not empty, and there are or were many documents.
+    pub(super) fn is_renewed(&self, snapshot: &Snapshot) -> Result<bool, Error> {
+        Ok(has_emitted_from(snapshot, self.index.tables()?, &[])?
+            && !(has_at_most(snapshot, self.collection.documents, IMPORTED_MIN)?
+                && has_at_most(snapshot, self.index.tables()?.emitted, IMPORTED_MIN)?))
+    }
+
     /// Builds the index anew, for a view whose `state` begins with the first document. Where the disk has no room
     /// for both, everything stays as it is.
     pub fn renew(&mut self, mut state: State) -> Result<(), Error> {
-        let (index, store) = (self.index, &self.data.store);
+        let (index, store) = (self.index, &self.context.store);
         let before = index.tables()?;
         state.format = EntryFormat::Current;
         state.generation = state.generation.wrapping_add(1);
@@ -43,8 +36,7 @@ impl Indexer<'_> {
         let renewed = self.fill(tables, state).and_then(|state| {
             index.renew_tables(tables, || {
                 store.derive(|plan| {
-                    let states = self.data.view_states.lazy;
-                    plan.put(states, index.state_key.clone(), state.encode());
+                    plan.put(index.states, index.state_key.clone(), state.encode());
                     drop_all(plan, before)
                 })
             })
@@ -63,9 +55,9 @@ impl Indexer<'_> {
 
     /// Indexes all documents in empty tables. Returns the state after that.
     fn fill(&mut self, tables: Tables, mut state: State) -> Result<State, Error> {
-        while state.scan_from.is_some() {
-            self.data.jobs.check_open()?;
-            let snapshot = self.data.store.snapshot()?;
+        while state.cursor.scan_from.is_some() {
+            self.context.check_open()?;
+            let snapshot = self.context.store.snapshot()?;
             let batch = Batch::read(&snapshot, self.collection, state.clone())?;
             let (done, outcome) = self.import(tables, snapshot, batch)?;
             outcome?;

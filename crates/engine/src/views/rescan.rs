@@ -4,15 +4,15 @@
 //! kept for it. The index stays as it is until another one is built beside it ([`renew`](super::renew)). So
 //! queries that want no update find the old index, and never a part of one.
 
-use std::ops::{Bound, ControlFlow};
 use std::sync::atomic::Ordering;
 
-use bonsaidb_store::{Direction, Read, Snapshot, TableId};
+use bonsaidb_store::Snapshot;
 
 use crate::Error;
-use crate::database::Engine;
+use crate::context::Context;
 use crate::documents::Collection;
 use crate::documents::changes::{self, ChangePosition};
+use crate::tables::has_at_most;
 use crate::views::{State, ViewIndex};
 
 /// How many documents are indexed anew in the time in which one that changed is replaced: random changes of
@@ -22,73 +22,60 @@ const ANEW_PER_CHANGE: usize = 10;
 /// Up to this many change records are kept for a view, however few documents there are.
 const CHANGES_KEPT_MIN: usize = 16_384;
 
-impl State {
-    /// Begins with the first document again. Changes up to `snapshot` are not needed then.
-    pub(super) fn rescan(self, snapshot: &Snapshot) -> Self {
-        Self {
-            scan_from: Some(Vec::new()),
-            next_change: ChangePosition::after(snapshot.index()),
-            ..self
-        }
+/// Returns the first change that has to be kept for this lazy view, if it needs any. Those of
+/// a view that has to look at as many as there are documents are given up.
+pub fn first_change_needed(
+    index: &ViewIndex,
+    context: &Context,
+    collection: &Collection,
+) -> Result<Option<ChangePosition>, Error> {
+    let snapshot = context.store.snapshot()?;
+    let mut state = index.state(&snapshot)?;
+    if let Some(behind) = &state
+        && is_far_behind(index, context, &snapshot, collection, behind)?
+    {
+        state = give_up_changes(index, context)?;
     }
+    Ok(state.map(|state| state.cursor.next_change))
 }
 
-impl ViewIndex {
-    /// Returns the first change that has to be kept for this lazy view, if it needs any. Those of
-    /// a view that has to look at as many as there are documents are given up.
-    pub fn first_change_needed(
-        &self,
-        data: &Engine,
-        collection: &Collection,
-    ) -> Result<Option<ChangePosition>, Error> {
-        let snapshot = data.store.snapshot()?;
-        let mut state = self.state(&snapshot, data.view_states.lazy)?;
-        if let Some(behind) = &state
-            && self.is_far_behind(data, &snapshot, collection, behind)?
-        {
-            state = self.give_up_changes(data)?;
-        }
-        Ok(state.map(|state| state.next_change))
+/// Has the view look at all documents next, unless it is being brought up to date. Returns the state.
+fn give_up_changes(index: &ViewIndex, context: &Context) -> Result<Option<State>, Error> {
+    let run = index.runs.try_begin();
+    let snapshot = context.store.snapshot()?;
+    let state = index.state(&snapshot)?;
+    if run.is_none() {
+        return Ok(state);
     }
+    let state = state.map(|state| state.rescan(&snapshot));
+    if let Some(state) = &state {
+        context.store.derive(|plan| {
+            plan.put(index.states, index.state_key.clone(), state.encode());
+            Ok::<_, Error>(())
+        })?;
+    }
+    Ok(state)
+}
 
-    /// Has the view look at all documents next, unless it is being brought up to date. Returns the state.
-    fn give_up_changes(&self, data: &Engine) -> Result<Option<State>, Error> {
-        let run = self.runs.try_begin();
-        let (snapshot, states) = (data.store.snapshot()?, data.view_states.lazy);
-        let state = self.state(&snapshot, states)?;
-        if run.is_none() {
-            return Ok(state);
-        }
-        let state = state.map(|state| state.rescan(&snapshot));
-        if let Some(state) = &state {
-            data.store.derive(|plan| {
-                plan.put(states, self.state_key.clone(), state.encode());
-                Ok::<_, Error>(())
-            })?;
-        }
-        Ok(state)
+fn is_far_behind(
+    index: &ViewIndex,
+    context: &Context,
+    snapshot: &Snapshot,
+    collection: &Collection,
+    state: &State,
+) -> Result<bool, Error> {
+    if state.cursor.scan_from.as_ref().is_some_and(Vec::is_empty) {
+        return Ok(true); // It is going to look at all documents anyway.
     }
-
-    fn is_far_behind(
-        &self,
-        data: &Engine,
-        snapshot: &Snapshot,
-        collection: &Collection,
-        state: &State,
-    ) -> Result<bool, Error> {
-        if state.scan_from.as_ref().is_some_and(Vec::is_empty) {
-            return Ok(true); // It is going to look at all documents anyway.
-        }
-        let change_count = data.change_count();
-        if change_count < self.count_changes_at.load(Ordering::Relaxed) {
-            return Ok(false);
-        }
-        let changes = changes::count(snapshot, collection.changes, state.next_change)?;
-        // Counted again when there may be half as many more, counting costs little for each change.
-        let next = change_count.saturating_add(changes as u64 / 2);
-        self.count_changes_at.store(next, Ordering::Relaxed);
-        Ok(changes >= CHANGES_KEPT_MIN && has_at_most(snapshot, collection.documents, changes)?)
+    let change_count = context.change_count();
+    if change_count < index.count_changes_at.load(Ordering::Relaxed) {
+        return Ok(false);
     }
+    let changes = changes::count(snapshot, collection.changes, state.cursor.next_change)?;
+    // Counted again when there may be half as many more, counting costs little for each change.
+    let next = change_count.saturating_add(changes as u64 / 2);
+    index.count_changes_at.store(next, Ordering::Relaxed);
+    Ok(changes >= CHANGES_KEPT_MIN && has_at_most(snapshot, collection.documents, changes)?)
 }
 
 /// Whether it costs less to index all documents than to follow the changes that `state` has not looked at.
@@ -97,39 +84,9 @@ pub(super) fn is_cheaper_anew(
     collection: &Collection,
     state: &State,
 ) -> Result<bool, Error> {
-    let changes = changes::count(snapshot, collection.changes, state.next_change)?;
+    let changes = changes::count(snapshot, collection.changes, state.cursor.next_change)?;
     let documents_max = changes.saturating_mul(ANEW_PER_CHANGE);
     has_at_most(snapshot, collection.documents, documents_max)
-}
-
-/// Whether a table has at most this many rows.
-pub(super) fn has_at_most(
-    snapshot: &Snapshot,
-    table: TableId,
-    rows_max: usize,
-) -> Result<bool, Error> {
-    Ok(count_rows(snapshot, table, rows_max)? <= rows_max)
-}
-
-/// Counts the rows of a table, up to one more than `rows_max`.
-pub(super) fn count_rows(
-    snapshot: &Snapshot,
-    table: TableId,
-    rows_max: usize,
-) -> Result<usize, Error> {
-    let all = (Bound::Unbounded, Bound::Unbounded);
-    let mut rows = snapshot.range(table, all, Direction::Ascending)?;
-    rows.bypass_cache();
-    let mut count = 0;
-    rows.visit(|_, _| {
-        count += 1;
-        Ok::<_, Error>(if count <= rows_max {
-            ControlFlow::Continue(())
-        } else {
-            ControlFlow::Break(())
-        })
-    })?;
-    Ok(count)
 }
 
 #[cfg(test)]
@@ -189,7 +146,7 @@ mod tests {
         for id in 0..10_u64 {
             db.apply(db.deletion::<Note>(&id));
         }
-        db.trim().unwrap();
+        db.housekeeper.trimmer.trim().unwrap();
         assert_eq!(changes_kept(&db), 0);
         // The index is as it was, and whole.
         assert_eq!(db.keys(&Notes, AccessPolicy::NoUpdate), [0; 1_000]);
@@ -205,7 +162,7 @@ mod tests {
         for round in 0..5 {
             let notes = (0..CHANGES_KEPT_MIN / 2).map(|_| Note(round));
             db.push(notes);
-            db.trim().unwrap();
+            db.housekeeper.trimmer.trim().unwrap();
             assert!(changes_kept(&db) < CHANGES_KEPT_MIN);
         }
         let found = db.keys(&Notes, AccessPolicy::UpdateBefore);
@@ -215,7 +172,7 @@ mod tests {
             .delete_selected(all(&Notes, AccessPolicy::UpdateBefore))
             .unwrap();
         db.push([Note(7)]);
-        db.trim().unwrap();
+        db.housekeeper.trimmer.trim().unwrap();
         assert_eq!(changes_kept(&db), 0);
         assert_eq!(db.keys(&Notes, AccessPolicy::UpdateBefore), [7]);
     }
@@ -240,8 +197,8 @@ mod tests {
                 }
             }
             if random.chance(50) {
-                view.give_up_changes(&db).unwrap();
-                db.trim().unwrap();
+                give_up_changes(&view, &db).unwrap();
+                db.housekeeper.trimmer.trim().unwrap();
             }
             if random.chance(50) {
                 let mappings = db.query(&Notes, AccessPolicy::UpdateBefore).unwrap();

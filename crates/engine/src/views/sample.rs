@@ -4,12 +4,13 @@
 //! one emits something else than the index has, the index is rebuilt. The sample has every document of a small collection.
 
 use std::collections::BTreeSet;
-use std::ops::{Bound, ControlFlow};
+use std::ops::Bound;
 use std::sync::atomic::Ordering;
 
 use bonsaidb_store::{Direction, Read, Snapshot, TableId};
 
 use crate::Error;
+use crate::tables::continue_if;
 use crate::views::entry::{self, Layout};
 use crate::views::state::EntryFormat;
 use crate::views::update::Indexer;
@@ -26,14 +27,13 @@ impl Indexer<'_> {
     /// Compares the index with the map function, once after opening. If they differ, it has the view scan all documents again, and
     /// returns true.
     pub fn rescan_if_stale(&self) -> Result<bool, Error> {
-        let (index, data) = (self.index, self.data);
-        let is_follower =
-            index.policy.is_eager() && data.store.is_replicated() && !data.store.takes_writes();
+        let (index, context) = (self.index, self.context);
+        let is_follower = index.policy.is_eager() && context.is_follower();
         if index.is_map_checked.load(Ordering::Acquire) || is_follower {
             return Ok(false);
         }
         let (snapshot, state) = self.next()?;
-        let is_stale = (state.format.is_outdated(index.kind) && !data.is_read_only)
+        let is_stale = (state.format.is_outdated(index.kind) && !context.options.read_only)
             || self.sample_differs(&snapshot, &state)?;
         if is_stale {
             tracing::info!(view = %index.name, "the index has an earlier format or differs from its map function: it is rebuilt");
@@ -81,11 +81,7 @@ fn spread_ids(snapshot: &Snapshot, documents: TableId) -> Result<BTreeSet<Vec<u8
             .visit_all(|id, _| {
                 ids.insert(id.to_vec());
                 count -= 1;
-                Ok::<_, Error>(if count == 0 {
-                    ControlFlow::Break(())
-                } else {
-                    ControlFlow::Continue(())
-                })
+                Ok::<_, Error>(continue_if(count != 0))
             })
     };
     take(

@@ -13,17 +13,18 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use bonsaidb_core::connection::{AccessPolicy, ViewQuery};
+use bonsaidb_core::schema::view::ViewKind;
 use bonsaidb_store::Snapshot;
 
 use crate::Error;
-use crate::database::Engine;
+use crate::context::Context;
 use crate::sync::Latch;
 use crate::user_code;
 use crate::views::ViewIndex;
 use crate::views::summary::Upkeep;
 
-/// How many documents of a database may be written or indexed while a view snapshot is kept.
-pub const CHANGES_MAX: u64 = 10_000;
+/// How often an `#[index]` follows many changes after a query. For a longer bulk write, one rebuild is cheaper.
+const FOLLOWS: u8 = 16;
 
 /// Documents and an index of them.
 #[derive(Clone, Debug)]
@@ -91,7 +92,7 @@ impl Last {
     }
 
     /// Keeps a view snapshot, unless a newer one is kept.
-    pub fn replace(&self, snapshot: &ViewSnapshot, data: &Engine) {
+    pub fn replace(&self, snapshot: &ViewSnapshot, context: &Context) {
         let mut state = self.0.lock();
         let is_newer = match &*state {
             State::Closed => false,
@@ -99,7 +100,7 @@ impl Last {
             State::Kept(last, _) => last.documents.index() <= snapshot.documents.index(),
         };
         if is_newer {
-            let kept = State::Kept(snapshot.clone(), data.change_count());
+            let kept = State::Kept(snapshot.clone(), context.change_count());
             let before = std::mem::replace(&mut *state, kept);
             drop(state); // The end of a snapshot may take a while.
             drop(before);
@@ -107,7 +108,7 @@ impl Last {
     }
 
     /// Releases what was kept before so many changes.
-    fn release_before(&self, change_count: u64) {
+    pub fn release_before(&self, change_count: u64) {
         let mut state = self.0.lock();
         if matches!(*state, State::Kept(_, kept) if kept < change_count) {
             let before = std::mem::replace(&mut *state, State::None);
@@ -116,7 +117,7 @@ impl Last {
         }
     }
 
-    fn close(&self) {
+    pub fn close(&self) {
         let before = std::mem::replace(&mut *self.0.lock(), State::Closed);
         drop(before);
     }
@@ -126,7 +127,7 @@ impl ViewIndex {
     /// Answers a query from a snapshot as `options` want it: the one way to the index of a view.
     pub fn with_snapshot<T>(
         self: &Arc<Self>,
-        data: &Arc<Engine>,
+        context: &Arc<Context>,
         options: ReadOptions,
         reads: Reads<'_>,
         answer: impl FnOnce(&ViewSnapshot) -> Result<T, Error>,
@@ -136,46 +137,59 @@ impl ViewIndex {
             skip_unreadable,
         } = options;
         self.note_query();
-        let snapshot = self.snapshot(data, policy, reads)?;
+        let snapshot = self.snapshot(context, policy, reads)?;
         let checked = if skip_unreadable {
             Ok(())
         } else {
-            self.expect_complete_at(data, &snapshot)
+            self.skipped.expect_complete_at(self, context, &snapshot)
         };
         let answered = checked.and_then(|()| answer(&snapshot));
         drop(snapshot);
         if matches!(policy, AccessPolicy::UpdateAfter) && !self.policy.is_eager() {
-            self.refresh_later(data);
+            self.refresh_later(context);
         }
         answered
     }
 
+    fn note_query(&self) {
+        if self.kind != ViewKind::Custom
+            && !self.policy.is_eager()
+            && self.follows_left.load(Ordering::Relaxed) != FOLLOWS
+        {
+            self.follows_left.store(FOLLOWS, Ordering::Relaxed);
+        }
+    }
+
     fn snapshot(
         &self,
-        data: &Engine,
+        context: &Context,
         policy: AccessPolicy,
         reads: Reads<'_>,
     ) -> Result<ViewSnapshot, Error> {
         if self.policy.is_eager() {
-            self.build(data)?;
-            return Ok(ViewSnapshot::of(data.store.snapshot()?, true));
+            self.build(context)?;
+            return Ok(ViewSnapshot::of(context.store.snapshot()?, true));
         }
         match (policy, reads) {
             (AccessPolicy::UpdateBefore, Reads::Summary(upkeep)) => {
-                self.refresh(data, Some(upkeep))
+                self.refresh(context, Some(upkeep))
             }
-            (AccessPolicy::UpdateBefore, _) => self.refresh(data, None),
-            (_, Reads::Documents) => self.last_consistent(data, policy),
-            _ => Ok(ViewSnapshot::of(data.store.snapshot()?, false)),
+            (AccessPolicy::UpdateBefore, _) => self.refresh(context, None),
+            (_, Reads::Documents) => self.last_consistent(context, policy),
+            _ => Ok(ViewSnapshot::of(context.store.snapshot()?, false)),
         }
     }
 
     /// Returns the state of now if it is consistent, otherwise the last one that was. Without either, a
     /// query that updates the view afterwards does so first.
-    fn last_consistent(&self, data: &Engine, policy: AccessPolicy) -> Result<ViewSnapshot, Error> {
-        let now = self.now(data)?;
+    fn last_consistent(
+        &self,
+        context: &Context,
+        policy: AccessPolicy,
+    ) -> Result<ViewSnapshot, Error> {
+        let now = self.now(context)?;
         if now.is_consistent {
-            self.last.replace(&now, data);
+            self.last.replace(&now, context);
             return Ok(now);
         }
         if let Some(last) = self.last.get() {
@@ -184,7 +198,7 @@ impl ViewIndex {
         // Where nothing can be indexed, there is an answer all the same.
         if matches!(policy, AccessPolicy::UpdateAfter)
             && user_code::may_wait_for(&self.name).is_ok()
-            && let Ok(refreshed) = self.refresh(data, None)
+            && let Ok(refreshed) = self.refresh(context, None)
         {
             return Ok(refreshed);
         }
@@ -192,18 +206,18 @@ impl ViewIndex {
     }
 
     /// Returns the state of now of a lazy view.
-    pub(super) fn now(&self, data: &Engine) -> Result<ViewSnapshot, Error> {
+    pub(super) fn now(&self, context: &Context) -> Result<ViewSnapshot, Error> {
         // Known before the snapshot is taken: whatever made the index current is part of it.
         let current_before = self.current_before.load(Ordering::Acquire);
-        let snapshot = data.store.snapshot()?;
-        let is_consistent = self.is_current(data, &snapshot, current_before)?;
+        let snapshot = context.store.snapshot()?;
+        let is_consistent = self.is_current(context, &snapshot, current_before)?;
         Ok(ViewSnapshot::of(snapshot, is_consistent))
     }
 
     /// Whether the index holds all that the documents emit.
     fn is_current(
         &self,
-        data: &Engine,
+        context: &Context,
         snapshot: &Snapshot,
         current_before: u64,
     ) -> Result<bool, Error> {
@@ -211,31 +225,21 @@ impl ViewIndex {
         if current_before == after {
             return Ok(true);
         }
-        let Some(state) = self.state(snapshot, data.view_states.lazy)? else {
+        let Some(state) = self.state(snapshot)? else {
             return Ok(false);
         };
-        if state.version != data.schematic.view_by_name(&self.name)?.version()
-            || state.scan_from.is_some()
-            || self.has_to_try_again(data, snapshot)?
+        if state.version != context.schematic.view_by_name(&self.name)?.version()
+            || state.cursor.scan_from.is_some()
+            || self.skipped.has_to_try_again(self, context, snapshot)?
         {
             return Ok(false);
         }
-        let collection = data.collection(&self.name.collection)?;
-        let is_current = !collection.changed_since(snapshot, state.next_change)?;
+        let collection = context.collection(&self.name.collection)?;
+        let is_current = !collection.changed_since(snapshot, state.cursor.next_change)?;
         if is_current {
             self.current_before.fetch_max(after, Ordering::Release);
         }
         Ok(is_current)
-    }
-
-    /// Releases the view snapshot that is kept if there were fewer than `change_count` changes then.
-    pub fn release_before(&self, change_count: u64) {
-        self.last.release_before(change_count);
-    }
-
-    /// Releases the view snapshot that is kept, and keeps no other.
-    pub fn close(&self) {
-        self.last.close();
     }
 }
 
@@ -258,6 +262,7 @@ mod tests {
     use serde::{Deserialize, Serialize};
 
     use super::*;
+    use crate::index::{CHANGES_MAX, Index};
     use crate::testing::TestDatabase;
 
     #[derive(Clone, Debug, Serialize, Deserialize, Collection)]
@@ -350,7 +355,7 @@ mod tests {
     fn a_kept_snapshot_is_released_when_the_file_is_compacted() {
         let world = world();
         assert_eq!(world.ask(AccessPolicy::NoUpdate), 1);
-        world.db.compact().unwrap();
+        world.db.housekeeper.compact().unwrap();
         assert!(!world.keeps());
         assert_eq!(world.ask(AccessPolicy::NoUpdate), 1);
         assert!(world.keeps());
@@ -361,7 +366,7 @@ mod tests {
         let world = world();
         assert_eq!(world.ask(AccessPolicy::NoUpdate), 1);
         world.db.storage.delete_database("test").unwrap();
-        world.db.close();
+        world.db.indexes.close();
         assert!(!world.keeps());
         assert!(world.query_with_docs(AccessPolicy::NoUpdate).is_err());
         assert!(!world.keeps());
@@ -371,7 +376,7 @@ mod tests {
     fn a_kept_snapshot_is_released_when_the_storage_closes() {
         let world = world();
         assert_eq!(world.ask(AccessPolicy::NoUpdate), 1);
-        world.db.close();
+        world.db.indexes.close();
         assert!(!world.keeps());
     }
 
@@ -379,7 +384,7 @@ mod tests {
     #[test]
     fn a_run_that_is_never_begun_is_not_waited_for() {
         let world = world();
-        world.db.jobs.stop();
+        world.db.options.jobs.stop();
         world.view.refresh_later(&world.db);
         assert!(!world.view.is_queued.load(Ordering::Acquire));
     }
@@ -387,16 +392,16 @@ mod tests {
     #[test]
     fn a_state_from_before_a_run_is_not_taken_for_current() {
         let world = world();
-        let (data, view) = (&world.db, &world.view);
-        assert!(view.now(data).unwrap().is_consistent);
+        let (context, view) = (&world.db, &world.view);
+        assert!(view.now(context).unwrap().is_consistent);
         let is_sequence_the_same = |pushed: usize| {
             world.db.push([Note(1)]);
             let current_before = view.current_before.load(Ordering::Acquire);
-            let before = data.store.snapshot().unwrap();
+            let before = context.store.snapshot().unwrap();
             assert_eq!(world.ask(AccessPolicy::UpdateBefore), 1 + pushed);
-            let after = view.now(data).unwrap();
+            let after = view.now(context).unwrap();
             assert!(after.is_consistent);
-            assert!(!view.is_current(data, &before, current_before).unwrap());
+            assert!(!view.is_current(context, &before, current_before).unwrap());
             before.index() == after.index.index()
         };
         // The trimming that the first change has begun may commit in between, once.
@@ -406,11 +411,11 @@ mod tests {
     #[test]
     fn an_older_snapshot_does_not_replace_a_newer_one() {
         let world = world();
-        let data = &world.db;
-        let older = ViewSnapshot::of(data.store.snapshot().unwrap(), true);
+        let context = &world.db;
+        let older = ViewSnapshot::of(context.store.snapshot().unwrap(), true);
         world.db.push([Note(1)]);
         assert_eq!(world.ask(AccessPolicy::UpdateBefore), 2);
-        world.view.last.replace(&older, data);
+        world.view.last.replace(&older, context);
         let kept = world.view.last.get().unwrap();
         assert!(kept.documents.index() > older.documents.index());
     }

@@ -9,11 +9,11 @@
 
 use bonsaidb_core::schema::ViewName;
 use bonsaidb_core::schema::view::{ViewKind, ViewUpdatePolicy};
-use bonsaidb_store::{self as store, Read, TableId};
+use bonsaidb_store::{self as store, Read, Snapshot, TableId};
 
 use crate::Error;
 use crate::documents::changes::ChangePosition;
-use crate::varint;
+use crate::index::Cursor;
 
 /// The states of lazy views: derived from the transactions.
 pub const LAZY_VIEWS_TABLE: &str = "views/lazy";
@@ -34,20 +34,13 @@ const FORMER: u8 = 2;
 const FIRST: u8 = 1;
 
 /// The state of one view's index.
-///
-/// 1. Every document whose last change is before `next_change` is indexed as of that change or a
-///    later one, if its id is before `scan_from`.
-/// 2. Without `scan_from`, whatever its id.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct State {
     pub version: u64,
     pub policy: ViewUpdatePolicy,
     /// Counts how often the index was begun anew.
     pub generation: u32,
-    /// While documents that were there before the view are indexed: the least id not done.
-    pub scan_from: Option<Vec<u8>>,
-    /// The first change that was not looked at.
-    pub next_change: ChangePosition,
+    pub cursor: Cursor,
     pub format: EntryFormat,
 }
 
@@ -70,7 +63,21 @@ impl EntryFormat {
     }
 }
 
+impl AsMut<Cursor> for State {
+    fn as_mut(&mut self) -> &mut Cursor {
+        &mut self.cursor
+    }
+}
+
 impl State {
+    /// Restarts the cursor, so that all documents are indexed again.
+    pub(super) fn rescan(self, snapshot: &Snapshot) -> Self {
+        Self {
+            cursor: Cursor::restart(snapshot.index()),
+            ..self
+        }
+    }
+
     /// The key of a view's row.
     pub fn key(view: &ViewName) -> Vec<u8> {
         format!("{view:#}").into_bytes()
@@ -88,11 +95,6 @@ impl State {
             .transpose()
     }
 
-    /// Whether the build has passed the document with this id.
-    pub fn has_scanned(&self, id: &[u8]) -> bool {
-        self.scan_from.as_deref().is_none_or(|from| id < from)
-    }
-
     pub fn encode(&self) -> Vec<u8> {
         let mut bytes = vec![match self.format {
             EntryFormat::Deduplicated => DEDUPLICATED,
@@ -107,14 +109,7 @@ impl State {
             ViewUpdatePolicy::Unique => 2,
         });
         bytes.extend_from_slice(&self.generation.to_le_bytes());
-        match &self.scan_from {
-            None => bytes.push(0),
-            Some(id) => {
-                varint::push(id.len() as u64 + 1, &mut bytes);
-                bytes.extend_from_slice(id);
-            }
-        }
-        bytes.extend_from_slice(&self.next_change.encode());
+        self.cursor.push(&mut bytes);
         bytes
     }
 
@@ -128,14 +123,7 @@ impl State {
             FIRST => rest.get(16..)?,
             _ => return None,
         };
-        let mut scan_from = match varint::split(&mut rest)? {
-            0 => None,
-            length => {
-                let (id, after) = rest.split_at_checked(usize::try_from(length - 1).ok()?)?;
-                rest = after;
-                Some(id.to_vec())
-            }
-        };
+        let mut scan_from = Cursor::split_scan_position(&mut rest)?;
         let policy = match policy {
             0 => ViewUpdatePolicy::Lazy,
             1 => ViewUpdatePolicy::Eager,
@@ -161,8 +149,10 @@ impl State {
             version: u64::from_le_bytes(*version),
             policy,
             generation: u32::from_le_bytes(*generation),
-            scan_from,
-            next_change,
+            cursor: Cursor {
+                scan_from,
+                next_change,
+            },
             format: match *format {
                 COMPARED if is_scanning => EntryFormat::Compared,
                 FORMAT | COMPARED => EntryFormat::Current,
@@ -189,8 +179,10 @@ mod tests {
                 version: 7,
                 policy: ViewUpdatePolicy::Unique,
                 generation: 3,
-                scan_from,
-                next_change: ChangePosition::of(9),
+                cursor: Cursor {
+                    scan_from,
+                    next_change: ChangePosition::of(9),
+                },
                 format: EntryFormat::Deduplicated,
             };
             let bytes = state.encode();
@@ -203,7 +195,10 @@ mod tests {
             assert!(State::decode(&bytes[..14]).is_none());
             assert!(State::decode(&[&[9], &bytes[1..]].concat()).is_none());
             let unlisted = State {
-                scan_from: Some(Vec::new()),
+                cursor: Cursor {
+                    scan_from: Some(Vec::new()),
+                    ..state.cursor.clone()
+                },
                 ..state.clone()
             };
             let bytes_before = [&[UNLISTED], &bytes[1..]].concat();
@@ -221,12 +216,17 @@ mod tests {
             version: 0,
             policy: ViewUpdatePolicy::Lazy,
             generation: 0,
-            scan_from: None,
-            next_change: ChangePosition::of(9),
+            cursor: Cursor {
+                scan_from: None,
+                next_change: ChangePosition::of(9),
+            },
             format: EntryFormat::Deduplicated,
         };
         let bytes = state.encode();
         let former = [&[FORMER], &bytes[1..bytes.len() - 8], b"id"].concat();
-        assert_eq!(State::decode(&former).unwrap().scan_from, Some(Vec::new()));
+        assert_eq!(
+            State::decode(&former).unwrap().cursor.scan_from,
+            Some(Vec::new())
+        );
     }
 }

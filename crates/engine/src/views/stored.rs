@@ -4,17 +4,19 @@ use std::ops::{Bound, ControlFlow};
 
 use bonsaidb_core::connection::Sort;
 use bonsaidb_core::document::DocumentId;
-use bonsaidb_core::schema::ViewName;
 use bonsaidb_core::schema::view::ViewUpdatePolicy;
 use bonsaidb_core::schema::view::map::Serialized;
+use bonsaidb_core::schema::{Schematic, ViewName};
 use bonsaidb_store::{Direction, Read, Scope, Snapshot};
 
 use crate::Error;
-use crate::description::{Description, view_row};
-use crate::documents::{changes, changes_name, table_name};
+use crate::description::{Description, show_ids, view_row};
+use crate::index::StoredIndex;
+use crate::tables::{scan, table_name};
 use crate::views::entry::Layout;
 use crate::views::index::Tables;
 use crate::views::layout::Kind;
+use crate::views::verify::Difference;
 use crate::views::{LAZY_VIEWS_TABLE, STRICT_VIEWS_TABLE, State, revisions};
 
 /// A view that has an index.
@@ -22,46 +24,6 @@ pub struct StoredView {
     pub name: ViewName,
     pub state: State,
     pub description: Option<Description>,
-}
-
-/// How many documents were stored or changed that the index of a view does not have, up to `limit`.
-pub fn behind(
-    view: &ViewName,
-    state: &State,
-    snapshot: &Snapshot,
-    limit: u64,
-) -> Result<u64, Error> {
-    let collection = &view.collection;
-    let mut behind = 0;
-    let mut add_one = || {
-        behind += 1;
-        if behind < limit {
-            ControlFlow::Continue(())
-        } else {
-            ControlFlow::Break(())
-        }
-    };
-    if let Some(from) = &state.scan_from
-        && let Some(documents) = snapshot.find_table(&table_name(collection), Scope::Replicated)
-    {
-        let rest = (Bound::Included(&from[..]), Bound::Unbounded);
-        let mut rows = snapshot.range(documents, rest, Direction::Ascending)?;
-        rows.visit_all(|_, _| Ok::<_, Error>(add_one()))?;
-    }
-    // Transactions themselves write the others.
-    if state.policy == ViewUpdatePolicy::Lazy
-        && let Some(changed) = snapshot.find_table(&changes_name(collection), Scope::Node)
-    {
-        changes::visit(snapshot, changed, state.next_change, |_, id| {
-            let is_counted = state.scan_from.as_ref().is_some_and(|from| id >= &from[..]);
-            Ok(if is_counted {
-                ControlFlow::Continue(())
-            } else {
-                add_one()
-            })
-        })?;
-    }
-    Ok(behind.min(limit))
 }
 
 /// All views that have an index, in the order of their names.
@@ -74,8 +36,7 @@ pub fn stored_views(snapshot: &Snapshot) -> Result<Vec<StoredView>, Error> {
         let Some(states) = snapshot.find_table(table, scope) else {
             continue;
         };
-        let all = (Bound::Unbounded, Bound::Unbounded);
-        for row in snapshot.range(states, all, Direction::Ascending)? {
+        for row in scan(snapshot, states)? {
             let (key, _) = row?;
             let name = std::str::from_utf8(&key).ok();
             // The other rows are descriptions.
@@ -101,17 +62,6 @@ impl StoredView {
             ViewUpdatePolicy::Unique => Layout::Unique,
             _ => Layout::Shared,
         }
-    }
-
-    /// The approximate size of all tables of the index.
-    pub fn bytes(&self, snapshot: &Snapshot) -> Result<u64, Error> {
-        let tables = Tables::find(snapshot, &self.name, &self.state)
-            .into_iter()
-            .flat_map(Tables::all);
-        tables
-            .filter(|table| snapshot.has_table(*table))
-            .map(|table| Ok(snapshot.table_bytes(table)?))
-            .sum()
     }
 
     /// The mappings of at most `limit` entries in the order of their keys, from a key and a document on.
@@ -149,5 +99,65 @@ impl StoredView {
             )?;
         }
         Ok(mappings)
+    }
+}
+
+impl StoredIndex for StoredView {
+    fn name(&self) -> &ViewName {
+        &self.name
+    }
+
+    fn bytes(&self, snapshot: &Snapshot) -> Result<u64, Error> {
+        let tables = Tables::find(snapshot, &self.name, &self.state)
+            .into_iter()
+            .flat_map(Tables::all);
+        tables
+            .filter(|table| snapshot.has_table(*table))
+            .map(|table| Ok(snapshot.table_bytes(table)?))
+            .sum()
+    }
+
+    fn documents_behind(&self, snapshot: &Snapshot, limit: u64) -> Result<u64, Error> {
+        let State { cursor, policy, .. } = &self.state;
+        cursor.documents_behind(snapshot, &self.name.collection, !policy.is_eager(), limit)
+    }
+
+    fn verify(
+        &self,
+        snapshot: &Snapshot,
+        schematic: Option<&Schematic>,
+        progress: &mut dyn FnMut(u64),
+        problems: &mut Vec<String>,
+    ) -> Result<(), Error> {
+        let found = self.differences(snapshot, schematic, progress)?;
+        let collection = &self.name.collection;
+        for (difference, (count, first)) in found.documents {
+            let id = show_ids(snapshot, collection, &first, count);
+            let what = match difference {
+                Difference::Unreadable => format!("what document {id} emitted cannot be read"),
+                Difference::Unlisted => format!("document {id} is left out, and not listed"),
+                Difference::Missing => format!("entries of document {id} are missing"),
+                Difference::Surplus => format!("there are entries that document {id} did not emit"),
+                Difference::Outdated => {
+                    format!("entries of document {id} are of a former revision")
+                }
+                Difference::Gone => format!("there are entries of document {id}, which is gone"),
+                Difference::Mapped => {
+                    format!("the map function emits something else for document {id}")
+                }
+            };
+            problems.push(format!(
+                "{what}: with another `version` the view is built anew"
+            ));
+        }
+        if found.summary {
+            let detail = "its partial reductions are not those of its entries: with another `version` of the view they are made anew";
+            problems.push(detail.to_owned());
+        }
+        for (header, _) in self.left_out(snapshot)? {
+            let id = show_ids(snapshot, collection, &header.id, 1);
+            problems.push(format!("document {id} cannot be read, and is left out; `unreadable_documents` has the reason"));
+        }
+        Ok(())
     }
 }

@@ -6,22 +6,26 @@
 
 use std::collections::HashSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
-use std::sync::atomic::Ordering;
+use std::ops::ControlFlow;
+use std::sync::atomic::{AtomicBool, Ordering};
 
-use bonsaidb_core::document::{BorrowedDocument, Header, decode_failure};
-use bonsaidb_core::schema::view;
+use bonsaidb_core::document::{BorrowedDocument, DocumentId, Header, decode_failure};
+use bonsaidb_core::schema::{ViewName, view};
 use bonsaidb_core::shown;
-use bonsaidb_store::{Plan, Snapshot};
+use bonsaidb_core::{self as core, IncompleteView};
+use bonsaidb_store::{Plan, Read, Snapshot, TableId};
 
 use crate::Error;
-use crate::database::Engine;
-use crate::documents::has_rows;
+use crate::context::Context;
+use crate::index::batch::read_left_out;
 use crate::sync::Latch;
+use crate::tables::{ABSENT, has_rows, scan};
 use crate::user_code;
-use crate::views::ViewIndex;
-use crate::views::batch::read_left_out;
+use crate::views::index::Tables;
 use crate::views::mapping::{Emissions, map_all};
 use crate::views::update::Indexer;
+use crate::views::write::Changes;
+use crate::views::{ViewIndex, ViewSnapshot, left_out};
 
 /// Of how many documents a view reports that they cannot be read, each time a database is open.
 const REPORTED_MAX: usize = 100;
@@ -43,7 +47,33 @@ impl Reported {
     }
 }
 
-impl ViewIndex {
+/// How many documents an error names.
+const NAMED_MAX: usize = 100;
+
+/// The in-memory state of the documents that one view skips.
+#[derive(Debug)]
+pub(super) struct SkippedDocuments {
+    name: ViewName,
+    reported: Reported,
+    /// Set once the table was seen empty.
+    was_empty: AtomicBool,
+    /// Set before this process adds a row to it.
+    has_left_out: AtomicBool,
+    /// Set once the documents were mapped again that were left out when the database was opened.
+    tried_again: AtomicBool,
+}
+
+impl SkippedDocuments {
+    pub fn new(name: ViewName) -> Self {
+        Self {
+            name,
+            reported: Reported::default(),
+            was_empty: false.into(),
+            has_left_out: false.into(),
+            tried_again: false.into(),
+        }
+    }
+
     /// Leaves out a document that cannot be read; `error` is what came of mapping it. Fails with that if the document
     /// is not at fault.
     pub(super) fn leave_out(
@@ -77,7 +107,7 @@ impl ViewIndex {
                 tracing::warn!(view = %self.name, "further documents that are left out are not reported");
             }
         }
-        self.completeness.note_left_out();
+        self.has_left_out.store(true, Ordering::Release);
         Emissions::of_unreadable(header.revision, reason)
     }
 
@@ -100,44 +130,130 @@ impl ViewIndex {
     /// Whether documents are to be mapped again that were left out when the database was opened.
     pub(super) fn has_to_try_again(
         &self,
-        data: &Engine,
+        index: &ViewIndex,
+        context: &Context,
         snapshot: &Snapshot,
     ) -> Result<bool, Error> {
-        let is_the_leaders = self.policy.is_eager() && !data.store.takes_writes();
-        if data.is_read_only || is_the_leaders || self.tried_again.load(Ordering::Acquire) {
+        let is_the_leaders = index.policy.is_eager() && !context.store.takes_writes();
+        if context.options.read_only || is_the_leaders || self.tried_again.load(Ordering::Acquire) {
             return Ok(false);
         }
-        let has_any = has_rows(snapshot, self.tables_at(snapshot)?.left_out)?;
+        let has_any = has_rows(snapshot, index.tables_at(snapshot)?.left_out)?;
         if !has_any {
             // What comes later is left out by this program.
             self.tried_again.store(true, Ordering::Release);
         }
         Ok(has_any)
     }
+
+    fn is_certain(&self) -> bool {
+        self.was_empty.load(Ordering::Acquire) && !self.has_left_out.load(Ordering::Acquire)
+    }
+
+    /// Fails with [`core::Error::IncompleteView`] if the index of `snapshot` lacks documents.
+    pub(super) fn expect_complete_at(
+        &self,
+        index: &ViewIndex,
+        context: &Context,
+        snapshot: &ViewSnapshot,
+    ) -> Result<(), Error> {
+        if self.is_certain() {
+            return Ok(());
+        }
+        let documents = context.collection(&self.name.collection)?.documents;
+        let mut is_empty = true;
+        // An index that is behind may list documents that were mended since.
+        self.expect_complete(
+            &snapshot.index,
+            index.tables_at(&snapshot.index)?,
+            |header| {
+                is_empty = false;
+                snapshot.is_consistent
+                    || left_out::is_unchanged(&snapshot.documents, documents, header)
+            },
+        )?;
+        if is_empty {
+            self.was_empty.store(true, Ordering::Release);
+        }
+        Ok(())
+    }
+
+    /// Does the same for any reader, and counts only the documents that pass `counts`.
+    pub(super) fn expect_complete(
+        &self,
+        reader: &impl Read,
+        tables: Tables,
+        mut counts: impl FnMut(&Header) -> bool,
+    ) -> Result<(), Error> {
+        if self.is_certain() || tables.left_out == ABSENT {
+            return Ok(());
+        }
+        let (mut count, mut documents) = (0, Vec::new());
+        let mut rows = scan(reader, tables.left_out)?;
+        rows.visit(|id, row| {
+            let (revision, reason) = left_out::decode(&self.name, row)?;
+            let header = Header {
+                id: DocumentId::try_from(id)?,
+                revision,
+            };
+            if counts(&header) {
+                count += 1;
+                if documents.len() < NAMED_MAX {
+                    documents.push((header.id, reason));
+                }
+            }
+            Ok::<_, Error>(ControlFlow::Continue(()))
+        })?;
+        if count == 0 {
+            return Ok(());
+        }
+        let view = self.name.clone();
+        Err(core::Error::IncompleteView(Box::new(IncompleteView {
+            view,
+            count,
+            documents,
+        }))
+        .into())
+    }
+
+    /// Notes that a strict view is built. Transactions leave no document out, so an empty table stays empty.
+    pub(super) fn note_built(&self, reader: &impl Read, left_out: TableId) -> Result<(), Error> {
+        if left_out == ABSENT || !has_rows(reader, left_out)? {
+            self.has_left_out.store(false, Ordering::Release);
+            self.was_empty.store(true, Ordering::Release);
+        }
+        Ok(())
+    }
 }
 
 impl Indexer<'_> {
     /// Maps the documents that were left out when the database was opened, and indexes those that can be read now.
     pub fn try_again(&mut self) -> Result<(), Error> {
-        let (index, data) = (self.index, self.data);
+        let (index, context) = (self.index, self.context);
         let mut from = Some(Vec::new());
         while let Some(first) = from {
             let (snapshot, state) = self.next()?;
-            if !index.has_to_try_again(data, &snapshot)? {
+            if !index.skipped.has_to_try_again(index, context, &snapshot)? {
                 return Ok(());
             }
             let left_out = index.tables()?.left_out;
             let (documents, next) = read_left_out(&snapshot, self.collection, left_out, &first)?;
-            let mut mapped = map_all(self.view, index, &documents, data.parallelization)?;
+            let mut mapped = map_all(
+                self.view,
+                index,
+                &documents,
+                context.options.parallelization,
+            )?;
             mapped.retain(|(_, emissions)| emissions.unreadable().is_none());
             if !mapped.is_empty() {
-                let replace = |plan: &mut Plan<'_>| index.changes(plan)?.replace_all(plan, &mapped);
+                let replace =
+                    |plan: &mut Plan<'_>| Changes::new(index, plan)?.replace_all(plan, &mapped);
                 self.write_state(&state, replace)?;
-                data.count_changes(mapped.len() as u64);
+                context.count_changes(mapped.len() as u64);
             }
             from = next;
         }
-        index.tried_again.store(true, Ordering::Release);
+        index.skipped.tried_again.store(true, Ordering::Release);
         Ok(())
     }
 }

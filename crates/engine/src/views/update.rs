@@ -13,22 +13,23 @@ use bonsaidb_core::schema::view;
 use bonsaidb_store::{self as store, Plan, Snapshot};
 
 use crate::Error;
-use crate::database::Engine;
+use crate::context::Context;
 use crate::documents::Collection;
+use crate::index::Batch;
 use crate::progress::{IndexingProgress, ProgressReporter};
 use crate::user_code;
-use crate::views::batch::Batch;
 use crate::views::mapping::map_all;
 use crate::views::reduce::take_in;
 use crate::views::rescan::is_cheaper_anew;
 use crate::views::runs::Run;
 use crate::views::summary::Upkeep;
+use crate::views::write::Changes;
 use crate::views::{State, ViewIndex, ViewSnapshot};
 
 /// Writes the index of one view, in a run.
 pub(super) struct Indexer<'a> {
     pub index: &'a ViewIndex,
-    pub data: &'a Engine,
+    pub context: &'a Context,
     pub view: &'a dyn view::Serialized,
     pub collection: &'a Collection,
     reporter: &'a mut ProgressReporter<IndexingProgress>,
@@ -39,15 +40,15 @@ pub(super) struct Indexer<'a> {
 impl<'a> Indexer<'a> {
     fn new(
         index: &'a ViewIndex,
-        data: &'a Engine,
+        context: &'a Context,
         reporter: &'a mut ProgressReporter<IndexingProgress>,
     ) -> Result<Self, Error> {
         index.tables()?;
         Ok(Self {
             index,
-            data,
-            view: data.schematic.view_by_name(&index.name)?,
-            collection: data.collection(&index.name.collection)?,
+            context,
+            view: context.schematic.view_by_name(&index.name)?,
+            collection: context.collection(&index.name.collection)?,
             reporter,
             documents: 0,
         })
@@ -56,23 +57,33 @@ impl<'a> Indexer<'a> {
     /// Builds a strict view.
     fn build(mut self) -> Result<(), Error> {
         let (snapshot, state) = self.next()?;
-        let store = &self.data.store;
-        if state.scan_from.is_some() && !self.data.is_read_only && !store.takes_writes() {
-            let database = self.data.name.clone();
+        let store = &self.context.store;
+        if state.cursor.scan_from.is_some()
+            && !self.context.options.read_only
+            && !store.takes_writes()
+        {
+            let database = self.context.name.clone();
             return Err(store::Error::NotLeading { database }.into());
         }
-        if state.scan_from.is_some() || self.index.has_to_try_again(self.data, &snapshot)? {
+        if state.cursor.scan_from.is_some()
+            || self
+                .index
+                .skipped
+                .has_to_try_again(self.index, self.context, &snapshot)?
+        {
             // Deletions do not need the view. Those that were admitted are to be in what it is built from.
-            self.data.store.transact(|_| Ok::<_, Error>(()))?;
+            self.context.store.transact(|_| Ok::<_, Error>(()))?;
         }
         drop(snapshot);
         self.try_again()?;
         loop {
             let (snapshot, state) = self.next()?;
-            if state.scan_from.is_some() {
+            if state.cursor.scan_from.is_some() {
                 self.build_step(snapshot, state)?;
             } else if !self.rescan_if_stale()? {
-                self.index.note_built(&snapshot)?;
+                self.index
+                    .skipped
+                    .note_built(&snapshot, self.index.tables()?.left_out)?;
                 break;
             }
         }
@@ -110,11 +121,11 @@ impl<'a> Indexer<'a> {
         let mut is_first = true;
         loop {
             let (snapshot, state) = self.next()?;
-            let (index, collection) = (self.index, self.collection);
+            let collection = self.collection;
             let may_renew = std::mem::take(&mut is_first);
-            if let Some(from) = &state.scan_from {
+            if let Some(from) = &state.cursor.scan_from {
                 let may_renew = may_renew && state.format != super::state::EntryFormat::Compared;
-                if may_renew && from.is_empty() && index.is_renewed(&snapshot, collection)? {
+                if may_renew && from.is_empty() && self.is_renewed(&snapshot)? {
                     drop(snapshot); // It takes space.
                     self.renew(state)?;
                 } else {
@@ -126,7 +137,7 @@ impl<'a> Indexer<'a> {
             if may_renew && !batch.is_last && is_cheaper_anew(&snapshot, collection, &state)? {
                 drop(batch);
                 let state = state.rescan(&snapshot);
-                if index.is_renewed(&snapshot, collection)? {
+                if self.is_renewed(&snapshot)? {
                     drop(snapshot);
                     self.renew(state)?;
                 } else {
@@ -140,7 +151,7 @@ impl<'a> Indexer<'a> {
             if let Some(snapshot) = last {
                 return Ok(ViewSnapshot {
                     documents: snapshot,
-                    index: self.data.store.snapshot()?,
+                    index: self.context.store.snapshot()?,
                     is_consistent: true,
                 });
             }
@@ -149,40 +160,38 @@ impl<'a> Indexer<'a> {
 
     /// What the next batch begins with, unless the storage is being closed.
     pub fn next(&self) -> Result<(Snapshot, State), Error> {
-        self.data.jobs.check_open()?;
-        let snapshot = self.data.store.snapshot()?;
-        let states = self.data.view_states.of(self.index.policy);
-        let state = self.index.state(&snapshot, states)?;
+        self.context.check_open()?;
+        let snapshot = self.context.store.snapshot()?;
+        let state = self.index.state(&snapshot)?;
         let name = &self.index.name;
         let state = state.ok_or_else(|| Error::damaged(format!("the state of view `{name}`")))?;
         Ok((snapshot, state))
     }
 
     /// Replaces what changed documents emitted before.
-    fn replace(&mut self, batch: &Batch, upkeep: Option<&Upkeep<'_>>) -> Result<(), Error> {
-        let (index, data) = (self.index, self.data);
+    fn replace(&mut self, batch: &Batch<State>, upkeep: Option<&Upkeep<'_>>) -> Result<(), Error> {
+        let (index, context) = (self.index, self.context);
         let documents = batch.documents.len() as u64;
-        let threads = data.parallelization;
+        let threads = context.options.parallelization;
         let mapped = map_all(self.view, index, &batch.documents, threads)?;
         let state = batch.next.encode();
         let write = |plan: &mut Plan<'_>| {
-            index.changes(plan)?.replace_all(plan, &mapped)?;
-            let states = data.view_states.lazy;
-            plan.put(states, index.state_key.clone(), state.clone());
+            Changes::new(index, plan)?.replace_all(plan, &mapped)?;
+            plan.put(index.states, index.state_key.clone(), state.clone());
             Ok::<_, Error>(())
         };
         let tables = index.tables()?;
         let with_summary = upkeep.is_some_and(|upkeep| {
-            let written = data.store.derive(|plan| {
+            let written = context.store.derive(|plan| {
                 write(plan)?;
                 upkeep.of(tables).advance(plan)
             });
             written.is_ok()
         });
         if !with_summary {
-            data.store.derive(write)?;
+            context.store.derive(write)?;
         }
-        data.count_changes(documents);
+        context.count_changes(documents);
         if self.documents > 0 {
             self.documents += documents;
             self.report(batch.is_last);
@@ -192,18 +201,18 @@ impl<'a> Indexer<'a> {
 
     /// Takes note of documents that were there before the view, and are indexed now.
     pub fn built(&mut self, documents: u64) {
-        self.data.count_changes(documents);
+        self.context.count_changes(documents);
         self.documents += documents;
         self.report(false);
     }
 
     fn report(&mut self, is_complete: bool) {
         tracing::info!(
-            db.namespace = self.data.name, view = %self.index.name, documents = self.documents, is_complete,
+            db.namespace = self.context.name, view = %self.index.name, documents = self.documents, is_complete,
             "building a view"
         );
         self.reporter.tell(IndexingProgress {
-            database: self.data.name.clone(),
+            database: self.context.name.clone(),
             view: self.index.name.clone(),
             documents: self.documents,
             is_complete,
@@ -226,7 +235,7 @@ impl ViewIndex {
     /// `upkeep`, also a summary of that index, unless it cannot be stored.
     pub(super) fn refresh(
         &self,
-        data: &Engine,
+        context: &Context,
         upkeep: Option<&Upkeep<'_>>,
     ) -> Result<ViewSnapshot, Error> {
         let has_summary = |snapshot: &ViewSnapshot| match upkeep {
@@ -236,21 +245,21 @@ impl ViewIndex {
             }
             None => Ok(true),
         };
-        let now = self.now(data)?;
+        let now = self.now(context)?;
         if now.is_consistent && self.is_map_checked.load(Ordering::Acquire) && has_summary(&now)? {
             return Ok(now);
         }
         let (needed, was_consistent) = (now.documents.index(), now.is_consistent);
         drop(now);
         user_code::may_wait_for(&self.name)?;
-        let mut reporter = data.progress.reporter();
+        let mut reporter = context.options.progress.reporter();
         // What fails here is not the business of those who only wait for the index.
         let mut summarized = Ok(());
         let refreshed = self.runs.share(
             |other| other.documents.index() >= needed && has_summary(other).unwrap_or(false),
             || {
-                let now = was_consistent.then(|| self.now(data)).transpose()?;
-                let mut snapshot = Indexer::new(self, data, &mut reporter)
+                let now = was_consistent.then(|| self.now(context)).transpose()?;
+                let mut snapshot = Indexer::new(self, context, &mut reporter)
                     .and_then(|indexer| {
                         indexer.refresh(now.filter(|now| now.is_consistent), upkeep)
                     })
@@ -258,10 +267,10 @@ impl ViewIndex {
                 if let Some(upkeep) = upkeep
                     && !has_summary(&snapshot)?
                 {
-                    summarized = take_in(data, &upkeep.of(self.tables()?), &|_| Ok(()));
-                    snapshot.index = data.store.snapshot()?;
+                    summarized = take_in(context, &upkeep.of(self.tables()?), &|_| Ok(()));
+                    snapshot.index = context.store.snapshot()?;
                 }
-                self.last.replace(&snapshot, data);
+                self.last.replace(&snapshot, context);
                 Ok(snapshot)
             },
         )?;
@@ -272,13 +281,13 @@ impl ViewIndex {
     }
 
     /// Has a background thread bring a lazy view up to date, unless one is going to.
-    pub(super) fn refresh_later(self: &Arc<Self>, data: &Arc<Engine>) {
+    pub(super) fn refresh_later(self: &Arc<Self>, context: &Arc<Context>) {
         if self.is_queued.swap(true, Ordering::AcqRel) {
             return;
         }
-        let (view, later) = (Arc::clone(self), Arc::clone(data));
+        let (view, later) = (Arc::clone(self), Arc::clone(context));
         let queued = Queued(Arc::clone(self));
-        data.jobs.spawn(move || {
+        context.options.jobs.spawn(move || {
             // What changes from here on is for the next one to index.
             drop(queued);
             if let Err(error) = view.refresh(&later, None) {
@@ -289,25 +298,18 @@ impl ViewIndex {
 
     /// Makes sure that a strict view holds what every document emits. Costs nothing after the first
     /// time.
-    pub fn build(&self, data: &Engine) -> Result<(), Error> {
+    pub fn build(&self, context: &Context) -> Result<(), Error> {
         if self.is_complete() {
             return Ok(());
         }
         user_code::may_wait_for(&self.name)?;
-        let mut reporter = data.progress.reporter();
+        let mut reporter = context.options.progress.reporter();
         let _run = self.runs.begin(); // It ends before the reporter does.
         if self.is_complete() {
             return Ok(());
         }
-        let built = Indexer::new(self, data, &mut reporter).and_then(Indexer::build);
+        let built = Indexer::new(self, context, &mut reporter).and_then(Indexer::build);
         built.map_err(|error| self.explain(error))
-    }
-
-    /// Waits for the end of a run, unless this thread is in one.
-    pub fn wait_for_run(&self) {
-        if user_code::may_wait_for(&self.name).is_ok() {
-            drop(self.runs.begin());
-        }
     }
 
     /// Keeps other threads from building a strict view, unless one is at it.
@@ -318,15 +320,6 @@ impl ViewIndex {
     /// Whether a strict view holds what every document emits.
     pub fn is_complete(&self) -> bool {
         self.complete.load(Ordering::Acquire)
-    }
-
-    /// Brings the view up to date, whatever its policy.
-    pub fn check(&self, data: &Engine) -> Result<(), Error> {
-        if self.policy.is_eager() {
-            self.build(data)
-        } else {
-            self.refresh(data, None).map(drop)
-        }
     }
 
     /// Says what is wrong where a query fails because nothing can be written.
@@ -388,14 +381,14 @@ mod tests {
         let db = TestDatabase::open::<Item>();
         let items = (0..DOCUMENTS).map(|_| Item);
         db.push(items);
-        *lock(&JOBS) = Some(Arc::clone(&db.jobs));
+        *lock(&JOBS) = Some(Arc::clone(&db.options.jobs));
         thread::scope(|scope| {
             let query = scope.spawn(|| db.query(&Slow, AccessPolicy::UpdateBefore));
             while MAPPED.load(Ordering::Relaxed) == 0 {
                 thread::yield_now();
             }
-            db.jobs.stop();
-            db.wait_for_runs();
+            db.options.jobs.stop();
+            db.indexes.wait_until_idle();
             let error = query.join().unwrap().unwrap_err();
             assert!(error.to_string().contains("closed"), "{error}");
         });

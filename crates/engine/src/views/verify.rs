@@ -17,8 +17,10 @@ use bonsaidb_core::schema::{Schematic, view};
 use bonsaidb_store::{self as store, Direction, Read, Scope, Snapshot, TableId};
 
 use crate::Error;
-use crate::documents::{Packing, changes, changes_name, packed, table_name};
-use crate::views::entry::{Layout, UNKNOWN};
+use crate::documents::packed::UNKNOWN;
+use crate::documents::{Packing, changes, packed};
+use crate::tables::{changes_name, continue_if, scan, table_name};
+use crate::views::entry::Layout;
 use crate::views::index::Tables;
 use crate::views::mapping::{Emissions, map};
 use crate::views::summary::{Touched, Trials, Upkeep, are_alike};
@@ -82,7 +84,7 @@ struct Compared<'a> {
 impl StoredView {
     /// Compares the index with its documents, and with what the functions of `schematic` make of them. `read` is called with
     /// the number of rows that were read.
-    pub fn verify(
+    pub(super) fn differences(
         &self,
         snapshot: &Snapshot,
         schematic: Option<&Schematic>,
@@ -154,10 +156,10 @@ impl StoredView {
         let Some(tables) = self.tables(snapshot) else {
             return Ok(());
         };
-        if self.state.scan_from.is_some() || !self.changed(snapshot)?.is_empty() {
+        if self.state.cursor.scan_from.is_some() || !self.changed(snapshot)?.is_empty() {
             return Ok(());
         }
-        let mut rows = snapshot.range(tables.emitted, ALL, Direction::Ascending)?;
+        let mut rows = scan(snapshot, tables.emitted)?;
         rows.visit(|id, _| look(id).map(ControlFlow::Continue))
     }
 
@@ -172,33 +174,25 @@ impl StoredView {
             BTreeSet::new(),
         );
         if let Some(table) = table.filter(|_| !self.state.policy.is_eager()) {
-            changes::visit(snapshot, table, self.state.next_change, |_, id| {
+            changes::visit(snapshot, table, self.state.cursor.next_change, |_, id| {
                 changed.insert(id.to_vec());
-                Ok(if changed.len() < CHANGED_MAX {
-                    ControlFlow::Continue(())
-                } else {
-                    ControlFlow::Break(())
-                })
+                Ok(continue_if(changed.len() < CHANGED_MAX))
             })?;
         }
         Ok(changed)
     }
 }
 
-const ALL: (Bound<&[u8]>, Bound<&[u8]>) = (Bound::Unbounded, Bound::Unbounded);
-
 impl Compared<'_> {
     /// Whether a document with this id is indexed, if the view is being built.
     fn is_done(&self, id: &[u8]) -> bool {
-        self.view.state.has_scanned(id)
+        self.view.state.cursor.has_scanned(id)
     }
 
     /// Compares what documents emitted with the entries, and with the documents.
     fn emitted(&mut self, read: &mut dyn FnMut(u64)) -> Result<(), Error> {
         let mut count = 0;
-        let mut rows = self
-            .snapshot
-            .range(self.tables.emitted, ALL, Direction::Ascending)?;
+        let mut rows = scan(self.snapshot, self.tables.emitted)?;
         rows.visit_all(|id, row| {
             read(1);
             // A damaged row is known by its checksum.
@@ -209,7 +203,7 @@ impl Compared<'_> {
             }
             Ok::<_, Error>(ControlFlow::Continue(()))
         })?;
-        if self.view.state.scan_from.is_none() {
+        if self.view.state.cursor.scan_from.is_none() {
             self.surplus(count, read)?;
         }
         Ok(())
@@ -271,9 +265,7 @@ impl Compared<'_> {
     /// Looks for entries that no document emitted, if there are more than `expected`.
     fn surplus(&mut self, expected: u64, read: &mut dyn FnMut(u64)) -> Result<(), Error> {
         let mut count = 0;
-        let mut entries = self
-            .snapshot
-            .range(self.tables.entries, ALL, Direction::Ascending)?;
+        let mut entries = scan(self.snapshot, self.tables.entries)?;
         entries.visit_all(|_, _| {
             read(1);
             count += 1;
@@ -282,9 +274,7 @@ impl Compared<'_> {
         if count <= expected {
             return Ok(());
         }
-        let mut entries = self
-            .snapshot
-            .range(self.tables.entries, ALL, Direction::Ascending)?;
+        let mut entries = scan(self.snapshot, self.tables.entries)?;
         entries.visit_all(|key, value| {
             let source = value.ok().and_then(|value| self.layout.source(key, value));
             if let Some(source) = source {

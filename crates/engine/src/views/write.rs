@@ -1,101 +1,24 @@
 //! Replacing what a document emitted by what it emits now.
 
-use std::collections::HashSet;
 use std::sync::atomic::Ordering;
 
-use bonsaidb_core::document::{BorrowedDocument, DocumentId};
+use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::schema::view::ViewKind;
 use bonsaidb_core::shown;
 use bonsaidb_store::{self as store, Plan, Read, Value};
 
 use crate::Error;
-use crate::database::Engine;
+use crate::index::multi_get;
 use crate::views::entry::Layout;
 use crate::views::index::Tables;
-use crate::views::mapping::{Emissions, map};
+use crate::views::mapping::Emissions;
 use crate::views::summary::{Counts, Noting, Touched};
-use crate::views::{ViewIndex, emitted, left_out, multi_get};
-
-impl ViewIndex {
-    /// Returns what the new state of a document emits in this view, or why it cannot be indexed.
-    pub fn emissions(
-        &self,
-        data: &Engine,
-        document: &BorrowedDocument<'_>,
-    ) -> Result<Emissions, Error> {
-        let view = data.schematic.view_by_name(&self.name)?;
-        let mapped = map(view, &self.name, document);
-        let emissions = mapped.inspect_err(|_| self.counters.add_error())?;
-        if let Some(reason) = emissions.excess(self.layout, &document.header.id) {
-            let reason = format!("view `{}`: {reason}", self.name);
-            return Err(bonsaidb_core::Error::limit_exceeded(reason).into());
-        }
-        Ok(emissions)
-    }
-
-    /// Plans the new emissions of one document in this eager view.
-    pub fn plan_update(
-        &self,
-        plan: &mut Plan<'_>,
-        id: &DocumentId,
-        emissions: &Emissions,
-    ) -> Result<(), Error> {
-        self.changes(plan)?.replace(plan, id, emissions)
-    }
-
-    /// Plans the end state of a transaction in this unique view. `mapped` has each write, in order.
-    pub fn plan_end_state(
-        &self,
-        plan: &mut Plan<'_>,
-        mut mapped: Vec<(DocumentId, Emissions)>,
-    ) -> Result<(), Error> {
-        if !mapped.is_sorted_by(|(one, _), (next, _)| one < next) {
-            // Of several writes of one document, the last one counts.
-            let mut seen = HashSet::new();
-            mapped.reverse();
-            mapped.retain(|(id, _)| seen.insert(id.clone()));
-            mapped.reverse();
-        }
-        let mut changes = self.changes(plan)?;
-        let before = mapped
-            .iter()
-            .map(|(id, _)| plan.get(changes.tables.emitted, id))
-            .collect::<Result<Vec<_>, _>>()?;
-        let only_mends = before
-            .iter()
-            .all(|row| row.as_deref().is_some_and(emitted::is_unreadable));
-        changes.replace_all_keys(plan, &mapped, &before)?;
-        if !only_mends {
-            // An unreadable document may have any of the keys.
-            self.expect_complete(plan, changes.tables, |_| true)?;
-        }
-        changes.put_all_entries(plan, &mapped, &before)
-    }
-
-    /// Begins to plan changes of this view's entries.
-    pub(super) fn changes(&self, plan: &mut Plan<'_>) -> Result<Changes<'_>, Error> {
-        let touched = self.touched()?;
-        Ok(Changes {
-            view: self,
-            tables: self.tables()?,
-            touched,
-            noting: touched.noting(plan)?,
-            noted: 0,
-            counts: Counts::default(),
-            rewrites: false,
-            stale_from: None,
-        })
-    }
-
-    pub(super) fn damaged_entry(&self) -> Error {
-        Error::damaged(format!("an entry of view `{}`", self.name))
-    }
-}
+use crate::views::{ViewIndex, emitted, left_out};
 
 /// The changes of one view's entries in one plan.
 pub(super) struct Changes<'a> {
     view: &'a ViewIndex,
-    tables: Tables,
+    pub tables: Tables,
     touched: Touched,
     noting: Noting,
     /// How many touched entries were noted.
@@ -107,7 +30,22 @@ pub(super) struct Changes<'a> {
     pub stale_from: Option<&'a [u8]>,
 }
 
-impl Changes<'_> {
+impl<'a> Changes<'a> {
+    /// Begins to plan changes of this view's entries.
+    pub(super) fn new(view: &'a ViewIndex, plan: &mut Plan<'_>) -> Result<Self, Error> {
+        let touched = view.touched()?;
+        Ok(Self {
+            view,
+            tables: view.tables()?,
+            touched,
+            noting: touched.noting(plan)?,
+            noted: 0,
+            counts: Counts::default(),
+            rewrites: false,
+            stale_from: None,
+        })
+    }
+
     /// Replaces all that the document emitted before, in a strict view.
     ///
     /// What it emitted needs no guard: it changes only with the document, which is guarded in a
@@ -136,7 +74,7 @@ impl Changes<'_> {
         self.put_all_entries(plan, mapped, &before)
     }
 
-    fn replace_all_keys(
+    pub fn replace_all_keys(
         &mut self,
         plan: &mut Plan<'_>,
         mapped: &[(DocumentId, Emissions)],
@@ -150,7 +88,7 @@ impl Changes<'_> {
             })
     }
 
-    fn put_all_entries(
+    pub fn put_all_entries(
         &mut self,
         plan: &mut Plan<'_>,
         mapped: &[(DocumentId, Emissions)],
@@ -279,6 +217,9 @@ impl Changes<'_> {
 
 impl Drop for Changes<'_> {
     fn drop(&mut self) {
-        self.view.noted.fetch_add(self.noted, Ordering::Relaxed);
+        self.view
+            .reduce_state
+            .noted
+            .fetch_add(self.noted, Ordering::Relaxed);
     }
 }

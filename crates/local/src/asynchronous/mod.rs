@@ -334,10 +334,7 @@ impl AsyncDatabase {
     #[doc(hidden)]
     #[must_use]
     pub fn next_key_change(&self) -> Receiver<()> {
-        self.database
-            .data
-            .key_value
-            .next_change(&self.database.data)
+        self.database.data.key_value.next_change()
     }
 
     /// Returns a handle whose reads have this level where the database is replicated.

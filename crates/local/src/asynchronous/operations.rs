@@ -49,7 +49,7 @@ macro_rules! run {
             .await
     };
     (execute_key_operation, $this:ident, $handle:ident, $arguments:tt, $work:expr) => {
-        match $this.database.data.key_value.may_wait(&$this.database.data) {
+        match $this.database.data.key_value.may_wait() {
             true => cross(&$this.runtime, move || $work).await,
             false => match $this.database.data.pace.try_read(move || $work) {
                 Ok(done) => done,

@@ -6,7 +6,7 @@ use bonsaidb_core::connection::{Connection, TransactionsAfter};
 use bonsaidb_core::keyvalue::{AppliedWithKeys, KeyTransaction};
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::transaction::{Command, Operation, OperationResult, Transaction, WriteToken};
-use bonsaidb_store::Pending;
+use bonsaidb_engine::write::PendingWrite;
 use tokio::sync::oneshot;
 
 use super::{AsyncDatabase, cross};
@@ -91,7 +91,7 @@ impl AsyncDatabase {
     ) -> Result<Vec<OperationResult>, Error> {
         let operations = &transaction.operations;
         let has_strict_views = |operation: &Operation| {
-            let views = database.data.strict_views(&operation.collection);
+            let views = database.data.writer.eager_views(&operation.collection);
             !views.is_empty()
         };
         let is_long = !is_small(operations) || database.data.pace.take_closed();
@@ -144,7 +144,7 @@ impl AsyncDatabase {
         self.database.storage.committers().submit(move || {
             let pending = database.submit(&transaction, token.as_ref());
             Box::new(move || {
-                let result = pending.and_then(Pending::wait);
+                let result = pending.and_then(PendingWrite::wait);
                 drop(database);
                 // The caller may have gone.
                 let _ = answer.send(result.map_err(|error| Box::new((transaction, error))));
@@ -163,7 +163,7 @@ impl AsyncDatabase {
         wait: bool,
     ) -> Result<TransactionsAfter, Error> {
         loop {
-            let next = wait.then(|| database.data.commits.next());
+            let next = wait.then(|| database.data.transaction_log.commits.next());
             let (database, collection) = (database.clone(), collection.clone());
             let page = cross(&self.runtime, move || {
                 database.follow_transactions(id, collection, false)

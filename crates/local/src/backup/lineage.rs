@@ -100,7 +100,7 @@ impl Lineage {
 impl Storage {
     /// The epoch of the administration database: it tells this storage from a new one in the same folder.
     pub(super) fn epoch(&self) -> u64 {
-        self.internal_admin().data.epoch
+        self.internal_admin().data.transaction_log.epoch
     }
 }
 

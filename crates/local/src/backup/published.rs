@@ -12,10 +12,11 @@ use bonsaidb_core::key::{KeyKind, KeyLayout};
 use bonsaidb_core::keyvalue::{Timestamp, Value};
 use bonsaidb_core::serialization;
 use bonsaidb_core::shown;
+use bonsaidb_engine::tables::split_row_key;
 use serde::{Deserialize, Serialize};
 
 use crate::Error;
-use crate::keyvalue::{Entry, row_key_of, split_row_key};
+use crate::keyvalue::{Entry, row_key_of};
 
 /// The container of the key-value store.
 pub(super) const KEYS: &str = "_kv";

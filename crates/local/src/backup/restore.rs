@@ -12,14 +12,16 @@ use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::keyvalue::{Command, KeyOperation, KeyTransaction, SetCommand, Timestamp};
 use bonsaidb_core::schema::{Collection, CollectionName, SchemaName, Schematic};
 use bonsaidb_core::transaction::{Operation, Transaction};
+use bonsaidb_engine::tables::split_row_key;
+use bonsaidb_engine::write::Write;
+use bonsaidb_engine::write::{IdCounters, Restored};
 
 use super::selection::{Selected, select};
 use crate::config::{BackupProgress, ProgressReporter};
-use crate::documents::{IdCounters, Restored};
-use crate::keyvalue::{Entry, split_row_key};
+use crate::keyvalue::Entry;
 use crate::replication::REPLICATION;
 use crate::shards::{self, Part};
-use crate::{Database, Error, Storage, documents};
+use crate::{Database, Error, Storage};
 
 /// How much is inserted into a new database at once.
 const BATCH_BYTES: usize = 8 << 20;
@@ -251,13 +253,16 @@ impl Filling<'_> {
             sharded.restore(take(&mut documents), take(&mut restored))?;
         }
         if self.is_new {
-            documents::apply_with_keys(
-                &self.database.data,
-                &documents,
-                &keys,
-                None,
-                Some(&restored),
-            )?;
+            self.database
+                .data
+                .writer
+                .submit(Write {
+                    operations: &documents.operations,
+                    kv: Some(&keys),
+                    token: None,
+                    restored: Some(&restored),
+                })?
+                .wait()?;
         } else {
             self.database.apply_restored(documents, keys, restored)?;
         }
@@ -290,7 +295,16 @@ impl Database {
         }
         match self.routed() {
             Some(routed) if REPLICATION => routed.write(documents, Some(keys), Some(restored))?,
-            _ => documents::apply_with_keys(&self.data, &documents, &keys, None, Some(&restored))?,
+            _ => self
+                .data
+                .writer
+                .submit(Write {
+                    operations: &documents.operations,
+                    kv: Some(&keys),
+                    token: None,
+                    restored: Some(&restored),
+                })?
+                .wait()?,
         };
         Ok(())
     }

@@ -12,12 +12,13 @@ use bonsaidb_core::key::KeyLayout;
 use bonsaidb_core::keyvalue::Timestamp;
 use bonsaidb_core::operations::{DatabaseAction, DocumentAction, KeyValueAction, Needs, Resource};
 use bonsaidb_core::schema::{CollectionName, SchemaName};
+use bonsaidb_engine::tables::{collection_of, has_rows};
+use bonsaidb_engine::write::IdCounters;
 use bonsaidb_store::{self as store, Read, Snapshot};
 
 use super::location::Container;
 use crate::database::OpenDatabase;
-use crate::documents::IdCounters;
-use crate::documents::{Documents, List, collection_of, has_rows};
+use crate::documents::{Documents, List};
 use crate::keyvalue::{Entry, Moment};
 use crate::replication::REPLICATION;
 use crate::shards::{self, Part};
@@ -105,7 +106,7 @@ impl Source {
         }
         let data = &database.data;
         Ok(Self {
-            moment: data.key_value.whole_moment(data)?,
+            moment: data.key_value.whole_moment()?,
             taken_at: Timestamp::now(),
             name: Part {
                 number: 0,

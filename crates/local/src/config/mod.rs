@@ -17,11 +17,11 @@ use bonsaidb_core::document::KeyId;
 use bonsaidb_core::permissions::Permissions;
 use bonsaidb_core::schema::{Schema, SchemaName, Schematic};
 pub use bonsaidb_engine::Compression;
-pub use bonsaidb_engine::keyvalue::{KeyValuePersistence, PersistenceThreshold};
 pub use bonsaidb_engine::progress::{
     BackupProgress, CompactionProgress, IndexingProgress, VerificationProgress,
 };
 pub(crate) use bonsaidb_engine::progress::{ProgressListener, ProgressReporter};
+pub use bonsaidb_engine::{KeyValuePersistence, PersistenceThreshold};
 use bonsaidb_store::Folder;
 pub use builder::Builder;
 

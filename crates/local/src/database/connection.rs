@@ -9,7 +9,7 @@ use bonsaidb_core::transaction::WriteToken;
 use bonsaidb_core::transaction::{Command, Operation};
 
 #[cfg(feature = "async")]
-use bonsaidb_store::Pending;
+use bonsaidb_engine::write::PendingWrite;
 
 use crate::database::Access;
 use crate::guard::seen;
@@ -210,7 +210,7 @@ impl Database {
         &self,
         transaction: &Transaction,
         token: Option<&WriteToken>,
-    ) -> Result<Pending<Vec<OperationResult>, crate::Error>, crate::Error> {
+    ) -> Result<PendingWrite<Vec<OperationResult>>, crate::Error> {
         self.guard(Needs::Transaction(transaction))?;
         self.access().submit(transaction, token)
     }

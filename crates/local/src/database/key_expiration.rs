@@ -32,9 +32,9 @@ impl Database {
         }
         if self.data.store.is_replicated() {
             let data = self.here()?.data;
-            let entry = data.key_value.committed(&data, &operation)?;
+            let entry = data.key_value.committed(&operation)?;
             return Ok(entry.and_then(|entry| entry.expiration));
         }
-        self.data.key_value.expiration(&self.data, &operation)
+        self.data.key_value.expiration(&operation)
     }
 }

@@ -38,7 +38,7 @@ impl OpenDatabase {
     /// Disconnects the subscribers, and releases the snapshots of the engine.
     pub fn close(&self) {
         self.relay.close();
-        self.engine.close();
+        self.engine.indexes.close();
     }
 }
 

@@ -176,7 +176,7 @@ impl Database {
                 || Read::Pages(selection.clone()),
             );
         }
-        let epoch = self.data.epoch;
+        let epoch = self.data.transaction_log.epoch;
         match selection {
             Selection::Documents {
                 collection,

@@ -55,15 +55,17 @@ use bonsaidb_core::schema::reductions::Shape;
 use bonsaidb_core::schema::view::ViewUpdatePolicy;
 use bonsaidb_core::schema::{CollectionName, SchemaName, ViewName, versions};
 use bonsaidb_engine::json;
+use bonsaidb_engine::stored_indexes;
+use bonsaidb_engine::tables::{collection_of, table_name};
 use bonsaidb_store::{Direction, Read, Scope, Snapshot};
 use serde_json::Value;
 pub use unreadable::UnreadableDocument;
 
 use crate::database::stored_schema;
 use crate::description::Description;
-use crate::documents::{Packing, collection_of, packed, table_name};
+use crate::documents::{Packing, packed};
 use crate::shards::{self, Part, refusals};
-use crate::views::{StoredView, behind, stored_views};
+use crate::views::{StoredView, stored_views};
 use crate::{Error, Storage};
 
 /// One state of a database, as the database describes it. Later writes do not change it.
@@ -262,10 +264,10 @@ impl Inspection {
                 .sum();
         }
         self.check_may_describe()?;
-        let views = stored_views(&self.snapshot)?;
-        let view = views.iter().find(|stored| stored.name == *view);
-        let count = |view: &StoredView| behind(&view.name, &view.state, &self.snapshot, u64::MAX);
-        view.map(count).transpose()
+        let views = stored_indexes(&self.snapshot)?;
+        let view = views.iter().find(|stored| stored.name() == view);
+        view.map(|view| view.documents_behind(&self.snapshot, u64::MAX))
+            .transpose()
     }
 
     /// Returns about how many bytes the index of a view takes, or 0 if there is none. Reads about a hundredth of the index.
@@ -282,8 +284,8 @@ impl Inspection {
                 .sum();
         }
         self.check_may_describe()?;
-        let views = stored_views(&self.snapshot)?;
-        let view = views.iter().find(|stored| stored.name == *view);
+        let views = stored_indexes(&self.snapshot)?;
+        let view = views.iter().find(|stored| stored.name() == view);
         view.map_or(Ok(0), |view| view.bytes(&self.snapshot))
     }
 
@@ -421,8 +423,7 @@ fn parts(description: Option<Description>) -> (Option<KeyLayout>, Option<String>
 /// Returns the JSON of an encoded key, or of its bytes if they cannot be read.
 #[must_use]
 pub fn key_json(layout: Option<&KeyLayout>, bytes: &[u8]) -> Value {
-    let value = layout.and_then(|layout| layout.decode(bytes).ok());
-    value.map_or_else(|| json::bytes(bytes), json::from_value)
+    json::from_key(layout, bytes)
 }
 
 /// Returns the JSON of an encoded id: that of a [key](key_json), with integers beyond 2^53 as strings.

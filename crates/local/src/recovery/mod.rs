@@ -11,11 +11,12 @@ use std::path::PathBuf;
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::shown;
+use bonsaidb_engine::tables::META_TABLE;
 use bonsaidb_store::{self as store, Mark, Store};
 
 use crate::config::StorageConfiguration;
 use crate::database::unrepaired::UNFINISHED_RECOVERY_KEY;
-use crate::documents::{META_TABLE, packed};
+use crate::documents::packed;
 use crate::storage::Opening;
 use crate::{Error, Storage};
 

@@ -11,20 +11,20 @@ use std::ops::{Bound, ControlFlow};
 
 use bonsaidb_core::document::{DocumentId, Revision};
 use bonsaidb_core::schema::CollectionName;
+use bonsaidb_engine::tables::{
+    META_TABLE, changes_name, collection_of, contents_name, greatest_id_key, table_name,
+};
 use bonsaidb_store::{Database, Direction, Place, Read, Salvaged, Scope, Snapshot, TableId};
 
 use super::{RecoveredCollection, RecoveredDatabase, UNFINISHED};
 use crate::Error;
-use crate::documents::once::OUTCOMES_TABLE;
-use crate::documents::{
-    META_TABLE, Packing, changes_name, collection_of, contents, contents_name, greatest_id_key,
-    packed, table_name,
-};
+use crate::documents::{Packing, contents, packed};
 use crate::keyvalue::{self, EXPIRATIONS_TABLE, KEYS_TABLE};
 use crate::transactions::history::HISTORY_TABLE;
 use crate::transactions::{KeyRecord, TRANSACTIONS_TABLE};
 use crate::verify::greater_id;
-use crate::views::{self, stored_views};
+use crate::views::stored_views;
+use bonsaidb_engine::write::once::OUTCOMES_TABLE;
 
 /// How many rows are changed at once.
 const CHANGES_AT_ONCE: usize = 10_000;
@@ -336,9 +336,9 @@ impl Repair<'_> {
 
     fn drop_indexes(&self, collections: &[&CollectionName]) -> Result<(), Error> {
         self.database
-            .transact(|plan| views::update(plan, &[], Scope::Replicated))?;
+            .transact(|plan| bonsaidb_engine::drop_indexes(plan, Scope::Replicated))?;
         self.database.derive(|plan| {
-            views::update(plan, &[], Scope::Node)?;
+            bonsaidb_engine::drop_indexes(plan, Scope::Node)?;
             for name in collections {
                 if let Some(changes) = plan.find_table(&changes_name(name), Scope::Node) {
                     plan.drop_table(changes)?;

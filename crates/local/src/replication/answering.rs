@@ -40,7 +40,7 @@ impl Storage {
             return Ok(None);
         };
         routed.read_here(&|here| {
-            let (data, keys) = (&here.data, &here.data.key_value);
+            let keys = &here.data.key_value;
             let answer = match &forwarded.read {
                 Read::Pages(selection) => {
                     return Ok(relay(here.select_in_pages(selection.clone())?));
@@ -56,8 +56,8 @@ impl Storage {
                 Read::Operation(name, arguments) => low_level(here, name, arguments),
                 Read::Deletions(query) => encode(&here.access().deletions(query)?),
                 Read::Nothing => encode(&()),
-                Read::Entry(operation) => encode(&keys.committed(data, operation)?),
-                Read::Keys(range) => encode(&keys.list_at(data, range, routed.cluster.now())?),
+                Read::Entry(operation) => encode(&keys.committed(operation)?),
+                Read::Keys(range) => encode(&keys.list_at(range, routed.cluster.now())?),
             };
             Ok((answer?, None))
         })

@@ -6,11 +6,12 @@ use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::keyvalue::{Numeric, Value as KeyValue};
 use bonsaidb_core::schema::{CollectionName, versions};
 use bonsaidb_core::transaction::{ChangedKey, Changes};
+use bonsaidb_engine::tables::table_name;
 use bonsaidb_store::{Read, Scope, Snapshot};
 use serde_json::{Value, json};
 
 use crate::description::Description;
-use crate::documents::{Packing, packed, table_name};
+use crate::documents::{Packing, packed};
 use crate::inspect::{Contents, id_json};
 use crate::keyvalue::{Entry, KEYS_TABLE, row_key_of};
 use crate::transactions::{self, TRANSACTIONS_TABLE};

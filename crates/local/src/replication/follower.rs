@@ -18,7 +18,7 @@ impl Storage {
         data.count_writes_of_others();
         if data.store.takes_writes() {
             data.prepare()?;
-            data.key_value.remove_expired(&data)?;
+            data.key_value.tables.remove_expired()?;
         }
         Ok(())
     }
@@ -50,7 +50,11 @@ impl Storage {
     /// Those of opening the database.
     #[doc(hidden)]
     pub fn wake_readers(&self, database: &str) -> Result<(), Error> {
-        self.named_here(database)?.data.commits.notify();
+        self.named_here(database)?
+            .data
+            .transaction_log
+            .commits
+            .notify();
         Ok(())
     }
 

@@ -10,11 +10,12 @@ use std::sync::Arc;
 
 use bonsaidb_core as core;
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
+use bonsaidb_engine::write::PendingWrite;
 
 use super::routed::Routed;
 use super::{Call, Request, Response, Write, deadline};
 use crate::database::OpenDatabase;
-use crate::{Error, Storage, documents};
+use crate::{Error, Storage};
 
 #[cfg(feature = "replication")]
 impl Storage {
@@ -66,14 +67,28 @@ impl Routed<'_> {
 
     fn decide(&self, data: &Arc<OpenDatabase>, write: &Write) -> Response {
         let writes_of_others = data.store.writes_of_others();
-        let refusal = match documents::apply_replicated(data, write).map_err(told) {
+        let planned = bonsaidb_engine::write::Write {
+            operations: &write.documents.operations,
+            kv: write.keys.as_ref(),
+            token: Some(&write.token),
+            restored: write.restored.as_ref(),
+        };
+        let refusal = match data
+            .writer
+            .submit(planned)
+            .and_then(PendingWrite::wait)
+            .map_err(told)
+        {
             Ok(Some(applied)) => return Ok(Some(applied)),
             Err(error) if error.is_unavailable() => return Err(error),
             refusal => refusal,
         };
         if write.is_repeated {
             // The commit confirms it.
-            let recorded = documents::refuse(data, write, refusal.err());
+            let recorded = data
+                .writer
+                .submit_refusal(planned, refusal.err())
+                .and_then(PendingWrite::wait);
             return recorded.map_err(told);
         }
         let is_confirmed = self

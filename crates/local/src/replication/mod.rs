@@ -20,7 +20,9 @@ mod listing;
 mod routed;
 mod tokens;
 
-pub use bonsaidb_engine::documents::Write;
+use bonsaidb_core::keyvalue::KeyTransaction;
+use bonsaidb_core::transaction::Transaction;
+use bonsaidb_engine::write::Restored;
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -123,6 +125,18 @@ pub enum Request {
     Write(Write),
     /// Create the tables of the schema, and build its strict views.
     Prepare,
+}
+
+/// A transaction that is applied once, however often it is sent.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Write {
+    pub token: WriteToken,
+    /// Whether an earlier attempt may still be on its way.
+    pub is_repeated: bool,
+    pub documents: Transaction,
+    pub keys: Option<KeyTransaction>,
+    /// Set if the write is part of a restore.
+    pub restored: Option<Restored>,
 }
 
 /// What became of a request: `None` if a condition of its keys does not hold, or if it was no write.

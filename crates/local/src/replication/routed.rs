@@ -11,13 +11,13 @@ use bonsaidb_core::operations::*;
 use bonsaidb_core::permissions::bonsai::BonsaiAction;
 use bonsaidb_core::schema::Collection;
 use bonsaidb_core::transaction::WriteToken;
+use bonsaidb_engine::tables::ABSENT;
+use bonsaidb_engine::write::Restored;
 
 use super::backoff::Backoff;
 use super::{Call, Cluster, Read, Request, Response, Routing, Write, deadline, encode};
 use crate::Database;
 use crate::database::DELETE_ATTEMPTS_MAX;
-use crate::documents::ABSENT;
-use crate::documents::Restored;
 use crate::keyvalue::Entry;
 
 /// One operation on a database of a cluster.
@@ -145,7 +145,7 @@ impl Routed<'_> {
             if before.store.is_replaced() && !here.data.store.is_replaced() {
                 continue; // The database may have moved away meanwhile.
             }
-            let answer = if here.data.transactions == ABSENT {
+            let answer = if here.data.transaction_log.table == ABSENT {
                 let name = self.name();
                 Err(Error::unavailable(format_args!(
                     "this node has no copy of database `{name}` yet"
@@ -210,7 +210,7 @@ impl Routed<'_> {
         collection: Option<&CollectionName>,
         wait: bool,
     ) -> Result<TransactionsAfter, Error> {
-        let next = wait.then(|| self.database.data.commits.next());
+        let next = wait.then(|| self.database.data.transaction_log.commits.next());
         let page = self.read(
             |here| here.follow_transactions(id, collection.cloned(), false),
             || {
@@ -340,7 +340,7 @@ impl Routed<'_> {
     ) -> Result<Option<Entry>, Error> {
         let here = |here: &Database| {
             check()?;
-            Ok(here.data.key_value.committed(&here.data, operation)?)
+            Ok(here.data.key_value.committed(operation)?)
         };
         self.read(here, || check().map(|()| Read::Entry(operation.clone())))
     }
@@ -353,10 +353,7 @@ impl Routed<'_> {
         self.read(
             |here| {
                 check()?;
-                Ok(here
-                    .data
-                    .key_value
-                    .list_at(&here.data, range, self.cluster.now())?)
+                Ok(here.data.key_value.list_at(range, self.cluster.now())?)
             },
             || check().map(|()| Read::Keys(range.clone())),
         )

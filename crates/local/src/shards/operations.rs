@@ -7,10 +7,10 @@ use bonsaidb_core::connection::{Connection, LowLevelConnection, ReadLevel};
 #[allow(clippy::wildcard_imports)] // the names in the tables' rows
 use bonsaidb_core::operations::*;
 use bonsaidb_core::transaction::{Operation, WriteToken};
+use bonsaidb_engine::write::{IdCounters, Restored};
 
 use super::{Sharded, refusals};
 #[cfg(feature = "backup")]
-use crate::documents::{IdCounters, Restored};
 
 /// The length of a page that takes everything.
 const ALL: usize = usize::MAX;

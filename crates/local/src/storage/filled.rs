@@ -44,7 +44,7 @@ impl Storage {
                 part,
                 &Database::new(Arc::clone(&filled.data), self.unrestricted()),
             )?;
-            filled.data.key_value.close(&filled.data)?;
+            filled.data.key_value.close()?;
             parts.push(filled);
         }
         self.finish_filled(name, schema, shards, &mut parts)?;

@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_core::schema::{CollectionName, SchemaName, Schematic};
+use bonsaidb_engine::tables::{META_TABLE, collection_of, has_rows};
 use bonsaidb_store::{Database, Folder, Read, Scope, Store};
 
 use crate::Error;
 use crate::database::stored_schema;
-use crate::documents::{META_TABLE, collection_of, has_rows};
 
 /// Refuses a folder of the published BonsaiDb 0.5, which would look like one without databases.
 pub(super) fn refuse_published(folder: &dyn Folder) -> Result<(), Error> {

@@ -49,7 +49,7 @@ impl Storage {
                 Err(Error::Core(core::Error::DatabaseNotFound(_))) => continue,
                 database => database?.data,
             };
-            data.key_value.write_all(&data)?;
+            data.key_value.write_all()?;
             data.key_value.remove_journal()?;
         }
         Ok(())

@@ -70,7 +70,7 @@ impl Opening {
         let options = Options::default()
             .read_only(is_only_read)
             .memory_bytes(budget)
-            .packed_tables(crate::views::is_of_a_view)
+            .packed_tables(bonsaidb_engine::is_index_table)
             .open_databases_max(configuration.open_databases_max)
             .memtable_bytes_max(
                 configuration

@@ -300,7 +300,7 @@ impl SessionHandle {
             if self.acting.expiry().is_some()
                 && !sessions.is_checking_expiries.swap(true, Ordering::Relaxed)
             {
-                sessions.clone().check_expiries(&data.jobs);
+                sessions.clone().check_expiries(&data.options.jobs);
             }
         }
         let mut subscribers = lock(&self.subscribers);

@@ -5,14 +5,13 @@ use std::ops::{Bound, ControlFlow};
 use bonsaidb_core::document::OwnedDocument;
 use bonsaidb_core::document::{DocumentId, Revision};
 use bonsaidb_core::schema::CollectionName;
+use bonsaidb_engine::tables::{META_TABLE, contents_name, greatest_id_key, table_name};
 use bonsaidb_store::{self as store, Direction, Read, Scope, Snapshot, TableId, Value};
 
 use super::Check;
 use crate::Error;
-use crate::description::Description;
-use crate::documents::{
-    META_TABLE, Packing, contents, contents_name, greatest_id_key, packed, table_name,
-};
+use crate::description::{Description, show_ids};
+use crate::documents::{Packing, contents, packed};
 use crate::user_code;
 
 /// Among how many of the last documents one with a key of the collection's type is looked for.
@@ -55,12 +54,12 @@ impl Check<'_> {
                 Err(error) if error.is_damaged_value() => return Ok(ControlFlow::Continue(())),
                 Err(error) => return Err(error),
             };
-            let id = self.shown_id(name, id);
+            let id = show_ids(self.snapshot, name, id, 1);
             self.add(Some(name), None, format!("document {id} {detail}"));
             Ok::<_, Error>(ControlFlow::Continue(()))
         })?;
         if let Some((count, first, error)) = undecodable {
-            let id = self.shown_ids(name, &first, count);
+            let id = show_ids(self.snapshot, name, &first, count);
             self.add(
                 Some(name),
                 None,
@@ -122,7 +121,7 @@ impl Check<'_> {
     /// Compares the greatest id that is noted with those of the last documents.
     fn greatest_id(&mut self, name: &CollectionName, documents: TableId) -> Result<(), Error> {
         if let Some((noted, id)) = greater_id(self.snapshot, name, documents)? {
-            let [id, noted] = [&id[..], &noted].map(|id| self.shown_id(name, id));
+            let [id, noted] = [&id[..], &noted].map(|id| show_ids(self.snapshot, name, id, 1));
             let detail = format!(
                 "document {id} is there, and the next new one would be given the id after {noted}: \
                  insert one with a greater id, and delete it"

@@ -13,15 +13,17 @@ use bonsaidb_core::connection::HasSession;
 use bonsaidb_core::operations::{Needs, Resource};
 use bonsaidb_core::permissions::bonsai::DatabaseAction;
 use bonsaidb_core::schema::{CollectionName, Schematic, ViewName};
+use bonsaidb_engine::index::StoredIndex;
+use bonsaidb_engine::stored_indexes;
+use bonsaidb_engine::tables::collection_of;
 use bonsaidb_store::{self as store, Snapshot};
 
 pub(crate) use self::documents::greater_id;
 use crate::config::{ProgressListener, ProgressReporter, VerificationProgress};
-use crate::description::Description;
-use crate::documents::{collection_of, lost};
-use crate::inspect::key_json;
+use crate::description::show_ids;
+use crate::documents::lost;
 use crate::shards::{self, Part, SHARDING};
-use crate::views::{Difference, StoredView, stored_views};
+
 use crate::{Database, DatabaseNonBlocking, Error, Storage};
 
 /// Something that is wrong with a database.
@@ -108,7 +110,7 @@ impl Database {
             self.name(),
             &data.store,
             Some(&data.schematic),
-            &data.verification,
+            &data.options.verification,
         )?;
         if SHARDING && let Some(sharded) = self.sharded() {
             problems.extend(sharded.each(Self::verify)?.concat());
@@ -187,14 +189,14 @@ impl Check<'_> {
             let checked = self.collection(&name);
             self.go_on(Some(&name), None, checked)?;
         }
-        let views = stored_views(self.snapshot);
+        let views = stored_indexes(self.snapshot);
         let views = match views {
             Err(error) => self.go_on(None, None, Err(error)).map(|()| Vec::new())?,
             views => views?,
         };
         for view in views {
-            let checked = self.view(&view);
-            self.go_on(None, Some(&view.name), checked)?;
+            let checked = self.view(&*view);
+            self.go_on(None, Some(view.name()), checked)?;
         }
         let checked = self.records();
         self.go_on(None, None, checked)
@@ -258,7 +260,10 @@ impl Check<'_> {
         let owner = table.split('/').nth(1).unwrap_or_default();
         let detail = match (collection_of(table), &problem.key, &problem.between) {
             (Some(collection), Some(id), _) => {
-                format!("document {} is damaged", self.shown_id(&collection, id))
+                format!(
+                    "document {} is damaged",
+                    show_ids(self.snapshot, &collection, id, 1)
+                )
             }
             (Some(collection), None, Some(keys)) => lost(&collection, keys),
             _ => problem.detail,
@@ -271,56 +276,17 @@ impl Check<'_> {
         });
     }
 
-    fn view(&mut self, view: &StoredView) -> Result<(), Error> {
-        let (snapshot, schematic) = (self.snapshot, self.schematic);
-        let found = view.verify(snapshot, schematic, &mut |rows| drop(self.read(rows)))?;
-        self.reporter.check()?;
-        let collection = &view.name.collection;
-        for (difference, (count, first)) in found.documents {
-            let id = self.shown_ids(collection, &first, count);
-            let what = match difference {
-                Difference::Unreadable => format!("what document {id} emitted cannot be read"),
-                Difference::Unlisted => format!("document {id} is left out, and not listed"),
-                Difference::Missing => format!("entries of document {id} are missing"),
-                Difference::Surplus => format!("there are entries that document {id} did not emit"),
-                Difference::Outdated => {
-                    format!("entries of document {id} are of a former revision")
-                }
-                Difference::Gone => format!("there are entries of document {id}, which is gone"),
-                Difference::Mapped => {
-                    format!("the map function emits something else for document {id}")
-                }
-            };
-            let detail = format!("{what}: with another `version` the view is built anew");
-            self.add(Some(collection), Some(&view.name), detail);
+    fn view(&mut self, view: &dyn StoredIndex) -> Result<(), Error> {
+        let (name, mut problems) = (view.name(), Vec::new());
+        let verified = view.verify(
+            self.snapshot,
+            self.schematic,
+            &mut |rows| drop(self.read(rows)),
+            &mut problems,
+        );
+        for detail in problems {
+            self.add(Some(&name.collection), Some(name), detail);
         }
-        if found.summary {
-            let detail = "its partial reductions are not those of its entries: with another `version` of the view they are made anew";
-            self.add(Some(collection), Some(&view.name), detail.to_owned());
-        }
-        for (header, _) in view.left_out(snapshot)? {
-            let id = self.shown_id(collection, &header.id);
-            let detail = format!(
-                "document {id} cannot be read, and is left out; `unreadable_documents` has the reason"
-            );
-            self.add(Some(collection), Some(&view.name), detail);
-        }
-        Ok(())
-    }
-
-    /// The first of `count` ids for people, and how many others there are.
-    fn shown_ids(&self, collection: &CollectionName, first: &[u8], count: u64) -> String {
-        let id = self.shown_id(collection, first);
-        match count {
-            1 => id,
-            count => format!("{id} (and {} others)", count - 1),
-        }
-    }
-
-    /// The id of a document for people, also where the description of its collection is damaged.
-    fn shown_id(&self, collection: &CollectionName, id: &[u8]) -> String {
-        let description = Description::of_stored(self.snapshot, collection);
-        let key = description.ok().flatten().map(|found| found.key);
-        key_json(key.as_ref(), id).to_string()
+        self.reporter.check().and(verified)
     }
 }

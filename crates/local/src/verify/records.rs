@@ -1,14 +1,14 @@
 //! What a database has beside documents and views: keys, outcomes of writes, executed transactions, changes.
 
+use bonsaidb_engine::tables::{changes_name, collection_of};
 use bonsaidb_store::{Scope, Snapshot, TableId};
 
 use super::Check;
 use crate::Error;
 use crate::documents::changes::{self, ChangePosition};
-use crate::documents::once::{self, OUTCOMES_TABLE};
-use crate::documents::{changes_name, collection_of};
 use crate::keyvalue::{self, EXPIRATIONS_TABLE, KEYS_TABLE};
 use crate::transactions::{self, TRANSACTIONS_TABLE};
+use bonsaidb_engine::write::once::{self, OUTCOMES_TABLE};
 
 type Verify = fn(&Snapshot, TableId) -> Result<(), Error>;
 

@@ -4,11 +4,10 @@
 //! held back until there is a second one: a level with a single run has none, that is the root
 //! (S7). So memory holds a run for each level, and the rows that were not taken away yet.
 
-use std::ops::ControlFlow;
-
 use bonsaidb_store::Entries;
 
 use crate::Error;
+use crate::tables::continue_if;
 use crate::views::entry_values::EntryValues;
 use crate::views::summary::hash::Shape;
 use crate::views::summary::record::{Record, Scope};
@@ -175,11 +174,7 @@ impl Chunk {
             let key_end = self.bytes.len();
             self.bytes.extend_from_slice(stored);
             self.ends.push((key_end, self.bytes.len()));
-            Ok(if self.bytes.len() < CHUNK_BYTES {
-                ControlFlow::Continue(())
-            } else {
-                ControlFlow::Break(())
-            })
+            Ok(continue_if(self.bytes.len() < CHUNK_BYTES))
         })
     }
 

@@ -46,6 +46,7 @@ pub(super) use alike::are_alike;
 pub(super) use counts::Counts;
 pub(super) use law::Trials;
 pub(super) use read::Reader;
-pub use touched::MARK;
+#[cfg(feature = "replication")]
+pub(super) use touched::MARK;
 pub(super) use touched::{Noting, Touched};
 pub use upkeep::Upkeep;

@@ -13,7 +13,7 @@ impl Upkeep<'_> {
     /// Whether the summary is what the entries come to. One that has something to take in, or is stale, is not looked at: the next
     /// reduce does that.
     pub fn verify(&self, reader: &dyn Read) -> Result<bool, Error> {
-        if self.touched.tables.summary == crate::documents::ABSENT {
+        if self.touched.tables.summary == crate::tables::ABSENT {
             return Ok(true); // A node makes its own tables when it opens the database.
         }
         let rows = self.rows(reader);

@@ -93,7 +93,7 @@ pub(super) fn add(
     };
     claim.commit(archive, &mut manifest, &mut adding.additions)?;
     for (data, last) in histories {
-        if let Err(error) = data.trim_history(last) {
+        if let Err(error) = data.housekeeper.trimmer.trim_history(last) {
             tracing::warn!(db.namespace = %data.name, %error, "the next backup has what is in this one, too");
         }
     }

@@ -10,7 +10,7 @@ use crate::Error;
 use crate::backup::source::Source;
 use crate::changeset::{KEYS, key_of};
 use crate::keyvalue::row_key_of;
-use crate::transactions::{self, follow};
+use crate::transactions;
 
 /// The keys may take one in so many bytes of the memory budget. If there are more, to copy everything does not take much longer.
 const SHARE: usize = 4;
@@ -71,7 +71,7 @@ pub(super) fn after(source: &Source, mut id: u64) -> Result<Option<Changed>, Err
     let snapshot = source.snapshot();
     let mut changed = Changed::new(source);
     while id < snapshot.sequence().as_u64() {
-        let page = follow::after(snapshot, source.data(), id, None)?;
+        let page = source.data().transaction_log.after(snapshot, id, None)?;
         if page.last_id <= id {
             return Ok(None);
         }
@@ -91,7 +91,7 @@ pub(super) fn after(source: &Source, mut id: u64) -> Result<Option<Changed>, Err
 
 /// Returns the keys of what a transaction has changed, unless its record is damaged or was trimmed.
 pub(super) fn by(source: &Source, id: u64) -> Result<Option<Changed>, Error> {
-    let table = source.data().transactions;
+    let table = source.data().transaction_log.table;
     let executed = match transactions::list(source.snapshot(), table, Some(id), Some(1)) {
         Err(error) if error.is_damaged_value() => return Ok(None),
         executed => executed?,

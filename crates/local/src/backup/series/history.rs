@@ -34,7 +34,7 @@ pub(super) fn copy(
     additions: &mut Additions<'_>,
     missing: &mut Missing,
 ) -> Result<Option<History>, Error> {
-    let Some(table) = source.data().history else {
+    let Some(table) = source.data().transaction_log.history else {
         return Ok(None);
     };
     let snapshot = source.snapshot();

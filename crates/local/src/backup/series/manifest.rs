@@ -5,6 +5,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use bonsaidb_core::key::KeyLayout;
 use bonsaidb_core::schema::SchemaName;
+use bonsaidb_engine::write::IdCounters;
 use serde::{Deserialize, Serialize};
 
 use super::additions::Additions;
@@ -13,7 +14,6 @@ use super::archive::{Archive, Damage, failed};
 use super::history::History;
 use super::run::Run;
 use crate::Storage;
-use crate::documents::IdCounters;
 use crate::{Error, shards};
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -53,7 +53,7 @@ pub(super) fn make(
     last: Option<&StoredDatabase>,
 ) -> Result<String, Error> {
     // A backup has keys that are in memory alone. After a crash without the mark, the next one looks at all of them.
-    data.key_value.write_all(data)?;
+    data.key_value.write_all()?;
     let former = last.and_then(|last| Some((last.mark.clone()?, last.transaction)));
     let mark = match &former {
         Some((mark, transaction)) if *transaction == snapshot.sequence().as_u64() => {

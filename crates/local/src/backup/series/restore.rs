@@ -7,6 +7,7 @@ use bonsaidb_core::connection::StorageConnection;
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::schema::{Qualified, Schematic};
 use bonsaidb_core::shown;
+use bonsaidb_engine::tables::split_row_key;
 
 use super::archive::Archive;
 use super::claim::record_restore;
@@ -17,7 +18,7 @@ use crate::backup::missing::Missing;
 use crate::backup::restore::{Filling, Stored, restore_all};
 use crate::backup::{AnyBackupLocation, BackupSeries, RestoreOptions};
 use crate::changeset::{KEYS, State, split_key};
-use crate::keyvalue::{Entry, split_row_key};
+use crate::keyvalue::Entry;
 use crate::shards::{self, refusals};
 use crate::{Error, Storage};
 

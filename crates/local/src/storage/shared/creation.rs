@@ -91,7 +91,7 @@ impl Shared {
             data.key_value.end();
             data.close();
             // Those who follow changes learn that there are no more.
-            data.commits.notify();
+            data.transaction_log.commits.notify();
         }
         Ok(())
     }

@@ -17,7 +17,6 @@ use crate::database::{EngineOptions, OpenDatabase, OpenRelay, update_tables};
 use crate::replication::ELSEWHERE_FILE;
 use crate::shards::{self, Layout, refusals};
 use crate::sync::lock;
-use crate::views::ViewIndex;
 
 impl Shared {
     /// Returns the database `name`, opening it if needed. `schema` is asked for its schema, as
@@ -128,7 +127,7 @@ impl Shared {
                 jobs: Arc::clone(&self.jobs),
                 key_writer: Arc::clone(&self.key_writer),
                 key_value_persistence: self.key_value_persistence.clone(),
-                parallelization: self.workers.parallelization,
+                parallelization: self.workers.parallelization.max(1),
                 transactions_kept: self.transactions_kept,
                 keeps_history: self.keeps_history,
                 progress,
@@ -177,8 +176,8 @@ impl Shared {
                 encrypted => encrypted?,
             }
         }
-        data.commits.notify(); // A copy may have brought changes.
-        data.start_housekeeping();
+        data.transaction_log.commits.notify(); // A copy may have brought changes.
+        data.housekeeper.start();
         Ok(data)
     }
 
@@ -228,15 +227,10 @@ impl Shared {
         if !self.check_views_on_open {
             return;
         }
-        for view in data.views() {
+        for view in data.indexes.iter() {
             let (data, view) = (Arc::clone(data), Arc::clone(view));
-            self.jobs.spawn(move || check_view(&data, &view));
+            self.jobs
+                .spawn(move || data.warn_if_failed("checking a view", view.catch_up(&data)));
         }
-    }
-}
-
-fn check_view(data: &OpenDatabase, view: &ViewIndex) {
-    if let Err(error) = view.check(data) {
-        tracing::warn!(view = %view.name, %error, "checking a view failed");
     }
 }

@@ -200,17 +200,17 @@ impl Shared {
             .or_else(|| self.admin.get().cloned());
         let mut written = Ok(());
         for data in open.iter().chain(&admin) {
-            data.wait_for_runs(); // They end soon, and call code that may want a database.
-            written = written.and(data.key_value.close(data));
+            data.indexes.wait_until_idle(); // They end soon, and call code that may want a database.
+            written = written.and(data.key_value.close());
             data.close();
         }
         for data in open.iter().chain(&admin) {
-            data.tidy_at_close();
+            data.housekeeper.tidy_at_close();
         }
         let closed = self.store.close();
         for data in open.iter().chain(&admin) {
             // Those who follow changes learn of it now: before, they would have waited for the next one.
-            data.commits.notify();
+            data.transaction_log.commits.notify();
         }
         written.and(closed.map_err(Error::from))
     }

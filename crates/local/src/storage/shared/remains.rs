@@ -32,7 +32,7 @@ impl Drop for Remains {
         self.passwords.stop();
         for data in &self.databases {
             // There is no caller left to get an error.
-            if let Err(error) = data.key_value.close(data)
+            if let Err(error) = data.key_value.close()
                 && !error.is_final()
             {
                 tracing::warn!(db.namespace = %data.name, %error, "keys were not written");
@@ -41,7 +41,7 @@ impl Drop for Remains {
         }
         if !std::thread::panicking() {
             for data in &self.databases {
-                data.tidy_at_close();
+                data.housekeeper.tidy_at_close();
             }
         }
     }

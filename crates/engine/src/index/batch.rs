@@ -3,14 +3,14 @@
 use std::collections::BTreeSet;
 use std::ops::{Bound, ControlFlow};
 
-use bonsaidb_core::document::{DocumentId, Header};
+use bonsaidb_core::document::{DocumentId, Header, OwnedDocument};
 use bonsaidb_store::{self as store, Direction, Read, Snapshot, TableId};
 
 use crate::Error;
 use crate::documents::changes::{self, ChangePosition};
+use crate::documents::packed::UNKNOWN;
 use crate::documents::{Collection, packed};
-use crate::views::mapping::Changed;
-use crate::views::{State, UNKNOWN, multi_get};
+use crate::index::{Cursor, multi_get};
 
 /// The entries of a short or deleted document take memory too.
 fn documents_max(collection: &Collection) -> usize {
@@ -24,17 +24,19 @@ const AT_ONCE_MIN: usize = 16;
 
 /// Documents to map, and where the next batch begins.
 #[derive(Debug)]
-pub(super) struct Batch {
+pub struct Batch<S> {
+    /// The documents, in id order.
     pub documents: Vec<Changed>,
-    pub next: State,
+    /// The state of the index after this batch.
+    pub next: S,
     /// Nothing is left in the snapshot after this batch.
     pub is_last: bool,
 }
 
-impl Batch {
+impl<S: AsMut<Cursor>> Batch<S> {
     /// Reads the next batch of what `state` has not indexed yet.
-    pub fn read(snapshot: &Snapshot, collection: &Collection, state: State) -> Result<Self, Error> {
-        match state.scan_from.clone() {
+    pub fn read(snapshot: &Snapshot, collection: &Collection, mut state: S) -> Result<Self, Error> {
+        match state.as_mut().scan_from.clone() {
             Some(from) => Self::scan(snapshot, collection, state, &from),
             None => Self::changes(snapshot, collection, state),
         }
@@ -44,18 +46,18 @@ impl Batch {
     fn scan(
         snapshot: &Snapshot,
         collection: &Collection,
-        mut next: State,
+        mut next: S,
         from: &[u8],
     ) -> Result<Self, Error> {
         let mut documents = Vec::new();
         let mut bytes = 0;
         let range = (Bound::Included(from), Bound::Unbounded);
-        next.scan_from = None;
+        next.as_mut().scan_from = None;
         let mut entries = snapshot.range(collection.documents, range, Direction::Ascending)?;
         entries.bypass_cache();
         entries.visit_all(|key, value| {
             if documents.len() >= documents_max(collection) || bytes >= collection.batch_bytes {
-                next.scan_from = Some(key.to_vec());
+                next.as_mut().scan_from = Some(key.to_vec());
                 return Ok::<_, Error>(ControlFlow::Break(()));
             }
             let id = DocumentId::try_from(key)?;
@@ -80,7 +82,7 @@ impl Batch {
         emitted: TableId,
         from: &[u8],
     ) -> Result<(), Error> {
-        let end = self.next.scan_from.clone();
+        let end = self.next.as_mut().scan_from.clone();
         let end = end.as_deref().map_or(Bound::Unbounded, Bound::Excluded);
         let mut gone = Vec::new();
         let rows = snapshot.range(emitted, (Bound::Included(from), end), Direction::Ascending)?;
@@ -89,7 +91,7 @@ impl Batch {
             let id = DocumentId::try_from(&key[..])?;
             if count >= 2 * self.documents.len().max(AT_ONCE_MAX) {
                 self.documents.retain(|document| *document.id() < id);
-                self.next.scan_from = Some(key);
+                self.next.as_mut().scan_from = Some(key);
                 break;
             }
             let found = self.documents.binary_search_by(|one| one.id().cmp(&id));
@@ -104,21 +106,17 @@ impl Batch {
     }
 
     /// Documents that changed, each once, in the order of their ids.
-    fn changes(
-        snapshot: &Snapshot,
-        collection: &Collection,
-        mut next: State,
-    ) -> Result<Self, Error> {
+    fn changes(snapshot: &Snapshot, collection: &Collection, mut next: S) -> Result<Self, Error> {
         let mut ids = BTreeSet::new();
         let mut found = Found::default();
         let mut is_last = true;
-        let from = next.next_change;
+        let from = next.as_mut().next_change;
         changes::visit(snapshot, collection.changes, from, |at, id| {
             if found.is_full(collection) {
                 found.read(snapshot, collection)?;
             }
             if ids.len() >= documents_max(collection) || found.bytes >= collection.batch_bytes {
-                next.next_change = at;
+                next.as_mut().next_change = at;
                 is_last = false;
                 return Ok(ControlFlow::Break(()));
             }
@@ -133,7 +131,7 @@ impl Batch {
             .documents
             .sort_by(|one, other| one.id().cmp(other.id()));
         if is_last {
-            next.next_change = ChangePosition::after(snapshot.index());
+            next.as_mut().next_change = ChangePosition::after(snapshot.index());
         }
         Ok(Self {
             documents: found.documents,
@@ -145,7 +143,7 @@ impl Batch {
 
 /// Reads the next documents that an index has left out, from the id `from` on, in the order of their ids. Returns them and
 /// the id with which it goes on, if there are more.
-pub(super) fn read_left_out(
+pub fn read_left_out(
     snapshot: &Snapshot,
     collection: &Collection,
     left_out: TableId,
@@ -242,5 +240,31 @@ fn read(
     match document {
         Err(error) if error.is_damaged_value() => Ok(Changed::Damaged(header)),
         document => document.map(Changed::Present),
+    }
+}
+
+/// A document that changed: what it holds now, or that it is damaged or gone.
+#[derive(Debug)]
+pub enum Changed {
+    Present(OwnedDocument),
+    Damaged(Header),
+    Gone(DocumentId),
+}
+
+impl Changed {
+    pub const fn id(&self) -> &DocumentId {
+        match self {
+            Self::Present(document) => &document.header.id,
+            Self::Damaged(header) => &header.id,
+            Self::Gone(id) => id,
+        }
+    }
+
+    /// How many bytes there are to map.
+    pub fn length(&self) -> usize {
+        match self {
+            Self::Present(document) => document.contents.len(),
+            Self::Damaged(_) | Self::Gone(_) => 0,
+        }
     }
 }

@@ -1,16 +1,19 @@
 //! Removing records that are not needed any more, beside everything else.
 
-use std::ops::{Bound, ControlFlow};
-use std::sync::atomic::Ordering;
+use std::ops::Bound;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, TryLockError};
 
 use bonsaidb_store::{Direction, Plan, Read, Scope, TableId};
 
-use super::Engine;
 use crate::Error;
+use crate::context::Context;
 use crate::documents::changes::ChangePosition;
-use crate::documents::once;
+use crate::index::Indexes;
 use crate::sync::lock;
+use crate::tables::continue_if;
 use crate::transactions::kept::{self, HISTORY_STRETCHES, STRETCHES, Stretch};
+use crate::write::once;
 
 /// How many records one transaction removes. The store writes a checkpoint after each, so there must not be many of
 /// them; and other transactions wait for its sync, so it must not be large.
@@ -19,34 +22,50 @@ const TRIM_BATCH: usize = 65_536;
 /// From this length on it is told that no backup takes the history, and again when it has doubled.
 const HISTORY_TOLD_BYTES: u64 = 1 << 30;
 
-impl Engine {
+/// The garbage collector of a database's logs and auxiliary rows.
+pub struct Trimmer {
+    context: Arc<Context>,
+    indexes: Indexes,
+    /// Held while trimming.
+    trimming: Mutex<()>,
+    /// The size of the history at the last warning.
+    history_told_bytes: AtomicU64,
+}
+
+impl Trimmer {
+    pub(super) fn new(context: Arc<Context>, indexes: Indexes) -> Self {
+        Self {
+            context,
+            indexes,
+            trimming: Mutex::default(),
+            history_told_bytes: AtomicU64::new(0),
+        }
+    }
+
+    pub(super) fn is_running(&self) -> bool {
+        matches!(self.trimming.try_lock(), Err(TryLockError::WouldBlock))
+    }
+
     /// Removes changes that every lazy view has seen or given up, what summaries of views do not need any
     /// more, and executed transactions over what is to be kept.
     pub fn trim(&self) -> Result<(), Error> {
         let _trimming = lock(&self.trimming);
-        let index = self.store.snapshot()?.index();
-        for collection in self.collections.values() {
+        let index = self.context.store.snapshot()?.index();
+        for collection in self.context.collections.values() {
             let mut needed = ChangePosition::after(index);
-            let lazy = self
-                .views
-                .values()
-                .filter(|view| !view.policy.is_eager() && view.name.collection == collection.name);
-            for view in lazy {
-                if let Some(first) = view.first_change_needed(self, collection)? {
+            for index in self.indexes.iter() {
+                if index.name().collection == collection.name
+                    && let Some(first) = index.first_change_needed(&self.context)?
+                {
                     needed = needed.min(first);
                 }
             }
             self.trim_range(collection.changes, &[], &needed.row())?;
         }
-        let is_replicated = self.store.is_replicated();
-        // The leader may not have all views of this program.
-        for view in self
-            .views()
-            .filter(|view| !is_replicated || view.tables().is_ok())
-        {
-            view.trim_summary(self)?;
+        for index in self.indexes.iter() {
+            index.trim(&self.context)?;
         }
-        if is_replicated && !self.store.takes_writes() {
+        if self.context.is_follower() {
             return Ok(()); // The leader trims what is replicated.
         }
         self.trim_transactions()?;
@@ -58,17 +77,24 @@ impl Engine {
     fn trim_outcomes(&self, now_ms: u64) -> Result<(), Error> {
         let mut after = Vec::new();
         loop {
-            self.jobs.check_open()?;
-            let snapshot = self.store.snapshot()?;
-            let expired =
-                once::expired(&snapshot, self.outcomes, &after, now_ms, self.trim_batch())?;
+            self.context.check_open()?;
+            let snapshot = self.context.store.snapshot()?;
+            let expired = once::expired(
+                &snapshot,
+                self.context.outcomes,
+                &after,
+                now_ms,
+                self.trim_batch(),
+            )?;
             drop(snapshot);
             let Some(last) = expired.last().cloned() else {
                 return Ok(());
             };
-            self.store.transact(|plan| {
+            self.context.store.transact(|plan| {
                 let mut keys = expired.iter();
-                keys.try_for_each(|key| once::remove_expired(plan, self.outcomes, key, now_ms))
+                keys.try_for_each(|key| {
+                    once::remove_expired(plan, self.context.outcomes, key, now_ms)
+                })
             })?;
             after = last;
         }
@@ -76,19 +102,30 @@ impl Engine {
 
     /// A removal takes some 400 bytes until it is checkpointed, so a batch takes a twentieth of the memory budget.
     fn trim_batch(&self) -> usize {
-        (self.store.memory().bytes() >> 13).clamp(1_024, TRIM_BATCH)
+        (self.context.store.memory().bytes() >> 13).clamp(1_024, TRIM_BATCH)
     }
 
     fn trim_transactions(&self) -> Result<(), Error> {
         let now_ms = kept::now_ms();
-        let newest = self.store.snapshot()?.sequence().as_u64();
-        let (stretches, rest_bytes) = self.measure(self.transactions, STRETCHES, now_ms)?;
+        let newest = self.context.store.snapshot()?.sequence().as_u64();
+        let (stretches, rest_bytes) =
+            self.measure(self.context.transaction_log.table, STRETCHES, now_ms)?;
         let first = self
+            .context
+            .options
             .transactions_kept
             .first(&stretches, rest_bytes, newest, now_ms);
-        self.trim_range(self.transactions, &[], &first.to_be_bytes())?;
+        self.trim_range(
+            self.context.transaction_log.table,
+            &[],
+            &first.to_be_bytes(),
+        )?;
         // Last: as long as they are there, what a crash has left is removed the next time.
-        self.trim_range(self.meta, STRETCHES, &Stretch::key_of(STRETCHES, first))
+        self.trim_range(
+            self.context.meta,
+            STRETCHES,
+            &Stretch::key_of(STRETCHES, first),
+        )
     }
 
     /// Adds up how long the records of a table are. Returns stretches of them, which are noted under `prefix`, and the length of the rest.
@@ -98,16 +135,16 @@ impl Engine {
         prefix: &[u8],
         now_ms: u64,
     ) -> Result<(Vec<Stretch>, u64), Error> {
-        let snapshot = self.store.snapshot()?;
-        let mut stretches = Stretch::read_all(&snapshot, self.meta, prefix)?;
+        let snapshot = self.context.store.snapshot()?;
+        let mut stretches = Stretch::read_all(&snapshot, self.context.meta, prefix)?;
         let last = stretches.last().map_or(0, |stretch| stretch.last);
         let (added, rest_bytes) = Stretch::measure(&snapshot, records, last, now_ms)?;
         drop(snapshot);
         if !added.is_empty() {
-            self.store.transact(|plan| {
+            self.context.store.transact(|plan| {
                 for stretch in &added {
                     let key = Stretch::key_of(prefix, stretch.last);
-                    plan.put(self.meta, key, stretch.value());
+                    plan.put(self.context.meta, key, stretch.value());
                 }
                 Ok::<_, Error>(())
             })?;
@@ -118,14 +155,18 @@ impl Engine {
 
     /// Removes the history up to a transaction: a backup has it.
     pub fn trim_history(&self, last: u64) -> Result<(), Error> {
-        let is_follower = self.store.is_replicated() && !self.store.takes_writes();
-        let Some(history) = self.history.filter(|_| !is_follower) else {
+        let Some(history) = self
+            .context
+            .transaction_log
+            .history
+            .filter(|_| !self.context.is_follower())
+        else {
             return Ok(());
         };
         self.history_told_bytes.store(0, Ordering::Relaxed);
         self.trim_range(history, &[], &(last + 1).to_be_bytes())?;
         let end = Stretch::key_of(HISTORY_STRETCHES, last + 1);
-        self.trim_range(self.meta, HISTORY_STRETCHES, &end)
+        self.trim_range(self.context.meta, HISTORY_STRETCHES, &end)
     }
 
     /// Tells of a history that grows because no backup takes it.
@@ -135,7 +176,7 @@ impl Engine {
         if bytes >= HISTORY_TOLD_BYTES.max(told_bytes * 2) {
             self.history_told_bytes.store(bytes, Ordering::Relaxed);
             tracing::warn!(
-                db.namespace = %self.name,
+                db.namespace = %self.context.name,
                 bytes,
                 "history is kept until a `BackupSeries` (feature `backup-series`) has it: add a backup, or open the storage without `keep_history`"
             );
@@ -145,7 +186,7 @@ impl Engine {
 
     /// How much history there is that no backup has.
     fn history_bytes(&self) -> Result<u64, Error> {
-        let Some(history) = self.history else {
+        let Some(history) = self.context.transaction_log.history else {
             return Ok(0);
         };
         let (stretches, rest_bytes) = self.measure(history, HISTORY_STRETCHES, kept::now_ms())?;
@@ -155,18 +196,14 @@ impl Engine {
     fn trim_range(&self, table: TableId, start: &[u8], end: &[u8]) -> Result<(), Error> {
         let mut start = Bound::Included(start.to_vec());
         loop {
-            self.jobs.check_open()?;
-            let snapshot = self.store.snapshot()?;
+            self.context.check_open()?;
+            let snapshot = self.context.store.snapshot()?;
             let range = (start.as_ref().map(Vec::as_slice), Bound::Excluded(end));
             let mut keys = Vec::new();
             let mut rows = snapshot.range(table, range, Direction::Ascending)?;
             rows.visit_all(|key, _| {
                 keys.push(key.to_vec());
-                Ok::<_, Error>(if keys.len() < self.trim_batch() {
-                    ControlFlow::Continue(())
-                } else {
-                    ControlFlow::Break(())
-                })
+                Ok::<_, Error>(continue_if(keys.len() < self.trim_batch()))
             })?;
             drop(rows);
             drop(snapshot);
@@ -180,8 +217,8 @@ impl Engine {
                 Ok::<_, Error>(())
             };
             match table.scope() {
-                Scope::Replicated => self.store.transact(trim).map(drop)?,
-                Scope::Node => self.store.derive(trim)?,
+                Scope::Replicated => self.context.store.transact(trim).map(drop)?,
+                Scope::Node => self.context.store.derive(trim)?,
             }
             // From there on, so that the removed ones are not passed again.
             start = Bound::Excluded(last);
@@ -213,10 +250,10 @@ mod tests {
     #[test]
     fn threads_of_the_background_do_not_wait_for_the_one_that_trims() {
         let db = TestDatabase::open_with::<Item>(|options| options.jobs = Arc::new(Jobs::new(1)));
-        let _trimming = lock(&db.trimming);
+        let _trimming = lock(&db.housekeeper.trimmer.trimming);
         db.push([Item]); // The first change begins to trim.
         let (sender, receiver) = mpsc::channel();
-        db.jobs.spawn(move || sender.send(()).unwrap());
+        db.options.jobs.spawn(move || sender.send(()).unwrap());
         receiver.recv().unwrap();
     }
 
@@ -229,14 +266,14 @@ mod tests {
         }
         // Twice, as the stretches are noted the first time.
         for _ in 0..2 {
-            let bytes = db.history_bytes().unwrap();
+            let bytes = db.housekeeper.trimmer.history_bytes().unwrap();
             assert!((4_050_000..4_200_000).contains(&bytes), "{bytes}");
         }
         let last = db.access().last_transaction_id().unwrap().unwrap();
-        db.trim_history(last).unwrap();
-        assert_eq!(db.history_bytes().unwrap(), 0);
+        db.housekeeper.trimmer.trim_history(last).unwrap();
+        assert_eq!(db.housekeeper.trimmer.history_bytes().unwrap(), 0);
         db.apply(db.deletion::<Text>(&1));
-        let bytes = db.history_bytes().unwrap();
+        let bytes = db.housekeeper.trimmer.history_bytes().unwrap();
         assert!((790_000..810_000).contains(&bytes), "{bytes}");
     }
 
@@ -270,11 +307,17 @@ mod tests {
         push(0, 3, 10_000);
         push(1, 1, 1);
         assert_eq!(rows(), 4);
-        db.trim().unwrap();
+        db.housekeeper.trimmer.trim().unwrap();
         let kept_ms = u64::try_from(WriteToken::REMEMBERED_FOR.as_millis()).unwrap();
-        db.trim_outcomes(kept::now_ms() + kept_ms - 60_000).unwrap();
+        db.housekeeper
+            .trimmer
+            .trim_outcomes(kept::now_ms() + kept_ms - 60_000)
+            .unwrap();
         assert_eq!(rows(), 4);
-        db.trim_outcomes(kept::now_ms() + kept_ms).unwrap();
+        db.housekeeper
+            .trimmer
+            .trim_outcomes(kept::now_ms() + kept_ms)
+            .unwrap();
         assert_eq!(rows(), 0);
         push(0, 1, 1);
         assert_eq!(rows(), 1);

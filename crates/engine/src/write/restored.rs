@@ -6,8 +6,8 @@ use bonsaidb_store::{Plan, Read, Snapshot};
 use serde::{Deserialize, Serialize};
 
 use crate::Error;
-use crate::database::Engine;
-use crate::documents::id_keys;
+use crate::context::Context;
+use crate::tables::id_keys;
 
 /// What a transaction of a restore carries beside its insertions.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -30,11 +30,11 @@ pub struct IdCounters {
 
 impl IdCounters {
     /// Reads those of all collections. Damaged ones are left out: the restore then counts on from the greatest document.
-    pub fn read_all(data: &Engine, snapshot: &Snapshot) -> Vec<Self> {
+    pub fn read_all(context: &Context, snapshot: &Snapshot) -> Vec<Self> {
         let read = |collection: &CollectionName| {
-            let row = |key: Vec<u8>| Some(snapshot.get(data.meta, &key).ok()??.into_vec());
+            let row = |key: Vec<u8>| Some(snapshot.get(context.meta, &key).ok()??.into_vec());
             let [greatest, longest_gap, last_free] = id_keys(collection).map(row);
-            let layout = data.schematic.collection_key_layout(collection)?.clone();
+            let layout = context.schematic.collection_key_layout(collection)?.clone();
             Some(Self {
                 collection: collection.clone(),
                 layout,
@@ -43,7 +43,7 @@ impl IdCounters {
                 last_free,
             })
         };
-        data.schematic.collections().filter_map(read).collect()
+        context.schematic.collections().filter_map(read).collect()
     }
 
     /// Whether the schema has the collection, with the same ids.
@@ -63,19 +63,19 @@ impl IdCounters {
     }
 
     /// Raises the greatest id. A collection that never had a document takes the gaps as well.
-    pub(super) fn plan(&self, plan: &mut Plan<'_>, data: &Engine) -> Result<(), Error> {
+    pub(super) fn plan(&self, plan: &mut Plan<'_>, context: &Context) -> Result<(), Error> {
         let [greatest, longest_gap, last_free] = id_keys(&self.collection);
-        if plan.get_guarded(data.meta, &greatest)?.is_none() {
+        if plan.get_guarded(context.meta, &greatest)?.is_none() {
             for (key, value) in [
                 (longest_gap, &self.longest_gap),
                 (last_free, &self.last_free),
             ] {
                 if let Some(value) = value {
-                    plan.put(data.meta, key, value.clone());
+                    plan.put(context.meta, key, value.clone());
                 }
             }
         }
-        plan.raise(data.meta, greatest, self.greatest.clone());
+        plan.raise(context.meta, greatest, self.greatest.clone());
         Ok(())
     }
 }

@@ -8,9 +8,9 @@ use std::collections::BTreeMap;
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_store::{self as store, Entry, Plan, Scope, TableId};
 
+use super::kinds::KINDS;
 use crate::documents::changes::ChangeList;
-use crate::documents::{changes_name, collection_of};
-use crate::views::{SUMMARY_MARK, touched_name};
+use crate::tables::{changes_name, collection_of};
 
 /// Adds to an entry of another node what belongs to this one.
 ///
@@ -24,7 +24,7 @@ pub fn note_entry(plan: &mut Plan<'_>, entry: &Entry) -> Result<(), store::Error
         ids.extend(DocumentId::try_from(key).ok()); // It is no document otherwise.
     });
     let mut followed = Vec::new();
-    let mut summed = Vec::new();
+
     for (name, table) in plan
         .tables()
         .filter(|(_, table)| changed.contains_key(table))
@@ -32,11 +32,6 @@ pub fn note_entry(plan: &mut Plan<'_>, entry: &Entry) -> Result<(), store::Error
         if let Some(collection) = collection_of(name) {
             let index = plan.find_table(&changes_name(&collection), Scope::Node);
             followed.extend(index.map(|index| (index, table)));
-        } else if let Some(touched) = touched_name(name) {
-            summed.extend(
-                plan.find_table(&touched, Scope::Node)
-                    .map(|touched| (touched, table)),
-            );
         }
     }
     for (index, documents) in followed {
@@ -46,14 +41,8 @@ pub fn note_entry(plan: &mut Plan<'_>, entry: &Entry) -> Result<(), store::Error
         }
         list.append_to(plan, index);
     }
-    for (touched, entries) in summed {
-        if plan.get_guarded(touched, &SUMMARY_MARK)?.is_some() {
-            entry.visit(|table, key, _| {
-                if table == entries {
-                    plan.append(touched, key, Vec::new());
-                }
-            });
-        }
-    }
-    Ok(())
+    let written = changed.into_keys().collect::<Vec<_>>();
+    KINDS
+        .iter()
+        .try_for_each(|kind| kind.apply_remote_entry(plan, entry, &written))
 }

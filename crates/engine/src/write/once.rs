@@ -24,7 +24,8 @@ use bonsaidb_core::transaction::{Command, Operation, OperationResult, WriteToken
 use bonsaidb_store::{Direction, Plan, Read, Snapshot, TableId};
 
 use super::checksum::checksum;
-use super::contents;
+use crate::documents::contents;
+use crate::tables::{continue_if, scan};
 use crate::transactions::kept;
 use crate::{Error, varint};
 
@@ -231,11 +232,7 @@ pub fn expired(
         if key.len() == KEY_BYTES && Last::decode(row)?.is_expired(now_ms) {
             keys.push(key.to_vec());
         }
-        Ok::<_, Error>(if keys.len() < count {
-            ControlFlow::Continue(())
-        } else {
-            ControlFlow::Break(())
-        })
+        Ok::<_, Error>(continue_if(keys.len() < count))
     })?;
     Ok(keys)
 }
@@ -260,8 +257,7 @@ pub fn remove_expired(
 
 /// Whether all outcomes are whole.
 pub fn verify(snapshot: &Snapshot, outcomes: TableId) -> Result<(), Error> {
-    let all = (Bound::Unbounded, Bound::Unbounded);
-    let mut rows = snapshot.range(outcomes, all, Direction::Ascending)?;
+    let mut rows = scan(snapshot, outcomes)?;
     rows.visit_all(|key, row| {
         if key.len() == KEY_BYTES
             && let Ok(row) = row

@@ -9,7 +9,6 @@ use bonsaidb_core as core;
 use bonsaidb_core::arc_bytes;
 use bonsaidb_core::document::{BorrowedDocument, DocumentId, Header, Revision};
 use bonsaidb_core::schema::Qualified;
-use bonsaidb_core::schema::view::ViewUpdatePolicy;
 use bonsaidb_core::shown;
 use bonsaidb_core::transaction::{Command, OperationResult};
 use bonsaidb_pot::Dictionary;
@@ -17,39 +16,43 @@ use bonsaidb_store::{LogIndex, Plan, Read, Snapshot, Value};
 
 use crate::Error;
 use crate::changeset::{Changeset, key_of};
-use crate::database::Engine;
+use crate::context::Context;
+use crate::documents::Ids;
 use crate::documents::changes::ChangeList;
-use crate::documents::ids::Ids;
 use crate::documents::{Collection, contents, packed};
 use crate::transactions::history;
-use crate::views::{Emissions, ViewIndex};
+use crate::views::{EagerUpdates, ViewIndex};
 
 /// The part of a transaction that is on one collection.
 pub(super) struct CollectionWrites<'a> {
-    data: &'a Engine,
+    context: &'a Context,
     pub collection: &'a Collection,
-    pub strict: &'a [Arc<ViewIndex>],
+    pub eager: EagerUpdates<'a>,
     pub ids: Ids,
     changes: ChangeList,
     /// The field names, if this plan has needed more than are cached.
     names: Option<Dictionary>,
     /// What was there before, if that is kept.
     former: Option<Changeset>,
-    /// For each strict view that is unique, what the written documents emit. Keys are checked on the end state.
-    unique: Vec<Vec<(DocumentId, Emissions)>>,
 }
 
 impl<'a> CollectionWrites<'a> {
-    pub fn new(data: &'a Engine, collection: &'a Collection) -> Self {
+    pub fn new(
+        context: &'a Context,
+        collection: &'a Collection,
+        eager: &'a [Arc<ViewIndex>],
+    ) -> Self {
         Self {
-            data,
+            context,
             collection,
-            strict: data.strict_views(&collection.name),
+            eager: EagerUpdates::new(eager),
             ids: Ids::default(),
             changes: ChangeList::default(),
             names: None,
-            former: data.history.map(|_| Changeset::default()),
-            unique: Vec::new(),
+            former: context
+                .transaction_log
+                .history
+                .map(|_| Changeset::default()),
         }
     }
 
@@ -58,7 +61,7 @@ impl<'a> CollectionWrites<'a> {
         self.ids.rewind();
         self.changes.clear();
         self.names = None;
-        self.unique.clear();
+        self.eager.clear();
         if let Some(former) = &mut self.former {
             former.clear();
         }
@@ -70,13 +73,9 @@ impl<'a> CollectionWrites<'a> {
     }
 
     /// Plans what comes of all documents together.
-    pub fn finish(&mut self, plan: &mut Plan<'_>, data: &Engine) -> Result<(), Error> {
-        for (view, mapped) in self.strict.iter().zip(self.unique.drain(..)) {
-            if !mapped.is_empty() {
-                view.plan_end_state(plan, mapped)?;
-            }
-        }
-        self.ids.finish(plan, data, self.collection);
+    pub fn finish(&mut self, plan: &mut Plan<'_>) -> Result<(), Error> {
+        self.eager.finish(plan)?;
+        self.ids.finish(plan, self.collection);
         self.changes.append_to(plan, self.collection.changes);
         Ok(())
     }
@@ -95,7 +94,6 @@ impl<'a> CollectionWrites<'a> {
     pub fn plan(
         &mut self,
         plan: &mut Plan<'_>,
-        data: &Engine,
         command: &Command,
         revision: Option<Revision>,
     ) -> Result<OperationResult, Error> {
@@ -104,30 +102,31 @@ impl<'a> CollectionWrites<'a> {
             Command::Insert { id, contents } => {
                 let id = match id {
                     Some(id) => id.clone(),
-                    None => self.ids.next(plan, data, self.collection)?,
+                    None => {
+                        self.ids
+                            .next(plan, self.collection, self.context.store.is_replicated())?
+                    }
                 };
                 match self.stored(plan, &id)? {
                     Some(stored) => Err(self.conflict(id, &stored)?),
-                    None => self.insert(plan, data, id, first()?, contents),
+                    None => self.insert(plan, id, first()?, contents),
                 }
             }
             Command::Update { header, contents } => {
                 let stored = self.stored_or_missing(plan, &header.id)?;
                 self.expect_revision(&header.id, &stored, &header.revision)?;
-                self.replace(plan, data, header.id.clone(), &stored, first()?, contents)
+                self.replace(plan, header.id.clone(), &stored, first()?, contents)
             }
             Command::Overwrite { id, contents } => match self.stored(plan, id) {
                 Err(error) if error.is_damaged_value() => {
                     self.note_former(plan, id, Err(error))?;
                     let apart = self.collection.packing.apart;
                     let before = contents::length_of_pieces(plan, apart, id)?;
-                    self.store(plan, data, id.clone(), first()?, contents, before)
+                    self.store(plan, id.clone(), first()?, contents, before)
                 }
                 stored => match stored? {
-                    Some(stored) => {
-                        self.replace(plan, data, id.clone(), &stored, first()?, contents)
-                    }
-                    None => self.insert(plan, data, id.clone(), first()?, contents),
+                    Some(stored) => self.replace(plan, id.clone(), &stored, first()?, contents),
+                    None => self.insert(plan, id.clone(), first()?, contents),
                 },
             },
             Command::Delete { header } => {
@@ -176,26 +175,7 @@ impl<'a> CollectionWrites<'a> {
         let before = packed::length_apart(stored, id)?;
         contents::replace(plan, self.collection.packing.apart, id, before, Vec::new());
         self.note_change(id);
-        self.index(plan, id, |_| Ok(Emissions::default()))
-    }
-
-    /// Plans what a document emits in the eager views, and collects it for the unique ones.
-    fn index(
-        &mut self,
-        plan: &mut Plan<'_>,
-        id: &DocumentId,
-        emit: impl Fn(&ViewIndex) -> Result<Emissions, Error>,
-    ) -> Result<(), Error> {
-        for (place, view) in self.strict.iter().enumerate() {
-            let emissions = emit(view)?;
-            if view.policy == ViewUpdatePolicy::Unique {
-                self.unique.resize_with(self.strict.len(), Vec::new);
-                self.unique[place].push((id.clone(), emissions));
-            } else {
-                view.plan_update(plan, id, &emissions)?;
-            }
-        }
-        Ok(())
+        self.eager.plan(plan, self.context, id, None)
     }
 
     /// The stored document, guarded: what follows depends on it.
@@ -224,7 +204,7 @@ impl<'a> CollectionWrites<'a> {
     }
 
     fn conflict(&self, id: DocumentId, stored: &Value) -> Result<Error, Error> {
-        self.data.store.count_conflict();
+        self.context.store.count_conflict();
         let header = packed::header(stored, id)?;
         let collection = self.collection.name.clone();
         Ok(core::Error::DocumentConflict(collection, Box::new(header)).into())
@@ -234,21 +214,19 @@ impl<'a> CollectionWrites<'a> {
     fn insert(
         &mut self,
         plan: &mut Plan<'_>,
-        data: &Engine,
         id: DocumentId,
         first: Revision,
         contents: &[u8],
     ) -> Result<OperationResult, Error> {
-        self.ids.note(plan, data, self.collection, &id)?;
+        self.ids.note(plan, self.collection, &id)?;
         self.note_former(plan, &id, Ok(None))?;
-        self.store(plan, data, id, first, contents, 0)
+        self.store(plan, id, first, contents, 0)
     }
 
     /// Replaces a stored document, unless the contents are the same and whole.
     fn replace(
         &mut self,
         plan: &mut Plan<'_>,
-        data: &Engine,
         id: DocumentId,
         stored: &Value,
         first: Revision,
@@ -279,14 +257,13 @@ impl<'a> CollectionWrites<'a> {
             ..first
         };
         self.note_former(plan, &id, Ok(Some(stored)))?;
-        self.store(plan, data, id, revision, contents, before)
+        self.store(plan, id, revision, contents, before)
     }
 
     /// Stores a document over one that had contents of the length `before` apart.
     fn store(
         &mut self,
         plan: &mut Plan<'_>,
-        data: &Engine,
         id: DocumentId,
         revision: Revision,
         contents: &[u8],
@@ -297,7 +274,7 @@ impl<'a> CollectionWrites<'a> {
         let (here, pieces) = match is_short.then(|| {
             packing
                 .names
-                .strip(&data.store, plan, &mut self.names, contents)
+                .strip(&self.context.store, plan, &mut self.names, contents)
         }) {
             Some(Some(stripped)) => (
                 packed::pack_stripped(packing, revision, contents.len(), &stripped),
@@ -309,12 +286,13 @@ impl<'a> CollectionWrites<'a> {
         contents::replace(plan, packing.apart, &id, before, pieces);
         self.note_change(&id);
         let header = Header { id, revision };
-        if !self.strict.is_empty() {
+        if !self.eager.views.is_empty() {
             let document = BorrowedDocument {
                 header: header.clone(),
                 contents: CowBytes::from(contents),
             };
-            self.index(plan, &header.id, |view| view.emissions(data, &document))?;
+            self.eager
+                .plan(plan, self.context, &header.id, Some(&document))?;
         }
         Ok(self.updated(header))
     }

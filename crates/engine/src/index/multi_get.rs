@@ -13,7 +13,7 @@ use crate::Error;
 const PASSED_MAX: usize = 16;
 
 /// The values of `keys`, which ascend, in the same order.
-pub(super) fn values(
+pub fn values(
     reader: &impl Read,
     table: TableId,
     keys: &[DocumentId],

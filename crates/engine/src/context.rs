@@ -1,0 +1,113 @@
+//! The context that the parts of an engine share: the store, the schema, the collections and the options.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock, Weak};
+
+use bonsaidb_core as core;
+use bonsaidb_core::schema::{CollectionName, Schematic};
+use bonsaidb_store::{self as store, TableId};
+
+use crate::documents::Collection;
+use crate::options::EngineOptions;
+use crate::replica::ReplicaState;
+use crate::transactions::TransactionLog;
+use crate::{Error, encryption};
+
+/// The number of written or indexed documents between two calls of [`ChangeObserver::advanced`].
+const CHANGES_STEP: u64 = 1_024;
+
+/// The receiver of write activity, which schedules background work.
+pub trait ChangeObserver: Send + Sync {
+    /// Called after a transaction has changed `count` documents or keys.
+    fn written(self: Arc<Self>, count: u64);
+
+    /// Called periodically with the current [`Context::change_count`].
+    fn advanced(&self, change_count: u64);
+}
+
+/// The tables and settings of an open database.
+pub struct Context {
+    /// The name of the database.
+    pub name: String,
+    /// The schema.
+    pub schematic: Arc<Schematic>,
+    /// The tables.
+    pub store: store::Database,
+    /// The settings and thread pools of the storage.
+    pub options: EngineOptions,
+    /// The executed transactions.
+    pub transaction_log: TransactionLog,
+    /// The table of single-row records, such as id counters.
+    pub(crate) meta: TableId,
+    /// The table of idempotency records.
+    pub(crate) outcomes: TableId,
+    pub(crate) collections: BTreeMap<CollectionName, Collection>,
+    pub(crate) replica: ReplicaState,
+    pub(crate) change_count: AtomicU64,
+    /// Set when the engine opens. The observer owns this context, so the reference is weak.
+    pub(crate) observer: OnceLock<Weak<dyn ChangeObserver>>,
+}
+
+impl Context {
+    /// Returns a collection. Fails if the schema lacks it, or its encryption key is unavailable.
+    #[inline]
+    pub fn collection(&self, name: &CollectionName) -> Result<&Collection, Error> {
+        let collection = self
+            .collections
+            .get(name)
+            .ok_or(Error::Core(core::Error::CollectionNotFound))?;
+        encryption::check_key(&collection.encryption_key)?;
+        Ok(collection)
+    }
+
+    /// Returns whether replication has changed the tables, so that the engine must be reopened.
+    #[inline]
+    pub fn is_outdated(&self) -> bool {
+        self.replica.is_outdated(&self.store)
+    }
+
+    /// Returns whether the database is replicated and this replica does not lead.
+    pub fn is_follower(&self) -> bool {
+        self.store.is_replicated() && !self.store.takes_writes()
+    }
+
+    /// Fails once the storage is closing. Long work calls this between its steps.
+    pub fn check_open(&self) -> Result<(), Error> {
+        self.options.jobs.check_open()
+    }
+
+    /// Logs the failure of background work, unless the storage is closing.
+    pub fn warn_if_failed(&self, work: &str, outcome: Result<(), Error>) {
+        if let (Err(error), Ok(())) = (outcome, self.check_open()) {
+            tracing::warn!(db.namespace = %self.name, %error, "{work} failed");
+        }
+    }
+
+    /// Returns the number of documents written or indexed since opening.
+    pub fn change_count(&self) -> u64 {
+        self.change_count.load(Ordering::Relaxed)
+    }
+
+    /// Counts written or indexed documents.
+    pub fn count_changes(&self, count: u64) {
+        let before = self.change_count.fetch_add(count, Ordering::Relaxed);
+        if before / CHANGES_STEP != (before + count) / CHANGES_STEP
+            && let Some(observer) = self.observer()
+        {
+            observer.advanced(before + count);
+        }
+    }
+
+    /// Counts the documents or keys that a transaction changed, and notifies the observer.
+    pub fn count_writes(&self, count: u64) {
+        self.count_changes(count);
+        if let Some(observer) = self.observer() {
+            observer.written(count);
+        }
+    }
+
+    fn observer(&self) -> Option<Arc<dyn ChangeObserver>> {
+        self.observer.get()?.upgrade()
+    }
+}

@@ -1,0 +1,40 @@
+//! The registry of index kinds, and the operations that span all of them.
+
+use bonsaidb_core::schema::Schematic;
+use bonsaidb_store::{Plan, Scope, Snapshot};
+
+use crate::Error;
+use crate::index::{IndexKind, StoredIndex, TableUpdate};
+use crate::views::MapReduce;
+
+/// All kinds of index in this build. A new kind needs only a line here.
+pub(super) const KINDS: &[&dyn IndexKind] = &[
+    &MapReduce,
+    #[cfg(test)]
+    &super::tests::Words,
+];
+
+/// Returns whether a table holds index entries.
+pub fn is_index_table(name: &str) -> bool {
+    KINDS.iter().any(|kind| kind.owns_table(name))
+}
+
+/// Lists the indexes in a snapshot.
+pub fn stored_indexes(snapshot: &Snapshot) -> Result<Vec<Box<dyn StoredIndex>>, Error> {
+    let mut indexes = Vec::new();
+    for kind in KINDS {
+        indexes.extend(kind.stored(snapshot)?);
+    }
+    Ok(indexes)
+}
+
+/// Plans to drop the index tables of one scope. The next opening rebuilds the indexes.
+pub fn drop_indexes(plan: &mut Plan<'_>, scope: Scope) -> Result<(), Error> {
+    table_update(None, false)(plan, scope)
+}
+
+pub(super) fn table_update(schematic: Option<&Schematic>, is_replicated: bool) -> TableUpdate {
+    let update = |kind: &&dyn IndexKind| kind.table_update(schematic, is_replicated);
+    let updates = KINDS.iter().map(update).collect::<Vec<_>>();
+    Box::new(move |plan, scope| updates.iter().try_for_each(|update| update(plan, scope)))
+}

@@ -1,0 +1,57 @@
+//! The migration of a database's tables to its schema, at opening.
+
+use bonsaidb_core::schema::Schematic;
+use bonsaidb_store::{self as store, Scope};
+
+use super::{kinds, schema};
+use crate::keyvalue::{EXPIRATIONS_TABLE, KEYS_TABLE};
+use crate::tables::META_TABLE;
+use crate::transactions::{TRANSACTIONS_TABLE, epoch};
+use crate::write::once::OUTCOMES_TABLE;
+use crate::{Error, description, documents};
+
+/// Creates the tables that a schema needs, and brings those of its views in line: first what is
+/// replicated, then what belongs to this node. Writes nothing where there is nothing to do.
+pub fn update_tables(store: &store::Database, schematic: &Schematic) -> Result<(), Error> {
+    update_replicated_tables(store, schematic)?;
+    update_own_tables(store, schematic)
+}
+
+pub(super) fn update_replicated_tables(
+    store: &store::Database,
+    schematic: &Schematic,
+) -> Result<(), Error> {
+    let indexes = kinds::table_update(Some(schematic), store.is_replicated());
+    store.transact(|plan| {
+        let is_new = plan.find_table(META_TABLE, Scope::Replicated).is_none();
+        let meta = plan.table(META_TABLE, Scope::Replicated)?;
+        if is_new {
+            epoch::begin(plan, meta);
+        }
+        schema::store(plan, meta, &schematic.name)?;
+        for name in [
+            TRANSACTIONS_TABLE,
+            KEYS_TABLE,
+            EXPIRATIONS_TABLE,
+            OUTCOMES_TABLE,
+        ] {
+            plan.table(name, Scope::Replicated)?;
+        }
+        documents::update(plan, schematic, Scope::Replicated)?;
+        description::update(plan, meta, schematic)?;
+        indexes(plan, Scope::Replicated)
+    })?;
+    Ok(())
+}
+
+/// The same for the tables that belong to this node.
+pub(super) fn update_own_tables(
+    store: &store::Database,
+    schematic: &Schematic,
+) -> Result<(), Error> {
+    let indexes = kinds::table_update(Some(schematic), store.is_replicated());
+    store.derive(|plan| {
+        documents::update(plan, schematic, Scope::Node)?;
+        indexes(plan, Scope::Node)
+    })
+}

@@ -1,0 +1,319 @@
+//! Background work of a database: building indexes and converting documents after opening, and giving space back when it is idle.
+
+mod trim;
+
+use std::ops::ControlFlow;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, Weak};
+use std::time::{Duration, Instant};
+
+use self::trim::Trimmer;
+use crate::Error;
+use crate::context::ChangeObserver;
+use crate::context::Context;
+use crate::index::{CHANGES_MAX, Indexes};
+use crate::sync::lock;
+
+/// A database without commits for this long is idle.
+const IDLE: Duration = Duration::from_secs(3);
+/// A database that is never idle is tidied up after this long.
+const POSTPONED_MAX: Duration = Duration::from_secs(120);
+/// The backoff after a failure: each attempt to compact may fill the disk for a while.
+const BACKOFF: Duration = Duration::from_secs(60 * 60);
+/// Fewer changes leave little to trim.
+const TRIMMED_CHANGES_MIN: u64 = 1_024;
+/// Closing waits for a compaction that copies up to this much.
+const COPIED_AT_CLOSE_MAX: u64 = 128 << 20;
+/// A shorter file is not compacted unasked.
+const COMPACTED_BYTES_MIN: u64 = 8 << 20;
+
+/// After how many changed documents old records are trimmed.
+const TRIM_EVERY: u64 = 16_384;
+
+/// The scheduler of a database's background work.
+pub struct Housekeeper {
+    context: Arc<Context>,
+    indexes: Indexes,
+    /// Removes obsolete rows.
+    pub trimmer: Trimmer,
+    /// The housekeeper of the current engine, which takes over scheduled work.
+    current: Arc<Mutex<Weak<Self>>>,
+    /// The number of changed documents and keys.
+    written: AtomicU64,
+    /// Set while a job waits for the database to be idle.
+    is_due: AtomicBool,
+    /// The [number of changes](Context::change_count) from which garbage is removed again.
+    trim_at: AtomicU64,
+    /// When a compaction has last failed.
+    failed_at: Mutex<Option<Instant>>,
+}
+
+impl ChangeObserver for Housekeeper {
+    fn written(self: Arc<Self>, count: u64) {
+        self.tidy_when_idle();
+        let before = self.written.fetch_add(count, Ordering::Relaxed);
+        if before / TRIM_EVERY == (before + count) / TRIM_EVERY {
+            return;
+        }
+        for index in self.indexes.iter() {
+            if before >= TRIM_EVERY && index.wants_catch_up() {
+                // One at a time: each update pins memtables, and each thread has its own allocator arena.
+                let (index, context) = (Arc::clone(index), Arc::clone(&self.context));
+                self.context
+                    .options
+                    .jobs
+                    .spawn_long(Instant::now(), move || {
+                        context.warn_if_failed("indexing", index.catch_up(&context));
+                    });
+            }
+        }
+        Arc::clone(&self.context.options.jobs).spawn(move || {
+            // Waiting for a running trim would tie up a pool thread.
+            if !self.trimmer.is_running() {
+                self.context.warn_if_failed("trimming", self.trimmer.trim());
+            }
+        });
+    }
+
+    fn advanced(&self, change_count: u64) {
+        self.indexes
+            .release_before(change_count.saturating_sub(CHANGES_MAX));
+    }
+}
+
+impl Housekeeper {
+    /// Creates the housekeeper of an engine, and makes it the observer of its writes.
+    pub(crate) fn new(
+        context: &Arc<Context>,
+        indexes: &Indexes,
+        previous: Option<&Self>,
+    ) -> Arc<Self> {
+        let this = Arc::new(Self {
+            context: Arc::clone(context),
+            indexes: indexes.clone(),
+            trimmer: Trimmer::new(Arc::clone(context), indexes.clone()),
+            current: previous.map_or_else(Arc::default, |previous| Arc::clone(&previous.current)),
+            // The first write triggers a trim, so that short-lived programs trim too.
+            written: AtomicU64::new(TRIM_EVERY - 1),
+            is_due: AtomicBool::new(false),
+            trim_at: AtomicU64::new(0),
+            failed_at: Mutex::default(),
+        });
+        *lock(&this.current) = Arc::downgrade(&this);
+        context.observer.get_or_init(|| Arc::downgrade(&this) as _);
+        this
+    }
+
+    /// Begins what has to be done after opening.
+    pub fn start(self: &Arc<Self>) {
+        if !self.context.options.read_only
+            && self
+                .context
+                .store
+                .file_bytes()
+                .is_ok_and(|bytes| bytes >= COMPACTED_BYTES_MIN)
+        {
+            // The last process may have ended right after its deletions.
+            self.tidy_when_idle();
+        } else {
+            self.trim_at.store(TRIMMED_CHANGES_MIN, Ordering::Relaxed);
+        }
+        let mut indexes = self
+            .indexes
+            .iter()
+            .filter(|index| {
+                !self.context.options.read_only
+                    && index.needs_long_build(&self.context).unwrap_or(false)
+            })
+            .cloned()
+            .collect::<Vec<_>>();
+        if indexes.is_empty() && !self.needs_conversion() {
+            return;
+        }
+        // Writes wait for strict views.
+        crate::sort::sort_by(&mut indexes, |one, other| {
+            other.is_eager().cmp(&one.is_eager())
+        });
+        let this = Arc::clone(self);
+        self.context
+            .options
+            .jobs
+            .spawn_long(Instant::now(), move || {
+                for index in indexes {
+                    this.context
+                        .warn_if_failed("building an index", index.catch_up(&this.context));
+                }
+                this.context
+                    .warn_if_failed("converting documents", this.convert_and_compact());
+            });
+    }
+
+    /// Has the database tidied up when it is idle next.
+    pub fn tidy_when_idle(self: &Arc<Self>) {
+        let is_due = &self.is_due;
+        if !is_due.load(Ordering::Relaxed) && !is_due.swap(true, Ordering::Relaxed) {
+            self.wait_until_idle(Instant::now() + POSTPONED_MAX);
+        }
+    }
+
+    fn wait_until_idle(self: &Arc<Self>, deadline: Instant) {
+        let commits = self.context.store.commits();
+        self.after(IDLE, move |this| {
+            if this.context.store.commits() != commits && Instant::now() < deadline {
+                return this.wait_until_idle(deadline);
+            }
+            let (is_due, trim_at) = (&this.is_due, &this.trim_at);
+            is_due.store(false, Ordering::Relaxed);
+            let changes = this.context.change_count();
+            let trims = changes >= trim_at.load(Ordering::Relaxed);
+            this.tidy(trims);
+            if trims {
+                trim_at.store(changes + TRIMMED_CHANGES_MIN, Ordering::Relaxed);
+                // The pages of a replaced index become free a little later.
+                this.tidy_when_idle();
+                this.after(
+                    this.context
+                        .options
+                        .transactions_kept
+                        .recent
+                        .saturating_add(IDLE),
+                    |this| {
+                        this.tidy(true);
+                    },
+                );
+            }
+        });
+    }
+
+    /// Runs a job after a delay, unless the database is gone by then.
+    fn after(self: &Arc<Self>, delay: Duration, job: impl FnOnce(&Arc<Self>) + Send + 'static) {
+        let this = Arc::downgrade(self);
+        if let Some(due) = Instant::now().checked_add(delay) {
+            self.context
+                .options
+                .jobs
+                .spawn_long(due, move || this.upgrade().as_ref().map_or((), job));
+        }
+    }
+
+    /// Compacts the file if it is mostly free, after removing garbage if it `trims`.
+    fn tidy(self: &Arc<Self>, trims: bool) {
+        if !matches!(self.context.store.snapshot_if_open(), Ok(Some(_))) {
+            return;
+        }
+        let this = lock(&self.current)
+            .upgrade()
+            .unwrap_or_else(|| Arc::clone(self));
+        if trims {
+            self.context
+                .warn_if_failed("trimming", this.remove_garbage());
+        }
+        let may_compact = lock(&self.failed_at).is_none_or(|at| at.elapsed() > BACKOFF);
+        let tidied = match this
+            .context
+            .store
+            .drop_tombstones()
+            .and_then(|()| this.context.store.sparse_bytes())
+        {
+            Ok(Some(_)) if may_compact => this.compact().inspect_err(|_| {
+                *lock(&self.failed_at) = Some(Instant::now());
+                self.after(BACKOFF, Self::tidy_when_idle);
+            }),
+            other => other.map(drop).map_err(Error::from),
+        };
+        self.context.warn_if_failed("giving space back", tidied);
+    }
+
+    /// Trims old records, and rebuilds the indexes whose documents are mostly gone.
+    fn remove_garbage(&self) -> Result<(), Error> {
+        self.trimmer.trim()?;
+        for index in self
+            .indexes
+            .iter()
+            .filter(|index| index.is_mostly_deleted(&self.context).unwrap_or(false))
+        {
+            self.context
+                .warn_if_failed("building an index", index.catch_up(&self.context));
+        }
+        Ok(())
+    }
+
+    /// Compacts a file that is mostly free, if that is quick. A program that ends after its deletions is never idle.
+    pub fn tidy_at_close(&self) {
+        if self
+            .context
+            .store
+            .sparse_bytes()
+            .is_ok_and(|used| used.is_some_and(|used| used <= COPIED_AT_CLOSE_MAX))
+        {
+            // Closing reports a failure that matters.
+            let _ = self.context.store.compact();
+        }
+    }
+
+    /// Removes what is not needed any more, and copies the rest into a new file. It ends early when the storage is closed.
+    pub fn compact(&self) -> Result<(), Error> {
+        self.remove_garbage()?;
+        self.context
+            .options
+            .compaction
+            .follow(&self.context.name, |progress| {
+                self.context.store.compact_with(&mut |rows| {
+                    self.context
+                        .check_open()
+                        .map_or(ControlFlow::Break(()), |()| progress(rows))
+                })
+            })?;
+        // The old file stays for as long as a snapshot reads it.
+        self.indexes.release_before(u64::MAX);
+        Ok(())
+    }
+
+    fn needs_conversion(&self) -> bool {
+        self.context.store.takes_writes()
+            && !self.context.is_outdated()
+            && self
+                .context
+                .collections
+                .values()
+                .any(|collection| matches!(collection.is_converted(&self.context.store), Ok(false)))
+    }
+
+    /// Converts the documents of earlier versions. Its progress is reported as that of a compaction.
+    pub fn convert(&self) -> Result<(), Error> {
+        if !self.needs_conversion() {
+            return Ok(());
+        }
+        tracing::info!(db.namespace = %self.context.name, "converting documents to the current format");
+        self.context
+            .options
+            .compaction
+            .follow(&self.context.name, |progress| {
+                let mut count = 0;
+                for collection in self.context.collections.values() {
+                    while !collection.is_converted(&self.context.store)? {
+                        self.context.check_open()?;
+                        count += self
+                            .context
+                            .store
+                            .transact(|plan| collection.convert_batch(&self.context.store, plan))?
+                            .0;
+                        if progress(count).is_break() {
+                            return Err(bonsaidb_store::Error::Cancelled.into());
+                        }
+                    }
+                }
+                Ok::<_, Error>(())
+            })
+    }
+
+    fn convert_and_compact(&self) -> Result<(), Error> {
+        let was_needed = self.needs_conversion();
+        self.convert()?;
+        if was_needed && self.context.store.file_bytes()? >= COMPACTED_BYTES_MIN {
+            self.compact()
+        } else {
+            Ok(())
+        }
+    }
+}

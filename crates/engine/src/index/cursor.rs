@@ -1,0 +1,82 @@
+//! The cursor of an index: its progress through the documents and the change log of its collection.
+
+use std::ops::Bound;
+
+use bonsaidb_core::schema::CollectionName;
+use bonsaidb_store::{Direction, LogIndex, Read, Scope, Snapshot};
+
+use crate::documents::changes::{self, ChangePosition};
+use crate::tables::{changes_name, continue_if, table_name};
+use crate::{Error, varint};
+
+/// The progress of an index.
+///
+/// Invariant: every [scanned](Self::has_scanned) document whose last change precedes `next_change` is indexed as of that change or a later one.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Cursor {
+    /// During a build, the least id that is not scanned yet.
+    pub scan_from: Option<Vec<u8>>,
+    /// The first change that is not applied yet.
+    pub next_change: ChangePosition,
+}
+
+impl Cursor {
+    /// Returns the cursor of a build that scans all documents, and so needs no change up to `index`.
+    pub fn restart(index: LogIndex) -> Self {
+        Self {
+            scan_from: Some(Vec::new()),
+            next_change: ChangePosition::after(index),
+        }
+    }
+
+    /// Returns whether the build has passed the document with this id.
+    pub fn has_scanned(&self, id: &[u8]) -> bool {
+        self.scan_from.as_deref().is_none_or(|from| id < from)
+    }
+
+    /// Counts the unscanned documents and, for a lazy index, the unapplied changes, up to `limit`.
+    pub fn documents_behind(
+        &self,
+        snapshot: &Snapshot,
+        collection: &CollectionName,
+        is_lazy: bool,
+        limit: u64,
+    ) -> Result<u64, Error> {
+        let mut behind = 0;
+        let mut add = |count| {
+            behind += count;
+            Ok::<_, Error>(continue_if(behind < limit))
+        };
+        if let Some(from) = &self.scan_from
+            && let Some(documents) = snapshot.find_table(&table_name(collection), Scope::Replicated)
+        {
+            let rest = (Bound::Included(&from[..]), Bound::Unbounded);
+            snapshot
+                .range(documents, rest, Direction::Ascending)?
+                .visit_all(|_, _| add(1))?;
+        }
+        if is_lazy && let Some(log) = snapshot.find_table(&changes_name(collection), Scope::Node) {
+            changes::visit(snapshot, log, self.next_change, |_, id| {
+                add(u64::from(self.has_scanned(id)))
+            })?;
+        }
+        Ok(behind.min(limit))
+    }
+
+    /// Appends the stored form: the length of the scan position + 1, or 0 without one (varint), the position, and the next change (16 bytes).
+    pub fn push(&self, bytes: &mut Vec<u8>) {
+        let from = self.scan_from.as_deref();
+        varint::push(from.map_or(0, |id| id.len() as u64 + 1), bytes);
+        bytes.extend_from_slice(from.unwrap_or_default());
+        bytes.extend_from_slice(&self.next_change.encode());
+    }
+
+    /// Takes the scan position off the front of the stored form, or returns `None` if it is corrupt.
+    #[allow(clippy::option_option)] // The position itself is optional.
+    pub fn split_scan_position(bytes: &mut &[u8]) -> Option<Option<Vec<u8>>> {
+        match varint::split_length(bytes)? {
+            0 => Some(None),
+            length => Some(Some(bytes.split_off(..length - 1)?.to_vec())),
+        }
+    }
+}

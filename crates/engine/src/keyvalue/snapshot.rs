@@ -1,0 +1,107 @@
+//! A point-in-time view of the key-value store: a snapshot of its table, overlaid with the unflushed entries.
+
+use std::collections::BTreeMap;
+use std::ops::{Bound, ControlFlow};
+
+use bonsaidb_store::{Direction, Read, Snapshot, TableId};
+
+use super::memory::Key;
+use crate::Error;
+use crate::tables::ABSENT;
+
+/// The entries of one moment.
+pub struct Moment<T> {
+    /// Those that are not in the snapshot as they were.
+    pub(super) unwritten: BTreeMap<Key, Option<T>>,
+    pub snapshot: Snapshot,
+    pub(super) keys: TableId,
+}
+
+impl<T> Moment<T> {
+    /// Returns an entry; `decode` reads a stored one.
+    pub fn get(
+        &self,
+        key: &[u8],
+        decode: impl Fn(&[u8], &[u8]) -> Result<Option<T>, Error>,
+    ) -> Result<Option<T>, Error>
+    where
+        T: Clone,
+    {
+        match self.unwritten.get(key) {
+            Some(entry) => Ok(entry.clone()),
+            None => self.stored(key, decode),
+        }
+    }
+
+    /// Returns an entry as it is stored, whatever it is now.
+    pub fn stored(
+        &self,
+        key: &[u8],
+        decode: impl Fn(&[u8], &[u8]) -> Result<Option<T>, Error>,
+    ) -> Result<Option<T>, Error> {
+        if self.keys == ABSENT {
+            return Ok(None);
+        }
+        match self.snapshot.get(self.keys, key)? {
+            Some(value) => decode(key, &value),
+            None => Ok(None),
+        }
+    }
+
+    /// The keys of the rows that are not in the snapshot as they were.
+    pub fn unwritten_keys(&self) -> impl Iterator<Item = &[u8]> {
+        self.unwritten.keys().map(|key| &**key)
+    }
+
+    /// Calls `visit` with each entry, or why it cannot be read, in the order of the keys of their rows, until that breaks.
+    /// `decode` reads the stored one of a row; it returns nothing if that counts as absent.
+    pub fn visit(
+        &self,
+        start: Bound<&[u8]>,
+        decode: impl Fn(&[u8], &[u8]) -> Result<Option<T>, Error>,
+        mut visit: impl FnMut(&[u8], Result<&T, Error>) -> Result<ControlFlow<()>, Error>,
+    ) -> Result<(), Error> {
+        let range = (start, Bound::Unbounded);
+        let mut unwritten = self.unwritten.range::<[u8], _>(range).peekable();
+        let mut flow = ControlFlow::Continue(());
+        if self.keys != ABSENT {
+            let mut rows =
+                self.snapshot
+                    .range_past_damage(self.keys, range, Direction::Ascending)?;
+            rows.visit_all(|key, value| {
+                while let Some((key, entry)) = unwritten.next_if(|(first, _)| ***first < *key) {
+                    if let Some(entry) = entry {
+                        flow = visit(key, Ok(entry))?;
+                    }
+                    if flow.is_break() {
+                        return Ok(flow);
+                    }
+                }
+                if let Some((_, entry)) = unwritten.next_if(|(first, _)| ***first == *key) {
+                    if let Some(entry) = entry {
+                        flow = visit(key, Ok(entry))?;
+                    }
+                    return Ok(flow);
+                }
+                let stored = value.map_err(Error::from);
+                let stored = stored.and_then(|value| decode(key, value)).transpose();
+                if let Some(entry) = stored {
+                    flow = match entry {
+                        Ok(entry) => visit(key, Ok(&entry))?,
+                        Err(error) => visit(key, Err(error))?,
+                    };
+                }
+                Ok::<_, Error>(flow)
+            })?;
+        }
+        for (key, entry) in unwritten {
+            if flow.is_break() {
+                break;
+            }
+            if let Some(entry) = entry {
+                flow = visit(key, Ok(entry))?;
+            }
+        }
+        Ok(())
+    }
+}

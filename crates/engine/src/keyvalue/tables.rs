@@ -1,0 +1,237 @@
+//! The keys of a replicated database. None is kept in memory, since other nodes change them: they are planned like documents, and
+//! answered after their commit.
+//!
+//! Only the leader's clock counts. A key expires by a write, so no later leader brings it back.
+
+use std::ops::ControlFlow;
+use std::sync::Arc;
+
+use bonsaidb_core::keyvalue::{KeyTransaction, Output, Timestamp};
+use bonsaidb_store::{Plan, Read, Snapshot, TableId};
+
+use super::command::is_unconditional;
+use super::entry::{Entry, decode_time, encode_time};
+use super::memory::{Changes, Key};
+use super::store::{DAMAGED, damaged, now};
+use super::together::{evaluate, row_keys};
+use crate::Error;
+use crate::changeset::{Changeset, KEYS, key_of};
+use crate::context::Context;
+use crate::tables::{ABSENT, scan};
+use crate::transactions::{KeyRecord, history};
+
+/// The table of entries.
+pub const KEYS_TABLE: &str = "keys";
+
+/// The table that has the entries which expire in the order in which they do: expiration, 12 bytes
+/// big-endian ‖ key of the entry -> nothing.
+pub const EXPIRATIONS_TABLE: &str = "expirations";
+
+/// How many expired entries are removed at once.
+pub(super) const EXPIRED_ROWS: usize = 1_024;
+
+/// When an entry expires as it is stored, and its key.
+type ExpirationRow = (Timestamp, Vec<u8>);
+
+/// What is to be stored under a key.
+pub(super) struct Row<'r> {
+    pub key: &'r [u8],
+    pub entry: Option<&'r Entry>,
+    /// When the entry expires that is stored until then.
+    pub stored_expiration: Option<Timestamp>,
+}
+
+/// The two tables of a key-value store.
+pub struct KvTables {
+    pub(super) context: Arc<Context>,
+    pub(super) keys: TableId,
+    pub(super) expirations: TableId,
+}
+
+impl KvTables {
+    pub(super) fn read(&self, key: &[u8]) -> Result<Option<Entry>, Error> {
+        if self.keys == ABSENT {
+            return Ok(None);
+        }
+        let stored = self.context.store.snapshot()?.get(self.keys, key)?;
+        stored.map(|value| Entry::decode(key, &value)).transpose()
+    }
+
+    pub(super) fn plan_entries<'r>(
+        &self,
+        plan: &mut Plan<'_>,
+        rows: impl Iterator<Item = Row<'r>>,
+    ) -> Result<(), Error> {
+        let mut record = KeyRecord::default();
+        let mut former = Changeset::default();
+        let mut is_any = false;
+        for written in rows {
+            is_any = true;
+            if self.context.transaction_log.history.is_some() {
+                self.note_former(plan, written.key, &mut former)?;
+            }
+            let row = |time| expiration_row(time, written.key);
+            let expiration = written.entry.and_then(|entry| entry.expiration);
+            if written.stored_expiration != expiration {
+                if let Some(before) = written.stored_expiration {
+                    plan.delete(self.expirations, row(before));
+                }
+                if let Some(after) = expiration {
+                    plan.put(self.expirations, row(after), Vec::new());
+                }
+            }
+            match written.entry {
+                Some(entry) => {
+                    plan.put(
+                        self.keys,
+                        written.key.to_vec(),
+                        entry.encode(self.context.options.compression),
+                    );
+                }
+                None => plan.delete(self.keys, written.key.to_vec()),
+            }
+            record.push(written.key, written.entry.is_none());
+        }
+        if is_any {
+            record.append_to(plan, self.context.transaction_log.table);
+            if let Some(history) = self.context.transaction_log.history {
+                history::append(plan, history, &former.bytes);
+            }
+        }
+        Ok(())
+    }
+
+    /// Keeps what is stored of an entry, or that there is none.
+    fn note_former(
+        &self,
+        plan: &mut Plan<'_>,
+        key: &[u8],
+        former: &mut Changeset,
+    ) -> Result<(), Error> {
+        // Guarded: a transaction that waited for another one to write the key began with an older state.
+        let stored = plan.get_guarded(self.keys, key).map_err(Error::from);
+        let entry = stored.and_then(|stored| {
+            let entry = stored.map(|stored| Entry::decode(key, &stored));
+            entry.transpose()
+        });
+        let entry = entry.map(|entry| entry.map(|entry| entry.encode(None)));
+        history::note(former, &key_of(KEYS, key), entry)
+    }
+
+    /// The first rows of the expirations that are over, and the time of the row after them.
+    pub(super) fn expired(
+        &self,
+        snapshot: &Snapshot,
+        now: Timestamp,
+    ) -> Result<(Vec<ExpirationRow>, Option<Timestamp>), Error> {
+        let mut rows = scan(snapshot, self.expirations)?;
+        let (mut expired, mut next) = (Vec::new(), None);
+        rows.visit(|row, _| {
+            let (time, key) = row.split_first_chunk().ok_or_else(damaged)?;
+            let time = decode_time(time);
+            if time > now || expired.len() == EXPIRED_ROWS {
+                next = Some(time);
+                return Ok::<_, Error>(ControlFlow::Break(()));
+            }
+            expired.push((time, key.to_vec()));
+            Ok(ControlFlow::Continue(()))
+        })?;
+        Ok((expired, next))
+    }
+
+    /// Removes rows of expirations that their entries do not have. There are some when writes have failed.
+    pub(super) fn remove_orphans(&self, rows: &[ExpirationRow]) -> Result<(), Error> {
+        let removed = self.context.store.submit(|plan| {
+            for (time, key) in rows {
+                let entry = plan.get(self.keys, key)?;
+                let expires =
+                    entry.map(|value| Entry::expires_at(&value, *time).ok_or_else(damaged));
+                if !expires.transpose()?.unwrap_or(false) {
+                    plan.delete(self.expirations, expiration_row(*time, key));
+                }
+            }
+            Ok::<_, Error>(())
+        })?;
+        removed.wait()?;
+        Ok(())
+    }
+
+    /// Plans a transaction. Returns `None` if a condition does not hold.
+    pub fn plan(
+        &self,
+        plan: &mut Plan<'_>,
+        transaction: &KeyTransaction,
+    ) -> Result<Option<Vec<Output>>, Error> {
+        let replaces = transaction.conditions.is_empty()
+            && matches!(&transaction.operations[..], [only] if is_unconditional(&only.command));
+        let mut stored = Changes::new();
+        for key in row_keys(transaction)? {
+            let entry = match self.guarded(plan, &key) {
+                Err(error) if replaces && error.is_damaged_value() => Some(DAMAGED),
+                entry => entry?,
+            };
+            stored.insert(Key::from(key), entry);
+        }
+        let now = now();
+        let Some((outputs, changes)) = evaluate(&stored, transaction, now)? else {
+            return Ok(None);
+        };
+        self.plan_changes(plan, &stored, &changes, now)?;
+        Ok(Some(outputs))
+    }
+
+    fn guarded(&self, plan: &mut Plan<'_>, key: &[u8]) -> Result<Option<Entry>, Error> {
+        let stored = plan.get_guarded(self.keys, key)?;
+        stored.map(|value| Entry::decode(key, &value)).transpose()
+    }
+
+    /// Plans changes of stored entries, and the removal of the others that have expired.
+    fn plan_changes(
+        &self,
+        plan: &mut Plan<'_>,
+        stored: &Changes,
+        changes: &Changes,
+        now: Timestamp,
+    ) -> Result<(), Error> {
+        let rows = stored.iter().filter_map(|(key, before)| {
+            let has_expired = before.as_ref().is_some_and(|entry| entry.has_expired(now));
+            let entry = changes
+                .get(key)
+                .map(Option::as_ref)
+                .or(has_expired.then_some(None))?;
+            let stored_expiration = before.as_ref().and_then(|entry| entry.expiration);
+            Some(Row {
+                key,
+                entry,
+                stored_expiration,
+            })
+        });
+        self.plan_entries(plan, rows)
+    }
+
+    /// Removes what has expired, on the leader. A database whose file is closed stays so.
+    pub fn remove_expired(&self) -> Result<(), Error> {
+        let now = now();
+        while self.expirations != ABSENT
+            && let Some(snapshot) = self.context.store.snapshot_if_open()?
+            && let (rows, _) = self.expired(&snapshot, now)?
+            && !rows.is_empty()
+        {
+            self.context.store.transact(|plan| {
+                let mut stored = Changes::new();
+                for (time, key) in &rows {
+                    plan.delete(self.expirations, expiration_row(*time, key));
+                    stored.insert(Key::from(&key[..]), self.guarded(plan, key)?);
+                }
+                self.plan_changes(plan, &stored, &Changes::new(), now)
+            })?;
+            self.context.count_writes(rows.len() as u64);
+        }
+        Ok(())
+    }
+}
+
+/// The row that an entry expires by.
+pub(super) fn expiration_row(time: Timestamp, key: &[u8]) -> Vec<u8> {
+    [&encode_time(time)[..], key].concat()
+}

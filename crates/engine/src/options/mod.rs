@@ -1,0 +1,44 @@
+//! The settings and thread pools that an engine gets from its storage.
+
+mod persistence;
+
+use std::sync::Arc;
+
+pub use persistence::{KeyValuePersistence, PersistenceThreshold};
+
+use crate::compression::Compression;
+use crate::documents::IdPartition;
+use crate::jobs::Jobs;
+use crate::progress::{
+    CompactionProgress, IndexingProgress, ProgressListener, VerificationProgress,
+};
+use crate::transactions::kept::Retention;
+
+/// The options of an [`Engine`](crate::Engine).
+#[derive(Clone)]
+pub struct EngineOptions {
+    /// The ids that the engine may assign; all if `None`.
+    pub id_partition: Option<IdPartition>,
+    /// The thread that flushes the key-value stores of all databases.
+    pub key_writer: Arc<Jobs>,
+    /// The flush policy of the key-value store.
+    pub key_value_persistence: KeyValuePersistence,
+    /// The threads for all other background work.
+    pub jobs: Arc<Jobs>,
+    /// The number of threads that map documents for one index; at least 1.
+    pub parallelization: usize,
+    /// The retention of the transaction log.
+    pub transactions_kept: Retention,
+    /// Whether transactions record before-images, for point-in-time restore.
+    pub keeps_history: bool,
+    /// The listener for index builds.
+    pub progress: ProgressListener<IndexingProgress>,
+    /// The listener for verifications.
+    pub verification: ProgressListener<VerificationProgress>,
+    /// The listener for compactions.
+    pub compaction: ProgressListener<CompactionProgress>,
+    /// Whether the engine writes nothing, not even indexes.
+    pub read_only: bool,
+    /// The compression of new values.
+    pub compression: Option<Compression>,
+}

@@ -1,0 +1,79 @@
+//! An open database whose tables other nodes change.
+//!
+//! [`Engine`] holds the ids of tables. When the leader makes or drops some, or a copy takes the place of the files, it is *outdated*, and the
+//! storage opens a successor. Handles find that by [`Engine::newest`].
+
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+
+use bonsaidb_store::{Database, Scope, Snapshot, TableId};
+
+/// What was last seen of the writes of other nodes.
+pub struct ReplicaState {
+    tables: Tables,
+    is_outdated: AtomicBool,
+    /// How many commits there were when the tables were compared.
+    compared_at: AtomicU64,
+    /// How many writes of others there were when this node brought the tables in line with its schema, and when it counted them.
+    prepared_at: AtomicU64,
+    counted_at: AtomicU64,
+}
+
+/// How many replicated tables there are, and the newest. No id is used twice, so any change shows.
+type Tables = (usize, Option<TableId>);
+
+const NEVER: u64 = u64::MAX;
+
+fn tables(snapshot: &Snapshot) -> Tables {
+    let tables = snapshot.tables().map(|(_, table)| table);
+    let replicated = tables.filter(|table| table.scope() == Scope::Replicated);
+    replicated.fold((0, None), |(count, newest), table| {
+        (count + 1, newest.max(Some(table)))
+    })
+}
+
+impl ReplicaState {
+    pub fn new(snapshot: &Snapshot) -> Self {
+        Self {
+            tables: tables(snapshot),
+            is_outdated: AtomicBool::new(false),
+            compared_at: AtomicU64::new(NEVER),
+            prepared_at: AtomicU64::new(NEVER),
+            counted_at: AtomicU64::new(0),
+        }
+    }
+
+    /// Whether the database has to be opened anew.
+    #[inline]
+    pub fn is_outdated(&self, store: &Database) -> bool {
+        store.is_replicated() && (store.is_replaced() || self.has_other_tables(store))
+    }
+
+    fn has_other_tables(&self, store: &Database) -> bool {
+        let commits = store.commits();
+        if self.compared_at.load(Ordering::Acquire) != commits
+            && let Ok(snapshot) = store.snapshot()
+        {
+            if tables(&snapshot) != self.tables {
+                self.is_outdated.store(true, Ordering::Release);
+            }
+            self.compared_at.store(commits, Ordering::Release);
+        }
+        self.is_outdated.load(Ordering::Acquire)
+    }
+
+    /// Whether no other node has written since [`set_prepared`](Self::set_prepared).
+    pub fn is_prepared(&self, store: &Database) -> bool {
+        self.prepared_at.load(Ordering::Acquire) == store.writes_of_others()
+    }
+
+    /// Records that the tables matched the schema of this node after `remote_writes` writes of other nodes.
+    pub fn set_prepared(&self, remote_writes: u64) {
+        self.prepared_at.store(remote_writes, Ordering::Release);
+    }
+
+    /// Returns the number of writes by other nodes since the last call.
+    pub fn take_remote_writes(&self, store: &Database) -> u64 {
+        let now = store.writes_of_others();
+        now.saturating_sub(self.counted_at.swap(now, Ordering::Relaxed))
+    }
+}

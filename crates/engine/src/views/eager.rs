@@ -1,0 +1,158 @@
+//! Eager and unique views, which each transaction updates together with its documents.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+
+use bonsaidb_core as core;
+use bonsaidb_core::document::{BorrowedDocument, DocumentId};
+use bonsaidb_core::schema::view::ViewUpdatePolicy;
+use bonsaidb_core::transaction::Operation;
+use bonsaidb_store::{Plan, Read};
+
+use crate::Error;
+use crate::context::Context;
+use crate::views::mapping::{Emissions, map};
+use crate::views::mends::check_mends;
+use crate::views::runs::Run;
+use crate::views::write::Changes;
+use crate::views::{ViewIndex, emitted};
+
+/// The updates of one transaction to the eager views of one collection.
+pub struct EagerUpdates<'a> {
+    pub views: &'a [Arc<ViewIndex>],
+    /// For each unique view, the emissions of the written documents. Uniqueness is checked on the end state.
+    unique: Vec<Vec<(DocumentId, Emissions)>>,
+}
+
+impl<'a> EagerUpdates<'a> {
+    pub const fn new(views: &'a [Arc<ViewIndex>]) -> Self {
+        Self {
+            views,
+            unique: Vec::new(),
+        }
+    }
+
+    /// Discards the updates of an earlier attempt.
+    pub fn clear(&mut self) {
+        self.unique.clear();
+    }
+
+    /// Plans the entries of a written document, or their removal if `document` is `None`.
+    pub fn plan(
+        &mut self,
+        plan: &mut Plan<'_>,
+        context: &Context,
+        id: &DocumentId,
+        document: Option<&BorrowedDocument<'_>>,
+    ) -> Result<(), Error> {
+        for (position, view) in self.views.iter().enumerate() {
+            let emissions = match document {
+                Some(document) => emissions(view, context, document)?,
+                None => Emissions::default(),
+            };
+            if view.policy == ViewUpdatePolicy::Unique {
+                self.unique.resize_with(self.views.len(), Vec::new);
+                self.unique[position].push((id.clone(), emissions));
+            } else {
+                Changes::new(view, plan)?.replace(plan, id, &emissions)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Plans the unique views, after the last operation of the transaction.
+    #[inline]
+    pub fn finish(&mut self, plan: &mut Plan<'_>) -> Result<(), Error> {
+        for (view, mapped) in self.views.iter().zip(self.unique.drain(..)) {
+            if !mapped.is_empty() {
+                plan_end_state(view, plan, mapped)?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Builds the strict views of all collections, so that the transaction can be planned.
+///
+/// A unique view that documents break cannot be built. A transaction that only changes or deletes
+/// documents, `mends`, can do without: it may mend them, and must not break the view further. What it gets keeps others
+/// from adding to the index, and from changing its documents, until it is admitted. What changed documents emit is there
+/// when the view is built on, and may be anywhere.
+pub fn build_strict_views<'a>(
+    context: &Context,
+    views: impl Iterator<Item = &'a Arc<ViewIndex>>,
+    mends: Option<&[Operation]>,
+) -> Result<Vec<Run<'a>>, Error> {
+    let mut views = views.filter(|view| !view.is_complete()).collect::<Vec<_>>();
+    if views.is_empty() {
+        return Ok(Vec::new());
+    }
+    crate::sort::sort_by(&mut views, |a, b| a.name.cmp(&b.name));
+    loop {
+        for view in &views {
+            match view.build(context) {
+                Err(Error::Core(core::Error::UniqueKeyViolation { .. })) if mends.is_some() => {}
+                built => built?,
+            }
+        }
+        let incomplete = views.iter().filter(|view| !view.is_complete());
+        // Where another thread is building again, that is waited for with nothing held.
+        if let Some(paused) = incomplete
+            .clone()
+            .map(|view| view.pause_building())
+            .collect()
+        {
+            for view in incomplete {
+                check_mends(view, context, mends.unwrap_or_default())?;
+            }
+            return Ok(paused);
+        }
+    }
+}
+
+/// Returns what the new state of a document emits in this view, or why it cannot be indexed.
+fn emissions(
+    index: &ViewIndex,
+    context: &Context,
+    document: &BorrowedDocument<'_>,
+) -> Result<Emissions, Error> {
+    let view = context.schematic.view_by_name(&index.name)?;
+    let mapped = map(view, &index.name, document);
+    let emissions = mapped.inspect_err(|_| index.counters.add_error())?;
+    if let Some(reason) = emissions.excess(index.layout, &document.header.id) {
+        let reason = format!("view `{}`: {reason}", index.name);
+        return Err(bonsaidb_core::Error::limit_exceeded(reason).into());
+    }
+    Ok(emissions)
+}
+
+/// Plans the end state of a transaction in this unique view. `mapped` has each write, in order.
+fn plan_end_state(
+    index: &ViewIndex,
+    plan: &mut Plan<'_>,
+    mut mapped: Vec<(DocumentId, Emissions)>,
+) -> Result<(), Error> {
+    if !mapped.is_sorted_by(|(one, _), (next, _)| one < next) {
+        // Of several writes of one document, the last one counts.
+        let mut seen = HashSet::new();
+        mapped.reverse();
+        mapped.retain(|(id, _)| seen.insert(id.clone()));
+        mapped.reverse();
+    }
+    let mut changes = Changes::new(index, plan)?;
+    let before = mapped
+        .iter()
+        .map(|(id, _)| plan.get(changes.tables.emitted, id))
+        .collect::<Result<Vec<_>, _>>()?;
+    let only_mends = before
+        .iter()
+        .all(|row| row.as_deref().is_some_and(emitted::is_unreadable));
+    changes.replace_all_keys(plan, &mapped, &before)?;
+    if !only_mends {
+        // An unreadable document may have any of the keys.
+        index
+            .skipped
+            .expect_complete(plan, changes.tables, |_| true)?;
+    }
+    changes.put_all_entries(plan, &mapped, &before)
+}

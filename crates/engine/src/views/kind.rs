@@ -1,0 +1,107 @@
+//! The [`IndexKind`] of map/reduce views: their tables at opening, and on followers.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bonsaidb_core::schema::{CollectionName, Schematic};
+use bonsaidb_store::{Scope, Snapshot};
+
+use crate::Error;
+use crate::context::Context;
+use crate::description::{Description, view_row};
+use crate::index::{Index, IndexKind, StoredIndex, TableUpdate};
+use crate::tables::{ABSENT, has_rows};
+use crate::views::index::Tables;
+use crate::views::layout::{self, Wanted};
+use crate::views::{LAZY_VIEWS_TABLE, STRICT_VIEWS_TABLE, State, ViewIndex, stored_views};
+
+/// Map/reduce views, including those that `#[index]` declares.
+pub struct MapReduce;
+
+impl IndexKind for MapReduce {
+    fn owns_table(&self, name: &str) -> bool {
+        layout::is_of_a_view(name)
+    }
+
+    fn follows_changes(&self, schematic: &Schematic, collection: &CollectionName) -> bool {
+        let mut views = schematic.views_in_collection(collection);
+        views.any(|view| !view.update_policy().is_eager())
+    }
+
+    fn table_update(&self, schematic: Option<&Schematic>, is_replicated: bool) -> TableUpdate {
+        let wanted =
+            schematic.map_or_else(Vec::new, |schematic| Wanted::all(schematic, is_replicated));
+        Box::new(move |plan, scope| layout::update(plan, &wanted, scope))
+    }
+
+    fn open(&self, context: &Context, snapshot: &Snapshot) -> Result<Vec<Arc<dyn Index>>, Error> {
+        let (schematic, mut views) = (&context.schematic, BTreeMap::new());
+        for view in schematic.views() {
+            let name = view.view_name();
+            let Some(collection) = context.collections.get(&name.collection) else {
+                continue; // Its collection is not part of the schema.
+            };
+            let policy = view.update_policy();
+            let states = if policy.is_eager() {
+                snapshot.find_table(STRICT_VIEWS_TABLE, Scope::Replicated)
+            } else {
+                snapshot.find_table(LAZY_VIEWS_TABLE, Scope::Node)
+            };
+            let (states, key) = (states.unwrap_or(ABSENT), State::key(&name));
+            let state = State::read(snapshot, states, &key)?;
+            let is_new = state.as_ref().is_some_and(|state| {
+                !state.format.is_outdated(view.kind())
+                    && (state.cursor.scan_from.as_ref().is_some_and(Vec::is_empty)
+                        || has_rows(snapshot, collection.documents).is_ok_and(|any| !any))
+            });
+            let tables = match state {
+                Some(state)
+                    if state.version == view.version()
+                        && state.policy == policy
+                        && Description::of_view(view, schematic).reads_stored(
+                            snapshot,
+                            states,
+                            &view_row(&key),
+                        )? =>
+                {
+                    Tables::find(snapshot, &name, &state)
+                }
+                _ => None,
+            };
+            let index = ViewIndex::new(view, states, collection, tables, is_new);
+            views.insert(name, Arc::new(index) as _);
+        }
+        Ok(views.into_values().collect())
+    }
+
+    fn stored(&self, snapshot: &Snapshot) -> Result<Vec<Box<dyn StoredIndex>>, Error> {
+        let views = stored_views(snapshot)?.into_iter();
+        Ok(views.map(|view| Box::new(view) as _).collect())
+    }
+
+    /// Marks the replicated entries of eager views as dirty in this node's reduce trees.
+    #[cfg(feature = "replication")]
+    fn apply_remote_entry(
+        &self,
+        plan: &mut bonsaidb_store::Plan<'_>,
+        entry: &bonsaidb_store::Entry,
+        written: &[bonsaidb_store::TableId],
+    ) -> Result<(), bonsaidb_store::Error> {
+        use layout::Kind::{Entries, Touched};
+        let tables = plan.tables().filter(|(_, table)| written.contains(table));
+        let pairs = tables.filter_map(|(name, entries)| {
+            let touched = [Touched.prefix(), name.strip_prefix(Entries.prefix())?].concat();
+            Some((entries, plan.find_table(&touched, Scope::Node)?))
+        });
+        for (entries, touched) in pairs.collect::<Vec<_>>() {
+            if plan.get_guarded(touched, &super::summary::MARK)?.is_some() {
+                entry.visit(|table, key, _| {
+                    if table == entries {
+                        plan.append(touched, key, Vec::new());
+                    }
+                });
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,135 @@
+//! The [`Index`] implementation of views: background builds, trimming and statistics.
+
+use std::any::Any;
+use std::sync::atomic::Ordering;
+
+use bonsaidb_core::schema::ViewName;
+use bonsaidb_store::Snapshot;
+
+use crate::context::Context;
+use crate::documents::changes::ChangePosition;
+use crate::index::Index;
+use crate::statistics::{BEHIND_MAX, ViewStatistics};
+use crate::tables::{count_rows, has_at_most};
+use crate::views::build::IMPORTED_MIN;
+use crate::views::{ViewIndex, reduce, rescan};
+use crate::{Error, user_code};
+
+impl Index for ViewIndex {
+    fn name(&self) -> &ViewName {
+        &self.name
+    }
+
+    fn is_eager(&self) -> bool {
+        self.policy.is_eager()
+    }
+
+    fn needs_long_build(&self, context: &Context) -> Result<bool, Error> {
+        let snapshot = context.store.snapshot()?;
+        let state = self.state(&snapshot)?;
+        Ok((context.store.takes_writes() || !self.policy.is_eager())
+            && state.is_some_and(|state| {
+                state.cursor.scan_from.is_some() || state.format.is_outdated(self.kind)
+            })
+            && !has_at_most(
+                &snapshot,
+                context.collection(&self.name.collection)?.documents,
+                IMPORTED_MIN,
+            )?)
+    }
+
+    fn is_mostly_deleted(&self, context: &Context) -> Result<bool, Error> {
+        let snapshot = context.store.snapshot()?;
+        if self.policy.is_eager()
+            || self
+                .state(&snapshot)?
+                .is_none_or(|state| state.cursor.scan_from.is_none())
+        {
+            return Ok(false);
+        }
+        let indexed = count_rows(&snapshot, self.tables()?.emitted, usize::MAX)?;
+        Ok(indexed > IMPORTED_MIN
+            && has_at_most(
+                &snapshot,
+                context.collection(&self.name.collection)?.documents,
+                indexed / 2,
+            )?)
+    }
+
+    fn catch_up(&self, context: &Context) -> Result<(), Error> {
+        if self.policy.is_eager() {
+            self.build(context)
+        } else {
+            self.refresh(context, None).map(drop)
+        }
+    }
+
+    fn wait_until_idle(&self) {
+        if user_code::may_wait_for(&self.name).is_ok() {
+            drop(self.runs.begin());
+        }
+    }
+
+    fn release_before(&self, change_count: u64) {
+        self.last.release_before(change_count);
+    }
+
+    fn close(&self) {
+        self.last.close();
+    }
+
+    fn first_change_needed(&self, context: &Context) -> Result<Option<ChangePosition>, Error> {
+        match context.collections.get(&self.name.collection) {
+            Some(collection) if !self.is_eager() => {
+                rescan::first_change_needed(self, context, collection)
+            }
+            _ => Ok(None),
+        }
+    }
+
+    fn wants_catch_up(&self) -> bool {
+        let decrement = |left: u8| left.checked_sub(1);
+        self.follows_left
+            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, decrement)
+            .is_ok()
+    }
+
+    fn trim(&self, context: &Context) -> Result<(), Error> {
+        // The leader may lack a view of this program.
+        let is_missing = context.store.is_replicated() && self.tables().is_err();
+        match self.runs.try_begin() {
+            Some(_run) if !is_missing => {
+                reduce::upkeep(self, context)?.trim(&context.store, &self.reduce_state.noted)
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn count_remote_writes(&self, count: u64) {
+        if self.is_eager() {
+            self.reduce_state.noted.fetch_add(count, Ordering::Relaxed);
+        }
+    }
+
+    fn can_replace(&self, successor: &dyn Index) -> bool {
+        let tables = |view: &Self| (view.states, view.tables().ok());
+        !self.is_eager() || (successor as &dyn Any).downcast_ref().map(tables) == Some(tables(self))
+    }
+
+    fn statistics(&self, snapshot: Option<&Snapshot>) -> ViewStatistics {
+        let behind = |snapshot| match self.state(snapshot)? {
+            Some(state) => state.cursor.documents_behind(
+                snapshot,
+                &self.name.collection,
+                !self.is_eager(),
+                BEHIND_MAX,
+            ),
+            None => Ok(0),
+        };
+        // Queries report read errors.
+        self.counters.statistics(
+            &self.name,
+            snapshot.and_then(|snapshot| behind(snapshot).ok()),
+        )
+    }
+}

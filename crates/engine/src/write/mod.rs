@@ -1,0 +1,207 @@
+//! The write path: one transaction over documents, eager views and key-value entries.
+//!
+//! A write is planned in the caller's thread with optimistic concurrency, and the store plans it again after a conflict. A write with a
+//! token is idempotent: a retry gets the recorded result of the first attempt.
+
+mod checksum;
+mod collection;
+pub mod once;
+mod pending;
+mod restored;
+mod transaction;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bonsaidb_core as core;
+use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::keyvalue::{AppliedWithKeys, Command::Get, KeyTransaction};
+use bonsaidb_core::schema::{CollectionName, ViewName};
+use bonsaidb_core::transaction::{Command, Operation, WriteToken};
+use bonsaidb_store::{Pending, Snapshot};
+use once::Once;
+pub use pending::PendingWrite;
+pub use restored::{IdCounters, Restored};
+use transaction::Writes;
+
+use crate::Error;
+use crate::context::Context;
+use crate::keyvalue::KeyValueStore;
+use crate::views::ViewIndex;
+
+/// One atomic write.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Write<'a> {
+    /// The operations on documents, in order.
+    pub operations: &'a [Operation],
+    /// The conditions and operations on key-value entries.
+    pub kv: Option<&'a KeyTransaction>,
+    /// The idempotency token.
+    pub token: Option<&'a WriteToken>,
+    /// The revisions and id counters, if the write is part of a restore.
+    pub restored: Option<&'a Restored>,
+}
+
+/// The results of a [`Write`], or `None` if a key-value condition does not hold.
+pub type Submitted = PendingWrite<Option<AppliedWithKeys>>;
+
+/// The entry point for the transactions of one database.
+pub struct Writer {
+    context: Arc<Context>,
+    key_value: Arc<KeyValueStore>,
+    /// Only collections with eager views have an entry.
+    eager: BTreeMap<CollectionName, Vec<Arc<ViewIndex>>>,
+}
+
+impl Writer {
+    pub(crate) fn new(
+        context: Arc<Context>,
+        key_value: Arc<KeyValueStore>,
+        views: &BTreeMap<ViewName, Arc<ViewIndex>>,
+    ) -> Self {
+        let mut eager = BTreeMap::<_, Vec<_>>::new();
+        for name in context.schematic.collections() {
+            for view in context.schematic.eager_views_in_collection(name) {
+                let index = views.get(&view.view_name()).cloned();
+                eager.entry(name.clone()).or_default().extend(index);
+            }
+        }
+        Self {
+            context,
+            key_value,
+            eager,
+        }
+    }
+
+    /// Returns the eager and unique views of a collection.
+    pub fn eager_views(&self, collection: &CollectionName) -> &[Arc<ViewIndex>] {
+        self.eager.get(collection).map_or(&[], Vec::as_slice)
+    }
+
+    /// Plans a write and enqueues its commit.
+    ///
+    /// This does not wait for the disk, with one exception: in an unreplicated database, a write with `kv` locks its keys until it is
+    /// durable. A future that is not polled must not hold those locks, so such a call blocks.
+    pub fn submit(&self, write: Write<'_>) -> Result<Submitted, Error> {
+        // A read-only transaction is idempotent anyway, and recording its result would let a reader commit.
+        let token = write.token.filter(|_| !write.is_read_only());
+        let mut once = token.map(|token| self.once(token, write));
+        self.plan(write, once.as_mut()).or_else(|error| {
+            // The first attempt may have committed under an earlier schema, which had the collection or lacked a view.
+            match once.map(|mut once| self.context.store.submit(|plan| once.find(plan))) {
+                Some(Ok(found)) => {
+                    Ok(submitted(found.map(|found| {
+                        found.ok().and_then(|(applied, _)| applied).ok_or(error)
+                    })))
+                }
+                _ => Err(error),
+            }
+        })
+    }
+
+    fn plan(&self, write: Write<'_>, mut once: Option<&mut Once<'_>>) -> Result<Submitted, Error> {
+        let Write { operations, kv, .. } = write;
+        let mut writes = Writes::new(self, write.restored);
+        let steps = writes.prepare(operations)?;
+        let pending = writes.submit(mends(operations), |writes, plan| {
+            if let Some(once) = &mut once
+                && let Some(applied) = once.find(plan)?
+            {
+                return Ok((applied, None));
+            }
+            let documents = writes.plan(plan, &steps, operations)?;
+            if kv.is_none() || !operations.is_empty() {
+                writes.finish(plan)?;
+            }
+            // Last, because no user code may run while keys are locked.
+            let (keys, locked) = match kv {
+                Some(kv) => self.key_value.plan(plan, kv)?,
+                None => (Vec::new(), None),
+            };
+            if locked.is_none() {
+                writes.changed += keys.len() as u64; // The cache counts its own writes.
+            }
+            if let Some(once) = &once {
+                once.keep(plan, &documents, &keys)?;
+            }
+            Ok((AppliedWithKeys { documents, keys }, locked))
+        })?;
+        let mut locked = None;
+        let pending = pending.map(|planned| {
+            let (applied, locks) = planned?;
+            locked = locks;
+            Ok(applied)
+        });
+        let Some(locked) = locked else {
+            return Ok(submitted(pending));
+        };
+        let applied = self.key_value.commit(*locked, pending)?;
+        Ok(PendingWrite::Done(Some(Some(applied))))
+    }
+
+    /// Records under its token that a write failed with `error`, or on a key-value condition if that is `None`. A delayed earlier attempt
+    /// then fails as well. If another attempt is recorded already, the result is that attempt's.
+    pub fn submit_refusal(
+        &self,
+        write: Write<'_>,
+        error: Option<core::Error>,
+    ) -> Result<Submitted, Error> {
+        let mut once = self.once(write.token.ok_or(Error::InternalCommunication)?, write);
+        let decided = self.context.store.submit(|plan| match once.find(plan)? {
+            Some(applied) => Ok(Some(applied)),
+            None => once.keep_refusal(plan, error.as_ref()).map(|()| None),
+        })?;
+        let error = error.map_or(Error::ConditionFailed, Error::Core);
+        Ok(submitted(decided.map(|decided| decided?.0.ok_or(error))))
+    }
+
+    /// Deletes documents of `snapshot` in one transaction, and returns their number. Fails if one has changed since.
+    ///
+    /// This needs far less memory than an operation and a result for each document.
+    pub fn submit_deletions(
+        &self,
+        collection: &CollectionName,
+        ids: &[DocumentId],
+        snapshot: &Snapshot,
+    ) -> Result<PendingWrite<u64>, Error> {
+        if ids.is_empty() {
+            return Ok(PendingWrite::Done(Some(0)));
+        }
+        let pending = Writes::new(self, None).delete_all(collection, ids, snapshot)?;
+        Ok(PendingWrite::Submitted(pending))
+    }
+
+    fn once<'a>(&self, token: &'a WriteToken, write: Write<'a>) -> Once<'a> {
+        Once::new(self.context.outcomes, token, write.operations, write.kv)
+    }
+}
+
+impl Write<'_> {
+    fn is_read_only(&self) -> bool {
+        let mut documents = self.operations.iter();
+        let mut keys = self.kv.iter().flat_map(|kv| &kv.operations);
+        documents.all(|operation| matches!(operation.command, Command::Check { .. }))
+            && keys.all(|operation| matches!(operation.command, Get { delete: false }))
+    }
+}
+
+/// Turns a failed condition, which aborts the plan as an error, into `None`.
+#[inline]
+fn submitted(pending: Pending<AppliedWithKeys, Error>) -> Submitted {
+    PendingWrite::Submitted(pending.map(|applied| match applied {
+        Err(Error::ConditionFailed) => Ok(None),
+        applied => applied.map(Some),
+    }))
+}
+
+/// The operations, if they change nothing but documents that are there.
+fn mends(operations: &[Operation]) -> Option<&[Operation]> {
+    let mut commands = operations.iter().map(|operation| &operation.command);
+    let only_mend = commands.all(|command| {
+        matches!(
+            command,
+            Command::Update { .. } | Command::Delete { .. } | Command::Check { .. }
+        )
+    });
+    only_mend.then_some(operations)
+}

@@ -1,0 +1,50 @@
+//! The result of a submitted write, to wait for or to await.
+
+use std::pin::Pin;
+use std::task::{Context, Poll};
+
+use bonsaidb_store::Pending;
+
+use crate::Error;
+
+/// The result of a write, available once the write is durable. Dropping it does not cancel the write.
+#[must_use = "only waiting or awaiting shows whether the write committed"]
+pub enum PendingWrite<T> {
+    /// The commit is in flight.
+    Submitted(Pending<T, Error>),
+    /// The write is durable already. `None` after the future has completed.
+    Done(Option<T>),
+}
+
+impl<T> PendingWrite<T> {
+    /// Blocks until the write is durable and visible.
+    #[inline]
+    pub fn wait(self) -> Result<T, Error> {
+        match self {
+            Self::Submitted(pending) => pending.wait(),
+            Self::Done(value) => value.ok_or(Error::InternalCommunication),
+        }
+    }
+
+    /// Transforms a successful result. `change` runs now.
+    #[inline]
+    pub fn map<U>(self, change: impl FnOnce(T) -> U) -> PendingWrite<U> {
+        match self {
+            Self::Submitted(pending) => {
+                PendingWrite::Submitted(pending.map(|result| result.map(change)))
+            }
+            Self::Done(value) => PendingWrite::Done(value.map(change)),
+        }
+    }
+}
+
+impl<T: Unpin> Future for PendingWrite<T> {
+    type Output = Result<T, Error>;
+
+    fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
+        match self.get_mut() {
+            Self::Submitted(pending) => Pin::new(pending).poll(context),
+            Self::Done(value) => Poll::Ready(value.take().ok_or(Error::InternalCommunication)),
+        }
+    }
+}

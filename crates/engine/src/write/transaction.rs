@@ -1,0 +1,223 @@
+//! Planning a transaction on documents: from operations to writes and results.
+//!
+//! It may be planned several times before it is admitted, so contents are hashed once, before.
+
+use bonsaidb_core as core;
+use bonsaidb_core::document::{DocumentId, Revision};
+use bonsaidb_core::schema::CollectionName;
+use bonsaidb_core::transaction::{Command, Operation, OperationResult};
+use bonsaidb_store::{Pending, Plan, Snapshot};
+
+use super::collection::CollectionWrites;
+use super::{Restored, Writer};
+use crate::Error;
+use crate::transactions::{COLLECTIONS_MAX, Record, history};
+use crate::views::build_strict_views;
+
+/// What one transaction writes.
+pub(super) struct Writes<'a> {
+    writer: &'a Writer,
+    collections: Vec<CollectionWrites<'a>>,
+    record: Record,
+    /// How many documents change.
+    pub changed: u64,
+    /// Set if the transaction is part of a restore.
+    restored: Option<&'a Restored>,
+}
+
+/// An operation whose collection was found and whose contents were hashed.
+pub(super) struct Step {
+    collection: u32,
+    /// The first revision of the contents, if the command has any.
+    revision: Option<Revision>,
+    /// The natural id in the contents, if they have one.
+    natural_id: Option<Box<DocumentId>>,
+}
+
+impl<'a> Writes<'a> {
+    pub fn new(writer: &'a Writer, restored: Option<&'a Restored>) -> Self {
+        Self {
+            writer,
+            // Few transactions have more than one.
+            collections: Vec::with_capacity(1),
+            record: Record::default(),
+            changed: 0,
+            restored,
+        }
+    }
+
+    /// Finds the collections of all operations, and hashes their contents.
+    pub fn prepare(&mut self, operations: &[Operation]) -> Result<Vec<Step>, Error> {
+        let mut steps = Vec::with_capacity(operations.len());
+        for Operation {
+            collection,
+            command,
+        } in operations
+        {
+            let place = self.place(collection)?;
+            let writes = &mut self.collections[place as usize];
+            let (id, contents) = match command {
+                Command::Insert { contents, id } => {
+                    writes.ids.pushes += usize::from(id.is_none());
+                    (id.as_ref(), Some(contents))
+                }
+                Command::Update { header, contents } => (Some(&header.id), Some(contents)),
+                Command::Overwrite { id, contents } => (Some(id), Some(contents)),
+                Command::Delete { .. } | Command::Check { .. } => (None, None),
+            };
+            let number = self
+                .restored
+                .and_then(|restored| restored.revisions.get(steps.len()));
+            steps.push(Step {
+                collection: place,
+                revision: contents
+                    .map(|contents| Revision::with_id(number.copied().unwrap_or(0), contents)),
+                // A restore brings back what was there, also from before this was checked.
+                natural_id: contents
+                    .filter(|_| self.restored.is_none())
+                    .and_then(|contents| writes.collection.natural_id(id, contents)),
+            });
+        }
+        Ok(steps)
+    }
+
+    /// Finds a collection among those of the transaction, or adds it.
+    fn place(&mut self, name: &CollectionName) -> Result<u32, Error> {
+        let is_it = |one: &CollectionWrites<'_>| one.collection.name == *name;
+        let place = if let Some(place) = self.collections.iter().rposition(is_it) {
+            place
+        } else {
+            let collection = self.writer.context.collection(name)?;
+            let writes = CollectionWrites::new(
+                &self.writer.context,
+                collection,
+                self.writer.eager_views(name),
+            );
+            self.collections.push(writes);
+            self.collections.len() - 1
+        };
+        match u32::try_from(place) {
+            // The record of the transaction has no numbers for more.
+            Ok(place) if self.collections.len() <= COLLECTIONS_MAX => Ok(place),
+            _ => Err(Error::TransactionTooLarge),
+        }
+    }
+
+    /// Takes note of a changed document.
+    fn note(&mut self, collection: u32, id: &DocumentId, is_deleted: bool) {
+        let documents = self.collections[collection as usize].collection.documents;
+        self.record.push(documents, id, is_deleted);
+        self.changed += 1;
+    }
+
+    /// Plans the operations, in order.
+    pub fn plan(
+        &mut self,
+        plan: &mut Plan<'_>,
+        steps: &[Step],
+        operations: &[Operation],
+    ) -> Result<Vec<OperationResult>, Error> {
+        let mut results = Vec::with_capacity(steps.len());
+        for (step, operation) in steps.iter().zip(operations) {
+            let collection = &mut self.collections[step.collection as usize];
+            let result = collection.plan(plan, &operation.command, step.revision)?;
+            match &result {
+                OperationResult::Success => {}
+                OperationResult::DocumentUpdated { header, .. } => {
+                    if let Some(natural_id) =
+                        step.natural_id.as_ref().filter(|id| ***id != header.id)
+                    {
+                        return Err(core::Error::NaturalIdMismatch {
+                            collection: operation.collection.clone(),
+                            id: Box::new(header.id.clone()),
+                            natural_id: natural_id.clone(),
+                        }
+                        .into());
+                    }
+                    self.note(step.collection, &header.id, false);
+                }
+                OperationResult::DocumentDeleted { id, .. } => {
+                    self.note(step.collection, id, true);
+                }
+            }
+            results.push(result);
+        }
+        Ok(results)
+    }
+
+    /// Submits the deletion of documents that are unchanged since `snapshot`, and returns their number.
+    pub fn delete_all(
+        mut self,
+        collection: &CollectionName,
+        ids: &[DocumentId],
+        snapshot: &Snapshot,
+    ) -> Result<Pending<u64, Error>, Error> {
+        let place = self.place(collection)?;
+        self.submit(Some(&[]), |writes, plan| {
+            for id in ids {
+                if writes.collections[place as usize].delete_as_of(plan, snapshot, id)? {
+                    writes.note(place, id, true);
+                }
+            }
+            writes.finish(plan)?;
+            Ok(writes.changed)
+        })
+    }
+
+    /// Has the transaction planned until it is admitted. `plan_all` plans every operation, and what
+    /// [finishes](Self::finish) them.
+    pub fn submit<T>(
+        mut self,
+        mends: Option<&[Operation]>,
+        mut plan_all: impl FnMut(&mut Self, &mut Plan<'_>) -> Result<T, Error>,
+    ) -> Result<Pending<T, Error>, Error> {
+        let views = self.collections.iter().flat_map(|one| one.eager.views);
+        let _paused = build_strict_views(&self.writer.context, views, mends)?;
+        let pending = self.writer.context.store.submit(|plan| {
+            self.begin();
+            for counters in self.restored.iter().flat_map(|restored| &restored.counters) {
+                counters.plan(plan, &self.writer.context)?;
+            }
+            plan_all(&mut self, plan)
+        })?;
+        Ok(pending.map(|planned| match planned {
+            Ok((answer, index)) => {
+                if let Some(index) = index {
+                    for one in &self.collections {
+                        one.note(index);
+                    }
+                }
+                self.writer.context.count_writes(self.changed);
+                Ok(answer)
+            }
+            Err(error) => {
+                for one in self.collections {
+                    one.release();
+                }
+                Err(error)
+            }
+        }))
+    }
+
+    fn begin(&mut self) {
+        for one in &mut self.collections {
+            one.begin();
+        }
+        self.record = Record::default();
+        self.changed = 0;
+    }
+
+    /// Plans what comes of all operations together, the record of the transaction among it.
+    pub fn finish(&mut self, plan: &mut Plan<'_>) -> Result<(), Error> {
+        for one in &mut self.collections {
+            one.finish(plan)?;
+        }
+        let record = std::mem::take(&mut self.record);
+        record.append_to(plan, self.writer.context.transaction_log.table);
+        if let Some(history) = self.writer.context.transaction_log.history {
+            let former = self.collections.iter().map(CollectionWrites::former);
+            history::append(plan, history, &former.collect::<Vec<_>>().concat());
+        }
+        Ok(())
+    }
+}
