@@ -1,4 +1,4 @@
-//! The tables of one database at one moment.
+//! The catalog: the names and numbers of a database's tables.
 //!
 //! Invariants, for the tables of each scope:
 //! 1. `live` holds exactly the numbers in `names`, sorted, each once.
@@ -21,7 +21,7 @@ pub(crate) struct Catalog {
     dropped: BTreeSet<TableId>,
 }
 
-/// The tables of one scope, whose numbers begin with `FIRST`.
+/// The tables of one scope.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Tables<const FIRST: u32> {
     names: BTreeMap<String, TableId>,
@@ -94,7 +94,7 @@ fn number_of(id: TableId) -> Vec<u8> {
 }
 
 impl Catalog {
-    /// Puts together what was read from disk, or says what is wrong with it.
+    /// Builds and validates a catalog read from disk.
     pub(crate) fn load(
         replicated: (BTreeMap<String, TableId>, Option<TableId>),
         node: (BTreeMap<String, TableId>, Option<TableId>),
@@ -185,7 +185,7 @@ impl Catalog {
         true
     }
 
-    /// Takes in that another node has listed a table under this name, or none any more. Returns false if that cannot be.
+    /// Applies the leader's change of a catalog row: `None` drops the table. Returns false if the change is invalid.
     pub(crate) fn follow(&mut self, name: &str, id: Option<TableId>, writes: &mut Writes) -> bool {
         if let Some(former) = self.find(name, Scope::Replicated)
             && Some(former) != id

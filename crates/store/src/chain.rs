@@ -1,17 +1,16 @@
-//! Admitted write sets, each linked to the one admitted after it.
+//! The commit queue: a singly linked list of admitted write sets, oldest first.
 //!
-//! A plan keeps the node that was the last when it began. From there it reaches exactly the write
-//! sets admitted since, however many of them are already stored; a node that no plan can reach
-//! any more frees itself.
+//! A plan holds the entry that was last when it began. From there it reaches exactly the write sets to validate
+//! against. Reference counting frees the entries that no plan can reach.
 //!
 //! Invariants:
 //! 1. The position of a node is one more than that of the node before.
 //! 2. A node is never changed once it is linked, except that its successor is set, once.
 //! 3. A node has one record more than the node before unless it has no writes, and then nothing else
 //!    differs either.
-//! 4. What was admitted after a node that is undone is undone as well; the chain goes on elsewhere.
-//! 5. The writes of a node are entered into one memtable, once, unless it is undone before.
-//! 6. What a node waits for in the log is not before what the node before waits for.
+//! 4. A rollback covers all later entries too. The queue then restarts from a new origin.
+//! 5. An entry's writes are inserted into one memtable, once, unless it is rolled back first.
+//! 6. Commit points never decrease.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
@@ -26,19 +25,19 @@ use crate::transaction::writes::Writes;
 
 #[derive(Debug)]
 pub(crate) struct Node {
-    /// How many write sets were admitted up to this one, since the database was opened.
+    /// The position in the queue, which is also the MVCC version of its rows.
     pub(crate) position: u64,
-    /// How far the database is with this one.
+    /// The database's progress including this write set.
     pub(crate) progress: Progress,
-    /// What must be durable before a reader sees this one: a number of the log.
+    /// The WAL LSN that must be durable, or the Raft index that must be committed, before readers see this write set.
     pub(crate) awaited: u64,
-    /// The tables after this one.
+    /// The catalog after this write set.
     pub(crate) catalog: Arc<Catalog>,
     pub(crate) writes: Writes,
     next: OnceLock<Arc<Node>>,
-    /// Why this node was never committed and will not be.
+    /// Set when the entry is rolled back.
     undone: OnceLock<Arc<Error>>,
-    /// Where the writes are to be entered, until they are.
+    /// The target memtable, until the writes are inserted.
     memtable: Mutex<Option<Arc<Memtable>>>,
     is_entered: AtomicBool,
 }
@@ -53,7 +52,7 @@ pub(crate) struct Admitted {
 }
 
 impl Node {
-    /// Makes the node that stands for what was there when the database was opened.
+    /// Creates the first entry of a queue, which has no writes.
     pub(crate) fn origin(position: u64, progress: Progress, catalog: Arc<Catalog>) -> Arc<Self> {
         let admitted = Admitted {
             progress,
@@ -94,7 +93,7 @@ impl Node {
         node
     }
 
-    /// Links a node without writes behind this one, which must be the last.
+    /// Appends an entry without writes. Its commit point may be lower only if all earlier entries are committed.
     pub(crate) fn extend_blank(&self) -> Arc<Self> {
         self.link(self.blank(self.awaited))
     }
@@ -114,8 +113,7 @@ impl Node {
         }
     }
 
-    /// Enters the writes into their memtable, unless that is done. No reader sees them there
-    /// before this node is published.
+    /// Inserts the writes into their memtable, once. Snapshots see them only after publication.
     pub(crate) fn enter(&self) {
         let mut memtable = lock(&self.memtable);
         let Some(memtable) = memtable.take() else {
@@ -129,9 +127,9 @@ impl Node {
         self.is_entered.load(Ordering::Acquire)
     }
 
-    /// Takes the writes back from whichever of these memtables they were entered into.
+    /// Removes the writes from whichever memtable holds them.
     pub(crate) fn withdraw(&self, memtables: [&Memtable; 2]) {
-        // The thread that was to enter them finds nothing to do.
+        // Taking the target also cancels a pending insert.
         if lock(&self.memtable).take().is_some() {
             return;
         }
@@ -154,15 +152,14 @@ impl Node {
     }
 }
 
-/// Undoes every node after `committed`, up to and with `tail`. Returns the node that stands for
-/// `committed` from here on.
+/// Rolls back all entries after `committed`, through `tail`. Returns the queue's new origin.
 pub(crate) fn undo(committed: &Node, tail: &Node, cause: &Arc<Error>) -> Arc<Node> {
     let mut at = committed.next();
     while let Some(node) = at {
         let _ = node.undone.set(Arc::clone(cause));
         at = node.next();
     }
-    // Positions are never used twice: they are versions in memtables, and what is waited for.
+    // Positions are never reused: memtables and waiters refer to them.
     Node::origin(
         tail.position + 1,
         committed.progress,
@@ -170,7 +167,7 @@ pub(crate) fn undo(committed: &Node, tail: &Node, cause: &Arc<Error>) -> Arc<Nod
     )
 }
 
-/// The nodes after `from`, up to and with `to`, oldest first.
+/// Returns the entries after `from`, through `to`, oldest first.
 pub(crate) fn between(from: &Arc<Node>, to: &Arc<Node>) -> Vec<Arc<Node>> {
     let mut nodes = Vec::new();
     let mut at = from;
@@ -184,7 +181,7 @@ pub(crate) fn between(from: &Arc<Node>, to: &Arc<Node>) -> Vec<Arc<Node>> {
 }
 
 impl Drop for Node {
-    /// A long chain is taken apart in a loop: one call within the other would exhaust the stack.
+    /// Frees the list iteratively, because recursion could overflow the stack.
     fn drop(&mut self) {
         let mut next = self.next.take();
         while let Some(mut node) = next.and_then(Arc::into_inner) {

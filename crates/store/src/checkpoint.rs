@@ -1,16 +1,14 @@
-//! Writing memtables to the file of their database, in the background.
+//! The checkpointer, which writes frozen memtables to the database file and owns the file's write lock.
 //!
-//! A checkpoint is one commit of the file: the rows of the frozen memtable and how far they go. When
-//! it is durable, readers get the rows in its place, and the log is told. There is nothing that a
-//! crash could leave half done.
+//! A checkpoint is one atomic B+ tree commit of the memtable's rows and their WAL position. Once it is durable, readers
+//! switch to the new tree, and the WAL may drop the records.
 //!
-//! When the disk is full, the memtable stays, and the next write tries again. Memory being limited, some
-//! write is refused in the end; each one tries first.
+//! On a full disk the memtable stays, and each later write retries. Writes fail once the memtables reach their limit.
 //!
 //! Invariants:
-//! 1. A thread that writes to the file holds `maintenance` of its database.
+//! 1. A thread that writes to the file holds `file_lock`.
 //! 2. For a frozen memtable a checkpoint is under way or due, or the pipeline is poisoned.
-//! 3. The log is not told of a checkpoint to a file that was removed.
+//! 3. The WAL never drops records for a checkpoint into a file that was unlinked.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -27,10 +25,10 @@ use crate::memtable::Memtable;
 use crate::reading::published::{Frozen, Stored};
 use crate::sync::lock;
 
-/// How long the thread waits for others to let go of a memtable that it has written.
+/// The number of pauses for which the thread waits for readers to release a checkpointed memtable.
 const RELEASE_ATTEMPTS: u32 = 50;
 const RELEASE_PAUSE: Duration = Duration::from_millis(1);
-/// How long a writer waits for the checkpoint of another database.
+/// The longest wait of a writer for another database's checkpoint.
 const BACK_PRESSURE_MAX: Duration = Duration::from_millis(200);
 
 impl Inner {
@@ -45,7 +43,8 @@ impl Inner {
         packed
     }
 
-    /// Checkpoints the largest other database, if all together have more in memtables than they may. Its own writers hear of a failure.
+    /// Checkpoints the largest other database if the store's memtables are over budget. Its own writers see any
+    /// failure.
     pub(crate) fn checkpoint_largest_other(&self) {
         let limit = self.pipeline.limits.memtable;
         if self.manual_checkpoints
@@ -61,7 +60,7 @@ impl Inner {
         let others = others
             .map(|other| (other.pipeline.memtable_bytes(), other))
             .collect::<Vec<_>>();
-        // Otherwise this database has it, which limits itself, or snapshots hold it.
+        // Otherwise the memory belongs to this database, which limits itself, or to snapshots.
         if others.iter().map(|(bytes, _)| bytes).sum::<u64>() > limit as u64 / 8
             && let Some((_, largest)) = others.iter().max_by_key(|(bytes, _)| bytes)
         {
@@ -79,7 +78,7 @@ impl Inner {
     }
 }
 
-/// What the thread does. A failure stalls or poisons the pipeline, and those who write report it.
+/// The thread's work. A failure stalls or poisons the pipeline, and writers report it.
 fn write_all_frozen(inner: &Inner) {
     let steps = AssertUnwindSafe(|| {
         while let Ok(Some(written)) = step(inner) {
@@ -93,8 +92,7 @@ fn write_all_frozen(inner: &Inner) {
     }
 }
 
-/// Frees a memtable here rather than in a thread of a user, who happens to be the last to look at
-/// it: that would take as long as many commits. A reader that goes on longer pays for it all the same.
+/// Tries to free a memtable in this thread. That takes as long as many commits, which a short read should not pay.
 #[allow(clippy::needless_pass_by_value)] // it is dropped here
 fn release(written: Arc<Memtable>) {
     for _ in 0..RELEASE_ATTEMPTS {
@@ -105,19 +103,19 @@ fn release(written: Arc<Memtable>) {
     }
 }
 
-/// Writes what is frozen, and returns that, if there was something.
+/// Checkpoints and returns the frozen memtable, if there is one.
 pub(crate) fn step(inner: &Inner) -> Result<Option<Arc<Memtable>>, Error> {
     let _maintenance = lock(&inner.maintenance);
     step_with(inner, |_| Ok(()))
 }
 
-/// Writes everything, for one who has stopped the pipeline: it is the last that is written to the file.
+/// Writes the final checkpoint, after the pipeline has stopped.
 pub(crate) fn flush_last(inner: &Inner) -> Result<(), Error> {
     let _maintenance = lock(&inner.maintenance);
     flush_with(inner, Engine::end_with_next_commit)
 }
 
-/// Writes everything committed before this is called, for one who holds `maintenance`.
+/// Checkpoints all committed writes. The caller holds `file_lock`.
 pub(crate) fn flush_locked(inner: &Inner) -> Result<(), Error> {
     flush_with(inner, |_| ())
 }
@@ -131,8 +129,7 @@ fn flush_with(inner: &Inner, before_last: impl FnOnce(&Engine)) -> Result<(), Er
     Ok(())
 }
 
-/// Writes what is frozen, for one who holds `maintenance`; `also` is called when it is written and
-/// before readers and the log hear of it.
+/// Checkpoints the frozen memtable. The caller holds `file_lock`. `also` runs after the write, before its publication.
 pub(crate) fn step_with(
     inner: &Inner,
     also: impl FnOnce(&Frozen) -> Result<(), Error>,
@@ -163,7 +160,8 @@ pub(crate) fn step_with(
 
 fn write(inner: &Inner, engine: &Engine, frozen: &Frozen) -> Result<Arc<Tree>, Error> {
     if let Some(entries) = inner.entries.get() {
-        // An entry can be applied before it is durable here. After a crash, the log could have another one in its place.
+        // A Raft entry can be applied before it is durable locally. Without this sync, a crash could leave a different
+        // entry at its index.
         entries.sync()?;
     }
     let progress = progress_rows(inner.stream, frozen.progress);

@@ -15,7 +15,8 @@ use crate::options::Options;
 use crate::shared::Shared;
 use crate::store::Store;
 
-/// Makes the file of a new database, with what `fill` writes to that.
+/// Creates a database file with the content that `fill` writes. Builds it in memory first, so that creation is atomic
+/// and syncs the file once.
 pub(crate) fn create<E: From<Error>>(
     shared: &Shared,
     name: &str,

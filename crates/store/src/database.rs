@@ -1,4 +1,4 @@
-//! One database: snapshots, transactions and tables.
+//! The public handle of a database: snapshots, transactions, tables and maintenance.
 
 use std::ops::ControlFlow;
 use std::sync::{Arc, Mutex, OnceLock, Weak};
@@ -25,7 +25,7 @@ use crate::transaction::plan::Plan;
 use crate::transaction::wal_writer::WalWriter;
 use crate::worker::Worker;
 
-/// What is told how many rows were copied or read, and may end it.
+/// A progress callback. It receives the number of rows processed, and may cancel the operation.
 pub(crate) type Progress<'a> = &'a mut dyn FnMut(u64) -> ControlFlow<()>;
 
 /// What all handles of one database share.
@@ -66,7 +66,7 @@ pub struct Database {
 }
 
 impl Database {
-    /// Counts a transaction that its plan has refused because of the change of another one.
+    /// Counts a conflict that the caller's plan detected itself, for the statistics.
     pub fn count_conflict(&self) {
         self.inner.counters.add_conflict();
     }
@@ -108,8 +108,8 @@ impl Database {
         Ok(Snapshot::new(published, Arc::clone(&self.store)))
     }
 
-    /// Returns the same unless the file of the database is closed because it was not used lately. It does not count as a
-    /// use either: for those who look at all databases now and then.
+    /// Returns a snapshot, or `None` while the file is suspended. Does not count as a use, so periodic tasks keep no
+    /// file open.
     ///
     /// # Errors
     ///
@@ -119,49 +119,50 @@ impl Database {
         Ok(published.map(|published| Snapshot::new(published, Arc::clone(&self.store))))
     }
 
-    /// Whether a group decides on what is written.
+    /// Returns whether a Raft group decides this database's commits.
     pub fn is_replicated(&self) -> bool {
         self.inner.pipeline.group().is_some()
     }
 
-    /// How many write sets of other nodes this one has applied since it was opened. What a program keeps in memory of a database it leads
-    /// is out of date when there were any.
+    /// Returns the number of write sets from other leaders applied since opening. A change invalidates the caller's
+    /// caches.
     pub fn writes_of_others(&self) -> u64 {
         self.inner.pipeline.group().map_or(0, Group::of_others)
     }
 
-    /// Whether transactions are taken here: those of a [replicated](crate::Store::replicate) database are by the node that leads.
+    /// Returns whether this node accepts transactions. In a [replicated](crate::Store::replicate) database, only the
+    /// leader does.
     pub fn takes_writes(&self) -> bool {
         let group = self.inner.pipeline.group();
         !self.inner.read_only && group.is_none_or(Group::is_leading)
     }
 
-    /// Whether a [copy](crate::Store::install) took the place of the files, so that the database has to be opened again.
+    /// Returns whether an [installed snapshot](crate::Store::install) has replaced the file, so that the database must
+    /// be reopened.
     pub fn is_replaced(&self) -> bool {
         let pipeline = &self.inner.pipeline;
         pipeline.group().is_some() && matches!(pipeline.check_usable(), Err(Error::Closed))
     }
 
-    /// Returns a number that changes with every commit that readers see. It costs next to nothing.
+    /// Returns a number that changes with every published commit. Costs one atomic load.
     pub fn commits(&self) -> u64 {
         self.inner.pipeline.commits()
     }
 
-    /// Has `tell` called after each commit, when readers see it. It must be quick, and not use the database. Only
-    /// the first call counts.
+    /// Sets a callback to run after commits are published. It must be quick, and not use the database. Only the first
+    /// call has an effect.
     pub fn on_commit(&self, tell: impl Fn() + Send + Sync + 'static) {
         self.inner.pipeline.on_commit(Box::new(tell));
     }
 
-    /// Has `let_go` called before the file of the database is closed because it was not used lately. It
-    /// should drop snapshots that are held in case that they are of use, since the file stays open for
-    /// every snapshot. Only the first call counts.
+    /// Sets a callback to run before an idle file is suspended. It should drop cached snapshots, which keep the file
+    /// open. Only the first call has an effect.
     pub fn on_idle(&self, let_go: impl Fn() + Send + Sync + 'static) {
         let _ = self.inner.on_idle.set(Box::new(let_go));
     }
 
-    /// Has `release` called after each checkpoint in the background. It should drop snapshots that are held in case that they are of
-    /// use, since they pin memtables and pages. Only the first call counts.
+    /// Sets a callback to run after each background checkpoint. It should drop cached snapshots, which pin memtables
+    /// and pages. Only the first call has an effect.
     pub fn on_checkpoint(&self, release: impl Fn() + Send + Sync + 'static) {
         let _ = self.inner.on_checkpoint.set(Box::new(release));
     }
@@ -171,18 +172,15 @@ impl Database {
         &self.inner.open_databases.memory
     }
 
-    /// Plans and commits one transaction: all of its writes happen, or none. It is durable, and
-    /// visible to snapshots, when this returns; one disk sync serves all transactions that
-    /// arrived during the one before.
+    /// Plans and commits one atomic transaction. On return it is durable and visible to snapshots. Concurrent
+    /// transactions share a sync (group commit).
     ///
-    /// `plan` always runs outside all locks, side by side with the plans of other threads. When another
-    /// transaction, admitted meanwhile, has written a key that the plan guarded, `plan` is called
-    /// again with a new [`Plan`]; from the fourth time on other transactions wait before they are
-    /// planned, but for a limited time. It must not write to the same database by other means.
+    /// Concurrency control is optimistic: `plan` runs without locks. If a concurrent transaction writes a key in its
+    /// [read set](Plan::guard), `plan` is called again with a new [`Plan`]. From the fourth attempt on, other
+    /// transactions yield to it for a limited time. `plan` must not write to the same database by other means.
     ///
-    /// Returns what `plan` returned, and the index of the transaction, or `None` when it wrote
-    /// nothing. When `plan` fails, nothing is written. Either way the answer is held back until
-    /// every write that the plan could see is durable.
+    /// Returns the result of `plan` and the transaction's index, which is `None` if it wrote nothing. If `plan` fails,
+    /// nothing is written. In both cases the call returns only when every write that the plan could read is durable.
     ///
     /// # Errors
     ///
@@ -197,12 +195,13 @@ impl Database {
         self.inner.carry_out(Kind::Transaction, &mut plan)
     }
 
-    /// Like [`transact`](Self::transact), but returns as soon as the transaction has its place in the order of
-    /// writes. One thread can submit many, wait for the last, and has their answers with a single sync.
+    /// Like [`transact`](Self::transact), but returns as soon as the transaction is queued. One thread can submit many
+    /// transactions, and commit them with a single sync.
     ///
     /// # Errors
     ///
-    /// Those that need not wait for anything; the others come with the answer.
+    /// Errors that are known at once, such as [`Error::ReadOnly`] and [`Error::Poisoned`]. The [`Pending`] returns the
+    /// others.
     pub fn submit<T, E: From<Error>>(
         &self,
         mut plan: impl FnMut(&mut Plan<'_>) -> Result<T, E>,
@@ -224,12 +223,11 @@ impl Database {
                 > pipeline.limits.memtable / 16 * 15
     }
 
-    /// Like [`transact`](Self::transact), for writes to tables of this node, which can be made again
-    /// from replicated ones. They take no index, and cannot [append](Plan::append).
+    /// Like [`transact`](Self::transact), for node-local tables that can be rebuilt from replicated ones. Derived
+    /// writes get no index, and cannot [append](Plan::append).
     ///
-    /// They are not durable when this returns, but become so with the next transaction, or by
-    /// [`settle`](Self::settle). What a crash leaves is the state after some write, of either kind,
-    /// and everything before it: never a transaction without the derived writes that came before.
+    /// They become durable with the next transaction or [`settle`](Self::settle). A crash leaves a prefix of all
+    /// writes, so a transaction never survives without the derived writes before it.
     ///
     /// # Errors
     ///
@@ -292,14 +290,11 @@ impl Database {
         Ok(())
     }
 
-    /// Writes rows straight to the file: all of them, durably, when this returns; or none, if one of
-    /// the keys has a value already or comes twice, which is answered then. Two syncs.
+    /// Bulk-loads rows into the file, atomically and durably, with two syncs. If a key exists or occurs twice, writes
+    /// nothing and returns that key. Later snapshots see the rows.
     ///
-    /// They take no place in the order of writes and no memory but their own, and are not written to
-    /// the log first. That is right only for rows of tables which others do not write to
-    /// meanwhile, and which can be told after a crash from what
-    /// [derived](Self::derive) writes or transactions say: those from before the import that were not
-    /// durable may be missing then. Snapshots see the rows from here on.
+    /// An import bypasses the commit order, the WAL and the memtables. So nobody else may write to its tables
+    /// meanwhile. After a crash, the caller must be able to tell from its other writes whether the import counts.
     ///
     /// # Errors
     ///
@@ -309,22 +304,19 @@ impl Database {
         import::import(&self.inner, rows)
     }
 
-    /// Copies what is alive into a fresh file and continues with that one. Reads and writes go on
-    /// meanwhile; writers wait only while the last few changes are copied. The old file stays
-    /// until its last snapshot is dropped.
+    /// Rewrites the live rows into a new file, and switches to it. Reads and writes continue. The old file stays until
+    /// its last snapshot is dropped.
     ///
-    /// Takes time and disk space for everything that is alive. A crash leaves the old file or the
-    /// new one, with the same content.
+    /// Needs time and disk space for all live rows. A crash leaves the old file or the new one, with the same content.
     ///
     /// # Errors
     ///
-    /// Those of [`transact`](Self::transact), or of reading what is to be copied. The old file
-    /// stays in use then.
+    /// Those of [`transact`](Self::transact), and read errors. The old file then stays in use.
     pub fn compact(&self) -> Result<(), Error> {
         self.compact_with(&mut |_| ControlFlow::Continue(()))
     }
 
-    /// Does what [`compact`](Self::compact) does, and calls `progress` with the number of rows copied so far, now and then, which may end it.
+    /// Like [`compact`](Self::compact). Calls `progress` periodically with the number of rows copied; it may cancel.
     ///
     /// # Errors
     ///
@@ -357,22 +349,22 @@ impl Database {
         space::sparse_bytes(&self.inner)
     }
 
-    /// How long the file of the database is. What was written last may be in the log alone.
+    /// Returns the length of the database file. The latest writes may be only in the WAL.
     ///
     /// # Errors
     ///
-    /// [`Error::Io`] if it cannot be looked at.
+    /// [`Error::Io`].
     pub fn file_bytes(&self) -> Result<u64, Error> {
         self.inner.files.bytes()
     }
 
-    /// Whether what is stored of the database is encrypted.
+    /// Returns whether the database is encrypted at rest.
     pub fn is_encrypted(&self) -> bool {
         self.inner.files.is_encrypted()
     }
 
-    /// Encrypts a database that was created without: everything that is written from here on, and then all that it
-    /// has, in a fresh file. The old file and what the log had are removed. Reads and writes go on meanwhile.
+    /// Encrypts a plaintext database: first all new writes, then the existing rows, into a new file. Removes the old
+    /// file and WAL segments. Reads and writes continue.
     ///
     /// Takes time and disk space as [`compact`](Self::compact) does. A crash leaves the old file or the new one.
     ///
@@ -383,7 +375,7 @@ impl Database {
         self.encrypt_with(&mut |_| ControlFlow::Continue(()))
     }
 
-    /// Does what [`encrypt`](Self::encrypt) does, and calls `progress` with the number of rows copied so far, now and then, which may end it.
+    /// Like [`encrypt`](Self::encrypt). Calls `progress` periodically with the number of rows copied; it may cancel.
     ///
     /// # Errors
     ///
@@ -396,8 +388,7 @@ impl Database {
         rekey::encrypt(&self.inner, &self.store, progress)
     }
 
-    /// Reads everything from the disk and tells what is wrong with it. Takes time for the whole file; reads and writes
-    /// go on meanwhile.
+    /// Reads the whole file from disk, and reports any corruption. Reads and writes continue.
     ///
     /// # Errors
     ///
@@ -406,7 +397,7 @@ impl Database {
         self.verify_with(&mut |_| ControlFlow::Continue(()))
     }
 
-    /// Does what [`verify`](Self::verify) does, and calls `progress` with the number of rows read so far, now and then, which may end it.
+    /// Like [`verify`](Self::verify). Calls `progress` periodically with the number of rows read; it may cancel.
     ///
     /// # Errors
     ///
@@ -418,9 +409,9 @@ impl Database {
         verify::verify(&self.inner, progress)
     }
 
-    /// Returns how often submitted transactions were taken back, as when the disk is full.
+    /// Returns the number of rollbacks of submitted transactions, as on a full disk.
     ///
-    /// Where two plans get the same number, the transaction submitted later is not committed without the earlier one.
+    /// If two plans see the same number, the later transaction never commits without the earlier one.
     pub fn undos(&self) -> u64 {
         self.inner.pipeline.undos()
     }
@@ -440,7 +431,7 @@ impl Inner {
         self.pipeline.poison(cause)
     }
 
-    /// What it means that the file could not be written: only a full disk is not final.
+    /// Handles a failed write to the file. Anything but a full disk poisons the pipeline.
     pub(crate) fn writing_failed(&self, error: Error) -> Error {
         match error {
             Error::CommitFailed { .. } => error,
@@ -455,8 +446,7 @@ impl Inner {
         }
     }
 
-    /// Refuses what is new, waits for what was admitted, writes all of it to the file, and closes
-    /// that.
+    /// Refuses new writes, waits for the admitted ones, checkpoints them, and closes the file.
     pub(crate) fn close(&self, stop: Stop) -> Result<(), Error> {
         let stopped = self.pipeline.stop(stop);
         self.sweeper.join();
@@ -472,7 +462,7 @@ impl Inner {
         let is_complete = stop == Stop::Closed && stopped.is_ok() && flushed.is_ok();
         let closed = self.files.close(stop == Stop::Deleted, is_complete);
         let flushed = flushed.or_else(|error| match error {
-            // The disk was full. The log has what the file lacks.
+            // The disk was full, and the WAL still has the data.
             Error::CommitFailed { .. } if self.pipeline.log().is_some() => Ok(()),
             error => Err(error),
         });
@@ -488,7 +478,7 @@ impl Client for Inner {
 
     fn undo(&self, durable: u64, cause: &Arc<Error>) {
         self.pipeline.undo(durable, cause);
-        // What the log lets go of makes room, perhaps enough for the next write.
+        // Removing old segments may free enough space for the next write.
         self.request_checkpoint();
     }
 }

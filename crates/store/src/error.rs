@@ -1,4 +1,4 @@
-//! Everything that can go wrong, each naming what is at fault.
+//! The error type of the storage engine.
 
 use std::fmt::{self, Display, Write as _};
 use std::io;
@@ -14,13 +14,13 @@ pub(crate) const SYNC: &str = "sync";
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
-    /// A write was asked of a store that was opened read-only.
+    /// A write was attempted on a read-only store.
     #[error("the storage was opened read-only, and cannot be written to")]
     ReadOnly,
     /// The store was closed.
     #[error("the storage is closed: open it again")]
     Closed,
-    /// Something that takes long was ended before it was done, because the program wanted it so.
+    /// A progress callback cancelled the operation.
     #[error("it was cancelled before it was done")]
     Cancelled,
     /// The database was deleted while this handle was open.
@@ -50,8 +50,7 @@ pub enum Error {
         /// The file that is locked.
         path: PathBuf,
     },
-    /// Databases were not closed, and the log is missing, or files of it, which had what was written to
-    /// them last.
+    /// WAL segments are missing that hold the last writes of databases which were not closed.
     #[error(
         "{} is missing, or files in it, with what was written last to databases that were not closed: {}. \
          Or their files were replaced by older ones. \
@@ -68,11 +67,11 @@ pub enum Error {
     /// The operating system refused an operation on a file.
     #[error("cannot {action} {}", path.display())]
     Io {
-        /// What was tried.
+        /// The attempted operation.
         action: &'static str,
         /// The file or folder.
         path: PathBuf,
-        /// Why it failed.
+        /// The underlying error.
         source: io::Error,
     },
     /// The structure of the file of a database is damaged.
@@ -84,10 +83,10 @@ pub enum Error {
     Corrupted {
         /// The damaged file.
         path: PathBuf,
-        /// What was found.
+        /// A description of the damage.
         detail: String,
     },
-    /// A file of the log is damaged, in more than what was being written when the power failed.
+    /// A WAL segment is corrupt beyond a torn last write.
     #[error(
         "{} is damaged: {detail}. Restore a backup into a new folder, or move the folder of the log away and accept that what was written \
          last is lost (`accept_missing_log`)",
@@ -96,10 +95,10 @@ pub enum Error {
     CorruptedLog {
         /// The damaged file.
         path: PathBuf,
-        /// What was found.
+        /// A description of the damage.
         detail: String,
     },
-    /// Nothing can be [saved](crate::salvage) of a file: it is lost which tables it had.
+    /// A file cannot be [salvaged](crate::salvage), because its catalog is lost.
     #[error(
         "nothing can be saved of {}: the names of its tables are lost, or its key if it was encrypted. \
          Put it back from a backup",
@@ -119,7 +118,7 @@ pub enum Error {
         /// The key in hexadecimal, shortened.
         key: String,
     },
-    /// A page of the file of a database is damaged, and none of its values can be read. Those behind it can.
+    /// A page is damaged, and none of its values can be read. Other pages are unaffected.
     #[error(
         "a page of database `{database}` is damaged, with its values{keys} in table {table}. Put the file back from a backup, or have the others \
          saved (`recover_database`, with the feature `recovery`)"
@@ -129,7 +128,7 @@ pub enum Error {
         database: String,
         /// The name and number of the table.
         table: String,
-        /// Where the values were.
+        /// The neighbouring keys.
         keys: Between,
     },
     /// A file is encrypted, and there is no key that fits.
@@ -137,7 +136,7 @@ pub enum Error {
     Encrypted {
         /// The encrypted file.
         path: PathBuf,
-        /// What is missing.
+        /// The reason.
         detail: String,
     },
     /// The file was written by a later version of this crate.
@@ -153,14 +152,13 @@ pub enum Error {
     /// Writing or syncing the transaction failed, or it was refused because memtables are full and cannot be
     /// written to the file.
     ///
-    /// When [the disk was full](Error::is_disk_full), it did not happen, and the next one is tried
-    /// as if it were the first. Otherwise, whether it happened is known only after reopening: it
-    /// did so as a whole, or not at all. Every later write fails with [`Error::Poisoned`] then.
+    /// If [the disk was full](Error::is_disk_full), the transaction was rolled back, and can be retried. Otherwise its
+    /// outcome is unknown until reopening, though atomic, and later writes fail with [`Error::Poisoned`].
     #[error("a commit to database `{database}` failed{}", outcome(cause))]
     CommitFailed {
         /// The database.
         database: String,
-        /// Why it failed.
+        /// The underlying error.
         #[source]
         cause: Arc<Error>,
     },
@@ -172,20 +170,20 @@ pub enum Error {
     Poisoned {
         /// The database.
         database: String,
-        /// Why the earlier commit failed.
+        /// The error of the earlier commit.
         #[source]
         cause: Arc<Error>,
     },
     /// A thread panicked while it wrote. This is the cause of an [`Error::CommitFailed`] or [`Error::Poisoned`].
     #[error("a thread panicked while it was writing")]
     Panicked,
-    /// The database is replicated, and another node takes its transactions.
+    /// The database is replicated, and this node is not its leader.
     #[error("another node leads database `{database}`: send writes there")]
     NotLeading {
         /// The database.
         database: String,
     },
-    /// The transaction did not happen, because another node leads the database by now.
+    /// The transaction was rolled back, because a new leader's entry took its index.
     #[error(
         "the transaction did not happen, since another node leads database `{database}`: try again"
     )]
@@ -249,20 +247,19 @@ pub enum Error {
         "the storage was opened before `fork`, and a child process cannot use it: open it after forking"
     )]
     Forked,
-    /// A write was asked for from within a plan for the same database.
+    /// A plan attempted another write to its own database.
     #[error("a plan for database `{database}` asked for another write to it")]
     NestedWrite {
         /// The database.
         database: String,
     },
-    /// Rows were to be imported where another thread was writing.
+    /// An import overlapped concurrent writes.
     #[error("an import into database `{database}` met other writes to the same rows")]
     ImportDisturbed {
         /// The database.
         database: String,
     },
-    /// An entry was to be appended by a write set that changes no replicated table, so that it has no
-    /// place of its own.
+    /// A write set without replicated writes tried to append, but has no unique number.
     #[error("table {table} can be appended to only together with changes of replicated tables")]
     AppendInDerived {
         /// The table.
@@ -274,13 +271,13 @@ pub enum Error {
         /// The table.
         table: TableId,
     },
-    /// A copy of a replicated database came while another one was being received.
+    /// A Raft snapshot arrived while another one was being received.
     #[error("database `{database}` is receiving another copy: try again")]
     CopyUnderWay {
         /// The database.
         database: String,
     },
-    /// Derived writes are those of one node, and a replicated table was among them.
+    /// Derived writes tried to change a replicated table.
     #[error("derived writes cannot change table {table}, which is replicated")]
     ReplicatedInDerived {
         /// The table.
@@ -288,7 +285,7 @@ pub enum Error {
     },
 }
 
-/// Where values of a table are missing, by the keys beside them. Where one is not known, there may be none.
+/// The readable keys on both sides of lost values. `None` means unknown or absent.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Between {
     /// The last key before them.
@@ -311,8 +308,8 @@ impl Display for Between {
 impl Error {
     /// Whether the reason, however deep, is a full disk or an exceeded quota.
     ///
-    /// Nothing is lost then: free some space and try again. Only if the error is [`Error::Poisoned`], the
-    /// store has to be reopened. An [`Error::Io`] of a sync never counts: what that has written is unknown.
+    /// Nothing is lost: free some space and retry. Only [`Error::Poisoned`] needs a reopening. A failed sync never
+    /// counts, because its effect is unknown.
     pub fn is_disk_full(&self) -> bool {
         match self {
             Self::Io { action, source, .. } => *action != SYNC && is_full(source),
@@ -322,7 +319,7 @@ impl Error {
     }
 }
 
-/// What became of a commit that has failed, and what to do.
+/// Returns the outcome of a failed commit and the remedy, for its message.
 fn outcome(cause: &Error) -> &'static str {
     if cause.is_disk_full() {
         " because the disk is full: free some space, then try again"
@@ -331,7 +328,7 @@ fn outcome(cause: &Error) -> &'static str {
     }
 }
 
-/// What to do when writes are refused.
+/// Returns the remedy for a poisoned database, for its message.
 fn remedy(cause: &Error) -> &'static str {
     if cause.is_disk_full() {
         " because the disk is full: free some space, then open the storage again"

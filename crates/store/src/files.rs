@@ -1,12 +1,10 @@
-//! The files of one database: which there are, and how one takes the place of another.
+//! The files in a database's folder: their creation, atomic replacement and deletion.
 //!
 //! Invariants:
-//! 1. A file is made under another name and gets that of the database only when it is whole and
-//!    durable, so a crash never leaves half a database.
-//! 2. No file is open whose engine is not listed here.
-//! 3. Nothing is removed but files with names that only this crate gives, and never `data.redb`: what
-//!    is to be deleted gets another name first.
-//! 4. What is written in the place of an encrypted file is encrypted.
+//! 1. A file is written under a temporary name, and renamed only when complete and durable.
+//! 2. Every open B+ tree file is listed here.
+//! 3. Only this crate's temporary names are removed. `data.redb` is renamed before its deletion.
+//! 4. The replacement of an encrypted file is encrypted.
 
 mod copy;
 mod damaged;
@@ -32,12 +30,12 @@ pub(crate) const DATA_FILE: &str = "data.redb";
 const NEW_FILE: &str = "data.redb.new";
 /// A database that is being compacted.
 const COMPACT_FILE: &str = "data.redb.compact";
-/// A copy from another node, of which parts are missing.
+/// An incomplete Raft snapshot.
 const COPY_FILE: &str = "data.redb.copy";
 /// A database that is being deleted.
 const DELETED_FILE: &str = "data.redb.deleted";
 
-/// How much is copied at once.
+/// The buffer size for copying.
 const PIECE_BYTES: usize = 16 << 10;
 
 /// The files of one database.
@@ -50,7 +48,7 @@ pub(crate) struct Files {
     is_encrypted: AtomicBool,
     /// Every file opened and, perhaps, still in use by a snapshot.
     engines: Mutex<Vec<Weak<Engine>>>,
-    /// Whether the database is deleted. Held while another file takes the place of its file, or none.
+    /// Whether the database is deleted. Held while its file is replaced or deleted.
     is_deleted: Mutex<bool>,
 }
 
@@ -101,7 +99,7 @@ impl Files {
             opened => self.io("open", &path, opened)?,
         };
         let file = self.decrypted(&path, file)?;
-        // The engine would take an empty file for a new database, and the loss would go unnoticed.
+        // The B+ tree would treat an empty file as a new database, and hide the loss.
         if self.io("read", &path, file.length())? == 0 {
             return Err(Error::Corrupted {
                 path: self.folder.locate(&path),
@@ -111,7 +109,7 @@ impl Files {
         Ok(Some(file))
     }
 
-    /// Whether some of what was committed may be in the log alone, because the file was not closed.
+    /// Returns whether the file is dirty, so that some commits may be only in the WAL.
     pub(crate) fn needs_log(&self) -> Result<bool, Error> {
         let Some(file) = self.open_existing(OpenMode::Read)? else {
             return Ok(false);
@@ -137,7 +135,7 @@ impl Files {
         self.engine(file, read_only)
     }
 
-    /// Makes the file with all of its content, and closed: nothing of it is in the log.
+    /// Creates the database file as a copy of `content`, which must be cleanly closed.
     pub(crate) fn create(&self, content: &dyn Backing, is_encrypted: bool) -> Result<(), Error> {
         self.remove_if_there(COPY_FILE)?;
         self.remove_leftovers()?;
@@ -145,7 +143,7 @@ impl Files {
         self.io("create", &self.database, folder)?;
         let created = self.create_new(content, is_encrypted);
         if created.is_err() {
-            // On a full disk it takes what others could use.
+            // Free the space, in case the disk is full.
             let _ = self.remove_if_there(NEW_FILE);
         }
         created
@@ -207,14 +205,14 @@ impl Files {
         }
     }
 
-    /// Gives a file another name, durably.
+    /// Renames a file durably.
     fn rename(&self, from: &str, to: &str) -> Result<(), Error> {
         let (from, to) = (self.path(from), self.path(to));
         self.io("rename", &from, self.folder.rename(&from, &to))?;
         self.io("sync", &self.database, self.folder.sync(&self.database))
     }
 
-    /// How long the file of the database is.
+    /// Returns the length of the database file.
     pub(crate) fn bytes(&self) -> Result<u64, Error> {
         if !self.exists(DATA_FILE)? {
             return Ok(0); // It has nothing yet.
@@ -226,7 +224,7 @@ impl Files {
 
     /// Fails if the file was removed from outside. It can be written still, but all of it is gone once it is closed.
     pub(crate) fn check_present(&self) -> Result<(), Error> {
-        // A deletion has it under another name. It may wait for the log, and so for the caller.
+        // A running deletion has renamed the file. It may be waiting for the WAL, and so for the caller.
         let Ok(is_deleted) = self.is_deleted.try_lock() else {
             return Ok(());
         };
@@ -250,7 +248,7 @@ impl Files {
         }
     }
 
-    /// Removes what was begun and cannot be resumed.
+    /// Removes temporary files that cannot be resumed.
     pub(crate) fn remove_leftovers(&self) -> Result<(), Error> {
         for leftover in [NEW_FILE, COMPACT_FILE, DELETED_FILE] {
             self.remove_if_there(leftover)?;
@@ -258,9 +256,8 @@ impl Files {
         Ok(())
     }
 
-    /// Deletes the file by name, durably; the file itself is there until [`remove`](Self::remove).
-    /// Between the two `forget` runs. If anything fails, the file gets its name back, unless
-    /// `is_undecided` says that what `forget` did may be known only after reopening.
+    /// Renames the file durably for deletion, then runs `forget`. [`remove`](Self::remove) unlinks it later. A failure
+    /// restores the name, unless `is_undecided` says that the outcome of `forget` is unknown until reopening.
     pub(crate) fn delete<E: From<Error>>(
         &self,
         forget: impl FnOnce() -> Result<(), E>,
@@ -284,7 +281,7 @@ impl Files {
         self.exists(DELETED_FILE)
     }
 
-    /// Takes back a deletion that was begun.
+    /// Rolls back an unfinished deletion.
     pub(crate) fn restore(&self) -> Result<(), Error> {
         self.rename(DELETED_FILE, DATA_FILE)
     }
@@ -311,7 +308,7 @@ impl Files {
         self.create_file(COMPACT_FILE, is_encrypted)
     }
 
-    /// Puts the file that was compacted into in the place of the old one.
+    /// Replaces the database file by the compacted one.
     pub(crate) fn adopt_fresh(&self, is_encrypted: bool) -> Result<(), Error> {
         let is_deleted = lock(&self.is_deleted);
         if *is_deleted {
@@ -322,17 +319,17 @@ impl Files {
         Ok(())
     }
 
-    /// Removes a file that was not compacted into in the end. If that fails, opening does it.
+    /// Removes the file of a failed compaction. If that fails, the next opening does it.
     pub(crate) fn remove_fresh(&self) {
         let _ = self.remove_if_there(COMPACT_FILE);
     }
 
-    /// Opens the file of the database without an engine.
+    /// Opens the raw database file for reading.
     pub(crate) fn handle(&self) -> Option<Arc<dyn Backing>> {
         self.folder.open(&self.path(DATA_FILE), OpenMode::Read).ok()
     }
 
-    /// How many engines are held. A snapshot from before a compaction has one of its own.
+    /// Returns the number of open B+ tree files. A snapshot from before a compaction holds the old one.
     pub(crate) fn open_count(&self) -> usize {
         lock(&self.engines)
             .iter()
@@ -340,8 +337,7 @@ impl Files {
             .count()
     }
 
-    /// Closes every file; snapshots still held answer with an error from here on. `is_complete` says
-    /// whether the file of the database has everything that was committed.
+    /// Closes all files, which fails the remaining snapshots. `is_complete` says whether all commits are checkpointed.
     pub(crate) fn close(&self, deleted: bool, is_complete: bool) -> Result<(), Error> {
         let engines = std::mem::take(&mut *lock(&self.engines));
         let mut result = Ok(());
@@ -352,7 +348,7 @@ impl Files {
     }
 }
 
-/// Copies a file into an empty one. What is zeros becomes a hole, where files can have any.
+/// Copies a file into an empty one, leaving holes for zeros.
 fn copy(from: &dyn Backing, to: &dyn Backing) -> io::Result<()> {
     const ZEROS: [u8; PIECE_BYTES] = [0; PIECE_BYTES];
     let length = from.length()?;

@@ -1,12 +1,12 @@
-//! How long something took, counted in buckets whose bounds are always the same.
+//! A latency histogram with fixed buckets.
 //!
-//! Counting takes no lock and no memory: two numbers are added to. So it is done on the way of every commit and request.
+//! Recording is two atomic additions, cheap enough for every commit and request.
 
 use std::ops::AddAssign;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-/// Up to how many microseconds each bucket counts. There is one more for all that took longer.
+/// The inclusive upper bounds of the buckets, in microseconds. One more bucket has no bound.
 const BOUNDS: [u64; 16] = [
     50, 100, 250, 500, 1_000, 2_500, 5_000, 10_000, 25_000, 50_000, 100_000, 250_000, 500_000,
     1_000_000, 2_500_000, 10_000_000,
@@ -14,7 +14,7 @@ const BOUNDS: [u64; 16] = [
 
 const BUCKETS: usize = BOUNDS.len() + 1;
 
-/// Counts how long something takes each time.
+/// A lock-free latency histogram.
 #[derive(Debug, Default)]
 pub struct Histogram {
     buckets: [AtomicU64; BUCKETS],
@@ -22,7 +22,7 @@ pub struct Histogram {
 }
 
 impl Histogram {
-    /// Counts one time.
+    /// Records one sample.
     pub fn record(&self, time: Duration) {
         let nanoseconds = u64::try_from(time.as_nanos()).unwrap_or(u64::MAX);
         let bucket = BOUNDS.partition_point(|bound| bound * 1_000 < nanoseconds);
@@ -30,7 +30,7 @@ impl Histogram {
         self.nanoseconds.fetch_add(nanoseconds, Ordering::Relaxed);
     }
 
-    /// Returns what was counted so far.
+    /// Returns the current counts.
     pub fn read(&self) -> Durations {
         Durations {
             buckets: self
@@ -42,7 +42,7 @@ impl Histogram {
     }
 }
 
-/// How long something took, each time that it was done.
+/// A reading of a [`Histogram`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Durations {
     buckets: [u64; BUCKETS],
@@ -50,17 +50,17 @@ pub struct Durations {
 }
 
 impl Durations {
-    /// Returns how often it was done.
+    /// Returns the number of samples.
     pub fn count(&self) -> u64 {
         self.buckets.iter().sum()
     }
 
-    /// Returns how long all of them took together.
+    /// Returns the sum of all samples.
     pub const fn sum(&self) -> Duration {
         self.sum
     }
 
-    /// Returns how often it took no longer than each of some times, which are always the same.
+    /// Returns each bucket's upper bound with its cumulative count, from 50 µs to 10 s.
     pub fn up_to(&self) -> impl Iterator<Item = (Duration, u64)> {
         let mut count = 0;
         let bounds = BOUNDS.into_iter().zip(self.buckets);

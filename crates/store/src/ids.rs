@@ -1,21 +1,20 @@
-//! The numbers of tables and transactions, and of databases in the log.
+//! Identifiers of tables, commits and WAL streams.
 
 use std::fmt;
 use std::hash::{BuildHasher, Hasher, RandomState};
 
-/// Whose a table is.
+/// The replication scope of a table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Scope {
-    /// Part of the data: the same on every node that has a copy of the database.
+    /// Identical on every replica of the database.
     Replicated,
-    /// Of this node alone: it can be made again from replicated tables.
+    /// Node-local, and rebuildable from replicated tables.
     Node,
 }
 
 /// The number of a table within its database.
 ///
-/// Numbers are given by [`Plan::table`](crate::Plan::table), kept for the life of the
-/// table, and never given twice in one database.
+/// [`Plan::table`](crate::Plan::table) assigns it. It never changes, and is never reused within a database.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TableId(u32);
 
@@ -25,9 +24,9 @@ impl TableId {
     pub(crate) const DROPPED: Self = Self(2);
     pub(crate) const NODE_CATALOG: Self = Self(3);
     pub(crate) const NODE_META: Self = Self(4);
-    /// Numbers below this one belong to this crate.
+    /// Lower numbers are system tables.
     pub(crate) const FIRST: Self = Self(16);
-    /// From this number on, tables are those of a node.
+    /// The first node-local table.
     pub(crate) const NODE_FIRST: Self = Self(1 << 31);
 
     /// Makes the identifier of the table with this number.
@@ -40,7 +39,7 @@ impl TableId {
         self.0
     }
 
-    /// Returns whose the table is, which its number tells.
+    /// Returns the table's scope, which its number encodes.
     pub const fn scope(self) -> Scope {
         let Self(number) = self;
         let is_replicated =
@@ -59,15 +58,14 @@ impl fmt::Display for TableId {
     }
 }
 
-/// The place of a committed write set among those of its database that changed replicated tables.
+/// The position of a commit among those that changed a database's replicated tables. It is also the Raft index.
 ///
 /// The first is 1, each later one is one more. Zero stands for the state before the first. Derived
 /// writes take no index.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct LogIndex(u64);
 
-/// How many entries were [appended](crate::Plan::append) to replicated tables so far: the first has
-/// the sequence 1, each later one has one more.
+/// The number of entries [appended](crate::Plan::append) to replicated tables so far. The first has sequence 1.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Sequence(u64);
 
@@ -100,10 +98,10 @@ macro_rules! number {
 number!(LogIndex);
 number!(Sequence);
 
-/// How far a database is, counted since it was made.
+/// The commit counters of a database since its creation.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Progress {
-    /// Records in the log of this node, whatever they hold.
+    /// All of its WAL records on this node.
     pub(crate) records: u64,
     /// Those of them that changed replicated tables.
     pub(crate) index: LogIndex,
@@ -111,7 +109,7 @@ pub(crate) struct Progress {
     pub(crate) sequence: Sequence,
 }
 
-/// The write sets of one database in the log. Never given twice.
+/// The random id of one database's records in the WAL. It is never reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Stream(u64);
 

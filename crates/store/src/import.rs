@@ -1,15 +1,12 @@
-//! Rows that go to the file of a database at once, past log and memtables: what can be made again,
-//! such as an index that is being built, need not be written twice.
+//! Bulk import: writes rebuildable rows, such as a new index, straight to the file, bypassing the WAL and memtables.
 //!
-//! They are collected, sorted, and written in one commit of the
-//! file. The caller sees to it that no other thread writes to the table.
+//! The rows are buffered, sorted, and written in one B+ tree commit. The caller ensures that no other thread writes to
+//! the table.
 //!
 //! Invariants:
-//! 1. What was imported is durable when [`import`] returns: all of it, or nothing is there.
-//! 2. No write set that is not in the file yet has rows among those imported: they would be older
-//!    and hide them, or be replayed over them.
-//! 3. Nothing is imported into a table that is dropped, so sweeping leaves nothing behind, nor into
-//!    one whose creation a crash could take back.
+//! 1. An import is atomic, and durable when [`import`] returns.
+//! 2. No write set outside the file overlaps the imported range. Its older rows would hide the new ones.
+//! 3. The target table is not dropped, so a sweep misses no row, and its creation is durable.
 
 use std::collections::BTreeMap;
 use std::ops::{Bound, ControlFlow};
@@ -37,7 +34,7 @@ pub struct Import {
     refused: Option<Error>,
 }
 
-/// Where a row lies, and the 8 bytes of its key that it was last sorted by.
+/// The location of a row in the buffer, and the 8 key bytes that it was last sorted by.
 #[derive(Clone, Copy, Debug)]
 struct Place {
     prefix: u64,
@@ -66,7 +63,7 @@ pub struct DuplicateKey {
 }
 
 impl Import {
-    /// Adds a row, whose key and value `key` and `value` append to what they are given.
+    /// Adds a row. `key` and `value` each append their bytes to the given buffer.
     pub fn put(
         &mut self,
         table: TableId,
@@ -96,7 +93,7 @@ impl Import {
         }
     }
 
-    /// Adds the rows of another one behind those of this one.
+    /// Appends the rows of another import.
     pub fn append(&mut self, other: Self) {
         let moved = self.bytes.len();
         reserve_mapped(&mut self.bytes).extend_from_slice(&other.bytes);
@@ -126,7 +123,7 @@ impl Import {
         }
     }
 
-    /// Brings the rows into the order of their keys; those of one key stay as they came.
+    /// Sorts the rows by key, stably.
     fn sort(&mut self) {
         let mut tables = std::mem::take(&mut self.tables);
         for places in tables.values_mut() {
@@ -157,7 +154,7 @@ impl Import {
         }
     }
 
-    /// The earliest row whose key another one had before it; of rows that are sorted.
+    /// Returns the earliest duplicate key. The rows must be sorted.
     fn twice(&self) -> Option<DuplicateKey> {
         let pairs = self.tables.iter().flat_map(|(table, places)| {
             let pairs = places.windows(2).map(|pair| (&pair[0], &pair[1]));
@@ -231,7 +228,7 @@ fn check(table: TableId, key_bytes: usize, value_bytes: usize) -> Result<(u32, u
     Ok((key, value))
 }
 
-/// Writes rows to the file, unless one of their keys is taken.
+/// Writes rows to the file, unless one of their keys exists.
 pub(crate) fn import(inner: &Inner, rows: &mut Import) -> Result<Option<DuplicateKey>, Error> {
     inner.check_write()?;
     if let Some(error) = rows.refused.take() {
@@ -284,7 +281,7 @@ fn check_tables(inner: &Inner, rows: &Import) -> Result<(), Error> {
         .try_for_each(|(table, _, _)| published.check_table(table))
 }
 
-/// Whether something that is not in the file lies among the rows.
+/// Returns whether a memtable or a queued write set overlaps the rows' key range.
 fn is_in_memory(inner: &Inner, rows: &Import) -> Result<bool, Error> {
     let head = inner.pipeline.head()?.ok_or(Error::Closed)?;
     for (table, first, last) in rows.tables() {

@@ -28,7 +28,7 @@ use crate::{Backing, Database, Error, Folder, OpenMode};
 const ROTATE_BYTES: u64 = 1 << 20;
 /// The fixed part of a record.
 const HEADER_BYTES: usize = 16;
-/// How much memory the buffer of a record keeps between appends.
+/// The buffer capacity retained between appends.
 const BUFFER_BYTES: usize = 64 << 10;
 
 /// The journal of one database.
@@ -37,7 +37,7 @@ pub struct Journal {
     database: Database,
     salt: u32,
     files: [Option<File>; 2],
-    /// Which file is appended to.
+    /// The index of the file being appended to.
     active: usize,
     /// The number of the last record.
     last: u64,
@@ -47,15 +47,15 @@ pub struct Journal {
 #[derive(Debug)]
 struct File {
     backing: Arc<dyn Backing>,
-    /// Where the next record goes.
+    /// The offset of the next record.
     end: u64,
     /// The number of its last record.
     last: u64,
 }
 
 impl Journal {
-    /// Opens the journal of a database whose records up to `committed` are committed. Returns the contents of those after it, which have to
-    /// be committed before anything is appended. `salt` tells the database from earlier ones of its name.
+    /// Opens a database's journal. Returns the records after `committed`, which the caller must commit before it
+    /// appends. `salt` distinguishes the database from earlier ones of the same name.
     ///
     /// # Errors
     ///
@@ -195,7 +195,7 @@ impl Journal {
         Ok(())
     }
 
-    /// What an encrypted record is bound to.
+    /// Returns the associated data of an encrypted record.
     fn associated(&self, number: u64) -> Vec<u8> {
         [
             &b"journal"[..],

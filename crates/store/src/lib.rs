@@ -5,8 +5,9 @@
 //! state that never changes. Writes are planned by [`Database::transact`] and become durable
 //! together with the writes of every other thread that arrived during the last disk sync.
 //!
-//! What is written goes to a log, which all databases of a store share, and to memory; each
-//! database has a file, which takes over in the background.
+//! A commit goes to the write-ahead log (WAL), which all databases of a store share, and to a memtable. Background
+//! checkpoints move it to the database's B+ tree file. Snapshots are MVCC, and transactions use optimistic concurrency
+//! control.
 //!
 //! This crate knows nothing of documents, schemas or users.
 //!

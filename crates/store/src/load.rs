@@ -1,4 +1,4 @@
-//! Loading a database: the metadata in its file, and the replay of the WAL.
+//! Recovery of a database: reads the metadata in its file, and replays its WAL records into a memtable.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -18,8 +18,8 @@ use crate::reading::read::Direction;
 use crate::replica::{Kept, last_entry};
 use crate::transaction::writes::{Effect, Writes};
 
-/// The format this crate writes. Files of format 1 have no place in a log; in those of format 2,
-/// every write set had an index. Up to format 3, redb wrote the pages.
+/// The file format that this crate writes. Format 1 has no WAL position. In format 2 every write set had an index. Up
+/// to format 3, redb wrote the pages.
 pub(crate) const FORMAT: u32 = 4;
 /// Row of the meta table with the format: 4 bytes, big-endian.
 pub(crate) const FORMAT_KEY: &[u8] = b"format";
@@ -31,11 +31,11 @@ pub(crate) const APPLIED_KEY: &[u8] = b"applied";
 pub(crate) const LOG_KEY: &[u8] = b"log";
 /// Row of the meta table with the name of the database. Files of earlier versions may have none.
 pub(crate) const NAME_KEY: &[u8] = b"name";
-/// Row of the meta table of the node with the first stream of the file, and the segment and the group at which the log was when
-/// it was created: 8 bytes each, big-endian. It says nothing once the file has another stream.
+/// Row of the node-local meta table with the file's first stream, and the WAL segment and group at its creation: 8
+/// bytes each, big-endian. It is ignored once the file has another stream.
 const CREATED_KEY: &[u8] = b"created";
 
-/// The rows of a database in which nothing has happened yet.
+/// Returns the rows of a new database.
 pub(crate) fn first_rows(name: &str, now: Moment) -> Writes {
     let stream = Stream::pick();
     let mut writes = progress_rows(stream, Progress::default());
@@ -48,7 +48,7 @@ pub(crate) fn first_rows(name: &str, now: Moment) -> Writes {
     writes
 }
 
-/// The rows that say how far a file is.
+/// Returns the rows that record a file's format and WAL position.
 pub(crate) fn progress_rows(stream: Stream, progress: Progress) -> Writes {
     let mut writes = Writes::default();
     meta_row(&mut writes, FORMAT_KEY, &FORMAT.to_be_bytes());
@@ -59,19 +59,19 @@ pub(crate) fn progress_rows(stream: Stream, progress: Progress) -> Writes {
     writes
 }
 
-/// Row of the meta table of the node with the stream of the entries, if the database is replicated: 8 bytes, big-endian. Behind it is
-/// what the node must not forget of its group, unless the log has something newer.
+/// Row of the node-local meta table of a replicated database: the stream of its Raft log, 8 bytes big-endian, then the
+/// initial hard state, which WAL records supersede.
 pub(crate) const ENTRIES_KEY: &[u8] = b"entries";
 
-/// A database as the file and the log have it.
+/// A recovered database.
 pub(crate) struct Opened {
     pub(crate) published: Published,
     pub(crate) stream: Stream,
-    /// Those of a replicated database, and where they are in the log.
+    /// The stream and content of the Raft log, if the database is replicated.
     pub(crate) entries: Option<(Stream, Kept)>,
 }
 
-/// Makes the first published state of an open file, with what the log has on top.
+/// Builds the first version of an open file, and replays the WAL on top of it.
 pub(crate) fn load(
     engine: &Arc<Engine>,
     files: &Files,
@@ -120,7 +120,7 @@ pub(crate) fn load(
     let rows = if read_only || is_current {
         engine.tree()?
     } else {
-        // What a file of an earlier version lacks.
+        // Upgrade the metadata of an older file.
         let mut writes = progress_rows(stream, loaded.progress);
         meta_row(&mut writes, NAME_KEY, name.as_bytes());
         engine.write(&writes)?
@@ -157,8 +157,7 @@ pub(crate) fn load(
     })
 }
 
-/// The place of a file in the log, which all have but those of format 1: the stream, and how far the file
-/// is.
+/// Returns the row with a file's WAL position. Files of format 1 have none.
 fn place_in_log(engine: &Engine) -> Result<Option<Vec<u8>>, Error> {
     with_row_key(TableId::META, LOG_KEY, |row_key| {
         engine.tree()?.get(row_key)
@@ -170,7 +169,7 @@ pub(crate) fn is_logged(engine: &Engine) -> Result<bool, Error> {
     Ok(place_in_log(engine)?.is_some())
 }
 
-/// Gives a file another stream, so that nothing that the log has of it, or had, belongs to it any more.
+/// Detaches a file from its WAL records by giving it a new stream.
 pub(crate) fn leave_log(engine: &Engine) -> Result<(), Error> {
     let Some(mut place) = place_in_log(engine)? else {
         return Ok(());
@@ -195,7 +194,7 @@ fn check_name(published: &Published, name: &str) -> Result<bool, Error> {
     }
 }
 
-/// How far the log was when a file with this stream was created, if that is known.
+/// Returns the creation time of the file with this stream, if known.
 fn created_at(published: &Published, stream: Stream) -> Result<Option<Moment>, Error> {
     let row = published.row(TableId::NODE_META, CREATED_KEY)?;
     Ok(row.and_then(|row| {
@@ -205,7 +204,7 @@ fn created_at(published: &Published, stream: Stream) -> Result<Option<Moment>, E
     }))
 }
 
-/// Puts what the file does not have into the memtable.
+/// Replays the records after the last checkpoint into the memtable.
 fn replay(
     published: &mut Published,
     files: &Files,
@@ -248,7 +247,7 @@ fn replay(
     Ok(())
 }
 
-/// Reads a place in the log: the stream, and the number and the index of the last record in the file.
+/// Decodes a WAL position: the stream, and the number and index of the last checkpointed record.
 pub(crate) fn read_place(place: &[u8]) -> Option<[u64; 3]> {
     let (numbers, []) = place.as_chunks::<8>() else {
         return None;
@@ -261,19 +260,19 @@ pub(crate) fn read_place(place: &[u8]) -> Option<[u64; 3]> {
     Some(place.map(u64::from_be_bytes))
 }
 
-/// What the rows of this crate say.
+/// The decoded system rows of a database.
 pub(crate) struct Loaded {
     format: u32,
     pub(crate) progress: Progress,
-    /// Nothing in a file of format 1.
+    /// `None` in format 1.
     pub(crate) stream: Option<Stream>,
-    /// Where the entries of a replicated database are in the log, and what was to be remembered of its group at first.
+    /// The stream of the Raft log and the initial hard state, if the database is replicated.
     pub(crate) entries: Option<(Stream, Vec<u8>)>,
     pub(crate) catalog: Catalog,
 }
 
 impl Loaded {
-    /// Reads the rows of this crate, trusting none of them.
+    /// Reads and validates the system rows.
     pub(crate) fn from_rows(published: &Published) -> Result<Self, Error> {
         let identity = published.identity();
         let corrupted = |detail: &str| identity.corrupted(detail.to_owned());

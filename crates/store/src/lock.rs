@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use crate::error::Error;
 use crate::process::Process;
 
-/// How long to sleep between two attempts.
+/// The pause between attempts.
 const POLL: Duration = Duration::from_millis(10);
 
 /// A lock on a file, released when dropped.

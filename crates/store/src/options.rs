@@ -1,4 +1,4 @@
-//! The options of a store, and the limits on what is put into it.
+//! The configuration of a store.
 
 use crate::encryption::MasterKeys;
 use crate::lock::Lock;
@@ -9,7 +9,7 @@ pub const KEY_BYTES_MAX: usize = 1 << 20;
 /// The length of the longest value.
 pub const VALUE_BYTES_MAX: usize = 1 << 30;
 
-/// How [`Store::open`](crate::Store::open) opens a store.
+/// The options of [`Store::open`](crate::Store::open).
 #[derive(Debug)]
 #[non_exhaustive]
 #[allow(clippy::struct_excessive_bools)] // independent settings
@@ -19,33 +19,30 @@ pub struct Options {
     pub read_only: bool,
     /// The [memory budget](crate::MemoryBudget) of all databases. Defaults to 512 MiB, of which only what is needed is taken.
     pub memory_bytes: usize,
-    /// How many databases have their files open at most, as long as no more are in use at once. Defaults to
+    /// The maximum number of open database files, unless more are in use at once. Others reopen on demand. Defaults to
+    /// 256.
     /// 256. The others are opened again when they are asked something.
     pub open_databases_max: usize,
-    /// How many bytes of write sets, of all databases, are written to the log with one sync. Defaults
-    /// to 1 MiB.
+    /// The maximum size of a group commit, across all databases. Defaults to 1 MiB.
     ///
-    /// Larger groups carry more transactions when many threads write large values, smaller ones
-    /// answer sooner. A transaction larger than this makes a group of its own.
+    /// Larger groups raise the throughput of large concurrent writes; smaller ones lower latency. A larger transaction
+    /// forms its own group.
     pub group_bytes_max: usize,
     /// The largest transaction accepted, in bytes of its keys and values. Defaults to 1 GiB.
     pub transaction_bytes_max: usize,
-    /// The part of the budget that all databases may use for what is logged and not yet written to their files.
-    /// Defaults to 128 MiB. Half of it is collected before it is written, in the background;
-    /// writers wait only when the other half fills up meanwhile.
+    /// The part of the budget for the memtables of all databases. Defaults to 128 MiB. A background checkpoint starts
+    /// at half of it, and writers wait only if the other half fills meanwhile.
     ///
     /// Time to open after a crash depends on it, and on [`log_segment_bytes`](Self::log_segment_bytes).
     pub memtable_bytes_max: usize,
-    /// The length of the files of the log. Defaults to 64 MiB.
+    /// The size of a WAL segment. Defaults to 64 MiB.
     ///
-    /// A file is removed when every database has written what is in it to its own file.
+    /// A segment is removed once all its records are checkpointed.
     pub log_segment_bytes: usize,
-    /// Whether to open databases that were not closed although the log is missing, which has what was
-    /// written to them last. Defaults to false: they are refused with
+    /// Whether to open uncleanly closed databases whose WAL is missing. Defaults to false, which fails with
     /// [`Error::MissingLog`](crate::Error::MissingLog).
     ///
-    /// Each is then as it was at some moment before: what was committed later is lost. Imports from after that
-    /// moment are there.
+    /// Each reverts to an earlier consistent state, except that later imports remain.
     pub accept_missing_log: bool,
     /// Whether the caller has a list of the databases, and calls [`Store::release_log`](crate::Store::release_log) after opening.
     /// Defaults to false: what the log has of a database without a file is dropped, as that of a deleted one.
@@ -56,7 +53,7 @@ pub struct Options {
     pub(crate) master_keys: Option<MasterKeys>,
     pub(crate) manual_checkpoints: bool,
     pub(crate) is_packed: fn(&str) -> bool,
-    /// Whether each new database is.
+    /// Whether all new databases are encrypted.
     pub(crate) encrypts_all: bool,
 }
 
@@ -82,7 +79,7 @@ impl Default for Options {
 }
 
 impl Options {
-    /// Those for opening the same folder without writing to it, while the lock is held elsewhere.
+    /// Returns options for opening the same folder read-only, while the caller holds the lock.
     pub(crate) fn to_look(&self) -> Self {
         Self {
             read_only: true,
@@ -179,8 +176,7 @@ impl Options {
         self
     }
 
-    /// Gives the keys for databases that are encrypted: those that are created so, or
-    /// [encrypted](crate::Database::encrypt) later, and all new ones if `encrypts_all`.
+    /// Sets the master keys for encrypted databases. With `encrypts_all`, every new database is encrypted.
     #[cfg(feature = "encryption")]
     #[must_use]
     pub fn master_keys(mut self, keys: MasterKeys, encrypts_all: bool) -> Self {

@@ -1,4 +1,4 @@
-//! The state that a store shares with its databases and snapshots: the folder, the log, and the open databases.
+//! The registry of a store's open databases, with the resources that they share.
 //!
 //! Invariants:
 //! 1. There is at most one open [`Inner`] for each name.
@@ -33,22 +33,22 @@ use crate::worker::Worker;
 pub(crate) struct Shared {
     pub(crate) folder: Arc<dyn Folder>,
     pub(crate) options: Options,
-    /// None where nothing is durable anyway.
+    /// `None` for a store in memory.
     pub(crate) log: Option<Arc<Log>>,
     databases: Mutex<BTreeMap<String, Arc<Slot>>>,
     pub(crate) open: Arc<OpenDatabases>,
-    /// How long transactions took.
+    /// Commit latencies.
     pub(crate) commits: Arc<Histogram>,
     wal_writer: Arc<WalWriter>,
     is_closed: AtomicBool,
     pub(crate) process: Process,
     /// The databases that have files of a [journal](crate::journal).
     pub(crate) journaled: Mutex<BTreeSet<String>>,
-    /// Locked while the store is closed.
+    /// The folder lock. Its mutex is held during closing.
     lock: Mutex<Option<Lock>>,
 }
 
-/// The place of one database, locked while it is opened or deleted.
+/// The registry slot of one database, locked while it is opened or deleted.
 pub(crate) type Slot = Mutex<Option<Arc<Inner>>>;
 
 impl std::fmt::Debug for Shared {
@@ -61,7 +61,7 @@ impl std::fmt::Debug for Shared {
 }
 
 impl Shared {
-    /// Makes the folder if it is not there, and opens its log.
+    /// Creates the folder if necessary, and opens its WAL.
     pub(crate) fn open(folder: Arc<dyn Folder>, mut options: Options) -> Result<Self, Error> {
         if !options.read_only {
             folder
@@ -113,7 +113,7 @@ impl Shared {
         self.folder.locate(path)
     }
 
-    /// The names in the folder that can be those of databases.
+    /// Returns the folder's entries that are valid database names.
     pub(crate) fn folder_names(&self) -> Result<Vec<String>, Error> {
         let names = self.folder.list("");
         let mut names = names.map_err(|source| io_error(&*self.folder, "list", "", source))?;
@@ -254,7 +254,7 @@ impl Shared {
         Ok(inner)
     }
 
-    /// Reads a database from its file and the log, if that has all that it had once.
+    /// Recovers a database, and fails if the WAL has lost any of its records.
     fn load(&self, engine: &Arc<Engine>, files: &Files, limits: Limits) -> Result<Opened, Error> {
         let log = self.log.as_deref();
         let opened = load(engine, files, log, limits, self.options.read_only)?;
@@ -267,7 +267,7 @@ impl Shared {
 
     pub(crate) fn close(&self) -> Result<(), Error> {
         if self.process.is_forked() {
-            // The child gives up its share of the lock, so that it can open the store itself when the parent has ended.
+            // The child closes its copy of the lock, so that it can open the store after the parent exits.
             drop(self.lock.try_lock().map(|mut held| held.take()));
             return Err(Error::Forked);
         }
@@ -300,9 +300,8 @@ impl Drop for Shared {
     }
 }
 
-/// Refuses what is not one plain name of a folder. A dot at the end is kept by all file systems
-/// but those of Windows. There, and where case is ignored, a second name for the folder of a database is
-/// found out by the name in its file.
+/// Fails unless `name` is a portable folder name. Windows drops a trailing dot, and some file systems ignore case; the
+/// name stored in the file detects such aliases.
 pub(crate) fn check_name(name: &str) -> Result<(), Error> {
     let is_plain = |c: char| !c.is_control() && !r#"/\:*?"<>|"#.contains(c);
     let is_name = !name.is_empty()

@@ -1,7 +1,6 @@
 //! The counters and gauges of a store.
 //!
-//! Counters are added to without a lock and without memory. Whatever else there is to tell is found out when it is asked for,
-//! and no file is opened or kept open for it but to see how long it is.
+//! Counting takes no lock and allocates nothing. Gauges are computed on demand, and resume no suspended database.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -14,71 +13,71 @@ use crate::log::Log;
 use crate::shared::Shared;
 use crate::store::Store;
 
-/// Whether a store takes transactions.
+/// The ability of a store to accept writes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Writing {
-    /// It does.
+    /// Writes are accepted.
     #[default]
     Possible,
-    /// It was opened to be read.
+    /// The store was opened read-only.
     ReadOnly,
-    /// The disk had no room for the last one. The next one is tried all the same.
+    /// The last write found the disk full. The next one is still attempted.
     DiskFull,
-    /// The log could not be written, so that nothing is taken until the store is opened again.
+    /// A WAL write failed. All writes are refused until the store is reopened.
     Failed,
 }
 
-/// Whether a store can be used.
+/// The health of a store.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct Health {
-    /// Whether transactions are taken.
+    /// The ability to accept writes.
     pub writing: Writing,
-    /// How much more the disk takes, if that is known.
+    /// The free disk space, if known.
     pub disk_free_bytes: Option<u64>,
 }
 
-/// What a store has counted, and what it takes.
+/// The counters and sizes of a store.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Statistics {
-    /// Whether it can be used.
+    /// The current health.
     pub health: Health,
-    /// How long transactions took from when they were planned until they were durable.
+    /// Commit latencies, from the end of planning to durability.
     pub commits: Durations,
-    /// How long it took each time to make the log durable.
+    /// WAL sync latencies.
     pub log_syncs: Durations,
-    /// How long the files of the log are.
+    /// The total size of the WAL segments.
     pub log_bytes: u64,
     /// All databases, by name.
     pub databases: Vec<DatabaseStatistics>,
 }
 
-/// What was counted of one database, and what it takes.
+/// The counters and sizes of one database.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct DatabaseStatistics {
     /// The name.
     pub name: String,
-    /// How many transactions were committed.
+    /// The number of committed transactions.
     pub commits: u64,
-    /// How often a transaction met the change of another one: it was planned again, or [refused](crate::Database::count_conflict).
+    /// The number of conflicts: retries of a plan, and those [counted by the caller](crate::Database::count_conflict).
     pub conflicts: u64,
-    /// How long its file is.
+    /// The length of its file.
     pub file_bytes: u64,
-    /// How much memory is taken by what is not in its file yet.
+    /// The total size of its memtables.
     pub memtable_bytes: u64,
     /// Whether it refuses all transactions because its file could not be written.
     pub has_failed: bool,
 }
 
-/// What is counted of each database.
+/// The live counters of one database.
 #[derive(Debug)]
 pub(crate) struct Counters {
     commits: AtomicU64,
     conflicts: AtomicU64,
-    /// Those of all databases.
+    /// Commit latencies, shared by all databases.
     durations: Arc<Histogram>,
 }
 
@@ -102,7 +101,7 @@ impl Counters {
 }
 
 impl Store {
-    /// Returns whether the store can be used. Costs next to nothing.
+    /// Returns the store's health, without reading any file.
     ///
     /// # Errors
     ///
@@ -121,7 +120,7 @@ impl Store {
         })
     }
 
-    /// Returns what was counted since the store was opened. Looks at the length of each file, and waits for nothing.
+    /// Returns the counters since opening, and the current sizes. Reads the length of each file.
     ///
     /// # Errors
     ///

@@ -1,4 +1,4 @@
-//! A folder of databases: opening, creating, deleting and closing them.
+//! The public handle of a store: opens, creates, deletes and closes the databases in one folder.
 
 use std::sync::Arc;
 
@@ -25,8 +25,8 @@ pub struct Store {
 }
 
 impl Store {
-    /// Opens the store in `folder`. Databases are opened when they are asked for, except after a
-    /// crash: then those that are in the log are, which takes time for what is in it.
+    /// Opens the store in `folder`. Databases open on demand, except after a crash: those with WAL records are
+    /// recovered now.
     ///
     /// Nothing here keeps others from opening the same folder: put a [`Lock`](crate::Lock) into the options.
     ///
@@ -42,8 +42,7 @@ impl Store {
         Ok(store)
     }
 
-    /// Refuses a folder that has lost its log or the end of it, if that had something that no file has;
-    /// or goes on without.
+    /// Fails if the WAL or its tail is lost while a dirty file needs it, unless the options accept the loss.
     fn check_log_is_there(&self) -> Result<(), Error> {
         let Some(log) = &self.shared.log else {
             return Ok(());
@@ -55,9 +54,9 @@ impl Store {
         for name in self.databases()? {
             match self.shared.files(&name).needs_log() {
                 Ok(true) => databases.push(name),
-                // Another program may know what it lacks.
+                // The file may need the WAL, and be readable later or with other keys.
                 Err(error @ (Error::Io { .. } | Error::Encrypted { .. })) => return Err(error),
-                // What is wrong with the file is reported when it is asked for.
+                // Opening the database will report its error.
                 Ok(false) | Err(_) => {}
             }
         }
@@ -86,14 +85,14 @@ impl Store {
         })
     }
 
-    /// Whether there is a log, with its end.
+    /// Returns whether the WAL exists and has its last segment.
     pub(crate) fn has_log(&self) -> bool {
         let log = self.shared.log.as_ref();
         log.is_some_and(|log| log.is_begun() && !log.lacks_end())
     }
 
-    /// After a crash, opens the databases that are in the log, so that it does not wait for ever
-    /// for one that is not asked for. What goes wrong with one is reported when it is asked for.
+    /// Opens the databases that have WAL records, so that an unused one cannot retain segments for ever. A database
+    /// that fails to open reports that on its first use.
     fn recover(&self) -> Result<(), Error> {
         if let Some(log) = self.open_logged()?
             && !self.shared.options.has_list
@@ -103,8 +102,9 @@ impl Store {
         Ok(())
     }
 
-    /// Drops what the log has of deleted databases, and keeps that of those without a file for which `is_lost` is true. Returns their
-    /// names. Until they are put back or [given up](Self::give_up_lost), no segment of the log is removed.
+    /// Discards the WAL records of deleted databases. Keeps those of databases without a file for which `is_lost` is
+    /// true, and returns their names. The WAL removes no segment until they are restored or
+    /// [discarded](Self::give_up_lost).
     ///
     /// # Errors
     ///
@@ -127,16 +127,16 @@ impl Store {
         Ok(lost)
     }
 
-    /// Drops what the log has of a database without a file, which the caller has taken off its list.
+    /// Discards the WAL records of a database that has no file and is no longer on the caller's list.
     pub fn give_up_lost(&self, name: &str) {
         if let Some(log) = self.shared.log() {
             log.forget_found(|found| found == Some(name));
         }
-        // One that stays is not applied to the next database of the name, whose salt differs.
+        // A leftover journal is harmless: the next database of this name has another salt.
         let _ = crate::journal::remove(&self.shared, name);
     }
 
-    /// Opens the databases that are in the log. Returns the log if all are open and it still has records, which no file needs.
+    /// Opens the databases that have WAL records. Returns the WAL if all are open and it still has orphaned records.
     fn open_logged(&self) -> Result<Option<&Log>, Error> {
         let Some(log) = self.shared.log() else {
             return Ok(None);
@@ -152,12 +152,12 @@ impl Store {
         if !log.has_found() {
             return Ok(None);
         }
-        // What is left is of databases that were deleted or lost, or whose folders have other names now.
+        // The remaining records belong to deleted, lost or renamed databases.
         let mut all_are_open = true;
         for name in self.shared.folder_names()? {
             all_are_open &= match self.database_exists(&name) {
                 Ok(true) => self.database(&name).is_ok(),
-                // Its deletion may be taken back, and what is saved of it may need the log.
+                // An unfinished deletion or salvage may still need the WAL.
                 Ok(false) => {
                     let files = self.shared.files(&name);
                     matches!(files.is_being_deleted(), Ok(false))
@@ -169,8 +169,7 @@ impl Store {
         Ok(all_are_open.then_some(log))
     }
 
-    /// Opens the database of this name, or creates it. Opening one that is open already costs
-    /// nothing; opening one after a crash takes time for reading what is alive in it.
+    /// Opens or creates a database. This is cheap if it is already open. After a crash it replays the WAL.
     ///
     /// # Errors
     ///
@@ -180,8 +179,8 @@ impl Store {
         self.database_or_create(name, false, |_| Ok(()))
     }
 
-    /// Opens the database of this name, or creates it with what `fill` writes to it: a crash, or an error,
-    /// leaves all of that or no database. A new one is encrypted if `is_encrypted` says so, or the options.
+    /// Opens a database, or creates it atomically with the content that `fill` writes. A new one is encrypted if
+    /// `is_encrypted` or the options say so.
     ///
     /// # Errors
     ///
@@ -243,12 +242,12 @@ impl Store {
         Ok(databases)
     }
 
-    /// Has everything that is encrypted need the last of the master keys alone: the others can be given up then. Data is
-    /// not written again for it, but for what the log has.
+    /// Rotates all encrypted databases to the newest master key, so that the others can be removed. Rewraps the data
+    /// keys and checkpoints the WAL; it rewrites no data file.
     ///
     /// # Errors
     ///
-    /// [`Error::Closed`], [`Error::ReadOnly`], [`Error::Encrypted`] or [`Error::Io`]. What was done so far stays so; try again.
+    /// [`Error::Closed`], [`Error::ReadOnly`], [`Error::Encrypted`] or [`Error::Io`]. The call is idempotent: retry it.
     pub fn renew_keys(&self) -> Result<(), Error> {
         self.shared.check_open()?;
         if self.shared.options.read_only {
@@ -256,7 +255,7 @@ impl Store {
         }
         if let Some(log) = &self.shared.log {
             for name in log.found_names() {
-                // What the log has of it needs its key until it is opened.
+                // Its WAL records need the old key until they are replayed.
                 if self.database_exists(&name)? {
                     self.database(&name)?;
                 }
@@ -265,8 +264,8 @@ impl Store {
         rekey::renew_keys(&self.shared)
     }
 
-    /// Returns the name of the database that differs from `name` in upper and lower case alone, if there
-    /// is one. Where the file system ignores case, both would be in one folder.
+    /// Returns the database whose name differs from `name` only in case. On a case-insensitive file system they would
+    /// share a folder.
     ///
     /// # Errors
     ///
@@ -294,9 +293,9 @@ impl Store {
         self.delete_listed_database(name, || Ok(()))
     }
 
-    /// Deletes a database that is on a list of the caller's. `forget` takes it off that list, durably,
-    /// and decides: when it fails, the database is as it was. After a crash
-    /// [`finish_deletions`](Self::finish_deletions) asks the list.
+    /// Deletes a database that the caller lists elsewhere. `forget` removes it from that list durably, and is the
+    /// commit point: if it fails, the database is unchanged. After a crash, call
+    /// [`finish_deletions`](Self::finish_deletions).
     ///
     /// `forget` must not write to the database.
     ///
@@ -323,7 +322,7 @@ impl Store {
         let files = slot.as_ref().map_or(&closed, |inner| &inner.files);
         files.delete(forget, is_undecided)?;
         if let Some(inner) = slot.take() {
-            // Whatever goes wrong in a database that is deleted is of no interest.
+            // Errors of a deleted database do not matter.
             let _ = inner.close(Stop::Deleted);
             if let Some(log) = log {
                 log.forget(inner.stream);
@@ -332,15 +331,14 @@ impl Store {
                 }
             }
         }
-        // One that could not be opened has not taken its records.
+        // A database that failed to open has left its recovered records.
         self.give_up_lost(name);
         // If this fails, the next opening does it.
         let _ = closed.remove();
         Ok(())
     }
 
-    /// Finishes the deletions that a crash cut short: a database that `is_listed` still is there
-    /// again, and of others the files are removed.
+    /// Resolves deletions that a crash interrupted: restores each database that `is_listed`, and removes the others.
     ///
     /// # Errors
     ///
@@ -391,9 +389,8 @@ impl Store {
         &self.shared
     }
 
-    /// Waits for the writes on their way, makes them durable and closes all files. Everything
-    /// asked of the store or its databases and snapshots afterwards fails with [`Error::Closed`].
-    /// Closing twice is no error.
+    /// Commits the pending writes and closes all files. Afterwards the store, its databases and their snapshots fail
+    /// with [`Error::Closed`]. Closing is idempotent.
     ///
     /// # Errors
     ///

@@ -1,7 +1,6 @@
-//! Locking that a panicking thread cannot spoil for the others.
+//! Lock helpers that ignore poisoning.
 //!
-//! Every structure behind these locks is changed in steps that each leave it whole, so the
-//! poisoning of the standard library's locks carries no information here.
+//! Every update under these locks leaves the data consistent, so poisoning carries no information.
 
 use std::sync::{Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 

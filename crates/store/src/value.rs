@@ -1,4 +1,4 @@
-//! Bytes as they are read, and as they are written.
+//! The value buffers of reads and writes.
 
 use std::fmt;
 use std::ops::Deref;
@@ -47,11 +47,10 @@ impl fmt::Debug for Value {
     }
 }
 
-/// From this length on, copying costs more than counting who has the bytes.
+/// The length from which copying costs more than reference counting.
 const SHARED_BYTES_MIN: usize = 4_096;
 
-/// A value on its way to the disk. It is in a write set, a record of the log and a memtable at the same
-/// time; a long one is in memory once.
+/// A written value. The write set, the WAL record and the memtable share one buffer if it is long.
 #[derive(Clone)]
 pub(crate) enum Written {
     Own(Vec<u8>),

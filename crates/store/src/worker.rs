@@ -1,11 +1,11 @@
-//! A thread of the background that is there only while there is something to do.
+//! An on-demand background thread, which exits when it has no work.
 
 use std::sync::{Arc, Mutex};
 use std::thread::{self, JoinHandle};
 
 use crate::sync::lock;
 
-/// A place for one thread at a time.
+/// A handle that runs at most one thread at a time.
 #[derive(Debug)]
 pub(crate) struct Worker {
     name: &'static str,
@@ -14,7 +14,7 @@ pub(crate) struct Worker {
 
 #[derive(Debug, Default)]
 struct State {
-    /// Whether something came up since the thread last looked.
+    /// Whether work was requested since the last run started.
     is_requested: bool,
     is_running: bool,
     thread: Option<JoinHandle<()>>,
@@ -28,8 +28,7 @@ impl Worker {
         }
     }
 
-    /// Has a thread do all that there is to do from now on: the one that is at work, once more, or a new one.
-    /// Returns whether there is one.
+    /// Requests a run of `work`: the running thread repeats, or a new one starts. Returns false if none could start.
     pub(crate) fn start(&self, work: impl Fn() + Send + 'static) -> bool {
         let mut state = lock(&self.state);
         state.is_requested = true;
@@ -55,7 +54,7 @@ impl Worker {
     pub(crate) fn join(&self) {
         let thread = lock(&self.state).thread.take();
         if let Some(thread) = thread {
-            // What went wrong in there, it has told where it matters.
+            // The work reports its own failures.
             let _ = thread.join();
         }
     }

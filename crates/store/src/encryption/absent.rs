@@ -1,4 +1,4 @@
-//! What there is without the feature `encryption`: no keys, so that none of this is ever called.
+//! The stand-in for `MasterKeys` without the feature `encryption`.
 
 use std::convert::Infallible;
 use std::io;
@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use crate::folder::Backing;
 
-/// Keys that cannot be had.
+/// An uninhabited type, so none of its methods can run.
 #[derive(Clone, Debug)]
 pub(crate) struct MasterKeys(Infallible);
 

@@ -9,7 +9,7 @@ use super::keys::MasterKeys;
 use super::xts::{BLOCK_BYTES, Xts};
 use crate::folder::Backing;
 
-/// How much is encrypted and written at once.
+/// The maximum size of one encrypted write.
 const PIECE_BYTES: usize = 1 << 20;
 
 /// A file that encrypts what is written to it.
@@ -38,12 +38,12 @@ impl MasterKeys {
         Ok(Arc::new(EncryptedFile::new(file, &header)))
     }
 
-    /// Whether an encrypted file has its key twice, as it should.
+    /// Returns whether both copies of a file's data key are intact.
     pub(crate) fn is_file_whole(&self, file: &dyn Backing) -> io::Result<bool> {
         Ok(Header::read(self, file)?.is_whole(self, file))
     }
 
-    /// Writes the key of a file again, encrypted with the current master key, so that no other is needed.
+    /// Rewraps a file's data key with the current master key.
     pub(crate) fn renew_file(&self, file: &dyn Backing) -> io::Result<()> {
         Header::read(self, file)?.renew(self, file)
     }
@@ -65,7 +65,7 @@ impl EncryptedFile {
         Ok(())
     }
 
-    /// Reads a block of which a part is written. It may be the first that is written of it.
+    /// Reads a block for a partial overwrite, if it exists.
     fn read_edge(&self, offset: u64, block: &mut [u8]) -> io::Result<()> {
         if offset < self.length()? {
             self.read_blocks(offset, block)?;
@@ -74,7 +74,7 @@ impl EncryptedFile {
     }
 }
 
-/// The blocks that some bytes are in: where they begin, how many bytes stand before those, and how long they are.
+/// Aligns a byte range to blocks. Returns the aligned offset, the leading padding and the aligned length.
 fn blocks_around(offset: u64, count: usize) -> (u64, usize, usize) {
     let before = usize::try_from(offset % BLOCK_BYTES as u64).unwrap_or(0);
     let length = (before + count).next_multiple_of(BLOCK_BYTES);

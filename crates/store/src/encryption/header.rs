@@ -1,18 +1,17 @@
-//! The header of an encrypted file, which has its key.
+//! The header of an encrypted file, which holds its wrapped data key.
 //!
 //! ```text
 //! 0        512         61440    61952         65536
 //! | header | nothing   | header | nothing     | what the file holds
 //! ```
 //!
-//! The key of the file is random, and encrypted with a master key. It stands there twice, far enough apart for a
-//! damaged part of a disk to leave one of them. Each is in a sector of its own, and can be written again, with another
-//! master key, at any time.
+//! The data key is random, and wrapped with a master key. Its two slots are far enough apart that local disk damage
+//! leaves one. Each has its own sector, and can be rewrapped at any time.
 //!
 //! Files of format 1 have both within the first 4096 bytes. Compacting makes files of format 2 of them.
 //!
 //! Invariants:
-//! 1. At least one place has the key, whole and durable. Where both have one, it is the same key.
+//! 1. At least one slot has the key, intact and durable. If both do, it is the same key.
 
 use std::io;
 
@@ -23,15 +22,15 @@ use super::xts::KEY_BYTES;
 use super::{AROUND_BYTES, HEADERS_AT, MAGIC, START_BYTES, format_of};
 use crate::folder::Backing;
 
-/// Where headers of a format have what.
+/// The offsets of one header format.
 #[derive(Debug)]
 struct Layout {
     format: u32,
-    /// How long the header is: some pages, so that pages lie as they do in other files.
+    /// The header's length: whole pages, to preserve alignment.
     bytes: u64,
     /// The sectors with the key.
     places: [u64; 2],
-    /// Where the key begins in them. What a file begins with is in front of it, if there is room.
+    /// The offset of the key in a slot. Format 2 has the magic and the format before it.
     key_at: usize,
 }
 
@@ -45,7 +44,7 @@ const LAYOUTS: [Layout; 2] = [
     LAYOUT,
 ];
 
-/// That of the files this crate makes.
+/// The layout of new files.
 const LAYOUT: Layout = Layout {
     format: 2,
     bytes: 64 << 10,
@@ -55,7 +54,7 @@ const LAYOUT: Layout = Layout {
 
 const SECTOR_BYTES: usize = 512;
 const WRAPPED_BYTES: usize = KEY_BYTES + AROUND_BYTES;
-/// What a key belongs to.
+/// The associated data of a wrapped key.
 const ASSOCIATED: &[u8] = b"file";
 
 type Key = Zeroizing<[u8; KEY_BYTES]>;
@@ -64,7 +63,7 @@ type Key = Zeroizing<[u8; KEY_BYTES]>;
 pub(super) struct Header {
     layout: &'static Layout,
     pub key: Key,
-    /// Which of the places it was read from.
+    /// The slot that the key was read from.
     place: usize,
 }
 
@@ -73,7 +72,7 @@ fn invalid(detail: impl Into<String>) -> io::Error {
 }
 
 impl Header {
-    /// Begins an empty file, with a key of its own.
+    /// Initializes an empty file with a new data key.
     pub fn create(keys: &MasterKeys, file: &dyn Backing) -> io::Result<Self> {
         let mut key = Zeroizing::new([0; KEY_BYTES]);
         fill_randomly(&mut *key)?;
@@ -91,7 +90,7 @@ impl Header {
 
     /// Reads the header of an encrypted file, of which the beginning may be lost.
     pub fn read(keys: &MasterKeys, file: &dyn Backing) -> io::Result<Self> {
-        // Where a key can be decrypted, the format is certain.
+        // A key that decrypts proves the format.
         let mut found = LAYOUTS.iter().flat_map(|layout| {
             [0, 1].into_iter().filter_map(move |place| {
                 let key = layout.read_key(keys, file, place).ok()?;
@@ -112,12 +111,12 @@ impl Header {
         })
     }
 
-    /// How long it is.
+    /// Returns the header's length.
     pub fn bytes(&self) -> u64 {
         self.layout.bytes
     }
 
-    /// Whether both places have the key.
+    /// Returns whether both slots have the key.
     pub fn is_whole(&self, keys: &MasterKeys, file: &dyn Backing) -> bool {
         let other = self.layout.read_key(keys, file, 1 - self.place);
         other.is_ok_and(|other| other == self.key)
@@ -125,7 +124,7 @@ impl Header {
 
     /// Writes the key again, encrypted with the current master key.
     pub fn renew(&self, keys: &MasterKeys, file: &dyn Backing) -> io::Result<()> {
-        // The place that it was read from comes last: the other one may be damaged, and a crash damages what is being written.
+        // Write the known-good slot last: the other may be damaged, and a crash can tear the one being written.
         for place in [1 - self.place, self.place] {
             self.write(keys, file, place)?;
             file.sync()?;

@@ -1,4 +1,4 @@
-//! Master keys, and what is encrypted with them directly.
+//! The master key ring, and authenticated encryption with XChaCha20-Poly1305.
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Debug};
@@ -18,9 +18,9 @@ const NONCE_BYTES: usize = 24;
 const TAG_BYTES: usize = 16;
 const _: () = assert!(AROUND_BYTES == NUMBER_BYTES + NONCE_BYTES + TAG_BYTES);
 
-/// The keys of a store, by numbers. Clones are the same keys.
+/// The numbered master keys of a store. Clones share them.
 ///
-/// What is encrypted carries the number of its key. The greatest number is used for what is new.
+/// Each ciphertext names its key. New data uses the highest number.
 #[derive(Clone)]
 pub struct MasterKeys(Arc<Shared>);
 
@@ -32,17 +32,17 @@ struct Shared {
     next: AtomicU64,
 }
 
-/// Why something could not be decrypted.
+/// The reason for a failed decryption.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Unreadable {
     /// The key is not among those that were given.
     #[error("master key {0} is not in the vault")]
     NoKey(u32),
-    /// It was changed or moved, or the key is another one of the same number.
+    /// Authentication failed: the ciphertext, the associated data or the key differs.
     #[error("it was changed, or master key {0} of the vault is not the one it was encrypted with")]
     Changed(u32),
-    /// It is too short for what it should be.
+    /// The ciphertext is truncated.
     #[error("it is not complete")]
     Incomplete,
 }
@@ -67,13 +67,13 @@ impl MasterKeys {
         })))
     }
 
-    /// Adds a key. It is used for what is new if its number is the greatest.
+    /// Adds a key. It becomes the current one if its number is the highest.
     pub fn add(&self, number: u32, key: &[u8; KEY_BYTES]) {
         let mut keys = self.0.keys.write().unwrap_or_else(PoisonError::into_inner);
         keys.insert(number, XChaCha20Poly1305::new(key.into()));
     }
 
-    /// Forgets a key. What is encrypted with it cannot be read any more.
+    /// Removes a key. Data encrypted with it becomes unreadable.
     pub fn remove(&self, number: u32) {
         let mut keys = self.0.keys.write().unwrap_or_else(PoisonError::into_inner);
         keys.remove(&number);
@@ -88,7 +88,7 @@ impl MasterKeys {
     fn nonce(&self) -> [u8; NONCE_BYTES] {
         let mut nonce = [0; NONCE_BYTES];
         let (random, counter) = nonce.split_at_mut(self.0.nonce.len());
-        // Random each time: a machine may go on twice from the same moment.
+        // Use fresh randomness each time: a cloned virtual machine would repeat the counter.
         if fill_randomly(random).is_err() {
             random.copy_from_slice(&self.0.nonce);
         }
@@ -97,11 +97,11 @@ impl MasterKeys {
         nonce
     }
 
-    /// Encrypts what `bytes` has from `start` on. It can be decrypted with the same `associated` only.
+    /// Encrypts `bytes[start..]` in place, which adds 44 bytes. Decryption needs the same `associated` data.
     ///
     /// # Panics
     ///
-    /// When there is no key.
+    /// If there is no key.
     pub fn encrypt(&self, associated: &[u8], bytes: &mut Vec<u8>, start: usize) {
         let nonce = self.nonce();
         let prefix = [0; NUMBER_BYTES + NONCE_BYTES];
@@ -120,11 +120,11 @@ impl MasterKeys {
         }
     }
 
-    /// Decrypts what was [encrypted](Self::encrypt).
+    /// Decrypts the output of [`encrypt`](Self::encrypt).
     ///
     /// # Errors
     ///
-    /// [`Unreadable`] when anything about it was changed, or there is no key for it.
+    /// [`Unreadable`] if authentication fails or the key is missing.
     pub fn decrypt(&self, associated: &[u8], encrypted: &[u8]) -> Result<Vec<u8>, Unreadable> {
         let (number, rest) = encrypted
             .split_first_chunk()

@@ -1,4 +1,4 @@
-//! Files and records that cannot be read without a key.
+//! Encryption at rest for database files and WAL records.
 //!
 //! ```text
 //! master keys      given by the program, by numbers; the greatest is used for what is new
@@ -6,12 +6,10 @@
 //!   `-- records    of databases that are encrypted, in the log                  (../log/record.rs)
 //! ```
 //!
-//! Another master key is taken by writing the headers again, another data key by writing the file again,
-//! which is what compacting does.
+//! Rotating the master key rewrites only the headers. Compaction rotates a file's data key.
 //!
-//! Pages are encrypted with AES-256-XTS, each 16 bytes by themselves and bound to their place: a torn write damages only what
-//! was being written, as everything above relies on. All else is encrypted with XChaCha20-Poly1305, and
-//! bound to what it is.
+//! Pages use AES-256-XTS, so a torn write damages only the blocks being written, which the B+ tree relies on.
+//! Everything else uses XChaCha20-Poly1305 with associated data.
 //!
 //! Without the feature `encryption` there are no keys, and encrypted files are refused by name.
 
@@ -43,14 +41,14 @@ use crate::folder::Backing;
 #[cfg(feature = "encryption")]
 use crate::folder::{Folder, OpenMode};
 
-/// What an encrypted file begins with. No plain one does.
+/// The first bytes of an encrypted file.
 const MAGIC: &[u8; 8] = b"BonsaiEn";
-/// How long that is, with the format of the header behind it.
+/// The length of the magic and the header format.
 const START_BYTES: usize = MAGIC.len() + 4;
-/// Where it stands. Files of the first format have it in the first place alone.
+/// The offsets of the header's copies. Format 1 has the magic only at the first.
 const HEADERS_AT: [u64; 2] = [0, 60 << 10];
 
-/// How many bytes encrypting adds: the number of the key, the nonce and the tag.
+/// The ciphertext overhead: key number, nonce and tag.
 pub(crate) const AROUND_BYTES: usize = 4 + 24 + 16;
 
 /// Whether a file is encrypted.
@@ -67,7 +65,7 @@ fn format_of(file: &dyn Backing) -> io::Result<Option<u32>> {
             break;
         }
         match file.read(place, &mut start) {
-            // What the second place has in it is of programs.
+            // In a plaintext file, the second offset holds user data.
             Ok(()) if has_header(&start) => break,
             Ok(()) => {}
             Err(error) => is_read = Err(error),

@@ -1,20 +1,19 @@
 //! AES-256 in XTS mode (IEEE 1619), by sectors of 4 KiB.
 //!
-//! Each block of 16 bytes is encrypted by itself, in a way that depends on its place. What was never written
-//! reads as zeros, as in any file: a block of zeros stands for itself. What is encrypted becomes one by a chance
-//! of one in 2^128.
+//! Each 16-byte block is encrypted independently, with a tweak from its offset. An all-zero block decrypts to zeros, so
+//! holes read as in any file. A real ciphertext is zero with a probability of 2^-128.
 
 use aes::Aes256;
 use aes::cipher::{Array, BlockCipherDecrypt, BlockCipherEncrypt, KeyInit};
 
-/// What is encrypted by itself.
+/// The AES block size.
 pub(super) const BLOCK_BYTES: usize = 16;
-/// The lengths of the keys for blocks and for places, together.
+/// The combined length of the block key and the tweak key.
 pub(super) const KEY_BYTES: usize = 64;
 
 const SECTOR_BYTES: usize = 4096;
 const SECTOR_BLOCKS: u64 = (SECTOR_BYTES / BLOCK_BYTES) as u64;
-/// How many blocks are encrypted at once: the processor works on several at a time.
+/// The number of blocks per batch, which the processor pipelines.
 const BATCH_BLOCKS: usize = 32;
 
 type Block = [u8; BLOCK_BYTES];
@@ -33,7 +32,7 @@ impl Xts {
         }
     }
 
-    /// Encrypts whole blocks, which are to stand at `offset`. That is a multiple of their length.
+    /// Encrypts whole blocks for the block-aligned `offset`.
     pub(super) fn encrypt(&self, offset: u64, bytes: &mut [u8]) {
         let mut tweaks = Tweaks::new(&self.places, offset);
         for batch in batches(bytes) {
@@ -45,7 +44,7 @@ impl Xts {
         }
     }
 
-    /// Decrypts whole blocks, which stand at `offset`.
+    /// Decrypts whole blocks from `offset`.
     pub(super) fn decrypt(&self, offset: u64, bytes: &mut [u8]) {
         let mut tweaks = Tweaks::new(&self.places, offset);
         for batch in batches(bytes) {
@@ -81,7 +80,7 @@ fn mix(blocks: &mut [Block], tweaks: &[u128; BATCH_BLOCKS]) {
     }
 }
 
-/// What makes each block differ from the same one elsewhere.
+/// The tweaks of consecutive blocks.
 struct Tweaks<'a> {
     places: &'a Aes256,
     /// The number of the next block in the file.
@@ -134,7 +133,7 @@ mod tests {
         std::array::from_fn(|at| u8::try_from(at * 3).unwrap())
     }
 
-    /// What `cryptography` 48 for Python makes of the same, with sectors of 4 KiB.
+    /// The expected bytes come from Python's `cryptography` 48, with sectors of 4 KiB.
     #[test]
     fn the_bytes_are_those_of_the_standard() {
         let mut bytes = (0..2 * SECTOR_BYTES)

@@ -1,7 +1,7 @@
-//! Builds a tree from left to right, out of rows and of unchanged subtrees (bulk loading).
+//! The bulk loader, which builds a tree from left to right out of rows and unchanged subtrees.
 //!
 //! Invariants:
-//! 1. What waits on a level lies behind all that waits on the levels above.
+//! 1. The pending keys of a level sort after those of all higher levels.
 //! 2. Pages are filled. Only the last two in front of an unchanged subtree share their rows, unless a table ends there: it is appended to.
 
 use std::ops::Range;
@@ -23,7 +23,7 @@ pub(super) const LEAF_ROWS_MAX: usize = 500;
 const LOOKAHEAD_BYTES: usize = packed::DECODED_BYTES_MAX + BLOCK_BYTES;
 /// A page with less is merged with the next one.
 const UNDERFULL_BYTES: usize = BLOCK_BYTES / 4;
-/// A branch takes so many children, however long their separators are.
+/// The minimum fan-out, however long the separators are.
 const CHILDREN_MIN: usize = 4;
 /// Longer separators are cut. Shorter ones stay whole keys, which reports of damage can show.
 const SEPARATOR_BYTES: usize = 64;

@@ -1,4 +1,5 @@
-//! A cursor over a range of a tree, in either direction. It reads no page outside of the range, and can go on behind a damaged one.
+//! A B+ tree cursor over a key range, in either direction. It reads no page outside the range, and can skip a damaged
+//! one.
 
 use std::ops::{Bound, Range};
 use std::sync::Arc;

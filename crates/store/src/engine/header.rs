@@ -1,4 +1,4 @@
-//! The header of a file: two slots for commits, and flags that say which one counts and whether the file is open.
+//! The file header: two commit slots, a bit that selects the current one, and the dirty flag.
 //!
 //! A commit is written to the spare slot, and counts once one bit is flipped. Up to format 3 the files were redb's, whose header has
 //! the same frame. Its slots are read as well, so such a file is converted by its first commit.
@@ -96,14 +96,14 @@ fn u64_at(bytes: &[u8], at: usize) -> Option<u64> {
     Some(u64::from_le_bytes(*bytes.get(at..)?.first_chunk()?))
 }
 
-/// It lies in one sector, and is written as a whole.
+/// The header's bytes. They fit one sector, so a write is atomic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Header(pub [u8; SLOTS + 2 * SLOT_BYTES]);
 
 impl Header {
     pub const BLANK: Self = Self([0; SLOTS + 2 * SLOT_BYTES]);
 
-    /// That of an open file without rows.
+    /// Returns the header of an empty, dirty file.
     pub fn new() -> Self {
         let mut header = Self::BLANK
             .with_spare(&Commit::default())
@@ -133,7 +133,7 @@ impl Header {
         self
     }
 
-    /// Lets the other slot count.
+    /// Makes the other slot current.
     pub const fn flipped(mut self) -> Self {
         self.0[FLAGS] ^= SECOND_SLOT;
         self
@@ -155,7 +155,7 @@ impl Header {
         self.0[self.slot_start()] == REDB_SLOT
     }
 
-    /// Returns the commit that counts, unless it is damaged.
+    /// Returns the current commit, unless it is damaged.
     pub fn commit(&self, file: &dyn Backing) -> Option<Commit> {
         let slot = self.0[self.slot_start()..].first_chunk()?;
         match slot[0] {

@@ -37,7 +37,7 @@ impl Identity {
         }
     }
 
-    /// A full disk refuses the write. Any other failure is final.
+    /// Wraps a write error. A full disk is retryable; anything else is fatal.
     pub(super) fn write_failed(&self, source: io::Error) -> Error {
         if !is_full(&source) {
             return self.io("write", source);
@@ -55,7 +55,7 @@ impl Identity {
         }
     }
 
-    /// The log does not go on where the file ends.
+    /// Returns the error for a gap between the file and the WAL.
     pub(crate) fn missing_log(&self) -> Error {
         // The file is in the folder of the database, beside that of the log.
         let folder = self.path.ancestors().nth(2).unwrap_or(&self.path);
@@ -65,7 +65,7 @@ impl Identity {
         }
     }
 
-    /// What a closed file answers.
+    /// Returns the error for using a closed file.
     #[cold]
     pub(crate) fn gone(&self) -> Error {
         if self.status.load(Ordering::Acquire) == DELETED {

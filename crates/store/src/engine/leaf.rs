@@ -28,7 +28,7 @@ impl RowChecksum {
     }
 }
 
-/// Any other page is a leaf without rows.
+/// A view of a plain leaf. Any other page reads as a leaf without rows.
 #[derive(Clone, Copy)]
 pub(super) struct Leaf<'p> {
     page: &'p [u8],
@@ -112,7 +112,7 @@ impl<'p> Leaf<'p> {
         }
     }
 
-    /// Has each row of a damaged leaf be checked when it is read.
+    /// Forces a checksum test on each read of a damaged leaf's rows.
     pub fn distrust(page: &mut [u8]) {
         page[1] = 0;
     }
@@ -160,13 +160,13 @@ impl<'p> Leaf<'p> {
         (row, row < self.len && self.suffix(row).iter().eq(suffix))
     }
 
-    /// A value behind its checksum.
+    /// Returns a value with its checksum prefix.
     #[inline]
     pub fn stored_value(self, row: usize) -> &'p [u8] {
         self.field(self.len + row).unwrap_or_default()
     }
 
-    /// The place of a value that needs no check. It reads nothing of the value.
+    /// Returns the range of a value that needs no check, without reading it.
     #[inline]
     pub fn verified_value(self, row: usize) -> Option<std::ops::Range<usize>> {
         let place =
@@ -195,7 +195,7 @@ impl<'p> Leaf<'p> {
         checksum.matches.then_some(value)
     }
 
-    /// Keys, and values behind their checksums; `None` for a row whose offsets are damaged.
+    /// Returns keys and checksum-prefixed values, or `None` for a row with damaged offsets.
     pub fn rows(self) -> impl Iterator<Item = Option<(Vec<u8>, &'p [u8])>> {
         (0..self.len).map(move |row| {
             self.field(row)
@@ -212,7 +212,7 @@ impl<'p> Leaf<'p> {
     }
 }
 
-/// It is limited, so that all ends are in the first block.
+/// Returns the length of the shared prefix. The limit keeps all offsets in the first block.
 fn prefix_bytes(first: &[u8], last: &[u8]) -> usize {
     common_prefix(first, last).min(64)
 }

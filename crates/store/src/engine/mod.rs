@@ -1,10 +1,10 @@
-//! The file of a database: one copy-on-write B+ tree of [rows], written in sorted batches.
+//! The database file: one copy-on-write B+ tree of [rows](crate::rows), written in sorted batches.
 //!
 //! Invariants:
 //! 1. There is at most one commit at a time, and it is durable when it returns. One that the disk has no room for is refused.
 //! 2. After closing, nothing of the file is read or written, also if a snapshot is still held.
-//! 3. A file is marked as open, durably, before it is written and before the WAL has anything that it lacks. The mark is removed only
-//!    when everything is in the file.
+//! 3. The header's dirty flag is set durably before the first write to the file or its WAL stream. It is cleared only
+//!    when all commits are in the file.
 
 mod builder;
 mod cursor;
@@ -82,7 +82,7 @@ pub(crate) struct Engine {
     pub(crate) identity: Arc<Identity>,
     file: Arc<PageFile>,
     writer: Mutex<Writer>,
-    /// Spares transactions the lock of the writer.
+    /// A copy of the dirty flag, which transactions read without the writer's lock.
     is_marked: AtomicBool,
     read_only: bool,
 }
@@ -119,12 +119,12 @@ impl Engine {
         })
     }
 
-    /// Whether the file is marked as open.
+    /// Returns the dirty flag.
     pub(crate) fn is_marked(&self) -> bool {
         self.is_marked.load(Ordering::Acquire)
     }
 
-    /// Marks the file as open, durably: from here on the WAL may have more than the file.
+    /// Sets the dirty flag durably. From then on the WAL may be ahead of the file.
     pub(crate) fn mark(&self) -> Result<(), Error> {
         if !self.is_marked() {
             let mut writer = lock(&self.writer);
@@ -139,7 +139,7 @@ impl Engine {
         lock(&self.writer).sync_header(&*self.file.backing()?)
     }
 
-    /// Has the next commit remove the mark: there is nothing that the file will lack after it.
+    /// Makes the next commit clear the dirty flag. It must be the final checkpoint.
     pub(crate) fn end_with_next_commit(&self) {
         lock(&self.writer).is_ending = true;
     }
@@ -207,7 +207,7 @@ impl Engine {
         })
     }
 
-    /// Commits sorted rows, unless a key is taken.
+    /// Commits sorted rows, unless a key exists.
     pub(crate) fn import(
         &self,
         rows: &Import,
@@ -252,13 +252,13 @@ impl Engine {
         }
     }
 
-    /// Closes the file; snapshots of it answer with an error from here on. A file that does not have everything stays marked as open.
+    /// Closes the file, which fails its remaining snapshots. It stays dirty unless `is_complete`.
     pub(crate) fn close(&self, deleted: bool, is_complete: bool) -> Result<(), Error> {
         self.identity.mark_closed(deleted);
         let mut writer = lock(&self.writer);
         let backing = self.file.close().filter(|_| is_complete && !self.read_only);
         match backing.map(|backing| writer.close(&*backing)) {
-            // On a full disk it stays marked: the next opening looks into the WAL, and finds nothing.
+            // On a full disk it stays dirty, which only costs an empty replay.
             None | Some(Err(Error::CommitFailed { .. })) => Ok(()),
             Some(closed) => closed,
         }

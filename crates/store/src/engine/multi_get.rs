@@ -1,4 +1,4 @@
-//! Lookups of several keys at once.
+//! Multi-get: batched point lookups with group prefetching.
 
 use std::ops::Range;
 

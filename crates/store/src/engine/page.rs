@@ -28,7 +28,7 @@ pub(super) fn checksum(bytes: &[u8]) -> Checksum {
     XxHash3_128::oneshot(bytes).to_le_bytes()
 }
 
-/// The place of a page, and the checksum of its used bytes.
+/// The location of a page, and the checksum of its used bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct PageRef {
     /// The first block. Block 0 is the header.
@@ -130,7 +130,7 @@ pub(super) struct Branch<'p> {
 
 impl<'p> Branch<'p> {
     pub const HEADER_BYTES: usize = 8;
-    /// What a child takes beside its separator.
+    /// The size of a child without its separator.
     pub const CHILD_BYTES: usize = 28;
 
     #[inline]

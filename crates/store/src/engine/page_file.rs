@@ -23,10 +23,10 @@ pub(super) type Page = Arc<[u8]>;
 
 pub(super) struct PageFile {
     pub identity: Arc<Identity>,
-    /// Until it is closed: a snapshot that is still held does not keep the file open.
+    /// `None` after closing: a remaining snapshot does not keep the file open.
     backing: Mutex<Option<Arc<dyn Backing>>>,
     pub memory: Arc<MemoryBudget>,
-    /// Tells its pages in the cache from those of other files.
+    /// The file's id in the page cache.
     number: u64,
     read_ahead: RandomReadAhead,
 }
@@ -65,7 +65,7 @@ impl PageFile {
         self.page_near(at, 0, reuse)
     }
 
-    /// Does the same, and prefetches the bytes in front of `offset`.
+    /// Like `page`, and prefetches the bytes before `offset`.
     #[inline]
     pub fn page_near(&self, at: PageRef, offset: usize, reuse: Reuse) -> Result<Page, Error> {
         match self

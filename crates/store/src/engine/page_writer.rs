@@ -20,7 +20,7 @@ pub(super) struct PageWriter<'a> {
     /// For each size, the block below which no free extent is as long.
     searched: BTreeMap<u64, u64>,
     buffer: Vec<u8>,
-    /// Where the buffer goes.
+    /// The file offset of the buffer.
     offset: u64,
 }
 

@@ -10,7 +10,7 @@ use super::rows::is_less;
 /// A page that its tree holds: a branch, or the root.
 pub(super) struct Pinned {
     pub page: Page,
-    /// What all separators begin with.
+    /// The common prefix of all separators.
     prefix: Box<[u8]>,
     /// The next bytes of each. They take few cache lines, and decide most comparisons.
     heads: Box<[u32]>,

@@ -1,4 +1,4 @@
-//! Random read-ahead, as `InnoDB` has it: after several single reads in one extent, the operating system is asked for all of it.
+//! Random read-ahead, as in `InnoDB`: several reads within one extent trigger a prefetch of all of it.
 //!
 //! An extent takes as long to read as about six blocks, so a cold file gets warm several times sooner. Where reads are spread over many
 //! gigabytes, extents displace each other's counters, and nothing is read ahead.

@@ -1,4 +1,4 @@
-//! Rows: a table, a key and a value, as the file has them.
+//! Rows: their key encoding, checksums, size limits and key ranges.
 //!
 //! The key of a row is the number of the table, 4 bytes big-endian, then the key: rows of one
 //! table lie together, in the order of their keys. In a plain leaf, the value of a row is a CRC-32 (IEEE), 4 bytes
@@ -109,7 +109,7 @@ fn with_row_bound<T>(table: TableId, bound: Bound<&[u8]>, f: impl FnOnce(Bound<&
     }
 }
 
-/// Whether no key can lie within a range, so that asking an ordered map for it would panic.
+/// Returns whether a range is empty or inverted. `BTreeMap::range` would panic on the latter.
 pub(crate) fn is_void(range: KeyRange<'_>) -> bool {
     match range {
         (Bound::Included(start), Bound::Included(end)) => start > end,

@@ -1,13 +1,12 @@
-//! Reads rows out of a file that may not open, whatever is damaged in it.
+//! The salvage scan, which extracts rows from a corrupt B+ tree file.
 //!
-//! Rows have checksums that cover their keys, so a leaf with rows is known by itself, wherever it is.
+//! Row checksums cover the keys, so a leaf can be recognized without its parent.
 //!
-//! 1. The tree of rows is followed from the header, or from the newest free list. Each page is known by the checksum in
-//!    the one above it.
-//! 2. Where a page above others is damaged, all pages of the file are looked at that the tree did not lead to. Which of them count
-//!    is known from the [free list](super::free_list); if that is damaged as well, rows are found that were deleted or replaced, and said to be
-//!    uncertain. Only keys are taken to which the tree did not lead.
-//! 3. No page is followed twice, so pages that lead to each other end.
+//! 1. The scan walks the tree from the header, or from the newest free list, and verifies each page against its parent.
+//! 2. If a branch is damaged, it searches all unvisited pages for the lost key ranges. The [free
+//!    list](super::free_list) identifies the live ones. Without it, deleted or overwritten rows may appear, and are
+//!    flagged as uncertain.
+//! 3. No page is visited twice, so cycles terminate.
 
 use super::free_list::FreeList;
 use super::header::{Commit, Header};
@@ -27,13 +26,13 @@ const NODE_BIT: u32 = 1 << 31;
 /// More tables than a database ever has.
 const TABLES_MAX: u32 = 1 << 20;
 
-/// How much memory is taken by the keys between which rows are lost. What is lost behind them makes the last range longer.
+/// The memory limit for the bounds of lost ranges. Beyond it, further losses extend the last range.
 const LOST_BYTES_MAX: usize = 32 << 20;
 
-/// What is found in a file.
+/// One result of the scan.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Found<'p> {
-    /// A row as it was written: its key, its value, and whether that is the last one written there.
+    /// An intact row: its key, its value, and whether it is certainly the latest version.
     Row(&'p [u8], &'p [u8], bool),
     /// A row that does not match its checksum: its key, which may be damaged as well.
     Damaged(&'p [u8]),
@@ -76,20 +75,20 @@ impl Seen {
     }
 }
 
-/// What came of following the tree.
+/// The state of the tree walk.
 struct Followed {
     seen: Seen,
-    /// How many levels there may be below the leaves.
+    /// The remaining depth limit at the leaves.
     leaves_at: Option<usize>,
     lost: Vec<Lost>,
     lost_bytes: usize,
 }
 
-/// Pages beside each other that cannot be read.
+/// A run of adjacent unreadable pages.
 struct Lost {
     start: Option<Vec<u8>>,
     end: Option<Vec<u8>>,
-    /// How many levels there may be below the highest of them.
+    /// The remaining depth limit at the highest of them.
     levels: usize,
 }
 
@@ -100,7 +99,7 @@ fn is_lost(lost: &[Lost], key: &[u8]) -> bool {
     lost.is_some_and(|lost| is_within(key, (lost.start.as_deref(), lost.end.as_deref())))
 }
 
-/// Calls `take` with rows whose keys are wanted. Others are of another place or time.
+/// Calls `take` unless the row's key is unwanted, which means that it is misplaced or stale.
 fn take_wanted<E>(
     found: Found<'_>,
     is_wanted: impl Fn(&[u8]) -> bool,
@@ -166,12 +165,12 @@ impl<'f> Scan<'f> {
         Some(scan)
     }
 
-    /// What the disk cannot read counts as damaged.
+    /// Reads blocks. An I/O error counts as damage.
     fn read(&self, block: u64, count: u64) -> Option<Page> {
         read_page(self.file, block..block + count, None).ok()
     }
 
-    /// Reads the page that begins with this block, as long as that says it is.
+    /// Reads the rest of a page, given its first block.
     fn read_on(&self, block: u64, first: Page) -> Option<Page> {
         match used_bytes(&first)?.div_ceil(BLOCK_BYTES) {
             0 | 1 => Some(first),
@@ -212,7 +211,7 @@ impl<'f> Scan<'f> {
             .last()
     }
 
-    /// Calls `take` with all that is found.
+    /// Calls `take` with every result.
     pub(crate) fn rows<E>(&self, take: &mut Take<'_, E>) -> Result<(), E> {
         let mut followed = Followed {
             seen: Seen::new(self.blocks),
@@ -245,7 +244,7 @@ impl<'f> Scan<'f> {
             })?;
         }
         if self.free.is_some() && self.commit.is_some_and(|commit| commit.rows <= count) {
-            return Ok(()); // What is below damaged pages was found all the same.
+            return Ok(()); // All rows below the damaged pages were recovered.
         }
         for Lost { start, end, .. } in lost {
             take(Found::Lost(start.as_deref(), end.as_deref()))?;
@@ -253,7 +252,7 @@ impl<'f> Scan<'f> {
         Ok(())
     }
 
-    /// Calls `take` with the rows of pages that do not count: they were replaced or deleted.
+    /// Calls `take` with the stale rows in free pages.
     pub(crate) fn former_rows<E>(&self, take: &mut Take<'_, E>) -> Result<(), E> {
         let counts = |place| self.free.as_ref().is_some_and(|free| !free.contains(place));
         self.others(&|place| !counts(place), false, take)
@@ -305,7 +304,7 @@ impl<'f> Scan<'f> {
         }
     }
 
-    /// Takes the rows of all leaves at wanted places.
+    /// Extracts the rows of all leaves in the wanted blocks.
     fn others<E>(
         &self,
         is_wanted: &dyn Fn(u64) -> bool,
@@ -329,7 +328,7 @@ impl<'f> Scan<'f> {
         if ![LEAF, WIDE_LEAF].contains(&first[0]) {
             return PackedLeaf::new(&first).is_intact().then_some(first);
         }
-        // What only looks like a long leaf hardly has such a key, and takes no memory.
+        // Check the first key before allocating for a page that only resembles a long leaf.
         let first_key = first
             .get(Leaf::new(&first).field_start(0)..)
             .and_then(split_row_key);
@@ -340,7 +339,7 @@ impl<'f> Scan<'f> {
     }
 }
 
-/// How many records of the WAL a file had, big-endian, if a leaf has that row.
+/// Returns the file's WAL record count, big-endian, if this leaf has that row.
 fn wal_position(page: &[u8]) -> Option<Vec<u8>> {
     let is_position =
         |key: &[u8]| split_row_key(key) == Some((crate::ids::TableId::META, crate::load::LOG_KEY));
@@ -351,13 +350,13 @@ fn wal_position(page: &[u8]) -> Option<Vec<u8>> {
     Some(open_row_value(&key, value)?.get(8..)?.to_vec())
 }
 
-/// What can be said of a leaf that does not match its checksum.
+/// The diagnosis of a leaf that fails its checksum.
 struct DamagedLeaf {
     /// Whether it has any row that matches its own checksum.
     has_rows: bool,
-    /// Whether all its rows can be told apart, and are those that belong there.
+    /// Whether all rows can be delimited, and lie in the leaf's key range.
     has_all: bool,
-    /// Whether all is whole. Then the page is as it was before, and what was written last has never reached the disk.
+    /// Whether all rows are intact. Then the page is stale: the disk lost its last write.
     is_former: bool,
 }
 
@@ -386,7 +385,7 @@ impl DamagedLeaf {
     }
 }
 
-/// Takes the rows of a leaf that can be told apart.
+/// Extracts the rows of a leaf that can be delimited.
 fn take_leaf<E>(page: &[u8], is_certain: bool, take: &mut Take<'_, E>) -> Result<(), E> {
     if page.first() == Some(&PACKED) {
         let (leaf, mut rows) = (PackedLeaf::new(page), RowBuffer::default());

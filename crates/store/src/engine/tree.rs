@@ -16,10 +16,10 @@ use crate::error::Error;
 
 use crate::memory::{Reservation, Reuse, Usage, prefetch_start};
 
-/// All trees together pin branches of one in so many bytes of the memory budget.
+/// The divisor of the memory budget that limits the pinned branches of all trees.
 const PINNED_SHARE: usize = 32;
 
-/// How many cache lines of a value are prefetched. The processor finds the later ones by itself.
+/// The number of a value's cache lines to prefetch. The hardware prefetcher loads the rest.
 pub(super) const VALUE_LINES: usize = 6;
 
 pub(super) enum Child<'t> {

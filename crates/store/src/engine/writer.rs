@@ -30,7 +30,7 @@ use crate::reading::read::Direction;
 const SLACK_BYTES: u64 = 4 << 20;
 
 pub(super) struct Writer {
-    /// That of the last commit.
+    /// The tree of the last commit.
     pub tree: Arc<Tree>,
     header: Header,
     /// Whether the disk may have another header.
@@ -223,7 +223,7 @@ fn truncate(backing: &dyn Backing, end: u64, slack_bytes: u64) {
     }
 }
 
-/// Appends leaves with a copy of the store's own rows. They name the tables, so salvage could save nothing without them.
+/// Appends leaves with a copy of the system rows. Salvage could recover nothing without the catalog.
 fn push_own_rows(tree: &Tree, page: &mut Vec<u8>) -> Result<(), Error> {
     let end = TableId::FIRST.as_u32().to_be_bytes();
     let mut cursor = Cursor::new(

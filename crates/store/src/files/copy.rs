@@ -1,4 +1,4 @@
-//! The file for a copy from another node.
+//! The temporary file of an incoming Raft snapshot.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use crate::error::Error;
 use crate::folder::{Backing, IncrementalSync, OpenMode, reclaim};
 
 impl Files {
-    /// Makes an empty one.
+    /// Creates an empty snapshot file.
     pub(crate) fn create_copy(&self, is_encrypted: bool) -> Result<Arc<Engine>, Error> {
         self.remove_if_there(COPY_FILE)?;
         let path = self.path(COPY_FILE);
@@ -20,7 +20,7 @@ impl Files {
         created.inspect_err(|_| self.remove_copy())
     }
 
-    /// Opens that of an earlier attempt, if it can be used.
+    /// Opens the file of an earlier attempt, if it is usable.
     pub(crate) fn open_copy(&self, is_encrypted: bool) -> Option<Arc<Engine>> {
         let file = self.copy_file(OpenMode::Write).ok()?;
         if encryption::is_encrypted(&*file).ok()? != is_encrypted {
@@ -40,12 +40,12 @@ impl Files {
         self.exists(COPY_FILE)
     }
 
-    /// Has it need the current master key alone: keys may have been renewed since it was created.
+    /// Rewraps the file's data key, since the master key may have been rotated during the transfer.
     pub(crate) fn renew_copy_key(&self) -> Result<(), Error> {
         self.renew_keys_of(&[COPY_FILE])
     }
 
-    /// Puts it in the place of the file of the database. Both must be closed.
+    /// Replaces the database file by the snapshot. Both must be closed.
     pub(crate) fn adopt_copy(&self) -> Result<(), Error> {
         let old = self.folder.open(&self.path(DATA_FILE), OpenMode::Write);
         self.rename(COPY_FILE, DATA_FILE)?;
@@ -55,7 +55,7 @@ impl Files {
         Ok(())
     }
 
-    /// Removes it. If that fails, it is found again when the database is opened.
+    /// Removes the snapshot file. If that fails, the next opening finds it again.
     pub(crate) fn remove_copy(&self) {
         let _ = self.remove_if_there(COPY_FILE);
     }

@@ -1,4 +1,4 @@
-//! A damaged file, and the one that is saved of it and takes its place. The damaged one is kept under another name.
+//! The file swap of a salvage, which keeps the damaged file under another name.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -10,11 +10,11 @@ use crate::engine::Engine;
 use crate::error::Error;
 use crate::folder::{Backing, OpenMode};
 
-/// What a damaged file is called once another one has taken its place; a number follows from the second on.
+/// The name of a replaced damaged file. Later ones get a numeric suffix.
 const DAMAGED_FILE: &str = "data.redb.damaged";
 
 impl Files {
-    /// Whether a damaged file was set aside, and the one that was saved of it did not take its place.
+    /// Returns whether a crash interrupted the swap between its two renames.
     pub(crate) fn is_being_salvaged(&self) -> Result<bool, Error> {
         Ok(!self.exists(DATA_FILE)? && self.exists(NEW_FILE)? && self.exists(DAMAGED_FILE)?)
     }
@@ -33,7 +33,7 @@ impl Files {
         Ok((name, last))
     }
 
-    /// Opens a file that may be damaged. One that was set aside gets its place back if no other one has taken it.
+    /// Opens a file that may be damaged. Rolls back an interrupted swap first.
     pub(crate) fn open_damaged(&self) -> Result<Arc<dyn Backing>, Error> {
         if self.is_being_salvaged()?
             && let Some(last) = self.damaged_names()?.1
@@ -57,20 +57,20 @@ impl Files {
         }
     }
 
-    /// Makes the file that is to take the place of a damaged one.
+    /// Creates the replacement of a damaged file.
     pub(crate) fn create_salvaged(&self) -> Result<Arc<Engine>, Error> {
         self.create_file(NEW_FILE, self.is_encrypted())
     }
 
-    /// Removes that file, which was not finished. If that fails, opening does it.
+    /// Removes an unfinished replacement. If that fails, the next opening does it.
     pub(crate) fn remove_salvaged(&self) {
-        // Without the other one it says that this was set aside.
+        // Without a database file, it is the evidence of an interrupted swap.
         if matches!(self.exists(DATA_FILE), Ok(true)) {
             let _ = self.remove_if_there(NEW_FILE);
         }
     }
 
-    /// Puts that file in the place of the damaged one, which gets another name. Returns where that is now.
+    /// Swaps in the replacement, and returns the new path of the damaged file.
     pub(crate) fn adopt_salvaged(&self) -> Result<PathBuf, Error> {
         let (name, _) = self.damaged_names()?;
         self.rename(DATA_FILE, &name)?;

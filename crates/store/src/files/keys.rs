@@ -1,4 +1,4 @@
-//! The keys of a database's files: opening and beginning an encrypted file, and renewing its key.
+//! Encryption of a database's files: opening, creating and key rotation.
 
 use std::io;
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use crate::error::Error;
 use crate::folder::{Backing, OpenMode};
 
 impl Files {
-    /// A file as it is to be read and written, encrypted or not.
+    /// Wraps a file for decryption if it is encrypted.
     pub(super) fn decrypted(
         &self,
         path: &str,
@@ -31,7 +31,7 @@ impl Files {
         io_error(&*self.folder, action, path, source)
     }
 
-    /// A file that was just created, encrypted if it is to be.
+    /// Initializes encryption on a new file, if `is_encrypted`.
     pub(super) fn begin(
         &self,
         path: &str,
@@ -44,7 +44,7 @@ impl Files {
         self.io("write", path, self.keys()?.create_file(file))
     }
 
-    /// The keys, where one is needed.
+    /// Returns the master keys, or an error if the store has none.
     pub(crate) fn keys(&self) -> Result<&MasterKeys, Error> {
         let keys = self.keys.as_ref();
         keys.ok_or_else(|| {
@@ -62,7 +62,7 @@ impl Files {
         }
     }
 
-    /// Decrypts what the log has of the database.
+    /// Decrypts a WAL or journal record.
     pub(crate) fn decrypt(&self, associated: &[u8], encrypted: &[u8]) -> Result<Vec<u8>, Error> {
         let decrypted = self.keys()?.decrypt(associated, encrypted);
         decrypted.map_err(|reason| self.encrypted(format!("a record of it in the log: {reason}")))
@@ -78,8 +78,8 @@ impl Files {
         self.is_encrypted.load(Ordering::Acquire)
     }
 
-    /// Has the files need the current master key alone, if they are encrypted. For one who holds `maintenance` of an
-    /// open database, or the place of one that is not.
+    /// Rewraps the data keys with the current master key. The caller holds the `file_lock` of an open database, or the
+    /// registry slot of a closed one.
     pub(crate) fn renew_keys(&self) -> Result<(), Error> {
         // One that is being deleted may get its name back.
         self.renew_keys_of(&[DATA_FILE, DELETED_FILE])
@@ -87,7 +87,7 @@ impl Files {
 
     pub(super) fn renew_keys_of(&self, names: &[&str]) -> Result<(), Error> {
         for name in names {
-            // What has the name of a database may be any file.
+            // The database's name may belong to an unrelated file.
             if !self.exists(name)? {
                 continue;
             }
@@ -105,7 +105,7 @@ impl Files {
         Ok(())
     }
 
-    /// Whether the file has its key twice, if it is encrypted.
+    /// Returns false if one of the two copies of the data key is damaged.
     pub(crate) fn has_whole_key(&self) -> Result<bool, Error> {
         if !self.is_encrypted() {
             return Ok(true);

@@ -1,4 +1,4 @@
-//! Real files below a path of the operating system.
+//! The `Folder` implementation for the operating system's file system.
 
 use std::fs::{self, File, OpenOptions};
 use std::io;
@@ -20,7 +20,7 @@ impl DiskFolder {
     }
 }
 
-/// Creates a folder for its owner alone: what is not encrypted, others of the machine could read.
+/// Creates a folder that only its owner can access, to protect plaintext data from other users.
 fn create_private(path: &Path) -> io::Result<()> {
     let mut builder = fs::DirBuilder::new();
     #[cfg(unix)]
@@ -77,7 +77,7 @@ impl Folder for DiskFolder {
             fs::create_dir_all(above)?;
         }
         create_private(&located)?;
-        // Each name is durable when the folder it stands in is synced.
+        // A new name is durable once its parent folder is synced.
         missing.iter().try_for_each(|folder| sync_parent(folder))
     }
 
@@ -146,7 +146,7 @@ fn sync_folder(path: &Path) -> io::Result<()> {
     File::open(path)?.sync_all()
 }
 
-/// Elsewhere folders cannot be opened, and the file system keeps their names in order itself.
+/// Other systems cannot open a folder, and order metadata updates themselves.
 #[cfg(not(unix))]
 fn sync_folder(_path: &Path) -> io::Result<()> {
     Ok(())

@@ -1,4 +1,4 @@
-//! A file that is synced in small steps while it is written, so that a sync of the log on the same disk never waits behind much of it.
+//! A file wrapper that syncs in small steps, so that bulk writes do not delay WAL syncs on the same disk.
 
 use std::io;
 use std::sync::Arc;

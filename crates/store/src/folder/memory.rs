@@ -1,4 +1,4 @@
-//! Files that live in memory, for tests and for databases that need not outlive the process.
+//! The in-memory `Folder` implementation, for tests and temporary databases.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;

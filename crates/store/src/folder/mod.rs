@@ -1,4 +1,4 @@
-//! The disk, behind a handful of methods.
+//! The virtual file system: traits for folders and files, and their implementations.
 //!
 //! A [`Folder`] names files by relative paths with `/` between the parts; a [`Backing`] is one
 //! open file. The engine uses nothing else to reach a disk, so a store can live in memory,
@@ -21,7 +21,7 @@ pub use self::memory::MemoryFolder;
 
 pub(crate) use self::reclaim::reclaim;
 
-/// How [`Folder::open`] opens a file.
+/// The access mode of [`Folder::open`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OpenMode {
     /// An existing file, only to be read.
@@ -32,7 +32,7 @@ pub enum OpenMode {
     Create,
 }
 
-/// A place for files.
+/// A directory tree of files.
 ///
 /// The name of a new, renamed or removed file is certain to survive a loss of power only after
 /// [`sync`](Self::sync) of the folder it is in.
@@ -80,8 +80,7 @@ pub trait Folder: Debug + Send + Sync + 'static {
     /// What the medium reports.
     fn remove_folder(&self, path: &str) -> io::Result<()>;
 
-    /// Gives a file another name, replacing in one step whatever had that name. A handle that has
-    /// either file open goes on using the same file.
+    /// Renames a file, atomically replacing the target. Open handles keep referring to the same files.
     ///
     /// # Errors
     ///
@@ -95,8 +94,7 @@ pub trait Folder: Debug + Send + Sync + 'static {
     /// What the medium reports.
     fn sync(&self, path: &str) -> io::Result<()>;
 
-    /// Whether what is synced outlives the process. Where it does not, a store keeps no log, and
-    /// writes its files when it is closed.
+    /// Returns whether synced data outlives the process. If not, the store uses no WAL.
     fn is_durable(&self) -> bool {
         true
     }
@@ -160,7 +158,7 @@ pub trait Backing: Debug + Send + Sync + 'static {
     ///
     /// # Errors
     ///
-    /// What the medium reports. What is durable is unknown then, also after a later success.
+    /// Any I/O error. The durable state is then unknown, even after a later success.
     fn sync(&self) -> io::Result<()>;
 
     /// Whether the file is known to have no name any more.
@@ -168,7 +166,7 @@ pub trait Backing: Debug + Send + Sync + 'static {
         false
     }
 
-    /// Whether a changed byte makes others around it random.
+    /// Returns whether the file is encrypted, so that one corrupt byte garbles its neighbours.
     fn is_encrypted(&self) -> bool {
         false
     }

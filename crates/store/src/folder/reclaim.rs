@@ -1,4 +1,4 @@
-//! Frees a large file in small steps. A file system that frees gigabytes at once stalls the syncs of the log meanwhile.
+//! Gradual deletion of large files. Freeing gigabytes at once would stall WAL syncs.
 
 use std::io;
 use std::sync::Arc;

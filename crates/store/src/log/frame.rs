@@ -1,14 +1,13 @@
-//! The pieces a group is written in, each with a checksum that fits in one place only.
+//! WAL frames: the checksummed fragments of a group.
 //!
-//! The checksum covers the salt of the segment, the place in it, the number of the group and of
-//! the fragment, the checksum of the frame before, and the content.
+//! The checksum covers the segment's salt, the offset, the group and fragment numbers, the previous frame's checksum,
+//! and the content. So a frame is valid in only one position.
 
 /// The fixed part of a frame.
 pub(super) const FRAME_BYTES: usize = 36;
-/// The last byte of a frame. A file begins as zeros, so a frame that lacks its end, even if that
-/// is zeros, is never whole.
+/// The last byte of a frame. It detects a torn write even if the missing content was all zeros.
 const END: u8 = 0xb5;
-/// What a frame takes beside its content.
+/// The size of a frame without its content.
 pub(super) const AROUND_BYTES: usize = FRAME_BYTES + 1;
 /// The longest content of one frame that can be read.
 pub(super) const FRAGMENT_BYTES_MAX: usize = 16 << 20;
@@ -52,7 +51,7 @@ impl Frame {
         checksum
     }
 
-    /// Reads the fixed part of a frame that would stand at `offset`. The content is not checked.
+    /// Decodes the header of a frame at `offset`. Does not verify the content.
     pub(super) fn read(offset: u64, bytes: &[u8]) -> Option<Self> {
         let bytes = bytes.first_chunk::<FRAME_BYTES>()?;
         let number = |at: usize| {
@@ -82,12 +81,12 @@ impl Frame {
         is_possible.then_some(frame)
     }
 
-    /// The length of all of it.
+    /// Returns the length including the header and end marker.
     pub(super) fn total_bytes(&self) -> usize {
         AROUND_BYTES + self.length
     }
 
-    /// Whether the whole frame, in `bytes`, is what was written.
+    /// Returns whether the frame in `bytes` matches its checksum.
     pub(super) fn is_whole(&self, seed: u32, bytes: &[u8]) -> bool {
         bytes.last() == Some(&END)
             && bytes

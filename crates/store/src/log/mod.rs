@@ -1,19 +1,17 @@
-//! The log of a store: what is in it is durable, whatever becomes of everything else.
+//! The write-ahead log (WAL), shared by all databases of a store, with leader-based group commit.
 //!
-//! All databases of a store share it. A database hands in its write sets one by one. There is no
-//! thread for the log: a waiter becomes the leader when no group is being written, and writes all that was
-//! handed in, with one sync, in its own thread. So a lone writer never changes threads, and under
-//! load one sync serves all that came since the last began.
+//! Each database enqueues its write sets in order, and each record gets a log sequence number (LSN). A waiter becomes
+//! the leader when no write is running, and flushes the queue with one sync in its own thread. So a single writer never
+//! switches threads, and under load one sync serves all records enqueued during the previous one.
 //!
-//! Derived writes stand in the log in their place as well, but no thread waits for them: they are
-//! written with the next transaction. So what a crash leaves of a database is always the state
-//! after some write set.
+//! Derived writes are logged in order too, but nobody waits for them: they are flushed with the next transaction. So a
+//! crash always leaves a prefix of a database's write sets.
 //!
 //! Invariants, beside those of the queue:
 //! 1. At most one thread writes. A group is written only when the one before it is durable.
 //! 2. Nothing is written after a panic or a failed sync, or a write that failed for another reason than a full disk.
 //! 3. A segment is written by one run only. Its number was never used before.
-//! 4. What is refused is undone in its database before a waiter is told.
+//! 4. A rejected record is rolled back in its database before any waiter wakes.
 
 mod frame;
 mod queue;
@@ -50,46 +48,46 @@ use crate::ids::Stream;
 use crate::statistics::Writing;
 use crate::sync::lock;
 
-/// The least length of a segment.
+/// The minimum segment size.
 const SEGMENT_BYTES_MIN: usize = 1024;
-/// How much that need not be durable is held back for the next write.
+/// The limit on queued bytes above which even derived writes wait for a flush.
 const UNWRITTEN_BYTES_MAX: usize = 512 << 10;
 
 pub(crate) struct Log {
     folder: Arc<dyn Folder>,
-    /// How many bytes of records make a group, unless one alone is larger.
+    /// The maximum size of a group, unless a single record is larger.
     group_bytes: usize,
     queue: Mutex<Queue>,
-    /// Up to this number, what was handed in is durable, or was refused.
+    /// The LSN up to which all records are durable or rejected.
     durable: AtomicU64,
     /// Held by the thread that writes.
     writer: Mutex<Writer>,
     retention: Mutex<Retention>,
-    /// How long it took each time to make groups durable.
+    /// Sync latencies.
     syncs: Arc<Histogram>,
     /// Whether the disk had no room for the last group.
     is_refusing: AtomicBool,
     /// Whether the last segments were missing when the log was opened.
     lacks_end: bool,
-    /// What was found for databases that were not opened since.
+    /// The recovered records of databases that are not open yet.
     found: Mutex<HashMap<Stream, Found>>,
 }
 
-/// A database whose records the log takes.
+/// The WAL's callbacks into the owner of a stream.
 pub(crate) trait Client: Send + Sync {
-    /// Has what is committed written to the file of the database, so that the log can let go of it.
+    /// Requests a checkpoint, so that the WAL can remove old segments.
     fn request_checkpoint(&self);
 
-    /// Takes back everything that waits for more than `durable`, because the log has refused it.
+    /// Rolls back all commits that need an LSN above `durable`, because the WAL rejected them.
     fn undo(&self, durable: u64, cause: &Arc<Error>);
 }
 
-/// What the log holds of one database.
+/// The records of one stream that recovery found.
 pub(crate) struct Found {
     pub(crate) records: Arc<Vec<Record>>,
-    /// The name under which it was open when they were written.
+    /// The name of the database that wrote them.
     announced: Option<Announced>,
-    /// The number of a record up to which they were there once.
+    /// The highest record number that is known to have been written.
     expected: u64,
 }
 
@@ -99,19 +97,18 @@ impl Found {
     }
 }
 
-/// Why something was not written.
+/// A failed WAL write.
 #[derive(Clone, Debug)]
 pub(crate) struct Failure {
     pub(crate) cause: Arc<Error>,
-    /// Whether nothing can be written any more. Otherwise the disk was full, and it is as if
-    /// nothing had been handed in.
+    /// Whether the WAL is poisoned. Otherwise the disk was full, and the record left no trace.
     pub(crate) is_final: bool,
-    /// Whether it was tried at all.
+    /// Whether the write was attempted.
     pub(crate) is_tried: bool,
 }
 
 impl Log {
-    /// Reads the log of a store.
+    /// Opens the WAL of a store and reads its records.
     pub(crate) fn open(
         folder: &Arc<dyn Folder>,
         segment_bytes: usize,
@@ -143,7 +140,7 @@ impl Log {
         })
     }
 
-    /// Whether the log was ever begun.
+    /// Returns whether any segment exists.
     pub(crate) fn is_begun(&self) -> bool {
         lock(&self.retention).last() > 0
     }
@@ -156,21 +153,20 @@ impl Log {
         Ok(lock(&self.retention).first() >= segment)
     }
 
-    /// Whether the last segments that there were are missing.
+    /// Returns whether the newest segments were lost.
     pub(crate) fn lacks_end(&self) -> bool {
         self.lacks_end
     }
 
-    /// Begins another segment, durably: what is there already is removed when no database needs it any more.
-    /// Returns its number.
+    /// Starts a new segment durably, and returns its number. Older ones are removed once no database needs them.
     pub(crate) fn begin_anew(&self) -> Result<u64, Arc<Error>> {
         let mut writer = lock(&self.writer);
         self.begin_segment(&mut writer)?;
         Ok(lock(&self.retention).last())
     }
 
-    /// Begins the log, durably, unless it is. A database is opened for writing after that, so that a
-    /// folder without a log is one that lost it.
+    /// Creates the first segment durably, if there is none. This precedes any write to a database, so a dirty file
+    /// without a WAL proves that the WAL was lost.
     pub(crate) fn begin(&self) -> Result<(), Arc<Error>> {
         if self.is_begun() {
             return Ok(());
@@ -191,12 +187,12 @@ impl Log {
         })
     }
 
-    /// Whether there are records of databases that were not opened since.
+    /// Returns whether any database that is not open yet has recovered records.
     pub(crate) fn has_found(&self) -> bool {
         !lock(&self.found).is_empty()
     }
 
-    /// The names of the databases in question, as far as they are known.
+    /// Returns the known names of those databases.
     pub(crate) fn found_names(&self) -> Vec<String> {
         let found = lock(&self.found);
         found
@@ -206,19 +202,19 @@ impl Log {
             .collect()
     }
 
-    /// What was found of a stream.
+    /// Returns the recovered records of a stream.
     pub(crate) fn found(&self, stream: Stream) -> Option<Arc<Vec<Record>>> {
         let found = lock(&self.found);
         found.get(&stream).map(|one| Arc::clone(&one.records))
     }
 
-    /// Whether a database that is as of this record, with what was found of it, lacks later ones.
+    /// Returns whether records after `last` were written to this stream and then lost.
     pub(crate) fn lacks_records(&self, stream: Stream, last: u64) -> bool {
         let found = lock(&self.found);
         found.get(&stream).is_some_and(|one| one.expected > last)
     }
 
-    /// How far the log is. Waits for the group that is being written.
+    /// Returns the current position. Waits for a running write.
     pub(crate) fn now(&self) -> Moment {
         lock(&self.writer).now()
     }
@@ -233,7 +229,7 @@ impl Log {
         })
     }
 
-    /// Takes note of a database that has read what was found of it.
+    /// Registers an open database that has replayed its recovered records.
     pub(crate) fn register(
         &self,
         stream: Stream,
@@ -245,7 +241,8 @@ impl Log {
         lock(&self.found).remove(&stream);
     }
 
-    /// Takes note that every database is open: what was found of others is of deleted ones, unless they are `lost`.
+    /// Declares that all databases are open. Discards the remaining recovered records, except those of `lost`
+    /// databases.
     pub(crate) fn all_are_open(&self, lost: &[String]) {
         if lost.is_empty() {
             lock(&self.retention).know_all();
@@ -253,7 +250,7 @@ impl Log {
         self.forget_found(|name| !lost.iter().any(|lost| Some(&lost[..]) == name));
     }
 
-    /// Takes note that databases which were not opened are gone, by their names.
+    /// Discards the recovered records of deleted databases, selected by name.
     pub(crate) fn forget_found(&self, is_gone: impl Fn(Option<&str>) -> bool) {
         let gone: Vec<_> = lock(&self.found)
             .extract_if(|_, found| is_gone(found.name()))
@@ -264,8 +261,8 @@ impl Log {
         self.remove_unneeded();
     }
 
-    /// Takes the record of a write set of one database, the one after the last. Returns its number
-    /// if no reader may see it before it is durable; otherwise it goes with the next write.
+    /// Enqueues the next record of a stream. Returns its LSN if it must be durable before readers see it; otherwise it
+    /// is flushed with the next group.
     pub(crate) fn hand_in(
         &self,
         stream: Stream,
@@ -283,7 +280,7 @@ impl Log {
         Ok(queue.hand_in(stream, record, content, is_synced, UNWRITTEN_BYTES_MAX))
     }
 
-    /// Takes a record that goes with the next write, however much there is of them, and returns its number. It is never refused: on a
+    /// Enqueues a record for the next group, without back-pressure, and returns its LSN. It is never rejected: on a
     /// full disk it stays queued.
     pub(crate) fn hand_in_later(
         &self,
@@ -299,17 +296,17 @@ impl Log {
         Ok(queue.handed_in())
     }
 
-    /// Up to this number, what was handed in is durable, or undone.
+    /// Returns the LSN up to which all records are durable or rolled back.
     pub(crate) fn durable(&self) -> u64 {
         self.durable.load(Ordering::Acquire)
     }
 
-    /// Waits until a node, and all before it, is durable, writing if no other thread does.
+    /// Waits until `lsn` is durable or `rollback_cause` is set. Leads the group commit if no other thread does.
     ///
-    /// `publish` is called when more is durable than before, before the waiters are told.
+    /// The leader calls `publish` after each sync, before it wakes the waiters.
     pub(crate) fn wait(&self, node: &Node, publish: &dyn Fn()) -> Result<(), Failure> {
         loop {
-            // Undone before its number is passed, so in this order.
+            // A rollback precedes the advance of `durable`, so read them in the opposite order.
             let is_passed = node.awaited <= self.durable();
             if let Some(cause) = node.undone() {
                 return Err(Failure::passing(cause));
@@ -321,7 +318,7 @@ impl Log {
         }
     }
 
-    /// Makes everything handed in durable.
+    /// Makes all enqueued records durable.
     pub(crate) fn sync(&self, publish: &dyn Fn()) -> Result<(), Failure> {
         let (end, refused) = {
             let queue = lock(&self.queue);
@@ -338,7 +335,7 @@ impl Log {
         Ok(())
     }
 
-    /// Writes a group, or waits for others to do so, unless this number is passed already.
+    /// Leads or waits for one group commit, unless `lsn` is already durable.
     fn advance_to(&self, number: u64, publish: &dyn Fn()) -> Result<(), Failure> {
         let mut queue = lock(&self.queue);
         if number <= queue.durable() {
@@ -359,7 +356,7 @@ impl Log {
         Ok(())
     }
 
-    /// Writes a group and tells its waiters. A panic is as final as a failed sync: otherwise they would wait for ever.
+    /// Writes a group and wakes its waiters. A panic poisons the WAL like a failed sync, or they would wait for ever.
     fn lead(&self, group: Vec<Part>, publish: &dyn Fn()) {
         let mut served = Vec::new();
         let write = AssertUnwindSafe(|| self.write_group(group, publish, &mut served));
@@ -369,7 +366,7 @@ impl Log {
         tell(served);
     }
 
-    /// Writes a group. What came of it, the queue knows. If it is durable, `served` gets its waiters.
+    /// Writes a group and records the outcome in the queue. On success, `served` receives its waiters.
     fn write_group(&self, group: Vec<Part>, publish: &dyn Fn(), served: &mut Vec<Arc<Waiter>>) {
         if let Err((failure, group)) = self.write(group) {
             return if failure.is_final {
@@ -387,7 +384,7 @@ impl Log {
             self.durable.store(queue.durable(), Ordering::Release);
             queue.next_leader()
         };
-        // The next write can begin while those who are waiters are still waking.
+        // The next write can start while this group's waiters are still waking.
         tell(next_leader);
         publish();
     }
@@ -408,7 +405,7 @@ impl Log {
         }
     }
 
-    /// Refuses a group for which the disk had no room.
+    /// Rejects a group that did not fit on the disk.
     fn refuse(&self, group: Vec<Part>, cause: &Arc<Error>) {
         self.is_refusing.store(true, Ordering::Relaxed);
         let (streams, durable) = {
@@ -430,12 +427,12 @@ impl Log {
         tell(told);
     }
 
-    /// Whether nothing can be written any more, and what was tried last may be durable or not.
+    /// Returns whether the WAL is poisoned or closed. The last group may or may not be durable.
     pub(crate) fn has_failed(&self) -> bool {
         lock(&self.queue).failure().is_some()
     }
 
-    /// Whether groups are written.
+    /// Returns whether the WAL accepts writes.
     pub(crate) fn writing(&self) -> Writing {
         if self.has_failed() {
             Writing::Failed
@@ -446,46 +443,46 @@ impl Log {
         }
     }
 
-    /// How long it took each time to make groups durable.
+    /// Returns the sync latencies.
     pub(crate) fn syncs(&self) -> &Histogram {
         &self.syncs
     }
 
-    /// How long the files of the log are.
+    /// Returns the total size of all segments.
     pub(crate) fn bytes(&self) -> u64 {
         let segments = lock(&self.retention).segments();
         let files = segments.into_iter().filter_map(|id| {
-            // One that is not needed any more may be removed meanwhile.
+            // An obsolete segment may be removed concurrently.
             let file = self.folder.open(&path_of(id), OpenMode::Read).ok()?;
             file.length().ok()
         });
         files.sum()
     }
 
-    /// Takes records of a stream again, whose database has undone what was refused.
+    /// Accepts records of a stream again, after its database has rolled back the rejected ones.
     pub(crate) fn resume(&self, stream: Stream) {
         lock(&self.queue).resume(stream);
     }
 
-    /// The last record of a stream in the segments that should be gone by now, 0 if there is none.
+    /// Returns the stream's last record in segments that are overdue for removal, or 0.
     pub(crate) fn overdue(&self, stream: Stream) -> u64 {
         lock(&self.retention).overdue(stream)
     }
 
-    /// Takes note of how far the file of a database is.
+    /// Records that a stream is checkpointed up to record `applied`.
     pub(crate) fn advance(&self, stream: Stream, applied: u64) {
         lock(&self.retention).advance(stream, applied);
         self.remove_unneeded();
     }
 
-    /// Takes note that a database is gone, durably.
+    /// Discards a stream whose database was durably deleted.
     pub(crate) fn forget(&self, stream: Stream) {
         lock(&self.retention).forget(stream);
         lock(&self.found).remove(&stream);
         self.remove_unneeded();
     }
 
-    /// Removes segments. What cannot be removed is tried again when the log is opened.
+    /// Removes obsolete segments. A failed removal is retried after the next opening.
     fn remove_unneeded(&self) {
         let mut retention = lock(&self.retention);
         for id in retention.give_up() {
@@ -495,8 +492,7 @@ impl Log {
         }
     }
 
-    /// Ends writing. When nothing is needed any more, only a header is left, for the sake of its
-    /// number.
+    /// Stops writing. If all records are checkpointed, only the last header remains, to preserve the segment number.
     pub(crate) fn close(&self) {
         let mut writer = lock(&self.writer);
         let is_whole = writer.close();
@@ -507,7 +503,7 @@ impl Log {
         if has_failed || !is_whole || last == 0 || retention.is_any_needed() {
             return;
         }
-        // Not necessary, so that failing does no harm.
+        // This only saves space, so errors are ignored.
         if let Ok(file) = self.folder.open(&path_of(last), OpenMode::Write)
             && file
                 .length()

@@ -1,16 +1,15 @@
-//! What was handed in and is not durable yet, and who waits for it.
+//! The group-commit queue: unsynced WAL records and their waiters.
 //!
 //! ```text
-//!          durable        taken         handed in
-//! --- durable --|--- group ---|--- parts ---|
+//!            durable        taken        enqueued
+//! --- durable --|--- group ---|--- queued ---|
 //! ```
 //!
 //! Invariants:
-//! 1. `durable` ≤ `taken` ≤ `handed_in`; the parts are those after `taken`, in order, without those of
-//!    stopped streams. While no group is being written, `durable` = `taken`.
-//! 2. The records of a stream have consecutive numbers, in the order they stand in.
-//! 3. A thread that waits for a number is told when its group is durable, or has failed. While there
-//!    are parts that a thread waits for, one writes or was told to.
+//! 1. `durable` ≤ `taken` ≤ `enqueued`. The queue holds the records after `taken`, in order, except those of stopped
+//!    streams. While no group is being written, `durable` = `taken`.
+//! 2. The records of a stream are queued with consecutive numbers.
+//! 3. A waiter wakes when its group is durable or has failed. While any thread waits, a leader is writing or was woken.
 
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::sync::Arc;
@@ -23,37 +22,37 @@ use crate::ids::Stream;
 #[derive(Default)]
 pub(super) struct Queue {
     parts: VecDeque<Part>,
-    /// The bytes of the parts.
+    /// The total size of the queued records.
     bytes: usize,
-    /// The number of the last part handed in.
+    /// The last LSN assigned.
     handed_in: u64,
-    /// Up to this number, parts were taken to be written.
+    /// The LSN up to which leaders have taken records.
     taken: u64,
-    /// Up to this number, parts are durable, or were refused.
+    /// The LSN up to which records are durable or rejected.
     durable: u64,
     /// Whether a leader is writing the group that was taken.
     is_writing: bool,
-    /// Those waiting for the group that was taken.
+    /// The waiters of the group being written.
     current_waiters: Vec<Arc<Waiter>>,
-    /// The first that waits for a part: it writes the next group.
+    /// The first waiter of a queued record. It leads the next group.
     next_leader: Option<Arc<Waiter>>,
-    /// All others that wait for a part; they are told at once.
+    /// All other waiters of queued records. They share one wake-up.
     followers: Option<Arc<Waiter>>,
-    /// Streams that hand in nothing until their databases have undone what was refused.
+    /// Streams that may not enqueue until their database has rolled back its rejected records.
     stopped: HashMap<Stream, Arc<Error>>,
-    /// How many groups were refused, and why the last was.
+    /// The number of rejected groups, and the cause of the last rejection.
     refused: (u64, Option<Arc<Error>>),
     failure: Option<Arc<Error>>,
 }
 
-/// One write set, as a record.
+/// One encoded write set in the queue.
 pub(super) struct Part {
     pub(super) number: u64,
     pub(super) stream: Stream,
     /// The number of the record within its stream.
     pub(super) record: u64,
     pub(super) content: Encoded,
-    /// Whether no reader sees it before it is durable. What is not awaited may have been read.
+    /// Whether it stays invisible until it is durable. Other records may already have been read.
     pub(super) is_awaited: bool,
 }
 
@@ -79,13 +78,13 @@ impl Queue {
         (self.refused.0, self.refused.1.as_ref())
     }
 
-    /// Why a stream hands in nothing, if so.
+    /// Returns the error that stopped a stream, if any.
     pub(super) fn stopped(&self, stream: Stream) -> Option<&Arc<Error>> {
         self.stopped.get(&stream)
     }
 
-    /// Takes a record, and returns its number if it is awaited: it is to be synced, or makes what
-    /// is not written more than `unwritten_max` bytes.
+    /// Enqueues a record. Returns its LSN if the caller must wait for it: it needs a sync, or the queue has reached
+    /// `unwritten_max` bytes.
     pub(super) fn hand_in(
         &mut self,
         stream: Stream,
@@ -113,12 +112,12 @@ impl Queue {
         !self.is_writing && self.failure.is_none() && !self.parts.is_empty()
     }
 
-    /// Takes what was handed in, up to a number of bytes but with a part that is awaited if there is
-    /// one: when the group is refused, a waiter must be told. The caller is to write it.
+    /// Takes the next group for the caller to write. It exceeds `bytes_max` only to include one awaited record, so that
+    /// a rejection always reaches a waiter.
     pub(super) fn take(&mut self, bytes_max: usize) -> Vec<Part> {
         debug_assert!(self.may_write(), "3: two threads write");
         self.is_writing = true;
-        // Those whose parts are left over look again when they are told.
+        // Waiters whose records do not fit into this group wait again after they wake.
         self.current_waiters.extend(self.next_leader.take());
         self.current_waiters.extend(self.followers.take());
         let mut group: Vec<Part> = Vec::new();
@@ -140,7 +139,7 @@ impl Queue {
         group
     }
 
-    /// Takes note that the group is durable. Returns those who waited for it.
+    /// Marks the group as durable, and returns its waiters.
     pub(super) fn synced(&mut self) -> Vec<Arc<Waiter>> {
         self.is_writing = false;
         self.durable = self.taken;
@@ -148,28 +147,27 @@ impl Queue {
         std::mem::take(&mut self.current_waiters)
     }
 
-    /// The leader of the next group, if there is one that a thread waits for.
+    /// Takes the waiter that should lead the next group, if any.
     pub(super) fn next_leader(&mut self) -> Option<Arc<Waiter>> {
         self.next_leader.take_if(|_| !self.is_writing)
     }
 
-    /// Takes note that nothing can be written any more. Returns all who wait.
+    /// Poisons the queue, and returns all waiters.
     pub(super) fn failed(&mut self, cause: &Arc<Error>) -> Vec<Arc<Waiter>> {
         self.failure.get_or_insert_with(|| Arc::clone(cause));
         self.is_writing = false;
         self.take_waiters()
     }
 
-    /// Refuses what is new. Returns whether something has failed before.
+    /// Refuses new records. Returns whether the queue was already poisoned or closed.
     pub(super) fn close(&mut self, cause: Error) -> bool {
         let has_failed = self.failure.is_some();
         self.failure.get_or_insert_with(|| Arc::new(cause));
         has_failed
     }
 
-    /// Begins to refuse the group, because there was no room for it: what is awaited of it, and
-    /// whatever came after that from the same streams. Keeps the rest, which must be written before
-    /// anything else. Returns the streams.
+    /// Starts to reject a group on a full disk. Drops its awaited records and all later ones of the same streams, and
+    /// puts the others back at the front. Returns the affected streams.
     pub(super) fn refuse(&mut self, group: Vec<Part>, cause: &Arc<Error>) -> Vec<Stream> {
         let mut streams = HashSet::new();
         let rest = std::mem::take(&mut self.parts);
@@ -199,7 +197,7 @@ impl Queue {
         }
     }
 
-    /// Ends refusing the group, when everything that is refused is undone. Returns all who wait.
+    /// Completes a rejection after the rollbacks, and returns all waiters.
     pub(super) fn refused_group(&mut self) -> Vec<Arc<Waiter>> {
         self.is_writing = false;
         let kept = self.parts.front().map(|part| part.number - 1);
@@ -209,12 +207,12 @@ impl Queue {
         self.take_waiters()
     }
 
-    /// Lets a stream hand in again.
+    /// Lets a stopped stream enqueue again.
     pub(super) fn resume(&mut self, stream: Stream) {
         self.stopped.remove(&stream);
     }
 
-    /// Registers a waiter for a number.
+    /// Registers a waiter for an LSN.
     pub(super) fn enlist(&mut self, number: u64) -> Arc<Waiter> {
         if number > self.taken && self.next_leader.is_some() {
             return Arc::clone(self.followers.get_or_insert_default());
@@ -310,14 +308,14 @@ mod tests {
         hand_in(&mut queue, 1, 7, true);
         let group = queue.take(GROUP_BYTES);
         assert_eq!(group.len(), 6);
-        // Otherwise they would be written again and again, and no waiter would be told that they cannot.
+        // Otherwise the write would be retried for ever, and no waiter would see the error.
         assert_eq!(queue.refuse(group, &Arc::new(Error::Closed)).len(), 1);
     }
 
     #[test]
     fn what_is_refused_takes_all_behind_it_along_and_nothing_else() {
         let mut queue = Queue::default();
-        // Of stream 1, others have read the first, and the third rests on the second.
+        // In stream 1, the first record is visible, and the third depends on the second.
         for (stream, index, is_synced) in [(1, 1, false), (1, 2, true), (1, 3, false)] {
             hand_in(&mut queue, stream, index, is_synced);
         }
@@ -335,7 +333,7 @@ mod tests {
         queue.refused_group();
         queue.resume(Stream::from(1));
         assert_eq!(queue.durable(), 0);
-        // What is handed in now has the number of what was refused.
+        // The next record reuses the number of the rejected one.
         hand_in(&mut queue, 1, 2, true);
         let kept = [(1, 1), (2, 7), (2, 8), (3, 1), (1, 2)];
         assert_eq!(places(&queue.take(10_000)), kept);

@@ -1,4 +1,4 @@
-//! One write set as it stands in the log.
+//! The encoding of WAL records.
 //!
 //! Stream, number of the record, index, term and sequence, 8 bytes each, little-endian, with the
 //! kind of the record in the last byte of the term; the length of the replicated part and of both
@@ -6,15 +6,15 @@
 //! Each write: the number of the table, 4 bytes; the length of the key, a varint; the key; 0 for a
 //! removal, or the length of the value and 1, a varint; the value.
 //!
-//! What an announcement holds is the name of the database.
+//! An announcement record holds the name of the stream's database.
 //!
-//! The entries of a replicated database are a stream of their own, in which the number of the record counts what was ever appended: an
-//! entry replaces those that had its index or a later one. They have a term, and the replicated part of a write set or what the
-//! group has to say. With them, the write sets of the node have no replicated part: a write set with an index stands for the entry
-//! with that index, and those before that no other one stands for.
+//! The Raft log of a replicated database is a separate stream. Its record numbers count all appends, and an entry
+//! replaces those with the same or a higher index. An entry has a term, and holds the replicated part of a write set or
+//! Raft metadata. The database's own stream then omits the replicated part: a record with an index implies that all
+//! entries up to that index are applied.
 //!
-//! In records of encrypted databases the writes are encrypted, and bound to what stands in front of them but
-//! for the length of both parts. The length of the replicated part is that before.
+//! In an encrypted database the writes are encrypted. The header, except for the total length, is the associated data.
+//! The length of the replicated part refers to the plaintext.
 //!
 //! Segments of format 1 have records without parts, in which every write set has an index.
 
@@ -32,28 +32,28 @@ use crate::value::Written;
 use crate::varint;
 
 const FIXED_BYTES: usize = 56;
-/// What of it encrypted writes are bound to: all but the length of both parts.
+/// The header bytes that encryption authenticates: all except the total length.
 const ASSOCIATED_BYTES: usize = 48;
-/// Where the kind of the record stands.
+/// The offset of the word that holds the term and the kind.
 const KIND_OFFSET: usize = 24;
-/// What a write usually takes at most beside its key and value.
+/// The usual maximum overhead of a write beyond its key and value.
 const AROUND_BYTES: usize = 12;
 
-/// How much memory is taken at once for a record, before it is known how long it gets.
+/// The maximum initial capacity of a record's buffer.
 const RESERVED_BYTES_MAX: usize = 64 << 10;
 
-/// What a record holds, as it stands above the term.
+/// The record kinds, stored in the top byte of the term.
 const WRITES: u8 = 0;
 const ANNOUNCEMENT: u8 = 1;
 /// Added to the others if the content is encrypted.
 const ENCRYPTED: u8 = 2;
 /// An entry with the replicated part of a write set.
 pub(crate) const ENTRY: u8 = 4;
-/// An entry without.
+/// An entry without writes.
 pub(crate) const EMPTY_ENTRY: u8 = 8;
-/// An entry that says who is in the group.
+/// A membership entry.
 pub(crate) const MEMBERS_ENTRY: u8 = 12;
-/// What a node must not forget of its group, and up to where it has given up entries.
+/// Raft's hard state, such as the vote, and the last released entry.
 pub(crate) const GROUP_STATE: u8 = 16;
 const KINDS: [u8; 6] = [
     WRITES,
@@ -65,17 +65,17 @@ const KINDS: [u8; 6] = [
 ];
 const TERM_BITS: u32 = 56;
 
-/// A record found in the log.
+/// A decoded WAL record.
 #[derive(Debug)]
 pub(crate) struct Record {
     pub(crate) stream: Stream,
-    /// How far the database is with this record.
+    /// The database's progress including this record.
     pub(crate) progress: Progress,
     pub(crate) kind: u8,
-    /// That of an entry.
+    /// The term of a Raft entry.
     pub(crate) term: u64,
     content: Vec<u8>,
-    /// What stood in front of it, if it is encrypted.
+    /// The associated data, if the content is encrypted.
     associated: Option<[u8; ASSOCIATED_BYTES]>,
 }
 
@@ -89,7 +89,7 @@ pub(crate) struct Encoded {
 }
 
 impl Encoded {
-    /// The length of all of it.
+    /// Returns the total length.
     pub(super) fn len(&self) -> usize {
         self.bytes.len() + self.shared_bytes
     }
@@ -151,8 +151,7 @@ fn of_scope(writes: &Writes, scope: Scope) -> impl Iterator<Item = (TableId, &Ta
     tables.filter(move |(table, _)| table.scope() == scope)
 }
 
-/// Encodes a write set. Writes to the tables of the node are its own, and all others are too if the
-/// set `is_own`.
+/// Encodes a write set. If `is_local`, the header counts all writes as node-local.
 pub(crate) fn encode(stream: Stream, progress: Progress, writes: &Writes, is_own: bool) -> Encoded {
     let mut record = Encoded::default();
     let count = writes.tables().map(|(_, writes)| writes.len());
@@ -175,7 +174,7 @@ pub(crate) fn encode(stream: Stream, progress: Progress, writes: &Writes, is_own
     record
 }
 
-/// Encodes what a write set has for the tables of the node, where the rest is an entry.
+/// Encodes the node-local part of a write set whose replicated part is a Raft entry.
 pub(crate) fn encode_own(stream: Stream, progress: Progress, writes: &Writes) -> Encoded {
     let mut record = Encoded::default();
     push_fixed(stream, progress, WRITES, 0, &mut record.bytes);
@@ -198,7 +197,7 @@ pub(crate) fn encode_replicated(writes: &Writes) -> Vec<u8> {
     pieces.concat()
 }
 
-/// Encodes an entry, or the state of a group, whose content is in memory already.
+/// Encodes a Raft entry or hard state, without copying `content`.
 pub(crate) fn encode_entry(
     stream: Stream,
     progress: Progress,
@@ -248,7 +247,7 @@ fn push_writes(table: TableId, writes: &TableWrites, record: &mut Encoded) {
     }
 }
 
-/// Appends the announcement of a stream, with the number of its last record before.
+/// Appends the announcement of a stream, with the number of its previous record.
 pub(super) fn announce(stream: Stream, name: &str, last: u64, buffer: &mut Vec<u8>) {
     let progress = Progress {
         records: last,
@@ -260,7 +259,7 @@ pub(super) fn announce(stream: Stream, name: &str, last: u64, buffer: &mut Vec<u
     buffer.extend_from_slice(name.as_bytes());
 }
 
-/// Takes the next record off the content of a group; `None` when it is none that this version knows.
+/// Decodes the next record of a group. Returns `None` if it is malformed or of an unknown kind.
 pub(super) fn take(format: Format, content: &mut &[u8]) -> Option<Record> {
     match format {
         Format::One => take_former(content),
@@ -293,7 +292,7 @@ fn take_present(content: &mut &[u8]) -> Option<Record> {
     })
 }
 
-/// Every write set had an index then, and announcements had none.
+/// Decodes a record of format 1, where only announcements have no index.
 fn take_former(content: &mut &[u8]) -> Option<Record> {
     let [stream, index, _, sequence, length] = take_numbers(content)?;
     let content = take_slice(length, content)?;
@@ -328,7 +327,7 @@ fn take_slice<'a>(length: u64, bytes: &mut &'a [u8]) -> Option<&'a [u8]> {
 }
 
 impl Record {
-    /// The name of the database and the number of its last record before, if this is an announcement.
+    /// Returns the database name and previous record number of an announcement.
     pub(super) fn announced(&self) -> Option<(String, u64)> {
         let name = || String::from_utf8_lossy(&self.content).into_owned();
         (self.kind == ANNOUNCEMENT).then(|| (name(), self.progress.records))
@@ -349,8 +348,7 @@ impl Record {
     }
 }
 
-/// Calls `each` with the table, the key and the value of every write. Returns nothing when they are
-/// not what this crate writes.
+/// Calls `each` with the table, key and value of every write. Returns `None` if the bytes are malformed.
 pub(crate) fn for_each_write<'w>(
     writes: &'w [u8],
     mut each: impl FnMut(TableId, &'w [u8], Option<&'w [u8]>),

@@ -1,8 +1,7 @@
-//! Reading what a log holds, trusting none of it.
+//! WAL recovery: reads and validates all segments.
 //!
-//! Segments are read along the links from each to the one before, so what does not belong is left
-//! out. A group counts when all of its frames are whole. The first that is not ends the log where
-//! it was being written when the power failed; anywhere else it is damage, and an error.
+//! Recovery follows the back links between segments, and ignores files outside that chain. A group is valid if all its
+//! frames are intact. An invalid last group is a torn write and ends the WAL. Anywhere else it is corruption.
 
 use std::collections::{BTreeMap, HashMap};
 use std::io;
@@ -18,31 +17,31 @@ use crate::files::io_error;
 use crate::folder::{Backing, Folder, OpenMode};
 use crate::ids::Stream;
 
-/// How much is read at once.
+/// The size of the read buffer.
 const WINDOW_BYTES: usize = 1 << 20;
 const BLOCK_BYTES: usize = 4096;
 
 /// The number of the last record of each stream in one segment.
 pub(super) type Marks = BTreeMap<Stream, u64>;
 
-/// What was found.
+/// The result of WAL recovery.
 #[derive(Debug, Default)]
 pub(super) struct Recovered {
     /// In the order in which they were written.
     pub(super) records: HashMap<Stream, Vec<Record>>,
     /// The last announcement of each stream.
     pub(super) announced: HashMap<Stream, Announced>,
-    /// The greatest number of a record of each stream that was there when a segment began.
+    /// The highest record number that an announcement gave for each stream.
     pub(super) expected: HashMap<Stream, u64>,
-    /// Every file there is, also those that hold nothing.
+    /// All segment files, including empty ones.
     pub(super) segments: BTreeMap<u64, Marks>,
-    /// Where the log goes on.
+    /// The position after the last valid group.
     pub(super) end: Position,
     /// Whether there were later segments, which are missing.
     pub(super) lacks_end: bool,
 }
 
-/// Which database a stream belonged to, and when.
+/// The database name of a stream, and the time of its announcement.
 #[derive(Debug)]
 pub(super) struct Announced {
     pub(super) name: String,
@@ -71,7 +70,7 @@ pub(super) fn recover(folder: &Arc<dyn Folder>) -> Result<Recovered, Error> {
     let mut next = readable.last_key_value().map(|(id, _)| *id);
     while let Some(segment) = next.and_then(|id| readable.remove(&id)) {
         let before = segment.header.before.segment;
-        // Only an earlier one: damaged links must not make a circle.
+        // Corrupt links must not form a cycle.
         next = (before < segment.header.id).then_some(before);
         path.push(segment);
     }
@@ -106,7 +105,7 @@ pub(super) fn recover(folder: &Arc<dyn Folder>) -> Result<Recovered, Error> {
     Ok(recovered)
 }
 
-/// Opens a segment. One that was being created when the power failed is passed over.
+/// Opens a segment. Returns `None` if a crash interrupted its creation.
 fn open(folder: &Arc<dyn Folder>, id: u64) -> Result<Option<Segment>, Error> {
     let path = path_of(id);
     let io = |source| io_error(&**folder, "read", &path, source);
@@ -153,7 +152,7 @@ struct Replay<'a> {
     at: Position,
     /// The fragment that comes next; `None` until the first group begins.
     fragment: Option<u32>,
-    /// What was read of the group so far.
+    /// The current group's bytes so far.
     content: Vec<u8>,
     /// The segments the group is in.
     touched: Vec<u64>,
@@ -189,7 +188,7 @@ impl Replay<'_> {
         }
     }
 
-    /// Reads one frame. Returns whether it is whole and the one that is to come.
+    /// Reads one frame. Returns whether it is intact and in sequence.
     fn read_frame(&mut self, segment: &mut Segment) -> Result<bool, Error> {
         let id = segment.header.id;
         let offset = self.at.offset;
@@ -268,8 +267,8 @@ impl Replay<'_> {
         Ok(())
     }
 
-    /// Whether a later group stands behind what could not be read. Then that was whole once,
-    /// because a group is durable before the next is written.
+    /// Returns whether a later group follows the unreadable one. That proves corruption, because a group is durable
+    /// before the next is written.
     fn goes_on(&self, segment: &mut Segment) -> Result<bool, Error> {
         let seed = segment.header.seed();
         let id = segment.header.id;
@@ -283,7 +282,7 @@ impl Replay<'_> {
                 None => true,
             };
             if !is_blank {
-                // Also what begins with a few zeros in the block before.
+                // A frame may start with zeros in the previous block.
                 let first = offset
                     .saturating_sub(FRAME_BYTES as u64)
                     .max(self.at.offset);
@@ -307,7 +306,7 @@ impl Replay<'_> {
     }
 }
 
-/// Reads a file by large pieces.
+/// A buffered reader with random access.
 struct Reader {
     file: Arc<dyn Backing>,
     length: u64,
@@ -339,7 +338,7 @@ impl Reader {
         Ok(true)
     }
 
-    /// The bytes at `offset`, or nothing when the file ends before.
+    /// Returns `count` bytes at `offset`, or `None` if the file is too short.
     fn bytes(&mut self, offset: u64, count: usize) -> io::Result<Option<&[u8]>> {
         debug_assert!(count <= AROUND_BYTES + FRAGMENT_BYTES_MAX);
         if offset

@@ -1,9 +1,8 @@
-//! Which segments are still needed.
+//! WAL retention: tracks the segments that each database still needs.
 //!
 //! Invariants:
-//! 1. A segment is given up only when everything in it is in the files of its databases, or
-//!    belongs to databases that were deleted.
-//! 2. Segments are given up oldest first, and the one being written never.
+//! 1. A segment is purged only when all its records are checkpointed or belong to deleted databases.
+//! 2. Segments are purged oldest first, and never the current one.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Weak;
@@ -12,18 +11,18 @@ use super::Client;
 use super::replay::Marks;
 use crate::ids::Stream;
 
-/// How many full segments a database may hold back before it is asked for a checkpoint.
+/// The number of full segments that a database may retain before the WAL requests a checkpoint.
 const SEGMENTS_MAX: usize = 3;
 
 #[derive(Default)]
 pub(super) struct Retention {
     segments: BTreeMap<u64, Marks>,
     streams: HashMap<Stream, Progress>,
-    /// Whether every database was opened whose records were found.
+    /// Whether all databases with recovered records were opened.
     all_known: bool,
 }
 
-/// What the mark of a stream in a segment was before.
+/// The previous mark of a stream in a segment.
 pub(super) struct Replaced {
     segment: u64,
     stream: Stream,
@@ -32,9 +31,9 @@ pub(super) struct Replaced {
 
 struct Progress {
     name: String,
-    /// How far the file of the database is.
+    /// The last checkpointed record.
     applied: u64,
-    /// Nothing for a database that was deleted.
+    /// `None` for a deleted database.
     database: Option<Weak<dyn Client>>,
 }
 
@@ -46,7 +45,7 @@ impl Retention {
         }
     }
 
-    /// Takes note of an open database.
+    /// Registers an open database.
     pub(super) fn register(
         &mut self,
         stream: Stream,
@@ -75,7 +74,7 @@ impl Retention {
         found.copied().max().unwrap_or(0)
     }
 
-    /// The open databases whose files lack something that is in the log.
+    /// Returns the streams with records that are not checkpointed.
     pub(super) fn pending(&self) -> Vec<Stream> {
         let is_pending = |(stream, progress): &(&Stream, &Progress)| {
             progress.applied < self.last_record(**stream)
@@ -95,12 +94,12 @@ impl Retention {
         }
     }
 
-    /// Takes note that no database needs the records of a stream any more.
+    /// Marks all records of a stream as obsolete.
     pub(super) fn forget(&mut self, stream: Stream) {
         self.register(stream, "", u64::MAX, None);
     }
 
-    /// Takes note that streams without a database have none for ever.
+    /// Declares that unregistered streams belong to deleted databases.
     pub(super) fn know_all(&mut self) {
         self.all_known = true;
     }
@@ -109,12 +108,12 @@ impl Retention {
         self.segments.entry(id).or_default();
     }
 
-    /// Takes note that a segment was removed because it was begun in vain.
+    /// Forgets a segment that a failed write created and removed.
     pub(super) fn end(&mut self, id: u64) {
         self.segments.remove(&id);
     }
 
-    /// Takes note of what is about to be written, and adds what that replaces to `replaced`.
+    /// Marks the records about to be written, and adds the previous marks to `replaced`.
     pub(super) fn mark(
         &mut self,
         id: u64,
@@ -133,7 +132,7 @@ impl Retention {
         }
     }
 
-    /// Takes note that it was not written after all. What was marked last is taken back first.
+    /// Restores the marks after a failed write, newest first.
     pub(super) fn unmark(&mut self, replaced: Vec<Replaced>) {
         for mark in replaced.into_iter().rev() {
             let Some(segment) = self.segments.get_mut(&mark.segment) else {
@@ -146,7 +145,7 @@ impl Retention {
         }
     }
 
-    /// The segments that there are.
+    /// Returns the numbers of all segments.
     pub(super) fn segments(&self) -> Vec<u64> {
         self.segments.keys().copied().collect()
     }
@@ -173,7 +172,7 @@ impl Retention {
         self.segments.values().any(|marks| self.is_needed(marks))
     }
 
-    /// The segments that are not needed any more, but for the last.
+    /// Forgets and returns the obsolete segments, except the current one.
     pub(super) fn give_up(&mut self) -> Vec<u64> {
         let mut given_up = Vec::new();
         while self.segments.len() > 1
@@ -194,16 +193,16 @@ impl Retention {
         given_up
     }
 
-    /// The last record of a stream in the segments that should be gone by now, 0 if there is none.
+    /// Returns the stream's last record in segments that are overdue for removal, or 0.
     pub(super) fn overdue(&self, stream: Stream) -> u64 {
         let old = self.segments.values().rev().skip(SEGMENTS_MAX);
         let found = old.filter_map(|marks| marks.get(&stream));
         found.copied().max().unwrap_or(0)
     }
 
-    /// The databases to ask for a checkpoint, because they hold back too many segments.
+    /// Returns the databases that retain too many segments and should checkpoint.
     pub(super) fn laggards(&self) -> Vec<Weak<dyn Client>> {
-        // Those with nothing in them were begun when the disk was full, but for the last.
+        // Empty segments other than the last are left over from a full disk.
         let last = self.last();
         let is_used = |(id, marks): &(&u64, &Marks)| **id == last || !marks.is_empty();
         let mut used = self.segments.iter().filter(is_used);

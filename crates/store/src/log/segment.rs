@@ -1,11 +1,10 @@
-//! Files of the log, and how each begins.
+//! WAL segment files: their names and headers.
 //!
-//! A segment begins with a header of [`HEADER_BYTES`]. It names the segment before and where that
-//! ends, so a tail that was never acknowledged cannot come back to life, and a salt that is part of
-//! every checksum, so nothing left from another file is taken for a part of this one.
+//! The header has [`HEADER_BYTES`]. It names the previous segment and its end, so that an unacknowledged tail never
+//! reappears. Its salt seeds every checksum, so that stale blocks of another file are never accepted.
 //!
-//! When the first group of the next segment is durable, the number of that is noted in the header: a log
-//! whose last files were lost is told from one that ends there.
+//! Once the next segment has a durable group, the header also links to it. This lets recovery detect lost trailing
+//! segments.
 
 use std::hash::{BuildHasher, Hasher, RandomState};
 use std::ops::Range;
@@ -14,11 +13,11 @@ use std::ops::Range;
 pub(crate) const LOG_FOLDER: &str = "_log";
 
 pub(super) const HEADER_BYTES: usize = 96;
-/// The length of a file that is not at its end is a multiple of this.
+/// A segment grows in multiples of this size.
 pub(super) const STEP_BYTES: u64 = 1 << 20;
 const MAGIC: &[u8; 8] = b"BonsaiLg";
 
-/// How the records in a segment are written.
+/// The record format of a segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Format {
     One = 1,
@@ -29,11 +28,10 @@ pub(super) enum Format {
 pub(super) const FORMAT: u32 = Format::Two as u32;
 
 const CHECKED_BYTES: usize = HEADER_BYTES - 4;
-/// Where the number of the next segment stands, with a checksum of its own: it is written later. The
-/// checksum of the header takes it for zeros.
+/// The forward link. It is written later and has its own checksum; the header's checksum treats it as zeros.
 pub(super) const NEXT: Range<usize> = 76..88;
 
-/// A place between two groups, or between two fragments of one.
+/// A position between two frames.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Position {
     /// The segment, 0 when there was none yet.
@@ -45,7 +43,7 @@ pub(super) struct Position {
     pub(super) chain: u32,
 }
 
-/// When something was written. Numbers of groups alone do not tell: those of a segment that was cut to its header are used again.
+/// A logical time in the WAL. Group numbers alone are ambiguous: they are reused after a segment is truncated.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Moment {
     pub(crate) segment: u64,
@@ -57,15 +55,15 @@ pub(super) struct Header {
     pub(super) id: u64,
     pub(super) format: Format,
     pub(super) salt: [u8; 16],
-    /// Where the segment before ends.
+    /// The end of the previous segment.
     pub(super) before: Position,
     /// The greatest length of the file.
     pub(super) length: u64,
-    /// The next segment that has a group, if that is noted.
+    /// The next segment that has a group, if linked.
     pub(super) next: Option<u64>,
 }
 
-/// What the first bytes of a file turned out to be.
+/// The result of decoding a header.
 #[derive(Debug)]
 pub(super) enum Found {
     Header(Header),
@@ -92,7 +90,7 @@ impl Header {
         }
     }
 
-    /// What is written at [`NEXT`].
+    /// Encodes the forward link at [`NEXT`].
     pub(super) fn encode_next(next: u64) -> [u8; NEXT.end - NEXT.start] {
         let mut bytes = [0; NEXT.end - NEXT.start];
         bytes[..8].copy_from_slice(&next.to_le_bytes());
@@ -109,7 +107,7 @@ impl Header {
             || (0 < length && length < self.length && length.is_multiple_of(STEP_BYTES))
     }
 
-    /// What all checksums of frames in this segment begin with.
+    /// Returns the seed of this segment's frame checksums.
     pub(super) fn seed(&self) -> u32 {
         let mut hasher = crc32fast::Hasher::new();
         hasher.update(&self.salt);
@@ -135,8 +133,7 @@ impl Header {
         bytes
     }
 
-    /// Whether the bytes may be what a write of a header that failed has left: its beginning, and
-    /// zeros.
+    /// Returns whether the bytes may be a torn header: a prefix followed by zeros.
     pub(super) fn is_begun(bytes: &[u8; HEADER_BYTES]) -> bool {
         let (checked, checksum) = bytes.split_at(CHECKED_BYTES);
         let expected = crc32fast::hash(checked).to_le_bytes();

@@ -1,22 +1,21 @@
-//! Writing groups: as frames into the current segment, and into the next when that is full.
+//! The segment writer: appends groups as frames, syncs them, and rotates full segments.
 //!
 //! ```text
 //! 0        96                          end       filled   extent          segment_bytes
 //! | header | groups, all of them durable | zeros  | hole   | not there yet |
 //! ```
 //!
-//! Zeros are written ahead of small groups. In a hole each of them would make the file system find
-//! a block and sync a note of that as well, which takes half as long again as the group itself.
+//! The writer pre-fills zeros ahead of small groups. Writing into a hole makes the file system allocate a block and
+//! sync its metadata, which adds about 50 % to the latency.
 //!
 //! Invariants:
-//! 1. Everything up to `end` is durable. What stands behind it does not count, and the next segment
-//!    says so.
+//! 1. Everything up to `end` is durable. Later bytes are invalid, and the next segment's header records that.
 //! 2. The current segment is that of `end`, and no greater number was ever used.
 //! 3. Header ≤ offset of `end` ≤ filled ≤ extent ≤ length of a segment, and the extent is the
 //!    length of the file.
-//! 4. A stream with records in a segment is announced in front of them in the same segment, or the
-//!    group they are in began in an earlier one. With the first group that begins in a segment, those are
-//!    announced as well whose databases need earlier ones, so that it is noticed when these are missing.
+//! 4. A segment announces a stream before its first record, unless that record's group began in an earlier segment. The
+//!    first group of a segment also announces all streams that need earlier segments, so that recovery detects their
+//!    loss.
 //! 5. When a group is durable, the header of each segment before the last names the next one.
 
 use std::collections::BTreeSet;
@@ -39,19 +38,19 @@ use crate::histogram::Histogram;
 use crate::ids::Stream;
 use crate::sync::lock;
 
-/// What a frame must be able to hold, so that no segment ends in many tiny ones.
+/// The minimum room for a frame, so that no segment ends in many tiny ones.
 const FRAGMENT_BYTES_MIN: u64 = 64;
 /// From this length on a file grows by larger steps.
 const LARGE_BYTES: u64 = 8 << 20;
 const LARGE_STEP_BYTES: u64 = 4 << 20;
-/// Groups from this length on find enough blocks at once.
+/// Groups of this size amortize block allocation, and need no pre-filling.
 const LARGE_GROUP_BYTES: usize = 64 << 10;
-/// How much is filled with zeros at once: as much as was used, within these limits.
+/// Limits for one pre-fill, which otherwise doubles the filled length.
 const FILL_BYTES_MIN: u64 = 16 << 10;
 const FILL_BYTES_MAX: u64 = 256 << 10;
 /// Written piece by piece: the page cache syncs small changes of large pieces more slowly.
 const ZEROS: [u8; 16 << 10] = [0; 16 << 10];
-/// How much memory is kept for the next group.
+/// The buffer capacity retained between groups.
 const BUFFER_BYTES_MAX: usize = 1 << 20;
 
 pub(super) struct Writer {
@@ -59,17 +58,17 @@ pub(super) struct Writer {
     segment_bytes: u64,
     end: Position,
     current: Option<Current>,
-    /// The greatest number ever used.
+    /// The highest segment number ever used.
     last_id: u64,
-    /// Segments that were begun, each with the one before, in whose header that is to be noted.
+    /// Pairs of a segment and its successor, whose forward link is not written yet.
     unnoted: Vec<(u64, u64)>,
     /// The streams announced in the current segment.
     announced: BTreeSet<Stream>,
-    /// Whether something was written that was not synced, because of a full disk.
+    /// Whether a full disk left a partial, unsynced write.
     is_torn: bool,
     is_closed: bool,
     buffer: Vec<u8>,
-    /// How long it took each time to make groups durable.
+    /// Sync latencies.
     syncs: Arc<Histogram>,
 }
 
@@ -80,12 +79,12 @@ struct Current {
     extent: u64,
 }
 
-/// What one group has done so far, in case that it has to be undone.
+/// The undo information of one group write.
 struct Attempt {
     begin: Position,
-    /// What it replaced in the marks of segments.
+    /// The retention marks that it overwrote.
     marks: Vec<Replaced>,
-    /// Where the log ended when each segment was begun.
+    /// The end of the WAL at each rotation.
     begun: Vec<Position>,
 }
 
@@ -125,7 +124,7 @@ impl Writer {
         &self.syncs
     }
 
-    /// Makes the first segment, with nothing in it.
+    /// Starts an empty segment.
     pub(super) fn begin(&mut self, retention: &Mutex<Retention>) -> Result<(), Failure> {
         if self.is_closed {
             return Err(Failure::closed());
@@ -134,16 +133,16 @@ impl Writer {
         self.begin_segment(retention, &mut attempt)
     }
 
-    /// Writes one group and syncs it. Returns whether a segment was begun.
+    /// Writes one group and syncs it. Returns whether it rotated the segment.
     ///
-    /// When the disk is full, everything is as before.
+    /// On a full disk it restores the previous state.
     pub(super) fn write_group(
         &mut self,
         group: &[Part],
         retention: &Mutex<Retention>,
     ) -> Result<bool, Failure> {
         if self.is_closed {
-            // What comes after would be written beside a process that has opened the folder meanwhile.
+            // Another process may have opened the folder since.
             return Err(Failure::closed());
         }
         let mut attempt = Attempt::new(self.end);
@@ -165,7 +164,7 @@ impl Writer {
         }
     }
 
-    /// A moment that nothing written so far is behind, and all is behind that follows the next group.
+    /// Returns a time that is at or after all written groups, and before all that follow the next one.
     pub(super) fn now(&self) -> Moment {
         let Position { segment, group, .. } = self.end;
         // Without a current segment, the next group begins a new one.
@@ -173,7 +172,7 @@ impl Writer {
         Moment { segment, group }
     }
 
-    /// Ends writing. Returns whether nothing is pending.
+    /// Stops writing. Returns false if a partial write remains.
     pub(super) fn close(&mut self) -> bool {
         self.current = None;
         self.is_closed = true;
@@ -204,12 +203,12 @@ impl Writer {
         self.note_segments()
     }
 
-    /// Notes the segments that have a group now in the headers of those before them, durably.
+    /// Links each new segment from its predecessor's header, durably.
     fn note_segments(&mut self) -> Result<(), Failure> {
         for (before, id) in std::mem::take(&mut self.unnoted) {
             let path = path_of(before);
             let file = match self.folder.open(&path, OpenMode::Write) {
-                // It was removed because all of it is in files of databases.
+                // It was fully checkpointed and removed.
                 Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
                 file => file.map_err(|source| self.failed_at(&path, "open", source))?,
             };
@@ -227,7 +226,7 @@ impl Writer {
         self.current.is_none() || used > self.segment_bytes
     }
 
-    /// The announcements of streams that are due in this segment.
+    /// Encodes the stream announcements that this segment still lacks.
     fn announcements(&mut self, group: &[Part], retention: &Mutex<Retention>) -> Vec<u8> {
         let mut announcements = Vec::new();
         let mut pending = Vec::new();
@@ -302,8 +301,7 @@ impl Writer {
         current
     }
 
-    /// Makes the file of the current segment longer when `end` is past that, durably, so that
-    /// its length is never anything else than a length it was given.
+    /// Extends the current segment durably to cover `end`, so that a crash leaves only a valid length.
     fn extend(&mut self, end: u64) -> Result<(), Failure> {
         let segment_bytes = self.segment_bytes;
         let Some(current) = &self.current else {
@@ -328,8 +326,7 @@ impl Writer {
         Ok(())
     }
 
-    /// Writes zeros where the next groups will be, unless this one is large. They need no sync of
-    /// their own: to replay, a hole is the same.
+    /// Pre-fills zeros for the next groups, unless this one is large. They need no sync, because a hole reads the same.
     fn fill(&mut self) -> Result<(), Failure> {
         let end = self.end.offset;
         let is_large = self.buffer.len() >= LARGE_GROUP_BYTES;
@@ -347,7 +344,7 @@ impl Writer {
             if let Err(source) = write_zeros(&*current.file, start, current.filled) {
                 current.filled = end;
                 let failure = self.failed("extend", source);
-                // Whether there is room for the group, its own write tells.
+                // The group itself may still fit.
                 if failure.is_final {
                     return Err(failure);
                 }
@@ -356,7 +353,7 @@ impl Writer {
         Ok(())
     }
 
-    /// Makes the next segment, durably.
+    /// Creates the next segment durably.
     fn begin_segment(
         &mut self,
         retention: &Mutex<Retention>,
@@ -376,7 +373,7 @@ impl Writer {
             written.map_err(|source| ("write", source))
         });
         if let Err((action, source)) = made {
-            // Without a header it was never one. Whatever is left of it does no harm.
+            // Recovery ignores a file without a header.
             let _ = self.folder.remove(&path);
             return Err(self.failed_at(&path, action, source));
         }
@@ -400,8 +397,7 @@ impl Writer {
         Ok(())
     }
 
-    /// Goes back to where a group began. What was written of it is written over, which is as good
-    /// as zeros: none of it is a whole group.
+    /// Rewinds to the start of a failed group. Its partial frames are harmless, because they form no complete group.
     fn undo(&mut self, attempt: Attempt, retention: &Mutex<Retention>) {
         let kept = self.current.take();
         self.is_torn = true;
@@ -411,15 +407,15 @@ impl Writer {
         retention.unmark(attempt.marks);
         match attempt.begun.as_slice() {
             [] => self.current = kept,
-            // It was begun for this group, and begins with it.
+            // The only new segment starts with this group, so it can be reused.
             [began_at] if *began_at == attempt.begin && kept.is_some() => {
                 self.current = kept;
                 self.end.segment = self.last_id;
                 self.end.offset = HEADER_BYTES as u64;
             }
             begun => {
-                // The last first: each leads to the one before. A file is removed and not cut,
-                // because a crash could do that before what is still pending for it.
+                // Remove the newest first, since each links to its predecessor. Truncating is unsafe: a crash could
+                // reorder it with pending writes.
                 for id in (0..begun.len() as u64).map(|nth| self.last_id - nth) {
                     if self.folder.remove(&path_of(id)).is_err() {
                         break;
@@ -432,7 +428,7 @@ impl Writer {
         self.check();
     }
 
-    /// What went wrong with the file of the current segment.
+    /// Wraps an I/O error of the current segment.
     fn failed(&self, action: &'static str, source: io::Error) -> Failure {
         self.failed_at(&path_of(self.end.segment), action, source)
     }
@@ -440,14 +436,14 @@ impl Writer {
     fn failed_at(&self, path: &str, action: &'static str, source: io::Error) -> Failure {
         let error = io_error(&*self.folder, action, path, source);
         Failure {
-            // So it is for every sync: what that has done to earlier writes is unknown.
+            // Every failed sync is fatal: its effect on earlier writes is unknown.
             is_final: !error.is_disk_full(),
             is_tried: true,
             cause: Arc::new(error),
         }
     }
 
-    /// Tests, in debug builds, what can be tested without a call of the disk.
+    /// Checks the invariants that need no I/O, in debug builds.
     fn check(&self) {
         if !cfg!(debug_assertions) {
             return;
@@ -463,9 +459,9 @@ impl Writer {
     }
 }
 
-/// The content of a group, as far as it is not written yet.
+/// The unwritten rest of a group's bytes.
 struct Content<'a> {
-    /// What is left of the piece that was begun.
+    /// The rest of the current piece.
     piece: &'a [u8],
     pieces: std::vec::IntoIter<&'a [u8]>,
     length: usize,
@@ -505,7 +501,7 @@ impl<'a> Content<'a> {
 fn write_zeros(file: &dyn Backing, start: u64, end: u64) -> io::Result<()> {
     let mut at = start;
     while at < end {
-        // Pieces of the file as a whole, but for the first and the last.
+        // Align the writes to multiples of the piece size.
         let piece = (at + 1).next_multiple_of(ZEROS.len() as u64).min(end);
         let count = usize::try_from(piece - at).unwrap_or(ZEROS.len());
         file.write(at, &ZEROS[..count])?;

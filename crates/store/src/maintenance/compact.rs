@@ -1,4 +1,4 @@
-//! Copying what is alive into a fresh file, while reads and writes go on.
+//! Online compaction: copies the live rows into a new file while reads and writes continue.
 //!
 //! The copy advances in key order, each piece taken from the rows of the last checkpoint. Between
 //! two pieces a frozen memtable is written to the old file and, for the keys already copied, to
@@ -25,7 +25,7 @@ use crate::maintenance::sweep;
 use crate::reading::published::{Frozen, Published, Stored};
 use crate::transaction::writes::Writes;
 
-/// How many bytes of keys and values are copied with one sync, at most.
+/// The maximum bytes of keys and values copied per commit.
 const PIECE_BYTES: usize = 4 << 20;
 
 /// Compacts the file of one database.
@@ -52,7 +52,7 @@ fn rewrite(
     progress: Progress<'_>,
 ) -> Result<(), Error> {
     inner.pipeline.check_usable()?;
-    // The new file is marked as open from the beginning, which takes a log.
+    // The new file starts dirty, so the WAL must exist.
     inner.begin_writing(&inner.pipeline.last_published())?;
     checkpoint::flush_locked(inner)?;
     let exchanged = fill_and_exchange(inner, is_encrypted, progress);
@@ -62,7 +62,7 @@ fn rewrite(
     exchanged
 }
 
-/// For one who holds `maintenance`.
+/// The caller holds `file_lock`.
 fn fill_and_exchange(
     inner: &Inner,
     is_encrypted: bool,
@@ -91,7 +91,7 @@ fn fill_and_exchange(
     let stored = Arc::clone(&inner.pipeline.last_published().stored);
     let rows = copy.fresh.tree()?;
     if let Err(error) = inner.files.adopt_fresh(is_encrypted) {
-        // Which file has the name is unknown; both hold the same, as long as nothing is added.
+        // The rename may or may not have happened. Both files are equal as long as nothing more is written.
         return Err(inner.poison(error));
     }
     let fresh = Stored::new(rows, copy.fresh, stored.progress);
@@ -128,13 +128,13 @@ struct Copy {
     packed: PackedTables,
     fresh: Arc<Engine>,
     cursor: Cursor,
-    /// How many rows were copied.
+    /// The number of rows copied.
     copied: u64,
     piece_bytes: usize,
 }
 
 impl Copy {
-    /// Copies the rows that come next.
+    /// Copies the next piece. Breaks after the last one.
     fn copy_piece(&mut self, published: &Published) -> Result<ControlFlow<()>, Error> {
         let after = match &self.cursor {
             Cursor::Start => None,
@@ -169,7 +169,7 @@ impl Copy {
 
     /// Brings the rows already copied to the state of a checkpoint.
     fn carry_over(&self, stream: Stream, frozen: &Frozen) -> Result<(), Error> {
-        // Those that say how far a file is come first, so that they are copied with any other.
+        // The WAL position sorts first, so the first piece has copied it.
         let progress = match self.cursor {
             Cursor::Start => Writes::default(),
             _ => progress_rows(stream, frozen.progress),

@@ -1,4 +1,4 @@
-//! Work on the file of a database beside its reads and writes: compaction, verification, repair, new keys, and closing it while it is idle.
+//! Online maintenance of a database file: bulk import, compaction, key rotation and verification.
 
 pub(crate) mod compact;
 pub(crate) mod rekey;

@@ -1,7 +1,6 @@
-//! Encrypting a database that was not, and giving up master keys.
+//! Encryption of an existing database, and master key rotation.
 //!
-//! Either way what was written before must not be needed any more, nor be there: neither in files of databases nor in
-//! the log.
+//! Both must remove the old bytes from the database files and from the WAL.
 
 use std::sync::Arc;
 
@@ -15,8 +14,8 @@ use crate::sync::lock;
 
 /// Encrypts a database. A crash leaves it as it was, or encrypted.
 ///
-/// The log comes first: as long as the file is not encrypted, all of this is done again. What the log keeps for other databases,
-/// which are busy or cannot be opened, goes when these have written it to their files.
+/// The WAL comes first, because a retry is triggered only by a plaintext file. Segments that busy or unopenable
+/// databases retain are removed after their next checkpoint.
 pub(crate) fn encrypt(inner: &Inner, store: &Shared, progress: Progress<'_>) -> Result<(), Error> {
     inner.pipeline.encrypt(inner.files.keys()?);
     if let Some(entries) = inner.entries.get() {
@@ -33,7 +32,7 @@ pub(crate) fn encrypt(inner: &Inner, store: &Shared, progress: Progress<'_>) -> 
     compact::encrypt(inner, progress)
 }
 
-/// Has everything that is encrypted need the current master key alone.
+/// Rotates all encrypted files and the WAL to the current master key.
 pub(crate) fn renew_keys(store: &Shared) -> Result<(), Error> {
     // Also those that are just being made or deleted: their folders are there, and their slots are locked.
     for name in store.folder_names()? {
@@ -73,8 +72,7 @@ fn flush(inner: &Inner) -> Result<(), Error> {
     }
 }
 
-/// Begins another segment, and has `flush` write what each database has in the former ones to its file. Returns whether these are
-/// removed.
+/// Rotates the WAL, and checkpoints each database with `flush`. Returns whether the old segments are gone.
 fn renew_log(
     store: &Shared,
     flush: impl Fn(&Arc<Inner>) -> Result<(), Error>,
@@ -83,8 +81,7 @@ fn renew_log(
         return Ok(true);
     };
     for inner in store.open_databases() {
-        // A record that is just being made may have the former key; and what no thread waits for would be written to
-        // the next segment.
+        // Records with the old key may be in admission or unflushed. They must not reach the new segment.
         drop(inner.pipeline.section());
         inner.pipeline.sync()?;
     }

@@ -1,9 +1,9 @@
-//! Makes a new file of what can be read of a damaged one, which may not even open.
+//! Salvage: rebuilds a database file from the readable rows of a corrupt one, even if that cannot be opened.
 //!
-//! 1. The damaged file is not written to. It gets another name when the new one is whole and durable.
-//! 2. A row is taken as it was written, or not at all.
-//! 3. What the log has beyond the file goes on top of the new one, unless it is lost how far the file was.
-//! 4. What else keeps the folder from being opened is told before anything is done.
+//! 1. The corrupt file is never written. It is renamed once the new one is complete and durable.
+//! 2. A row is recovered exactly as written, or not at all.
+//! 3. The WAL is replayed onto the new file, unless the old file's WAL position is lost.
+//! 4. Any other obstacle to opening the store is reported before anything changes.
 
 mod own;
 
@@ -26,37 +26,36 @@ use crate::shared::check_name;
 use crate::store::Store;
 use crate::transaction::writes::{Effect, Writes};
 
-/// How much is written at once.
+/// The bytes of rows per commit.
 const BYTES_AT_ONCE: usize = 4 << 20;
 
-/// How much memory the keys of damaged entries may take.
+/// The memory limit for the keys of damaged rows.
 const DAMAGED_BYTES_MAX: usize = 64 << 20;
 
-/// What came of [`salvage`].
+/// The report of a [`salvage`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Salvaged {
-    /// Where the damaged file is now.
+    /// The new path of the damaged file.
     pub damaged_file: PathBuf,
-    /// How many entries were saved, of all tables.
+    /// The number of recovered entries in all tables.
     pub entries: u64,
-    /// Entries that are damaged. Where the damage is in the key, that is another one.
+    /// The damaged entries. The reported key may itself be damaged.
     pub damaged: Vec<Place>,
-    /// Where other entries may be missing.
+    /// The key ranges in which entries may be missing.
     pub gaps: Vec<Gap>,
-    /// How many entries belonged to tables whose names are lost. They are not in the new file.
+    /// The number of entries dropped because their table's name is lost.
     pub nameless: u64,
-    /// Whether it is lost what was deleted or replaced before, so that some of it may be there again.
+    /// Whether deleted or overwritten entries may have reappeared.
     pub is_uncertain: bool,
-    /// Whether the log may have had more, and is lost, or cannot be added because it is lost how far the file was. That is what was
-    /// written last before a crash.
+    /// Whether the last writes before a crash may be lost, because the WAL or the file's WAL position is missing.
     pub lacks_log: bool,
-    /// Whether the [mark](Mark) was there: what an earlier call found to be lost is not told again.
+    /// Whether the [mark](Mark) of an earlier salvage was present. That salvage's losses are not reported again.
     pub was_marked: bool,
 }
 
 impl Salvaged {
-    /// Whether all that was in the file is in the new one, and nothing else.
+    /// Returns whether the new file has exactly the content of the old one.
     pub fn is_whole(&self) -> bool {
         let has_all = self.damaged.is_empty() && self.gaps.is_empty() && self.nameless == 0;
         has_all && !self.is_uncertain && !self.lacks_log && !self.was_marked
@@ -72,7 +71,7 @@ pub struct Place {
     pub key: Vec<u8>,
 }
 
-/// Keys of a table behind one key, up to another one. Either may be missing: then it is all up to there, or from there on.
+/// A key range of a table, from `start` (exclusive) to `end` (inclusive). `None` is unbounded.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Gap {
     /// The name of the table.
@@ -83,28 +82,28 @@ pub struct Gap {
     pub end: Option<Vec<u8>>,
 }
 
-/// An entry that the new file gets, for the caller to see that there is something left to be done with it. The caller removes it then.
+/// A marker entry for the new file. The caller removes it after finishing its own repairs.
 #[derive(Clone, Copy, Debug)]
 pub struct Mark<'a> {
-    /// The name of the table. Where there is none, there is no mark.
+    /// The name of the table. If it does not exist, no marker is written.
     pub table: &'a str,
     /// The key.
     pub key: &'a [u8],
 }
 
-/// Says of two values of one key whether the second is newer. It is asked if both may have been replaced.
+/// A callback that returns whether the second value of a key is newer. It is used when both may be stale.
 pub type IsNewer<'a> = &'a dyn Fn(&[u8], &[u8]) -> bool;
 
-/// Makes a new file of a database in a folder that is not open, of what can be read of its damaged one. Encrypted files are as others,
-/// if one of the two places that have the key is whole.
+/// Rebuilds a database file from its readable rows. The store must be closed. An encrypted file needs one intact copy
+/// of its data key.
 ///
 /// A folder that was not closed has to be opened afterwards with its log, as after any crash.
 ///
 /// # Errors
 ///
-/// What keeps the folder from being opened, apart from this file: [`Error::CorruptedLog`] or [`Error::MissingLog`].
-/// [`Error::DatabaseNotFound`] if there is no file, [`Error::Lost`] if nothing in it says what its tables are,
-/// [`Error::OtherDatabase`], [`Error::Encrypted`], [`Error::NewerFormat`], and [`Error::Io`] if the new one cannot be written. Then all is as before.
+/// [`Error::CorruptedLog`] or [`Error::MissingLog`] if the store cannot be opened anyway, [`Error::DatabaseNotFound`]
+/// without a file, and [`Error::Lost`] without a readable catalog. Also [`Error::OtherDatabase`], [`Error::Encrypted`],
+/// [`Error::NewerFormat`] and [`Error::Io`]. Nothing has changed then.
 pub fn salvage(
     folder: &Arc<dyn Folder>,
     database: &str,
@@ -135,17 +134,17 @@ pub fn salvage(
     salvaged
 }
 
-/// Keys of rows: those behind the first, up to the second.
+/// A range of row keys, with an exclusive start and an inclusive end.
 type RowRange = (Option<Vec<u8>>, Option<Vec<u8>>);
 
 struct Salvage<'a> {
     engine: &'a Engine,
-    /// What is written.
+    /// The rows committed so far.
     stored: Option<Arc<Tree>>,
     is_newer: IsNewer<'a>,
     own: OwnRows,
     writes: Writes,
-    /// How many entries each table has.
+    /// The number of entries per table.
     counts: BTreeMap<TableId, u64>,
     /// Keys of rows.
     damaged: Vec<Vec<u8>>,
@@ -176,7 +175,7 @@ impl<'a> Salvage<'a> {
         }
     }
 
-    /// Writes all that is found. Returns what that is, and where the new file goes on.
+    /// Writes all recovered rows. Returns the report and the new file's WAL continuation.
     fn run(
         mut self,
         scan: &Scan<'_>,
@@ -257,7 +256,7 @@ impl<'a> Salvage<'a> {
         Ok(())
     }
 
-    /// The value that was taken for a key.
+    /// Returns the value recovered so far for a key.
     fn find(&self, table: TableId, key: &[u8]) -> Result<Option<Vec<u8>>, Error> {
         if let Some(known) = self.writes.get(table, key).and_then(Effect::value) {
             return Ok(Some(known.to_vec()));
@@ -274,7 +273,7 @@ impl<'a> Salvage<'a> {
         Ok(())
     }
 
-    /// Looks for former versions of the rows of this crate if some are lost.
+    /// Searches for stale versions of the system rows if some are lost.
     fn complete_own(&mut self, scan: &Scan<'_>) -> Result<(), Error> {
         let is_own = |key: &Vec<u8>| *key < row_key(TableId::FIRST, &[]);
         let mut gaps = self.gaps.iter();
@@ -293,7 +292,7 @@ impl<'a> Salvage<'a> {
         })
     }
 
-    /// Where entries of each table may be missing.
+    /// Splits the lost ranges by table.
     fn gaps(&self, names: &BTreeMap<TableId, String>) -> Vec<Gap> {
         let mut gaps = Vec::new();
         for (start, end) in &self.gaps {
@@ -317,7 +316,7 @@ impl<'a> Salvage<'a> {
         gaps
     }
 
-    /// Writes the rows of this crate, and says what was saved and what was lost.
+    /// Writes the system rows, and builds the report.
     fn finish(mut self, database: &str, onward: Onward, mark: Mark<'_>) -> Result<Salvaged, Error> {
         let (names, dropped) = (self.own.names(), self.own.dropped());
         let found = self.counts.keys().copied();

@@ -1,4 +1,4 @@
-//! Space that deletions have left: tombstones in the memtable, free pages in the file, and old records in the WAL.
+//! Space reclamation after deletions: tombstones in the memtable, free pages in the file, and old WAL segments.
 
 use crate::checkpoint;
 use crate::database::Inner;
@@ -41,7 +41,7 @@ pub(crate) fn sparse_bytes(inner: &Inner) -> Result<Option<u64>, Error> {
     Ok((used < all / 3).then_some(used))
 }
 
-/// Begins another segment of a long WAL, and has all databases checkpointed, so that the earlier ones are removed.
+/// Rotates a large WAL and checkpoints all databases, so that the old segments are removed.
 pub(crate) fn trim_wal(store: &Shared) {
     // If it fails, the next write reports that.
     if let Some(log) = store.log().filter(|log| log.bytes() > WAL_BYTES_MIN)

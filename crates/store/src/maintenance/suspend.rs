@@ -1,13 +1,12 @@
-//! Closing the files of databases that are not in use, and opening them again when they are.
+//! The cache of open database files, and back-pressure across their memtables.
 //!
-//! A store may have many more databases than the process may have open files, and each open one takes
-//! memory. When too many are open, those that were not used lately are *suspended*: what is in
-//! memory is written to the file, and that is closed. Handles stay valid; the next operation opens
-//! the file again. Which ones were used is found out by the clock algorithm.
+//! A store may have more databases than the process may have open files. Above the limit, the CLOCK algorithm picks
+//! idle databases to *suspend*: they are checkpointed, and their files closed. Handles stay valid, and the next
+//! operation reopens the file.
 //!
 //! Invariants:
 //! 1. A suspended database has nothing queued and nothing in memtables, and there is no snapshot of it.
-//! 2. The thread that suspends or resumes a database holds its `maintenance`.
+//! 2. The thread that suspends or resumes a database holds its `file_lock`.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, Weak};
@@ -24,7 +23,7 @@ use crate::sync::lock;
 pub(crate) struct OpenDatabases {
     count_max: usize,
     pub(crate) memory: Arc<MemoryBudget>,
-    /// The one that is looked at next comes first.
+    /// The next eviction candidate comes first.
     clock: Mutex<VecDeque<Weak<Inner>>>,
 }
 
@@ -41,7 +40,7 @@ impl OpenDatabases {
         lock(&self.clock).iter().filter_map(Weak::upgrade).collect()
     }
 
-    /// Takes note of a database that was opened, and suspends others if there are too many.
+    /// Adds an opened file, and suspends others if there are too many.
     pub(crate) fn add(&self, database: &Weak<Inner>) {
         let mut clock = lock(&self.clock);
         clock.push_back(Weak::clone(database));
@@ -68,7 +67,7 @@ impl OpenDatabases {
 }
 
 impl Inner {
-    /// The last committed state.
+    /// Returns the published version. Resumes a suspended database.
     pub(crate) fn published(&self) -> Result<Arc<Published>, Error> {
         self.process.check()?;
         loop {
@@ -79,7 +78,7 @@ impl Inner {
         }
     }
 
-    /// What a plan starts from.
+    /// Returns the state for a new plan. Resumes a suspended database.
     pub(crate) fn head(&self) -> Result<Head, Error> {
         loop {
             if let Some(head) = self.pipeline.head()? {
@@ -89,7 +88,7 @@ impl Inner {
         }
     }
 
-    /// Takes `maintenance` of the database, with its file open.
+    /// Takes the checkpointer's `file_lock`, with the file open.
     pub(crate) fn maintain(&self) -> Result<MutexGuard<'_, ()>, Error> {
         loop {
             self.published()?;
@@ -127,7 +126,7 @@ impl Inner {
         if self.pipeline.is_in_use() || checkpoint::flush_locked(self).is_err() {
             return false;
         }
-        // The rows of a snapshot from before a checkpoint are others, of the same file.
+        // A snapshot from before the checkpoint holds an older tree of the same file.
         if Arc::strong_count(&self.pipeline.last_published().stored.engine) > 1 {
             return false;
         }
@@ -137,7 +136,7 @@ impl Inner {
         let engine = Arc::clone(&stored.engine);
         drop(stored);
         if let Err(error) = engine.close(false, true) {
-            // What was committed is in the log still; writers hear of it.
+            // The commits are safe. Writers will see the error.
             self.poison(error);
         }
         true

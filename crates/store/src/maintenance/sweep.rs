@@ -1,8 +1,7 @@
-//! Removing the rows of dropped tables, beside everything else.
+//! The sweeper: background garbage collection of dropped tables.
 //!
-//! That a table is dropped is one record; this is what makes its space free. It is started by
-//! dropping, and by opening a database in which it had not ended. No thread waits for it to be
-//! durable: what a crash takes back is done again.
+//! Dropping a table only changes the catalog. The sweep then deletes its rows, and resumes when the database is
+//! reopened. It is idempotent, so it waits for no WAL sync.
 
 use std::ops::Bound;
 use std::sync::Arc;
@@ -21,8 +20,7 @@ use crate::transaction::writes::{Effect, Writes};
 const ROWS_MAX: usize = 1_000;
 
 impl Inner {
-    /// Sweeps in the background if a dropped table has rows left. Without a thread to be had, the
-    /// next opening sweeps.
+    /// Starts a background sweep if a dropped table has rows. If no thread can start, the next opening sweeps.
     pub(crate) fn start_sweep(&self) {
         if self.read_only
             || self
@@ -35,8 +33,7 @@ impl Inner {
             return;
         }
         if let Some(inner) = self.this.upgrade() {
-            // The errors are those that concern every write, and those who write report them. When the
-            // disk was full, the next table that is dropped, or an opening, begins again.
+            // Writers see the same errors, and report them. After a full disk, the next drop or opening retries.
             self.sweeper.start(move || drop(sweep(&inner)));
         }
     }
@@ -109,7 +106,7 @@ fn step(inner: &Inner) -> Result<bool, Error> {
             Err(Error::Displaced { .. }) => return Ok(true),
             finished => finished?,
         },
-        // Something that was queued is undone, or the list of tables has changed.
+        // A rollback or a catalog change intervened.
         Admission::Conflict => return Ok(true),
         Admission::Nothing(_) | Admission::Refused(..) => {}
     }

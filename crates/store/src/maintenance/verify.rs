@@ -1,4 +1,4 @@
-//! Reading everything, to tell what is wrong with it.
+//! The integrity check of a database file.
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Display};
@@ -15,10 +15,10 @@ use crate::reading::published::{Published, Stored};
 use crate::reading::read::Direction;
 use crate::reading::stored_range::Row;
 
-/// After how many rows it is told how many there were.
+/// The number of rows between progress reports.
 const ROWS_TOLD: u64 = 1 << 14;
 
-/// What [`Database::verify`](crate::Database::verify) found.
+/// The report of [`Database::verify`](crate::Database::verify).
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct Verification {
@@ -32,20 +32,20 @@ pub struct Verification {
     pub bytes: u64,
     /// The number of rows of dropped tables that are still to be removed.
     pub unswept: u64,
-    /// What is wrong.
+    /// The problems found.
     pub problems: Vec<Problem>,
 }
 
-/// Something that is wrong with a database.
+/// One integrity problem.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Problem {
     /// The name of the table, if it is about one.
     pub table: Option<String>,
     /// The key, if it is about one value.
     pub key: Option<Vec<u8>>,
-    /// The keys beside it, if it is about a page that is damaged with all its values.
+    /// The neighbouring keys, if a whole page is damaged.
     pub between: Option<Between>,
-    /// What is wrong, in words.
+    /// A description for people.
     pub detail: String,
 }
 
@@ -59,7 +59,7 @@ impl Display for Problem {
 }
 
 impl Verification {
-    /// Whether nothing is wrong.
+    /// Returns whether no problem was found.
     pub fn is_sound(&self) -> bool {
         self.problems.is_empty()
     }
@@ -77,11 +77,11 @@ impl Verification {
 /// Reads every row of the last state, from the disk. Checks that
 /// 1. every page with rows and every value matches its checksum,
 /// 2. every row belongs to a table that exists, or was dropped and is not swept yet,
-/// 3. the rows of this crate say the same as what was loaded from them and changed since,
+/// 3. the system rows match the catalog and progress in memory,
 /// 4. the file is not ahead of what was committed,
 /// 5. the free list has exactly the blocks that no page uses.
 pub(crate) fn verify(inner: &Inner, progress: Progress<'_>) -> Result<Verification, Error> {
-    // While this is held, the pages that belong to it are not used for others.
+    // Holding the version keeps its pages from being reused.
     let (published, opened) = {
         let _maintenance = inner.maintain()?;
         let published = inner.pipeline.last_published();
@@ -108,7 +108,7 @@ pub(crate) fn verify(inner: &Inner, progress: Progress<'_>) -> Result<Verificati
     Ok(found)
 }
 
-/// The same state, with its file opened once more: what is in the cache may be whole when it is damaged on the disk.
+/// Returns the same version over a newly opened file, because cached pages could hide corruption on disk.
 fn from_disk(inner: &Inner, published: &Published) -> Result<Published, Error> {
     let engine = inner.files.open(true)?;
     let stored = Stored::new(engine.tree()?, engine, published.stored.progress);
@@ -171,7 +171,7 @@ fn read(
     Ok(())
 }
 
-/// Reads each table by itself, because `error` ended the reading of all of them: finds out which are damaged.
+/// Scans each table separately to locate the damage, after `error` ended the full scan.
 fn read_tables(
     published: &Published,
     found: &mut Verification,
@@ -198,7 +198,7 @@ fn read_tables(
     Ok(())
 }
 
-/// Calls `look` with the rows that are whole, and takes note of the others.
+/// Calls `visitor` with the intact rows, and reports the others.
 fn visit(
     mut rows: Merge<'_>,
     published: &Published,

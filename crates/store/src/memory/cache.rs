@@ -11,9 +11,9 @@ use super::prefetch::{PREFETCH_KEYS, prefetch_start};
 use crate::sync::{read, write};
 
 const SHARDS: usize = 16;
-/// How many pages one eviction passes over because readers hold them: their buffers cannot be reused.
+/// The number of pages in use that one eviction skips, because their buffers cannot be reused.
 const SKIPS_MAX: usize = 16;
-/// What an entry takes beside its page.
+/// The memory overhead of an entry.
 const ENTRY_BYTES: usize = 128;
 /// The cache lines with the offsets and keys of a usual leaf.
 const HEAD_LINES: usize = 3;
@@ -46,7 +46,7 @@ struct Shard {
     spare: Vec<Arc<[u8]>>,
     /// The cost of all buffers. Reusing one does not change it, so a full cache neither frees nor allocates.
     bytes: usize,
-    /// How many entries were retired since such entries were last removed.
+    /// The number of entries retired since the last cleanup.
     retired: usize,
 }
 
@@ -103,7 +103,7 @@ impl PageCache {
         pages.map(Option::<&_>::cloned)
     }
 
-    /// Has the buffer of a page that a commit has replaced be reused next.
+    /// Marks the buffer of a page that a commit has replaced for reuse.
     pub fn retire(&self, key: CacheKey) {
         let shard = &mut *write(&self.0[shard_of(key)]);
         // A page that a reader holds is left to the clock.
@@ -135,7 +135,7 @@ impl PageCache {
         };
         let mut shard = write(lock);
         let evicted = shard.shrink_to(bytes_left).or_else(|| shard.take_spare());
-        // From now on, or another thread would take the room with a new buffer.
+        // Account for it now, or another thread would fill the room with a new buffer.
         shard.bytes += cost;
         drop(shard);
         let loaded = read(evicted.filter(|buffer| buffer.len() == length));

@@ -1,6 +1,6 @@
 //! Software prefetching in safe Rust: loads whose values nothing waits for.
 
-/// How many keys are looked up at once. Their rows fit the processor's first-level cache.
+/// The batch size of a multi-get. Its rows fit the processor's L1 cache.
 pub(crate) const PREFETCH_KEYS: usize = 32;
 
 /// Loads the first cache lines of `bytes` at once, so that their reader does not wait for one after the other.

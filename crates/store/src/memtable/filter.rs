@@ -1,12 +1,12 @@
 //! A blocked Bloom filter of the rows in a memtable. Most rows that are read were not written lately.
 //!
 //! Invariants:
-//! 1. A row that was added is never said to be missing.
-//! 2. All bits of one row are in one word, so that asking costs one access to memory.
+//! 1. There are no false negatives.
+//! 2. All bits of a row are in one word, so a probe costs one memory access.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// How many bits of its word each row sets, at most.
+/// The maximum number of bits that a row sets.
 const BITS_PER_ROW: u32 = 4;
 
 #[derive(Debug)]
@@ -46,8 +46,7 @@ impl Filter {
     }
 }
 
-/// Mixes the bytes of a key. It need not be hard to foresee: keys that are made to meet in one word
-/// cost a search, as all would without a filter.
+/// Hashes a key. It need not resist attacks: a collision only costs the search that the filter would save.
 fn hash(bytes: &[u8]) -> u64 {
     const FACTOR: u64 = 0x9e37_79b9_7f4a_7c15;
     let mix = |hash: u64, eight: u64| (hash.rotate_left(23) ^ eight).wrapping_mul(FACTOR);

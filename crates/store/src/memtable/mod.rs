@@ -1,11 +1,11 @@
 //! The memtable: committed rows that are not yet in the file of their database, in order.
 //!
-//! A row keeps each version, so that readers of an older state find what was there then. The version is the position of the write set
-//! in the chain of its database. Readers see it from when it is published; until then it may be withdrawn.
+//! Rows are multi-versioned (MVCC). A version is the write set's position in the commit queue. Snapshots see it once it
+//! is published; until then a rollback may remove it.
 //!
 //! Invariants:
 //! 1. The latch is held for a short batch of rows, and never during I/O or a call to other code.
-//! 2. What was published is never changed or removed.
+//! 2. A published version is never changed or removed.
 //! 3. `bytes` is about the memory taken, and 0 without rows.
 //! 4. The filter, once there is one, knows every row.
 
@@ -34,17 +34,17 @@ use crate::sync::{read, write};
 use crate::transaction::writes::{Effect, Writes};
 use crate::value::Written;
 
-/// What a row takes beside the bytes of its key and value.
+/// The memory overhead of a row beyond its key and value.
 const ROW_BYTES: usize = 144;
-/// How many rows are added or read under one hold of the latch.
+/// The number of rows added or read under one hold of the latch.
 const BATCH_ROWS: usize = 64;
 /// A longer value ends its batch, whose buffer must stay below 4 GiB.
 const LONG_VALUE_BYTES: usize = 1 << 20;
 /// From this many rows on, a filter is worth its memory.
 const FILTERED_ROWS_MIN: usize = 2_048;
-/// How much smaller the filter is than what the memtable may grow to.
+/// The ratio of the memtable's maximum size to its Bloom filter's size.
 const FILTER_SHARE: usize = 128;
-/// A checkpoint costs as much as passing this many tombstones, and one more for each so many of its bytes.
+/// The cost of a checkpoint in skipped tombstones: a fixed number, and the bytes that add one more.
 const CHECKPOINT_TOMBSTONES: (usize, usize) = (50_000, 8);
 
 type Rows = BTreeMap<Key, Versions>;
@@ -54,11 +54,11 @@ pub(crate) struct Memtable {
     rows: RwLock<Rows>,
     filter: OnceLock<Filter>,
     reservation: Reservation,
-    /// How large it is expected to get.
+    /// The expected maximum size.
     bytes_max: usize,
     bytes: AtomicUsize,
     tombstones: AtomicUsize,
-    /// How many tombstones readers have passed.
+    /// The number of tombstones that readers have skipped.
     passed: AtomicUsize,
 }
 
@@ -132,7 +132,7 @@ impl Memtable {
         self.add_rows(rows, version);
     }
 
-    /// Does the same with the rows of a WAL record, whose keys differ.
+    /// Like `add`, for the rows of a WAL record. Their keys must be distinct.
     pub(crate) fn add_logged<'w>(
         &self,
         rows: impl Iterator<Item = (TableId, &'w [u8], Option<&'w [u8]>)>,

@@ -43,7 +43,7 @@ pub(crate) struct MemoryRange<'a> {
     rest: Option<(Bound<Key>, Bound<Key>)>,
     version: u64,
     direction: Direction,
-    /// Keys, and unless they are tombstones, the places of their values.
+    /// Keys with the locations of their values, or `None` for tombstones.
     batch: VecDeque<(Key, Option<ValuePlace>)>,
     /// Neighbours mostly share one, so few references are counted.
     buffers: Vec<Arc<Vec<u8>>>,

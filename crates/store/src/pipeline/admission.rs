@@ -1,7 +1,7 @@
-//! The short critical section: is what was planned still right, and if so, what is its place?
+//! Admission: validates a transaction's read set and assigns its position in the commit order.
 //!
-//! Nothing here reads the file. A draft is compared with the write sets admitted since its plan
-//! began, most of them before the section is even entered.
+//! This is the validation phase of optimistic concurrency control, and does no I/O. A draft is checked against the
+//! write sets admitted since its plan began, mostly before the admission lock is taken.
 
 use std::sync::{Arc, MutexGuard};
 
@@ -16,32 +16,31 @@ use crate::sync::lock;
 use crate::transaction::plan::NUMBER_BYTES;
 use crate::transaction::writes::{Effect, Guards, Writes};
 
-/// What a write set is to the outside.
+/// The origin of a write set, which decides its durability and replication.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
     Transaction,
-    /// Writes to tables of this node, which can be made again from the replicated ones.
+    /// Writes to node-local tables, which can be rebuilt from the replicated ones.
     Derived,
-    /// The removal of rows of a dropped table, by each node for itself; it goes on after a crash.
+    /// The store's own unreplicated writes, such as the sweep of a dropped table.
     Swept,
-    /// An entry that another node has planned, and the sequence with it.
+    /// A Raft entry that another node planned, with its sequence.
     Followed(Sequence),
 }
 
 impl Kind {
-    /// Whether it is answered only when it is durable. What is not may be taken back by a crash,
-    /// but never without everything after it.
+    /// Returns whether the caller waits for a sync. A crash may lose other writes, but only with all later ones.
     pub(crate) fn is_synced(self) -> bool {
         self == Self::Transaction
     }
 }
 
-/// A value to keep the greater of, and what it was compared with.
+/// A key that is updated by a max merge.
 #[derive(Debug)]
 pub(crate) struct Raise {
     pub(crate) table: TableId,
     pub(crate) key: Vec<u8>,
-    /// What is under the key below this draft.
+    /// The key's value before this draft.
     pub(crate) base: Option<Vec<u8>>,
 }
 
@@ -68,12 +67,12 @@ pub(crate) struct Append {
     pub(crate) is_first: bool,
 }
 
-/// A change of the list of tables. It holds as long as nothing else has changed that.
+/// A change of the catalog. It conflicts with any other catalog change.
 #[derive(Debug)]
 pub(crate) struct CatalogChange {
     pub(crate) before: Arc<Catalog>,
     pub(crate) after: Catalog,
-    /// The rows that say so.
+    /// The catalog rows to write.
     pub(crate) writes: Writes,
 }
 
@@ -101,7 +100,7 @@ impl Draft {
         }
     }
 
-    /// Takes in a write set admitted after the plan began. Returns whether the draft still holds.
+    /// Validates the draft against a write set admitted after its plan began. Returns false on a conflict.
     fn meet(&mut self, newer: &Writes) -> bool {
         for (table, keys) in self.guards.tables() {
             let Some(writes) = newer.table(table) else {
@@ -128,12 +127,11 @@ impl Draft {
         true
     }
 
-    /// Takes in everything admitted after `node`, as far as it is linked by now. Returns the last
-    /// node met, or nothing when the draft no longer holds.
+    /// Validates the draft against all entries after `entry`. Returns the last of them, or `None` on a conflict.
     fn meet_all_after(&mut self, node: &Arc<Node>) -> Option<Arc<Node>> {
         let mut last = node;
         while let Some(next) = last.next() {
-            // What a node adds to an entry depends on which tables it has.
+            // A follower's local effects depend on its catalog.
             let is_followed = matches!(self.kind, Kind::Followed(_));
             let has_other_tables = is_followed && !Arc::ptr_eq(&last.catalog, &next.catalog);
             if has_other_tables || !self.meet(&next.writes) {
@@ -144,7 +142,7 @@ impl Draft {
         Some(Arc::clone(last))
     }
 
-    /// Turns raises into puts, and removes those that change nothing.
+    /// Turns max merges into puts, and drops those that change nothing.
     fn resolve_raises(&mut self) {
         for raise in self.raises.drain(..) {
             let Some(effect) = self.writes.get_mut(raise.table, &raise.key) else {
@@ -161,13 +159,13 @@ impl Draft {
         }
     }
 
-    /// The tables written to, those of this crate aside.
+    /// Returns the written tables, without those of a catalog change.
     fn tables(&self) -> impl Iterator<Item = TableId> {
         let written = self.writes.tables().map(|(table, _)| table);
         written.chain(self.appends.iter().map(|append| append.table))
     }
 
-    /// Whether it changes what all nodes have.
+    /// Returns whether the draft changes replicated state.
     fn is_replicated(&self) -> bool {
         let is_replicated = |table: TableId| table.scope() == Scope::Replicated;
         let listed = self
@@ -188,7 +186,7 @@ impl Draft {
         }
     }
 
-    /// Gives the draft its place after what was admitted `before`, and appended entries their numbers.
+    /// Assigns the draft's progress after `before`, and numbers its appended rows.
     fn place(&mut self, before: Progress, is_replicated: bool) -> Progress {
         let index = before.index.plus(u64::from(is_replicated));
         let mut sequence = match self.kind {
@@ -227,19 +225,19 @@ impl Draft {
     }
 }
 
-/// What became of a draft.
+/// The outcome of admission.
 pub(crate) enum Admission {
     /// It has a place; its thread now owes a call of [`Pipeline::wait_for`].
     Admitted(Ticket),
-    /// It changes nothing, but was right as of this node.
+    /// The draft changes nothing, and was valid as of this entry.
     Nothing(Arc<Node>),
     /// It must be planned again.
     Conflict,
-    /// It cannot be done, as of this node.
+    /// The draft is invalid as of this entry.
     Refused(Arc<Node>, Error),
 }
 
-/// The place of an admitted write set.
+/// The handle of an admitted write set.
 #[must_use = "an admitted write set has to be finished"]
 pub(crate) struct Ticket {
     pub(crate) index: LogIndex,
@@ -262,7 +260,7 @@ impl<'a> Section<'a> {
         }
     }
 
-    /// Gives a draft its place, if it still holds after everything admitted since `head`.
+    /// Validates a draft against the entries after `seen`, and queues it, under the admission lock.
     pub(crate) fn admit(&self, mut draft: Draft, seen: &Arc<Node>) -> Result<Admission, Error> {
         let Some(tail) = draft.meet_all_after(seen) else {
             return Ok(Admission::Conflict);
@@ -294,7 +292,7 @@ impl<'a> Section<'a> {
         let is_proposed = is_replicated && draft.kind == Kind::Transaction;
         let proposed = group.filter(|_| is_proposed);
         let proposed = proposed.map(|group| (group, log::encode_replicated(&draft.writes)));
-        // A group has its part written first, and the rest when that is agreed on.
+        // A replicated database logs the Raft entry first, and the node-local part after the commit.
         let log = self.pipeline.log.as_ref().filter(|_| group.is_none());
         let is_own = draft.kind == Kind::Swept;
         let record = log.map(|(_, stream)| {
@@ -309,7 +307,7 @@ impl<'a> Section<'a> {
         if tail.undone().is_some() {
             return Ok(Admission::Conflict);
         }
-        // Meanwhile at most an empty node has become the last.
+        // Only an empty entry can have been appended since validation.
         let mut awaited = state.tail.awaited;
         if let (Some((log, stream)), Some(record)) = (log, record) {
             match log.hand_in(*stream, progress.records, record, draft.kind.is_synced()) {
@@ -359,7 +357,7 @@ impl<'a> Section<'a> {
         }
         let change = draft.catalog.as_ref();
         let catalog = change.map_or(&*tail.catalog, |change| &change.after);
-        // What an entry says of its group is in a table of this crate.
+        // Raft entries also write the term and the membership to a system table.
         for table in draft
             .tables()
             .filter(|table| !is_followed || *table >= TableId::FIRST)
@@ -373,7 +371,7 @@ impl<'a> Section<'a> {
             }
         }
         match draft.appends.first() {
-            // There would be no number that is its own.
+            // Without a replicated write it would have no unique number.
             Some(append) if !is_replicated => {
                 let table = append.table;
                 Err(Error::AppendInDerived { table })
@@ -384,9 +382,9 @@ impl<'a> Section<'a> {
 }
 
 impl Pipeline {
-    /// Admits a draft planned outside the section, and enters its writes into the memtable.
+    /// Admits a draft, and inserts its writes into the memtable.
     pub(crate) fn admit(&self, mut draft: Draft, head: &Head) -> Result<Admission, Error> {
-        // Most of the comparing happens here, where no other thread waits for it.
+        // Most of the validation happens here, outside the lock.
         let Some(seen) = draft.meet_all_after(&head.tail) else {
             return Ok(Admission::Conflict);
         };

@@ -1,4 +1,4 @@
-//! From admitted to committed: into the memtable, to the log, to the readers.
+//! The commit stage of the pipeline: waits for durability, then publishes or rolls back.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -27,7 +27,7 @@ impl Pipeline {
     /// Waits until everything up to `node` is durable and published.
     pub(crate) fn wait_for(&self, node: &Node) -> Result<(), Error> {
         if let Some(group) = self.group() {
-            // What was published before there was a group has waited for the log.
+            // Entries from before replication began hold WAL LSNs, and are all published.
             if self.committed.load(Ordering::Acquire) < node.position && !group.wait(node) {
                 let database = self.database.clone();
                 return Err(Error::Undecided { database });
@@ -66,12 +66,12 @@ impl Pipeline {
         }
     }
 
-    /// Shows readers what need not wait for the log any more.
+    /// Publishes all durable write sets to readers.
     pub(crate) fn publish(&self) {
         loop {
             let (reached, before) = {
                 let mut state = lock(&self.state);
-                // Not before: what is durable then was not undone, because that takes the lock.
+                // Read this under the lock, which excludes a concurrent rollback.
                 let durable = match (self.group(), &self.log) {
                     (Some(group), _) => group.committed(),
                     (None, Some((log, _))) => log.durable(),
@@ -84,7 +84,7 @@ impl Pipeline {
                 let before = last.map(|last| state.advance_to(last));
                 self.freeze_if_large(&mut state);
                 state.check();
-                // Last: a thread that sees this goes on, and looks whether a checkpoint is due.
+                // Store this last: a thread that sees it goes on to check for a due checkpoint.
                 let committed = state.committed.position;
                 self.committed.store(committed, Ordering::Release);
                 (reached, before)
@@ -94,17 +94,17 @@ impl Pipeline {
             {
                 tell();
             }
-            // What was replaced may be freed here, but no other thread should wait for that.
+            // Free the old version outside the lock.
             drop(before);
             match reached {
-                // Its own thread has not come to it yet.
+                // Help the owning thread, which has not inserted the writes yet.
                 Reached::Unentered(node) => node.enter(),
                 Reached::End => return,
             }
         }
     }
 
-    /// Hands in what this node has of its own of entries that are agreed on. It goes with the next write.
+    /// Enqueues the node-local parts of committed Raft entries for the next WAL write.
     fn hand_in_own(&self, state: &mut State, last: &Arc<Node>) {
         let Some((log, stream)) = &self.log else {
             return;
@@ -130,8 +130,7 @@ impl Pipeline {
         }
     }
 
-    /// Takes back everything that rests on what the log has refused: all that waits for more than
-    /// `durable`.
+    /// Rolls back all queued write sets whose commit point is above `durable`.
     pub(crate) fn undo(&self, durable: u64, cause: &Arc<Error>) {
         loop {
             self.publish();
@@ -165,7 +164,7 @@ impl Pipeline {
         }
     }
 
-    /// What the log could not do, as an error, and final if it is.
+    /// Converts a WAL failure into an error, and poisons the pipeline if it is fatal.
     pub(super) fn failed(&self, failure: &Failure) -> Error {
         if failure.is_final {
             let mut state = lock(&self.state);
@@ -190,7 +189,7 @@ enum Reached {
 }
 
 impl State {
-    /// The last node that can be published, if any, and what comes behind it.
+    /// Returns the last publishable entry, and the next one if it only lacks its memtable insert.
     fn due(&self, durable: u64) -> (Option<Arc<Node>>, Reached) {
         let mut last: Option<&Arc<Node>> = None;
         let mut at = &self.committed;
@@ -206,7 +205,7 @@ impl State {
         (last.cloned(), Reached::End)
     }
 
-    /// Publishes everything up to a node. Returns what that replaces.
+    /// Publishes everything up to `last`. Returns the replaced entry and version.
     fn advance_to(&mut self, last: Arc<Node>) -> (Arc<Node>, Arc<Published>) {
         let mut after = Published::clone(&self.published);
         after.version = last.position;
@@ -221,8 +220,8 @@ impl State {
         (node, before)
     }
 
-    /// Lets go of the last write set when nothing is queued behind it, by committing an empty one.
-    /// Otherwise it would stay in memory until the next transaction, however large it is.
+    /// Frees the last write set by committing an empty one, if the queue is empty. Otherwise it would stay in memory
+    /// until the next transaction.
     pub(super) fn release_last_writes(&mut self) {
         if self.committed.next().is_none() && !self.committed.writes.is_empty() {
             let blank = self.tail.extend_blank();
@@ -231,8 +230,7 @@ impl State {
         }
     }
 
-    /// Begins to freeze the active memtable, unless one is frozen or it is empty: what is admitted
-    /// from here on goes into another one.
+    /// Starts to freeze the active memtable, unless it is empty or one is frozen. Later writes go to a new memtable.
     pub(super) fn freeze(&mut self) {
         if self.published.frozen.is_some() || self.cut.is_some() || self.filling.is_empty() {
             return;

@@ -1,21 +1,19 @@
-//! The way of write sets to the disk: admitted one by one, committed in groups.
+//! The commit pipeline of a database: serial admission, group commit, and publication of MVCC versions.
 //!
-//! A write set is *admitted* under the section, in a fixed order, and from then on seen by every
-//! plan. Its thread enters it into the memtable, where no reader sees it yet, and waits for the log.
-//! When it is durable, and everything before it, it is *committed*: published to readers, by
-//! whichever of the threads comes first.
+//! A write set is *admitted* under the admission lock, which fixes its order and makes it visible to plans. Its thread
+//! inserts it into the memtable, still invisible to snapshots, and waits for the WAL. Once it and all earlier ones are
+//! durable, the first thread to notice *publishes* it to readers.
 //!
-//! To *freeze* the active memtable is to cut the chain: what is admitted after the cut goes into
-//! another one. When everything before the cut is committed, readers get that as the active one,
-//! and the old one is written to the file in the background. So no write set is ever split.
+//! *Freezing* the active memtable cuts the commit queue: later write sets go to a new memtable. Once all before the cut
+//! are committed, the memtables rotate, and a checkpoint writes the old one to the file. So no write set is ever split.
 //!
 //! Invariants:
 //! 1. The published state is that after `committed`, and `tail` is reached from there.
 //! 2. Every published write set is in the memtables, or in the file.
-//! 3. `filling` is the active memtable unless a cut is pending. Then nothing is frozen, the cut is
-//!    behind `committed`, and what is before it goes into the active one.
-//! 4. Nothing is admitted after a commit or a checkpoint has failed, unless the disk was full: then the
-//!    commit is undone with all that was queued behind it, and the checkpoint is tried again.
+//! 3. `filling` is the active memtable unless a cut is pending. Then nothing is frozen, the cut is after `committed`,
+//!    and earlier write sets go to the active memtable.
+//! 4. A failed commit or checkpoint poisons the pipeline, unless the disk was full. Then the commit and all later ones
+//!    are rolled back, and the checkpoint is retried.
 
 mod admission;
 mod commit;
@@ -35,7 +33,7 @@ use crate::reading::published::{Published, Stored};
 use crate::replica::Group;
 use crate::sync::lock;
 
-/// What a pipeline is to keep to, at most, in bytes.
+/// The size limits of a pipeline, in bytes.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Limits {
     pub(crate) transaction: usize,
@@ -43,7 +41,7 @@ pub(crate) struct Limits {
 }
 
 impl Limits {
-    /// From this size on a memtable is written to the file, so that there is room for the next.
+    /// Returns the size at which a memtable is frozen, which leaves room for its successor.
     pub(crate) fn freeze_bytes(self) -> usize {
         self.memtable / 2
     }
@@ -52,24 +50,24 @@ impl Limits {
 pub(crate) struct Pipeline {
     database: String,
     pub(crate) limits: Limits,
-    /// The log and the place in it; without one, what is committed is not durable.
+    /// The WAL and this database's stream. `None` for a store in memory.
     log: Option<(Arc<Log>, Stream)>,
-    /// What decides on the order, and when something is committed, if that is not the log. Set while both locks below are held.
+    /// The quorum that decides commits in a replicated database. Set under both locks below.
     group: OnceLock<Group>,
-    /// The keys, if what goes to the log is encrypted.
+    /// The keys, if WAL records are encrypted.
     keys: OnceLock<MasterKeys>,
-    /// Told when a memtable is frozen or checkpointed, and when there is nothing to wait for.
+    /// Notified on a freeze, checkpoint, failure or stop.
     changed: Condvar,
     /// Whether a memtable was frozen and no checkpoint was started yet.
     checkpoint_due: AtomicBool,
-    /// Whether the frozen memtable could not be written, and is to be tried again. Changes under the lock of
-    /// `state`, so that no thread begins to wait meanwhile.
+    /// Whether the last checkpoint failed and needs a retry. Changes under the `state` lock, so that no wake-up is
+    /// lost.
     is_stalled: AtomicBool,
     /// The position of the last node that was published.
     committed: AtomicU64,
     /// Called after that has changed.
     on_commit: OnceLock<Box<dyn Fn() + Send + Sync>>,
-    /// How often what was queued was taken back. Changes under the lock of `state`.
+    /// The number of rollbacks. Changes under the `state` lock.
     undos: AtomicU64,
     /// Held while a write set is admitted. Taken before `state`, never the other way around.
     section: Mutex<()>,
@@ -84,9 +82,9 @@ struct State {
     tail: Arc<Node>,
     /// The last result of `last_in_active`, where the next search starts.
     entered: Weak<Node>,
-    /// Where the writes of the next node go.
+    /// The memtable for the next write set.
     filling: Arc<Memtable>,
-    /// The last node whose writes go into the active memtable, when that is to be frozen.
+    /// The last entry for the active memtable, while a freeze is pending.
     cut: Option<Arc<Node>>,
     /// Whether a memtable was frozen and `checkpoint_due` does not say so yet.
     has_rotated: bool,
@@ -94,21 +92,21 @@ struct State {
     stop: Option<Stop>,
     /// Whether the file is closed because the database was not in use.
     is_suspended: bool,
-    /// Whether the database was used since the clock passed it.
+    /// The reference bit for the file cache's CLOCK eviction.
     was_used: bool,
 }
 
-/// Why a pipeline takes nothing any more although nothing went wrong.
+/// The reason for an orderly stop of the pipeline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Stop {
     Closed,
     Deleted,
 }
 
-/// What a plan starts from.
+/// The state that a plan reads: the published version and all queued write sets.
 pub(crate) struct Head {
     pub(crate) published: Arc<Published>,
-    /// Admitted but not yet published, newest first.
+    /// The admitted write sets that `published` does not show, newest first.
     pub(crate) queued: Vec<Arc<Node>>,
     /// The last node admitted.
     pub(crate) tail: Arc<Node>,
@@ -121,7 +119,7 @@ impl Head {
 }
 
 impl Pipeline {
-    /// Starts from a state in which `position` write sets were found in the log.
+    /// Starts from a recovered version.
     pub(crate) fn new(
         published: Arc<Published>,
         limits: Limits,
@@ -162,18 +160,18 @@ impl Pipeline {
         }
     }
 
-    /// The log and the place in it, if there is one.
+    /// Returns the WAL and this database's stream.
     pub(crate) fn log(&self) -> Option<&(Arc<Log>, Stream)> {
         self.log.as_ref()
     }
 
-    /// The group, if the database is replicated.
+    /// Returns the quorum of a replicated database.
     pub(crate) fn group(&self) -> Option<&Group> {
         self.group.get()
     }
 
-    /// Has a group decide on what is written from here on. What was admitted is committed first, and written to the file by `flush`. Then
-    /// `begin` is called. Nothing is admitted meanwhile.
+    /// Switches to replicated commits. Commits all queued writes, calls `flush` to checkpoint them, then calls `begin`.
+    /// Admission is blocked throughout.
     pub(crate) fn begin_group(
         &self,
         flush: impl FnOnce() -> Result<(), Error>,
@@ -200,9 +198,9 @@ impl Pipeline {
         lock(&self.state).tail.progress.index
     }
 
-    /// Encrypts what goes to the log from here on.
+    /// Encrypts all future WAL records.
     pub(crate) fn encrypt(&self, keys: &MasterKeys) {
-        // Not between making a record and handing it in.
+        // Wait for a record that is encoded but not yet enqueued.
         let _section = self.section();
         let _ = self.keys.set(keys.clone());
     }
@@ -216,12 +214,13 @@ impl Pipeline {
         self.committed.load(Ordering::Acquire)
     }
 
-    /// How often what was queued was taken back.
+    /// Returns the number of rollbacks.
     pub(crate) fn undos(&self) -> u64 {
         self.undos.load(Ordering::Acquire)
     }
 
-    /// The published state, unless the database is suspended. Still there after a failed commit.
+    /// Returns the published version, or `None` while suspended. Works after a failed commit. `is_use` sets the
+    /// reference bit.
     pub(crate) fn published(&self) -> Result<Option<Arc<Published>>, Error> {
         let mut state = lock(&self.state);
         self.check_stop(&state)?;
@@ -236,7 +235,7 @@ impl Pipeline {
         Ok((!state.is_suspended).then(|| Arc::clone(&state.published)))
     }
 
-    /// How much memory is taken by what is not in the file yet.
+    /// Returns the total size of the memtables.
     pub(crate) fn memtable_bytes(&self) -> u64 {
         let state = lock(&self.state);
         let published = &state.published;
@@ -247,7 +246,7 @@ impl Pipeline {
         (published.active.bytes() + frozen + filling) as u64
     }
 
-    /// What a plan starts from, unless the database is suspended.
+    /// Returns the state for a new plan, or `None` while suspended.
     pub(crate) fn head(&self) -> Result<Option<Head>, Error> {
         let mut state = lock(&self.state);
         self.check(&state)?;
@@ -296,7 +295,7 @@ impl Pipeline {
             || Arc::strong_count(&published.stored.engine) > 1
     }
 
-    /// Gives up the rows of the file, unless the database is in use or has something in memory alone.
+    /// Releases the file's tree, unless the database is in use or has a non-empty memtable.
     pub(crate) fn suspend(&self) -> Option<Arc<Stored>> {
         let mut state = lock(&self.state);
         if state.is_in_use() || !state.published.is_all_stored() || state.cut.is_some() {
@@ -310,7 +309,7 @@ impl Pipeline {
         Some(Arc::clone(&before.stored))
     }
 
-    /// Takes up a suspended database with the rows of its file.
+    /// Resumes a suspended database with its reopened file.
     pub(crate) fn resume(&self, stored: Stored) {
         let mut state = lock(&self.state);
         let mut after = Published::clone(&state.published);
@@ -342,8 +341,8 @@ impl Pipeline {
         self.check(&lock(&self.state))
     }
 
-    /// Freezes the active memtable unless one is frozen already or it is empty. Waits for what is
-    /// queued. Returns whether one is frozen now. Refuses if what is queued was abandoned.
+    /// Freezes the active memtable, unless it is empty or one is frozen, and waits for the queued commits. Returns
+    /// whether one is frozen now. Fails if the queued commits were abandoned.
     pub(crate) fn freeze(&self) -> Result<bool, Error> {
         let cut = {
             let mut state = lock(&self.state);
@@ -359,7 +358,7 @@ impl Pipeline {
         Ok(lock(&self.state).published.frozen.is_some())
     }
 
-    /// Freezes the active memtable as soon as what is queued is committed.
+    /// Freezes the active memtable once the queued write sets are committed.
     pub(crate) fn freeze_soon(&self) {
         self.freeze_now_or_later(&mut lock(&self.state));
     }
@@ -376,7 +375,7 @@ impl Pipeline {
         self.send_checkpoint(state);
     }
 
-    /// Takes note that a memtable was frozen, if one was since this was last called.
+    /// Marks a checkpoint as due if the memtables have rotated.
     fn send_checkpoint(&self, state: &mut State) {
         if std::mem::take(&mut state.has_rotated) {
             self.checkpoint_due.store(true, Ordering::Release);
@@ -389,8 +388,7 @@ impl Pipeline {
         self.checkpoint_due.swap(false, Ordering::AcqRel)
     }
 
-    /// What is being written to the file does not count, however large it is: only what is collected
-    /// meanwhile can be kept small by waiting.
+    /// The frozen memtable does not count, because waiting can only limit the new one.
     fn is_full_state(&self, state: &State) -> bool {
         let is_writing = state.published.frozen.is_some() || state.cut.is_some();
         state.poison.is_none()
@@ -418,7 +416,7 @@ impl Pipeline {
         is_full
     }
 
-    /// Takes note that a checkpoint has failed and can be tried again: the next write does so.
+    /// Records a failed checkpoint, which the next write retries.
     pub(crate) fn stall(&self) {
         let _state = lock(&self.state);
         self.is_stalled.store(true, Ordering::Release);
@@ -431,7 +429,7 @@ impl Pipeline {
         self.is_stalled.load(Ordering::Acquire)
     }
 
-    /// Waits for a checkpoint, or for anything else that makes it worth looking again.
+    /// Waits for a checkpoint or another state change, if the memtables are full.
     pub(crate) fn wait_for_room(&self) {
         let state = lock(&self.state);
         // A cut waits for commits, not for a checkpoint.
@@ -453,12 +451,12 @@ impl Pipeline {
         waited.unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Puts the rows of a checkpoint, which hold the frozen memtable, in its place.
+    /// Replaces the frozen memtable by the file version that contains it.
     pub(crate) fn checkpointed(&self, stored: Stored) {
         self.replace_stored(stored, true);
     }
 
-    /// Puts the same rows, from another file, in place of those there are.
+    /// Replaces the file version, and keeps the memtables.
     pub(crate) fn exchange(&self, stored: Stored) {
         self.replace_stored(stored, false);
     }
@@ -478,11 +476,11 @@ impl Pipeline {
             self.changed.notify_all();
             before
         };
-        // Whatever hangs on the old state is dropped after the lock is released.
+        // Free the old version outside the lock.
         drop(before);
     }
 
-    /// Refuses all further writes, because what is on disk is not known any more.
+    /// Refuses all further writes, because the state on disk is unknown.
     pub(crate) fn poison(&self, cause: Error) -> Error {
         let cause = Arc::new(cause);
         let mut state = lock(&self.state);
@@ -491,7 +489,7 @@ impl Pipeline {
         self.poisoned(&cause)
     }
 
-    /// Keeps other write sets from being admitted until the section is dropped.
+    /// Blocks admission until the guard is dropped.
     pub(crate) fn section(&self) -> Section<'_> {
         Section::new(self, lock(&self.section))
     }
@@ -527,7 +525,7 @@ impl Pipeline {
         }
     }
 
-    /// Refuses what is new, and waits for what was admitted.
+    /// Refuses new writes, and waits for the admitted ones.
     pub(crate) fn stop(&self, stop: Stop) -> Result<(), Error> {
         let tail = {
             let _section = self.section();
@@ -537,7 +535,7 @@ impl Pipeline {
             Arc::clone(&state.tail)
         };
         if let Some(group) = self.group() {
-            // The group may still agree on it.
+            // The Raft group may still commit the queued writes.
             group.follow();
             group.expect_lead(false);
             let cause = Arc::new(Error::Undecided {
@@ -545,7 +543,7 @@ impl Pipeline {
             });
             self.undo(group.committed(), &cause);
         }
-        // What was undone is nothing to wait for.
+        // A failed commit is reported to its own caller.
         match self.wait_for(&tail) {
             Err(Error::CommitFailed { .. } | Error::Undecided { .. } | Error::Displaced { .. }) => {
                 Ok(())

@@ -1,10 +1,10 @@
-//! Several write sets and memtables over the stored rows, read as one ordered sequence.
+//! The merging iterator over write sets, memtables and the file.
 //!
 //! Invariants:
 //! 1. Every layer is at its first key that was not yet returned or hidden; the rows of the file are
 //!    there or right before it.
-//! 2. Of several sources with the same key the newest decides; only a raise looks below itself.
-//! 3. A damaged row is of no interest when something above it decides.
+//! 2. For equal keys the newest source wins. Only a max merge also reads the older ones.
+//! 3. A damaged row is ignored if a newer source overrides it.
 
 use std::cmp::Ordering;
 use std::collections::btree_map;
@@ -30,7 +30,7 @@ pub(crate) enum Layer<'a> {
     Memory {
         range: MemoryRange<'a>,
 
-        /// How much in front of the key of a row is not part of the key that is merged by.
+        /// The length of the row key prefix that the merge ignores.
         prefix_bytes: usize,
     },
 }
@@ -52,7 +52,7 @@ impl<'a> Layer<'a> {
         }
     }
 
-    /// Whether there is an entry, of a layer that was not read yet.
+    /// Returns whether an unread layer has any entry.
     pub(crate) fn has_any(mut self) -> bool {
         self.advance(Direction::Ascending);
         self.key().is_some()
@@ -92,12 +92,12 @@ pub(crate) struct Merge<'a> {
 }
 
 impl<'a> Merge<'a> {
-    /// What the rows are of.
+    /// Returns the version being read.
     pub(crate) fn published(&self) -> &'a Published {
         self.stored.published
     }
 
-    /// Has reading go on behind damaged pages. `range` is that of all layers, and nothing was read yet.
+    /// Continues past damaged pages. Call it before the first read, with the range of all layers.
     pub(crate) fn go_on(&mut self, range: KeyRange<'_>) {
         self.stored.go_on(range);
     }
@@ -167,7 +167,7 @@ impl<'a> Merge<'a> {
         Ok(())
     }
 
-    /// How the key of the stored row compares with another, in this direction. What is lost comes behind all that was written anew of it.
+    /// Compares the file's current key with `key`, in scan order. A lost range sorts after its rewritten keys.
     fn order_of_stored(&self, key: &[u8]) -> Ordering {
         match self.stored.place() {
             Some((place, false)) => self.order(place, key),
@@ -176,7 +176,7 @@ impl<'a> Merge<'a> {
         }
     }
 
-    /// How two keys compare in this direction.
+    /// Compares two keys in scan order.
     fn order(&self, key: &[u8], other: &[u8]) -> Ordering {
         match self.direction {
             Direction::Ascending => key.cmp(other),
@@ -197,7 +197,7 @@ impl<'a> Merge<'a> {
         first.map(|(index, _)| index)
     }
 
-    /// What the layers at the key of the `first` make of it, and of the row `below`.
+    /// Resolves the current key of layer `first` across all layers and the file's row `below`.
     fn resolve<'r>(&'r self, first: usize, below: Option<Row<'r>>) -> Option<Row<'r>> {
         let layers = &self.layers[first..];
         let key = layers[0].key()?;
@@ -254,15 +254,15 @@ impl<'a> Merge<'a> {
     }
 }
 
-/// What is known of one key while looking from the newest layer down.
+/// The partial result of resolving one key from the newest layer down.
 pub(crate) enum Resolution<'a> {
-    /// Nothing decided yet but, perhaps, the least value it can have.
+    /// Undecided, with the lower bound from max merges so far.
     Open(Option<&'a [u8]>),
     Decided(Option<&'a [u8]>),
 }
 
 impl<'a> Resolution<'a> {
-    /// Takes in the effect of the next older layer.
+    /// Applies the effect of the next older layer.
     pub(crate) fn under(self, effect: &'a Effect) -> Self {
         let least = match self {
             Self::Open(least) => least,
@@ -275,7 +275,7 @@ impl<'a> Resolution<'a> {
         }
     }
 
-    /// Takes in a row of a memtable, or its removal.
+    /// Applies a memtable row or tombstone.
     pub(crate) fn under_row(self, value: Option<&'a [u8]>) -> Self {
         match self {
             Self::Open(least) => Self::Decided(least.max(value)),
@@ -283,7 +283,7 @@ impl<'a> Resolution<'a> {
         }
     }
 
-    /// Takes in what is stored below all layers.
+    /// Returns the final value, given the one below all layers.
     pub(crate) fn over<'b>(self, stored: Option<&'b [u8]>) -> Option<&'b [u8]>
     where
         'a: 'b,
@@ -294,7 +294,7 @@ impl<'a> Resolution<'a> {
         }
     }
 
-    /// The same for a value that may be kept.
+    /// Like `over`, for an owned value.
     pub(crate) fn finish(self, stored: Option<Value>) -> Option<Value> {
         match self {
             Self::Open(None) => stored,

@@ -1,4 +1,4 @@
-//! Reads: one committed state of a database, made of its memtables over the rows of its file.
+//! MVCC reads: immutable versions of a database, snapshots of them, and their iterators.
 
 pub(crate) mod merge;
 pub(crate) mod published;

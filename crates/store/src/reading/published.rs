@@ -1,11 +1,10 @@
-//! One committed state of a database, as all readers see it: memtables over the rows of the file.
+//! An MVCC version: one committed state of a database, as memtables over a B+ tree.
 //!
 //! Invariants:
-//! 1. `active` holds every write set from behind the last cut, `frozen` those before that are not in
-//!    `stored`, and `stored` all others up to some node of the chain.
-//! 2. `progress` and `catalog` are those of the last committed node, `version` is its
-//!    position; a memtable may already hold newer versions.
-//! 3. Every transaction up to `progress` is durable. Derived writes may stand in the log's queue.
+//! 1. `stored` holds a prefix of the write sets, `frozen` the next ones up to the last cut, and `active` the rest.
+//! 2. `progress`, `catalog` and `version` belong to the last committed write set. A memtable may already hold newer
+//!    rows, which a plan reads through a private copy with a higher `version`.
+//! 3. Every transaction up to `progress` is durable. Derived writes may still be queued.
 
 use std::ops::{Bound, ControlFlow};
 use std::sync::Arc;
@@ -38,7 +37,7 @@ impl Stored {
         }
     }
 
-    /// The same without the rows, for a file that is about to be closed.
+    /// Returns a copy without the tree, for a file that is about to be closed.
     pub(crate) fn without_rows(&self) -> Self {
         Self {
             tree: None,
@@ -53,11 +52,11 @@ impl Stored {
     }
 }
 
-/// A memtable that nothing is added to any more.
+/// An immutable memtable that awaits its checkpoint.
 #[derive(Clone)]
 pub(crate) struct Frozen {
     pub(crate) memtable: Arc<Memtable>,
-    /// How far the file is when it holds this.
+    /// The file's progress after that checkpoint.
     pub(crate) progress: Progress,
 }
 
@@ -84,7 +83,7 @@ impl Published {
             .filter(|memtable| !memtable.is_empty())
     }
 
-    /// The memory that they take.
+    /// Returns the total size of the memtables.
     pub(crate) fn memtable_bytes(&self) -> usize {
         self.memtables().map(Memtable::bytes).sum()
     }
@@ -269,7 +268,7 @@ impl Published {
         Ok(keys)
     }
 
-    /// What is returned instead of a damaged row.
+    /// Returns the error for a damaged row.
     #[cold]
     pub(crate) fn damaged(&self, table: TableId, key: &[u8]) -> Error {
         Error::Damaged {
@@ -279,7 +278,7 @@ impl Published {
         }
     }
 
-    /// What is returned instead of the rows of a damaged page.
+    /// Returns the error for a damaged page.
     #[cold]
     pub(crate) fn lost(&self, lost: &Lost) -> Error {
         Error::DamagedPage {

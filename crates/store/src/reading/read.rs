@@ -1,4 +1,4 @@
-//! The questions that snapshots and plans answer alike.
+//! The `Read` trait of snapshots and plans, and its range iterator.
 
 use std::iter::FusedIterator;
 use std::ops::{Bound, ControlFlow};
@@ -53,8 +53,8 @@ pub trait Read {
 
     /// Returns the entries with keys within `range`, in order.
     ///
-    /// Entries are read as they are asked for: what is not reached costs nothing, and memory does
-    /// not depend on the length of the range. A range whose start is past its end is empty.
+    /// The iterator is lazy, and its memory does not depend on the length of the range. A range whose start is past its
+    /// end is empty.
     ///
     /// # Errors
     ///
@@ -67,8 +67,9 @@ pub trait Read {
         direction: Direction,
     ) -> Result<Entries<'a>, Error>;
 
-    /// Does what [`range`](Self::range) does, and goes on behind pages that are damaged, also in encrypted files. For the entries of such a page,
-    /// [`Entries::visit_all`] has one [`Error::DamagedPage`], under a key that is behind theirs and in front of the next.
+    /// Like [`range`](Self::range), but continues past damaged pages, also in encrypted files. For each,
+    /// [`Entries::visit_all`] yields one [`Error::DamagedPage`], under a key between the page's entries and the next
+    /// one.
     ///
     /// # Errors
     ///
@@ -106,9 +107,8 @@ impl<'a> Entries<'a> {
         }
     }
 
-    /// Calls `look` with the key and the value of one entry after the other, until it breaks or fails
-    /// or there are no more. What follows a break can be visited later. Copies nothing, unlike the
-    /// iterator. `look` must not panic.
+    /// Calls `visitor` with each key and value until it breaks or fails. A later call resumes after a break. Unlike the
+    /// iterator, this copies nothing. `visitor` must not panic.
     ///
     /// # Errors
     ///
@@ -120,8 +120,7 @@ impl<'a> Entries<'a> {
         self.visit_all(|key, value| look(key, value?))
     }
 
-    /// Does what [`visit`](Self::visit) does, also with values that do not match their checksums: `look` gets the error in
-    /// their place, and the next entries follow.
+    /// Like [`visit`](Self::visit), but passes an error for each damaged value, and continues.
     ///
     /// # Errors
     ///

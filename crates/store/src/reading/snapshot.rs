@@ -1,4 +1,4 @@
-//! A committed, durable state, held for reading.
+//! The public MVCC snapshot.
 
 use std::ops::Bound;
 use std::sync::Arc;
@@ -13,9 +13,8 @@ use crate::value::Value;
 
 /// One committed, durable state of a database.
 ///
-/// It never changes, however many transactions follow; it blocks no writer and no writer blocks
-/// it. Making and cloning one copies nothing. While it is held, the space of what was overwritten
-/// since cannot be used again, and the store stays open unless closed explicitly.
+/// It is immutable, and neither blocks writers nor waits for them. Creating and cloning it copies no data. It keeps
+/// overwritten pages from being reused, and the store open unless that is closed explicitly.
 #[derive(Clone)]
 pub struct Snapshot {
     published: Arc<Published>,
@@ -87,7 +86,7 @@ impl Snapshot {
         Ok(())
     }
 
-    /// Whether the table was there.
+    /// Returns whether the table exists in this snapshot.
     pub fn has_table(&self, table: TableId) -> bool {
         self.published.catalog.contains(table)
     }

@@ -1,4 +1,4 @@
-//! A range of rows in the file of a database. If it [goes on](StoredRange::go_on) behind a damaged page, a [`Lost`] stands for its rows.
+//! A range scan of the database file, which can report damaged pages and continue.
 
 use std::ops::Bound;
 
@@ -9,7 +9,7 @@ use crate::ids::TableId;
 use crate::reading::published::Published;
 use crate::reading::read::Direction;
 
-/// Stands for what is lost up to the end of a table. A range that begins behind it is empty.
+/// The sort key of a loss that reaches the end of a table. A range that starts after it is empty.
 const LAST_KEY: [u8; 64] = [u8::MAX; 64];
 
 /// Rows of the file in key order. It ends after the first error.
@@ -21,7 +21,7 @@ pub(crate) struct StoredRange<'a> {
     pub(super) cursor: Option<Cursor<'a>>,
     direction: Direction,
     goes_on: bool,
-    /// Takes the place of the current row.
+    /// Replaces the current row.
     lost: Option<Box<Lost>>,
 }
 
@@ -29,26 +29,26 @@ pub(crate) struct StoredRange<'a> {
 #[derive(Clone, Debug)]
 pub(crate) struct Lost {
     pub(crate) table: TableId,
-    /// The key that stands for them: behind all of them in the direction of reading, and in front of what follows.
+    /// A key after all lost rows in scan order, and before the next readable one.
     place: Vec<u8>,
     pub(crate) keys: Between,
 }
 
-/// A row as it was found.
+/// One item of a scan.
 #[derive(Clone, Copy)]
 pub(crate) enum Row<'r> {
     Whole(&'r [u8], &'r [u8]),
     Damaged {
         table: TableId,
         key: &'r [u8],
-        /// The key as it is returned of a whole row.
+        /// The key that an intact row would be returned with.
         place: &'r [u8],
     },
     Lost(&'r Lost),
 }
 
 impl<'r> Row<'r> {
-    /// The key by which rows are in order.
+    /// Returns the key that orders this item.
     pub(crate) fn place(self) -> &'r [u8] {
         match self {
             Self::Whole(key, _) => key,
@@ -75,7 +75,7 @@ impl<'a> StoredRange<'a> {
         }
     }
 
-    /// Has reading go on behind damaged pages. `range` is that of the keys, of which none was read yet.
+    /// Continues past damaged pages. Call it before the first read, with the scan's range.
     pub(crate) fn go_on(&mut self, range: KeyRange<'_>) {
         self.goes_on = true;
         if range.0 == Bound::Excluded(&LAST_KEY[..]) && self.direction == Direction::Ascending {

@@ -1,7 +1,7 @@
-//! Copies of a replicated database, for nodes that lack entries which others have given up.
+//! The sending side of a Raft snapshot.
 //!
-//! A copy has what entries have changed, and nothing that a node keeps for itself. This is the sending side: it reads a snapshot in key
-//! order, and leaves out the blocks that the [receiver](super::ReceivedCopy) has from an earlier attempt.
+//! A snapshot has the replicated tables only. The sender reads them in key order, and skips the blocks that the
+//! [receiver](super::ReceivedCopy) kept from an earlier attempt.
 
 use std::collections::VecDeque;
 use std::ops::ControlFlow;
@@ -21,18 +21,18 @@ use crate::replica::{MEMBERS_KEY, TERM_KEY};
 /// A part takes no more rows when it has this length.
 const PART_BYTES: usize = 256 << 10;
 
-/// The state that a copy has.
+/// The metadata of a Raft snapshot.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct CopiedState {
     /// The last entry.
     pub last: EntryId,
-    /// How many entries were appended to replicated tables.
+    /// The number of rows appended to replicated tables.
     pub sequence: Sequence,
-    /// Whether the database is encrypted, each time with keys of the node's own.
+    /// Whether the database is encrypted. Each node uses its own keys.
     pub is_encrypted: bool,
 }
 
-/// A copy of a replicated database as of one entry, which is read part by part.
+/// A snapshot of a replicated database as of one entry, read in parts.
 pub struct Copy {
     published: Arc<Published>,
     state: CopiedState,
@@ -42,16 +42,16 @@ pub struct Copy {
     wanted: VecDeque<Wanted>,
 }
 
-/// A key range that begins behind the one before.
+/// A key range that starts after the previous one.
 #[derive(Default)]
 struct Wanted {
     /// Empty if the range has no end.
     through: Vec<u8>,
-    /// Of the rows that the receiver has in it.
+    /// The digest of the receiver's rows in the range.
     digest: Option<(BlockHash, [u8; 32])>,
 }
 
-/// Whether a row is part of the data, and not what a node says of its own file.
+/// Returns whether a row is replicated state, not metadata of this node's file.
 fn is_copied(published: &Published, table: TableId, key: &[u8]) -> bool {
     match table {
         TableId::META => [NEXT_TABLE_KEY, TERM_KEY, MEMBERS_KEY].contains(&key),
@@ -75,12 +75,12 @@ impl Copy {
         }
     }
 
-    /// What it has when all parts are read.
+    /// Returns the snapshot's metadata.
     pub fn state(&self) -> CopiedState {
         self.state
     }
 
-    /// Returns who is in the group, by this copy.
+    /// Returns the membership as of the snapshot.
     ///
     /// # Errors
     ///
@@ -89,8 +89,8 @@ impl Copy {
         super::members(&self.published)
     }
 
-    /// Takes the [next digests](super::ReceivedCopy::next_digests) of the receiver. The next parts are those of their blocks that differ;
-    /// or all the rest, if `digests` is empty. Returns `None` if the bytes are no digests.
+    /// Accepts the receiver's [next digests](super::ReceivedCopy::next_digests). The next parts cover the blocks that
+    /// differ, or all remaining rows if `digests` is empty. Returns `None` if they are malformed.
     #[must_use]
     pub fn compare(&mut self, mut digests: &[u8], hash: BlockHash) -> Option<()> {
         self.wanted.clear();
@@ -113,7 +113,7 @@ impl Copy {
     ///
     /// # Errors
     ///
-    /// Those of reading. A damaged copy would be of use to none.
+    /// Read errors, including any damaged row.
     pub fn next_part(&mut self) -> Result<Option<Vec<u8>>, Error> {
         while let Some(Wanted {
             mut through,

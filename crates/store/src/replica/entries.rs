@@ -1,14 +1,13 @@
-//! The entries of one replicated database that this node has, whether they are agreed on or not. They are in the log that all
-//! databases share, so that one sync serves all of them.
+//! The Raft log of a replicated database, stored as a stream of the shared WAL so that all groups share syncs.
 //!
 //! Invariants:
-//! 1. The entries kept have consecutive indexes. The first is that behind what was given up.
-//! 2. Each record has the number after the last, whatever it holds.
-//! 3. A proposal is taken behind the one that it was planned on, or as the first of its lead in its very place. Anything else would
-//!    rest on writes that are not there, and becomes an empty entry.
-//! 4. Memory *gives up* entries, the log *releases* them: given up ≤ released ≤ in the file of the database ≤ durable.
-//! 5. The log keeps the last durable state of the group, and all entries that this state has not released.
-//! 6. A full disk takes no record back. Records stay queued in their order, since other nodes may have committed the entries.
+//! 1. The cached entries have consecutive indexes, starting after the purged ones.
+//! 2. Record numbers are consecutive across all record kinds.
+//! 3. A proposal is accepted only at its planned id, and only after the proposal it was planned on or as the first of a
+//!    leadership. Any other would depend on missing writes, and becomes an empty entry.
+//! 4. The cache *purges* entries, and the WAL *releases* them: purged ≤ released ≤ checkpointed ≤ durable.
+//! 5. The WAL retains the last durable hard state, and all entries that it has not released.
+//! 6. A full disk rolls back no record. Records stay queued in order, since other nodes may have committed the entries.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, OnceLock};
@@ -24,74 +23,74 @@ use crate::log::{
 };
 use crate::sync::lock;
 
-/// How often a sync is tried on a full disk. What did not fit may have been a write set of another database, which is undone then.
+/// The number of sync attempts on a full disk. A retry can succeed after another database's write set is rolled back.
 const SYNC_ATTEMPTS: usize = 3;
 
-/// How much was appended and saved at some moment.
+/// A WAL position that covers all appends and saves before some moment.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct SyncPoint(u64);
 
-/// The entries of a replicated database; see [`Replica`](super::Replica).
+/// The Raft log of a replicated database; see [`Replica`](crate::Replica).
 pub struct Entries {
     database: String,
     log: Arc<Log>,
     stream: Stream,
     keys: OnceLock<MasterKeys>,
     kept: Mutex<Kept>,
-    /// Whether a copy of the database is being received.
+    /// The state of an incoming snapshot.
     pub(super) receiving: Mutex<Receiving>,
 }
 
-/// What there is of a group in the log.
+/// The unpurged entries and the hard state of one Raft log.
 #[derive(Debug, Default)]
 pub(crate) struct Kept {
     /// Each with the number of its record.
     entries: VecDeque<(u64, Entry)>,
-    /// Up to here, entries were given up.
+    /// The last purged entry.
     given_up: EntryId,
-    /// Up to here, the log need not keep entries.
+    /// The last entry that the WAL may drop.
     released: EntryId,
-    /// The same as the last state in the log says it.
+    /// The value of `released` in the last hard state record.
     saved_released: EntryId,
-    /// Where the last record is in the queue of the log.
+    /// The LSN of the last record.
     handed_in: SyncPoint,
-    /// What the group wants to have remembered.
+    /// The caller's hard state.
     state: Arc<Vec<u8>>,
-    /// The number of the record that has it.
+    /// The number of the last hard state record.
     state_record: u64,
-    /// Whether entries go on where the log does not say that they do.
+    /// Whether the start of the log has advanced without a record in the WAL.
     has_jumped: bool,
     /// The number of the last record.
     last_record: u64,
-    /// The lead and the index of the last proposal that was taken, unless something else came behind it.
+    /// The leadership and index of the last entry, if it is an accepted proposal.
     last_taken: Option<(u64, LogIndex)>,
-    /// Whether a copy has replaced the database.
+    /// Whether a snapshot has replaced the database.
     has_ended: bool,
 }
 
-/// What is appended.
+/// The payload of an append.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum Step {
-    /// What the leader has, or a part of what it says for itself.
+    /// An entry from the leader, or one that the protocol itself creates.
     Known(Content),
-    /// A write set of this node, which leads.
+    /// This leader's own proposal.
     Proposed(Proposal),
 }
 
-/// A write set on its way to the group, which may give it another place than it was planned for.
+/// A proposed write set. The protocol may append it under another id than planned, which voids it.
 #[derive(Clone, Debug)]
 pub struct Proposal {
-    /// As it was planned.
+    /// The entry as planned.
     pub(super) entry: Entry,
-    /// Which time it is that this node leads.
+    /// The number of the leadership that proposed it.
     pub(super) lead: u64,
-    /// Whether it rests on what was there when that began.
+    /// Whether it is the first proposal of that leadership.
     pub(super) is_first: bool,
 }
 
 impl Kept {
-    /// Goes through the records that the log has of a group.
+    /// Rebuilds the cache from recovered WAL records.
     pub(crate) fn read(state: Vec<u8>, records: &[Record], files: &Files) -> Result<Self, Error> {
         let mut kept = Self {
             state: Arc::new(state),
@@ -120,7 +119,7 @@ impl Kept {
         Ok(kept)
     }
 
-    /// Has a group whose entries end before this one go on behind it. So it is where a group begins, and after a copy.
+    /// Advances the start of the log to `id`, after bootstrap or a snapshot.
     pub(crate) fn go_on_behind(&mut self, id: EntryId) {
         if self.last().index < id.index {
             self.give_up(id);
@@ -148,8 +147,7 @@ impl Kept {
         last.map_or(self.given_up, |(_, entry)| entry.id)
     }
 
-    /// Returns what a proposal becomes in its place, and takes note of it: an empty entry, if it would rest on writes that are not
-    /// there.
+    /// Returns the content of a proposal appended as `id` (invariant 3), and the new `last_accepted`.
     fn take(&self, id: EntryId, proposal: &Proposal) -> (Content, Option<(u64, LogIndex)>) {
         let before = LogIndex::from(id.index.as_u64().saturating_sub(1));
         let follows = proposal.is_first || self.last_taken == Some((proposal.lead, before));
@@ -161,11 +159,11 @@ impl Kept {
         }
     }
 
-    /// Adds an entry in the place of those that had its index or a later one.
+    /// Appends an entry, replacing those with the same or a higher index.
     fn push(&mut self, record: u64, entry: Entry) {
         let index = entry.id.index;
         if index <= self.given_up.index {
-            return; // The file of the database has it.
+            return; // It is already checkpointed.
         }
         self.truncate(LogIndex::from(index.as_u64().saturating_sub(1)));
         debug_assert_eq!(self.last().index.plus(1), index, "1: an entry is missing");
@@ -181,7 +179,7 @@ impl Kept {
         }
     }
 
-    /// Gives up entries up to here.
+    /// Purges the entries through `last`.
     fn give_up(&mut self, last: EntryId) {
         while let Some((_, first)) = self.entries.front()
             && first.id.index <= last.index
@@ -194,7 +192,7 @@ impl Kept {
         self.released = self.released.max(last);
     }
 
-    /// How many of the entries have this index or an earlier one.
+    /// Returns the number of cached entries through `index`.
     fn count_up_to(&self, index: LogIndex) -> usize {
         let count = index.as_u64().saturating_sub(self.given_up.index.as_u64());
         usize::try_from(count)
@@ -211,7 +209,7 @@ impl Kept {
         last.map_or(self.given_up, |last| self.entries[last].1.id)
     }
 
-    /// Entries of `indexes`, as far as they are there.
+    /// Returns the cached entries after `after`, through `up_to`.
     fn range(&self, after: LogIndex, up_to: LogIndex) -> impl Iterator<Item = &Entry> {
         let (start, end) = (self.count_up_to(after), self.count_up_to(up_to));
         self.entries
@@ -219,7 +217,7 @@ impl Kept {
             .map(|(_, entry)| entry)
     }
 
-    /// The entries behind `after` up to `up_to`, if all are there.
+    /// Like `range`, but returns `None` if any entry is missing.
     pub(crate) fn all(
         &self,
         after: LogIndex,
@@ -242,32 +240,32 @@ impl Entries {
         }
     }
 
-    /// Encrypts what goes to the log from here on.
+    /// Encrypts all future WAL records.
     pub(crate) fn encrypt(&self, keys: &MasterKeys) {
         let _ = self.keys.set(keys.clone());
     }
 
-    /// The last entry that there is.
+    /// Returns the id of the last entry.
     pub fn last(&self) -> EntryId {
         lock(&self.kept).last()
     }
 
-    /// Up to here, entries were given up.
+    /// Returns the id of the last purged entry.
     pub fn given_up(&self) -> EntryId {
         lock(&self.kept).given_up
     }
 
-    /// Up to here, the log has released entries. Those that were not given up are still in memory.
+    /// Returns the id of the last entry that the WAL may drop. Released entries stay in memory until they are purged.
     pub fn released(&self) -> EntryId {
         lock(&self.kept).released
     }
 
-    /// Whether this entry is kept.
+    /// Returns whether the log has this entry, or purged it last.
     pub fn contains(&self, id: EntryId) -> bool {
         lock(&self.kept).last_up_to(id.index, u64::MAX) == id
     }
 
-    /// Returns an entry behind which the others have about so many bytes together.
+    /// Returns the lowest index after which the entries total at most `bytes`.
     pub fn before_last(&self, bytes: usize) -> LogIndex {
         let kept = lock(&self.kept);
         let mut left = bytes;
@@ -284,17 +282,16 @@ impl Entries {
         kept.given_up.index
     }
 
-    /// Returns the entries behind `after`, up to and with `up_to`, as far as they are there.
+    /// Returns the available entries after `after`, through `up_to`.
     pub fn read(&self, after: LogIndex, up_to: LogIndex) -> Vec<Entry> {
         lock(&self.kept).range(after, up_to).cloned().collect()
     }
 
-    /// Appends entries in the place of those that had their indexes or later ones. They are durable after
-    /// [`sync`](Self::sync).
+    /// Appends entries, replacing those with the same or higher indexes. They are durable after [`sync`](Self::sync).
     ///
     /// # Errors
     ///
-    /// [`Error::CommitFailed`] if the log takes nothing.
+    /// [`Error::CommitFailed`] if the WAL is poisoned.
     pub fn append(&self, steps: impl IntoIterator<Item = (EntryId, Step)>) -> Result<(), Error> {
         let mut kept = lock(&self.kept);
         for (id, step) in steps {
@@ -359,7 +356,7 @@ impl Entries {
         self.sync_up_to(self.sync_point())
     }
 
-    /// Stands for all that was appended and saved so far.
+    /// Returns the position after all appends and saves so far.
     pub fn sync_point(&self) -> SyncPoint {
         lock(&self.kept).handed_in
     }
@@ -382,23 +379,23 @@ impl Entries {
         Ok(())
     }
 
-    /// Forgets entries behind `index`, for which others come.
+    /// Removes the entries after `index`, which conflict with the leader's.
     pub fn truncate(&self, index: LogIndex) {
         let mut kept = lock(&self.kept);
         kept.truncate(index);
         kept.last_taken = None;
     }
 
-    /// What was [saved](Self::save) last.
+    /// Returns the last [saved](Self::save) hard state.
     pub fn saved(&self) -> Vec<u8> {
         lock(&self.kept).state.to_vec()
     }
 
-    /// Remembers something small, such as which vote was given. It is durable after [`sync`](Self::sync).
+    /// Saves a small hard state, such as the vote. It is durable after [`sync`](Self::sync).
     ///
     /// # Errors
     ///
-    /// [`Error::CommitFailed`] if the log takes nothing.
+    /// [`Error::CommitFailed`] if the WAL is poisoned.
     pub fn save(&self, state: Vec<u8>) -> Result<(), Error> {
         let mut kept = lock(&self.kept);
         kept.state = Arc::new(state);
@@ -419,44 +416,44 @@ impl Entries {
         Ok(())
     }
 
-    /// Takes its place among those that the log is written for.
+    /// Registers the stream with the WAL.
     pub(crate) fn register(self: &Arc<Self>) -> Result<(), Error> {
         let mut kept = lock(&self.kept);
         let client = Arc::downgrade(self);
         self.log
             .register(self.stream, &self.database, kept.unneeded(), client);
         if std::mem::take(&mut kept.has_jumped) {
-            // Goes with the first entry behind.
+            // The next entry's sync makes this durable.
             self.save_state(&mut kept)?;
         }
         Ok(())
     }
 
-    /// Takes nothing any more, since the database is replaced.
+    /// Refuses further appends, because a snapshot replaces the database.
     pub(crate) fn end(&self) {
         lock(&self.kept).has_ended = true;
     }
 
-    /// Has the log forget about the group.
+    /// Discards the stream from the WAL.
     pub(crate) fn forget(&self) {
         self.log.forget(self.stream);
     }
 
-    /// Gives up entries up to an index that the file of the database has.
+    /// Purges the entries through `index`, which must be checkpointed.
     pub(super) fn give_up(&self, index: LogIndex) {
         let mut kept = lock(&self.kept);
         let last = kept.last_up_to(index, u64::MAX);
         kept.give_up(last);
     }
 
-    /// Returns the last record in the segments that should be gone by now, and the index of the last entry in them.
+    /// Returns the last record and the last index in segments that are overdue for removal.
     pub(super) fn overdue(&self) -> (u64, LogIndex) {
         let record = self.log.overdue(self.stream);
         let last = lock(&self.kept).last_up_to(LogIndex::from(u64::MAX), record);
         (record, last.index)
     }
 
-    /// Has the log release what was given up, and the records up to `record` as far as the file has their entries: up to `stored`.
+    /// Lets the WAL drop the purged entries, and the records through `record` whose index is at most `stored`.
     pub(crate) fn release(&self, stored: LogIndex, record: u64) -> Result<(), Error> {
         let mut kept = lock(&self.kept);
         kept.released = kept.released.max(kept.last_up_to(stored, record));

@@ -1,7 +1,7 @@
-//! What replicas exchange: entries, in the order that their group has agreed on.
+//! Raft log entries and the rows that they write.
 //!
-//! Every entry changes rows: one without a write set says at least in which term it was made. So nothing has to be remembered
-//! beside the data.
+//! Every entry writes rows: one without a write set at least records its term. So the applied state needs no separate
+//! storage.
 
 use std::sync::Arc;
 
@@ -13,40 +13,41 @@ use crate::transaction::writes::{Effect, Writes};
 
 /// Row of the meta table with the term of the last entry: 8 bytes, big-endian.
 pub(crate) const TERM_KEY: &[u8] = b"term";
-/// Row of the meta table with who is in the group: term and index of the entry that says so, 8 bytes each, big-endian, then its words.
+/// Row of the meta table with the membership: its entry's term and index, 8 bytes each, big-endian, then the caller's
+/// encoding.
 pub(crate) const MEMBERS_KEY: &[u8] = b"members";
 
-/// The place of an entry.
+/// The term and index of a Raft entry.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct EntryId {
-    /// The term in which it was made.
+    /// The term of the leader that created it.
     pub term: u64,
-    /// How many entries there are up to this one.
+    /// The position in the log, starting at 1.
     pub index: LogIndex,
 }
 
-/// A step of a replicated database.
+/// A Raft log entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry {
-    /// The place.
+    /// The term and index.
     pub id: EntryId,
-    /// What happens.
+    /// The payload.
     pub content: Content,
 }
 
-/// What happens with an entry.
+/// The payload of a Raft entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Content {
-    /// Replicated tables change.
+    /// Writes to replicated tables.
     Writes(WriteSet),
-    /// Nothing: a term begins, or what was proposed here had rested on something else.
+    /// A no-op: the start of a term, or a voided proposal.
     Empty,
-    /// Others are in the group, in words of the caller's.
+    /// A membership change, in the caller's encoding.
     Members(Arc<Vec<u8>>),
 }
 
-/// The replicated part of a write set, as it stands in the log.
+/// The replicated part of a write set, in its WAL encoding.
 #[derive(Clone, PartialEq, Eq)]
 pub struct WriteSet {
     pub(super) sequence: Sequence,
@@ -60,18 +61,18 @@ impl std::fmt::Debug for WriteSet {
 }
 
 impl WriteSet {
-    /// Returns the bytes that another node makes it of.
+    /// Encodes the write set for another node.
     #[must_use]
     pub fn to_bytes(&self) -> Vec<u8> {
         [&self.sequence.as_u64().to_le_bytes(), &self.writes[..]].concat()
     }
 
-    /// How long they are.
+    /// Returns the encoded length.
     pub fn bytes(&self) -> usize {
         self.writes.len() + size_of::<u64>()
     }
 
-    /// Reads what another node has sent. Whether the writes make sense is found out when they are applied.
+    /// Decodes the result of [`to_bytes`](Self::to_bytes). The writes are validated only when applied.
     #[must_use]
     pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
         let (sequence, writes) = bytes.split_first_chunk()?;
@@ -83,7 +84,7 @@ impl WriteSet {
 }
 
 impl Entry {
-    /// Reads an entry from the log, whose content is decrypted.
+    /// Builds an entry from a WAL record and its decrypted content.
     pub(super) fn of(record: &Record, content: Vec<u8>) -> Option<Self> {
         let content = Arc::new(content);
         let content = match record.kind {
@@ -102,8 +103,8 @@ impl Entry {
         })
     }
 
-    /// Calls `visit` with the table, the key and the value of each row of replicated tables that changes, or no value if it is deleted.
-    /// What cannot be read is left out; [`apply`](super::Replica::apply) reports it.
+    /// Calls `visit` with the table, key and value of each written row. The value is `None` for a deletion. Skips
+    /// malformed writes, which [`apply`](crate::Replica::apply) reports.
     pub fn visit(&self, mut visit: impl FnMut(TableId, &[u8], Option<&[u8]>)) {
         if let Content::Writes(set) = &self.content {
             let _ = for_each_write(&set.writes, |table, key, value| {
@@ -114,7 +115,7 @@ impl Entry {
         }
     }
 
-    /// The number of entries that were appended to replicated tables up to this one, if it says so.
+    /// Returns the sequence after this entry, or 0 if it has no write set.
     pub(crate) fn sequence(&self) -> Sequence {
         match &self.content {
             Content::Writes(set) => set.sequence,
@@ -122,7 +123,7 @@ impl Entry {
         }
     }
 
-    /// The rows that it changes, if it can be read.
+    /// Returns the rows that it writes, or `None` if it is malformed.
     pub(crate) fn writes(&self) -> Option<Writes> {
         let mut writes = Writes::default();
         let term = self.id.term.to_be_bytes();
@@ -133,7 +134,7 @@ impl Entry {
                         value.map_or(Effect::Delete, |value| Effect::Put(value.to_vec().into()));
                     writes.set(table, key.to_vec(), effect);
                 })?;
-                // One without any would have no place.
+                // An empty write set would get no index.
                 return (!writes.is_empty()).then_some(writes);
             }
             Content::Empty => {}
@@ -144,7 +145,7 @@ impl Entry {
     }
 }
 
-/// Writes down who is in the group, and which entry says so.
+/// Writes the membership row.
 pub(crate) fn set_members(writes: &mut Writes, id: EntryId, members: &[u8]) {
     let [term, index] = [id.term, id.index.as_u64()].map(u64::to_be_bytes);
     meta_row(writes, MEMBERS_KEY, &[&term, &index, members].concat());

@@ -1,9 +1,10 @@
-//! What stands in the pipeline of a replicated database in place of the log: its group decides on the order of write sets, and when
-//! they are committed.
+//! The quorum tracker of a replicated database: leadership, the commit index, and the waiters for it.
+//!
+//! It takes the WAL's role in the commit pipeline.
 //!
 //! Invariants:
 //! 1. A write set is proposed in the order of admission, and only while this node leads.
-//! 2. What is queued is undone only when it is known that the group has something else in its place, or that the database is closed.
+//! 2. A proposal is rolled back only when another entry displaces it, or the database closes.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
@@ -16,36 +17,36 @@ use crate::chain::Node;
 use crate::ids::{LogIndex, Progress};
 use crate::sync::lock;
 
-/// Takes proposals on their way to the group. It must be quick, and not use the database.
+/// A callback that passes proposals to the consensus protocol. It must be quick, and not use the database.
 type Propose = Box<dyn Fn(Proposal) + Send + Sync>;
 
 #[derive(Default)]
 pub(crate) struct Group {
-    /// Up to this index, the group has agreed, and this node knows it.
+    /// The commit index.
     committed: AtomicU64,
-    /// Up to this index, no thread waits for the proposals of this node any more.
+    /// The index up to which this node's proposals were abandoned.
     abandoned: AtomicU64,
-    /// How many write sets of other nodes were applied.
+    /// The number of applied write sets from other leaders.
     of_others: AtomicU64,
     lead: Mutex<Lead>,
-    /// Told when more is committed, and when something was undone.
+    /// Notified on a commit, a rollback or a change of leadership.
     changed: Condvar,
     /// The tasks that await a proposal.
     waiting: Mutex<Vec<(Arc<Node>, Waker)>>,
 }
 
-/// What this node has to say.
+/// This node's leadership state.
 #[derive(Default)]
 struct Lead {
     /// Whether write sets are admitted.
     is_leading: bool,
-    /// Whether that may be so soon.
+    /// Whether this node expects to become the leader.
     is_awaited: bool,
-    /// The term of what was proposed last.
+    /// The term of the latest leadership.
     term: u64,
-    /// How often this node has led.
+    /// The number of times that this node became the leader.
     count: u64,
-    /// Whether something was proposed since it does.
+    /// Whether the current leadership has made a proposal.
     has_proposed: bool,
     /// The index of the last proposal, unless it was undone.
     proposed: u64,
@@ -78,7 +79,7 @@ impl Group {
         self.tell();
     }
 
-    /// Says whether this node may lead soon, so that transactions wait for it.
+    /// Sets whether transactions should wait for this node to become the leader.
     pub(crate) fn expect_lead(&self, is_awaited: bool) {
         let was_awaited = std::mem::replace(&mut lock(&self.lead).is_awaited, is_awaited);
         if was_awaited && !is_awaited {
@@ -107,7 +108,7 @@ impl Group {
         lock(&self.lead).is_leading = false;
     }
 
-    /// Admits nothing more, and ends all waits for what was proposed.
+    /// Stops admission, and wakes the waiters of all proposals.
     pub(super) fn abandon(&self) {
         let mut lead = lock(&self.lead);
         lead.is_leading = false;
@@ -118,7 +119,7 @@ impl Group {
         }
     }
 
-    /// Takes note that all proposals were undone. Other entries get their indexes.
+    /// Records that all proposals were rolled back. Other entries will reuse their indexes.
     pub(crate) fn note_undone(&self) {
         let mut lead = lock(&self.lead);
         lead.proposed = 0;
@@ -129,12 +130,12 @@ impl Group {
         lock(&self.lead).is_leading
     }
 
-    /// The term of what is queued.
+    /// Returns the term of the queued proposals.
     pub(super) fn term(&self) -> u64 {
         lock(&self.lead).term
     }
 
-    /// Sends the replicated part of a write set on its way. Returns whether this node leads.
+    /// Proposes the replicated part of a write set. Returns false unless this node leads.
     pub(crate) fn propose(&self, progress: Progress, writes: Vec<u8>) -> bool {
         let mut lead = lock(&self.lead);
         if !lead.is_leading {
@@ -162,7 +163,7 @@ impl Group {
         true
     }
 
-    /// Takes note of a write set that another node has planned.
+    /// Counts a write set from another leader.
     pub(super) fn note_other(&self) {
         self.of_others.fetch_add(1, Ordering::Release);
     }
@@ -171,12 +172,12 @@ impl Group {
         self.of_others.load(Ordering::Acquire)
     }
 
-    /// Takes note that the group has agreed on everything up to an index. Waiters see it after [`tell`](Self::tell).
+    /// Advances the commit index. Waiters see it after [`notify`](Self::notify).
     pub(super) fn commit(&self, index: LogIndex) {
         self.committed.store(index.as_u64(), Ordering::Release);
     }
 
-    /// Has all who wait look again.
+    /// Wakes all waiting threads, and the tasks whose commits are ready.
     pub(crate) fn tell(&self) {
         let ready: Vec<_> = lock(&self.waiting)
             .extract_if(.., |(node, _)| self.is_ready(node))
@@ -201,7 +202,7 @@ impl Group {
         lead.is_awaited && !lead.is_leading
     }
 
-    /// Whether it is known what has become of a node.
+    /// Returns whether `entry` is committed or rolled back.
     fn has_decided(&self, node: &Node) -> bool {
         node.awaited <= self.committed() || node.undone().is_some()
     }
@@ -211,7 +212,7 @@ impl Group {
         node.awaited <= self.abandoned.load(Ordering::Acquire) || self.has_decided(node)
     }
 
-    /// Waits until the group has agreed on a node, or on something else. Returns false if the node was abandoned before.
+    /// Waits until `entry` is committed or rolled back. Returns false if it was abandoned first.
     pub(crate) fn wait(&self, node: &Node) -> bool {
         let mut waiting = lock(&self.waiting);
         while !self.is_ready(node) {

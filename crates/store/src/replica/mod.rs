@@ -1,17 +1,16 @@
-//! Databases whose write sets a group of nodes has to agree on.
+//! The replicated state machine: the interface between a database and a consensus protocol such as Raft.
 //!
-//! The agreeing itself is up to the caller, by whatever protocol: it hands entries in, on each node in the same order, and says up to
-//! where they are agreed on. A node that leads admits transactions, proposes them, and has their answers when they come back as
-//! entries; all others take in the rows that entries change, and run no code of users for it.
+//! The caller runs the protocol. It appends the same entries on each node, and reports the commit index. The leader
+//! admits and proposes transactions, which complete when their entries are applied. Followers apply the changed rows,
+//! and run no user code.
 //!
 //! ```text
-//! leader     transact -> admitted -> proposed -> append, sync -> agreed on -> apply -> answered
-//! follower                                       append, sync -> agreed on -> apply
+//! leader     transact -> admitted -> proposed -> append, sync -> committed -> apply -> acknowledged
+//! follower                                       append, sync -> committed -> apply
 //! ```
 //!
-//! What entries change in replicated tables is the same on all nodes. What a node keeps in tables of its own is up to it, and written to
-//! the log when an entry is applied: that record says as well how far the node is, so that a crash leaves the state after some
-//! entry.
+//! Replicated tables are identical on all nodes. Applying an entry logs a record with the node-local writes and the
+//! applied index, so a crash leaves the state after some entry.
 
 mod copy;
 mod entries;
@@ -43,11 +42,11 @@ use crate::shared::Shared;
 
 use crate::transaction::plan::Plan;
 
-/// What a node adds to an entry in tables of its own.
+/// A callback that adds node-local writes to an entry from another leader.
 pub type Own<'a> = &'a dyn Fn(&mut Plan<'_>, &Entry) -> Result<(), Error>;
 
-/// A replicated database, for the one that has its group agree; see [`Store::replica`](crate::Store::replica). To others it is a
-/// [`Database`](crate::Database) as any, which takes transactions where it leads.
+/// The consensus protocol's handle of a replicated database; see [`Store::replica`](crate::Store::replica). Other code
+/// uses an ordinary [`Database`](crate::Database), which accepts transactions on the leader.
 #[derive(Clone)]
 pub struct Replica {
     inner: Arc<Inner>,
@@ -71,12 +70,12 @@ impl Replica {
         }
     }
 
-    /// The entries that this node has.
+    /// Returns this node's Raft log.
     pub fn entries(&self) -> &Entries {
         &self.entries
     }
 
-    /// Has `propose` called with every write set that is admitted, in their order. It must be quick, and not use the database.
+    /// Sets the callback that receives each admitted write set, in order. It must be quick, and not use the database.
     pub fn on_propose(&self, propose: impl Fn(Proposal) + Send + Sync + 'static) {
         self.group().on_propose(Box::new(propose));
     }
@@ -90,8 +89,8 @@ impl Replica {
         last_entry(&*self.inner.published()?)
     }
 
-    /// Returns a copy as of what is applied, for a node that lacks entries which this one has given up;
-    /// [`Store::receive`](crate::Store::receive) takes it.
+    /// Returns a Raft snapshot of the applied state, for a follower that needs purged entries. The follower calls
+    /// [`Store::receive`](crate::Store::receive).
     ///
     /// # Errors
     ///
@@ -102,7 +101,7 @@ impl Replica {
         Ok(Copy::new(published, last, self.inner.files.is_encrypted()))
     }
 
-    /// Returns who is in the group as of what is applied, and which entry says so.
+    /// Returns the applied membership and the id of its entry.
     ///
     /// # Errors
     ///
@@ -118,7 +117,7 @@ impl Replica {
         stored.unwrap_or(0) + self.inner.pipeline.last_published().memtable_bytes() as u64
     }
 
-    /// Whether a reader holds a snapshot or a copy, after idle ones were asked to release theirs. A running checkpoint counts as well.
+    /// Returns whether a snapshot or a checkpoint is in use, after releasing cached snapshots.
     pub fn is_read(&self) -> bool {
         if let Some(let_go) = self.inner.on_idle.get() {
             let_go();
@@ -131,8 +130,8 @@ impl Replica {
         self.group().is_leading()
     }
 
-    /// Admits transactions, as the leader of a term. Returns false if some entry is not applied yet: what is planned has to rest on all
-    /// of them.
+    /// Starts to admit transactions as the leader of `term`. Returns false while an entry is unapplied, because plans
+    /// must see all of them.
     pub fn lead(&self, term: u64) -> bool {
         let _section = self.inner.pipeline.section();
         let last = self.inner.pipeline.last_index();
@@ -144,24 +143,24 @@ impl Replica {
         is_current
     }
 
-    /// Says whether this node is about to admit transactions. They wait for it then, for 3 seconds at most.
+    /// Sets whether this node expects to become the leader. Transactions then wait for that, up to 3 seconds.
     pub fn expect_lead(&self, is_awaited: bool) {
         self.group().expect_lead(is_awaited);
     }
 
-    /// Admits no transactions any more. What was proposed stays as it is until it is known what the group has in its place.
+    /// Stops admitting transactions. Proposals stay queued until they are committed or displaced.
     pub fn follow(&self) {
         let _section = self.inner.pipeline.section();
         self.group().follow();
     }
 
-    /// Admits no transactions any more, and answers all that wait with [`Error::Undecided`]. Their writes stay queued until the group has
-    /// decided.
+    /// Stops admitting transactions, and fails all pending ones with [`Error::Undecided`]. Their writes stay queued
+    /// until they are committed or displaced.
     pub fn abandon(&self) {
         self.group().abandon();
     }
 
-    /// Writes what a full disk has held up. When it succeeds, all entries are durable, and more can be applied.
+    /// Retries the writes that a full disk has stalled. On success all entries are durable, and more can be applied.
     ///
     /// # Errors
     ///
@@ -175,12 +174,12 @@ impl Replica {
         Ok(())
     }
 
-    /// Applies the entries up to an index, on which the group has agreed. `own` adds what this node has to say to those that it has not
-    /// planned itself.
+    /// Applies the committed entries through `up_to`. `local_effects` adds node-local rows to entries from another
+    /// leader.
     ///
     /// # Errors
     ///
-    /// Those of [`transact`](crate::Database::transact), and of `own`. What was applied before stays so.
+    /// Those of [`transact`](crate::Database::transact) and of `local_effects`. Earlier entries stay applied.
     pub fn apply(&self, up_to: LogIndex, own: Own<'_>) -> Result<(), Error> {
         let after = LogIndex::from(self.group().committed());
         let applied = self
@@ -201,7 +200,8 @@ impl Replica {
         applied
     }
 
-    /// Writes all that is applied to the file, so that it needs no log. The group must have stopped for good: what is queued is undone.
+    /// Checkpoints the applied state, so that the file needs no WAL. Rolls back queued writes, so the Raft group must
+    /// have stopped for good.
     ///
     /// # Errors
     ///
@@ -217,14 +217,14 @@ impl Replica {
         crate::checkpoint::flush_locked(&self.inner)
     }
 
-    /// Whether an entry is what is queued in its place.
+    /// Returns whether `entry` is this node's own queued proposal.
     fn has_planned(&self, entry: &Entry) -> bool {
         matches!(entry.content, Content::Writes(_))
             && entry.id.term == self.group().term()
             && entry.id.index <= self.inner.pipeline.last_index()
     }
 
-    /// Applies what another node has planned.
+    /// Applies an entry that another node planned.
     fn take_in(&self, entry: &Entry, own: Own<'_>) -> Result<(), Error> {
         let pipeline = &self.inner.pipeline;
         // A transaction that is admitted meanwhile would take the index of this entry.
@@ -232,7 +232,7 @@ impl Replica {
         // Making room may wait for a thread that waits for the entries before.
         self.group().tell();
         if pipeline.last_index().as_u64() > self.group().committed() {
-            // Something else was to be here.
+            // The entry displaces this node's proposals.
             let cause = Arc::new(Error::Displaced {
                 database: self.inner.name.clone(),
             });
@@ -254,14 +254,13 @@ impl Replica {
         pending.commit.wait()
     }
 
-    /// Gives up entries up to `index`, as far as the file of the database has them. A node that lacks them needs a copy of the
-    /// database from then on.
+    /// Purges checkpointed entries through `index`. A follower that lacks them then needs a snapshot.
     pub fn give_up(&self, index: LogIndex) {
         self.entries.give_up(index.min(self.inner.stored_index()));
     }
 
-    /// Lets the log remove entries that were given up, and applied ones that hold back its oldest segments. The latter stay in memory.
-    /// Call it regularly, also for an idle database. One sync at most. It also removes an interrupted copy that is no longer needed.
+    /// Lets the WAL drop purged entries, and applied ones that retain its oldest segments. The latter stay in memory.
+    /// Also removes an obsolete partial snapshot. Call it regularly, even when idle. Costs at most one sync.
     ///
     /// # Errors
     ///
@@ -279,13 +278,13 @@ impl Replica {
 }
 
 impl Inner {
-    /// The last entry that the file has.
+    /// Returns the index of the last checkpointed entry.
     pub(crate) fn stored_index(&self) -> LogIndex {
         self.pipeline.last_published().stored.progress.index
     }
 }
 
-/// Who is in a group, and which entry says so.
+/// The id of a membership entry, and the membership in the caller's encoding.
 pub type Members = (EntryId, Vec<u8>);
 
 fn members(published: &Published) -> Result<Option<Members>, Error> {
@@ -303,7 +302,7 @@ fn members(published: &Published) -> Result<Option<Members>, Error> {
     }))
 }
 
-/// The last entry that a state has.
+/// Returns the id of the last entry applied to a version.
 pub(crate) fn last_entry(published: &Published) -> Result<EntryId, Error> {
     let term = published.row(TableId::META, TERM_KEY)?;
     let term = term.and_then(|term| Some(*term.first_chunk()?));

@@ -15,19 +15,20 @@ use crate::transaction::writes::{Effect, Writes};
 
 #[cfg(feature = "replication")]
 impl Store {
-    /// Has a group decide on all that is written to a database from here on. `founders` says who is in it, in the words of
-    /// [`Members`](super::Content::Members), where the data of this node is what the group begins with; nodes that join it do not know yet.
-    /// Handles stay as they are.
+    /// Converts a database into a replicated one. Open handles stay valid.
+    ///
+    /// `founders` is the initial [membership](crate::Content::Members) if this node's data bootstraps the Raft group,
+    /// and `None` on a joining node.
     ///
     /// # Errors
     ///
-    /// Those of [`database`](Self::database) and of writing; [`Error::ReadOnly`] also where nothing is durable.
+    /// Those of [`database`](Self::database) and of writing; [`Error::ReadOnly`] also for a store in memory.
     pub fn replicate(&self, name: &str, founders: Option<&[u8]>) -> Result<(), Error> {
         let inner = self.database(name)?.inner();
         let Some(log) = self.shared.log.as_ref().filter(|_| !inner.read_only) else {
             return Err(Error::ReadOnly);
         };
-        // No other thread does the same meanwhile.
+        // The slot excludes a concurrent conversion.
         let slot = self.shared.slot(name)?;
         let _slot = lock(&slot);
         self.shared.check_open()?;
@@ -37,7 +38,7 @@ impl Store {
         let stream = Stream::pick();
         inner.note_group(stream, founders)?;
         let _maintenance = lock(&inner.maintenance);
-        // The file has to say that there is a group before the log has anything of it.
+        // The file must name the Raft log's stream before the WAL has any record of it.
         let flush = || checkpoint::flush_locked(&inner);
         inner.pipeline.begin_group(flush, |published| {
             let mut kept = Kept::default();
@@ -51,13 +52,13 @@ impl Store {
             Ok(())
         })?;
         if let (Some(group), Some(_)) = (inner.pipeline.group(), founders) {
-            // It takes writes as soon as it has agreed with itself.
+            // The founder accepts writes after its first election.
             group.expect_lead(true);
         }
         Ok(())
     }
 
-    /// Opens a [replicated](Self::replicate) database for the one that has its group agree. For others it is a database as any.
+    /// Opens a [replicated](Self::replicate) database for its consensus protocol.
     ///
     /// # Errors
     ///
@@ -70,7 +71,7 @@ impl Store {
 }
 
 impl Inner {
-    /// Has the file say that there is a group, whose entries are in this stream of the log.
+    /// Records in the database that it is replicated, with its Raft log in `stream`.
     fn note_group(&self, stream: Stream, founders: Option<&[u8]>) -> Result<(), Error> {
         self.check_write()?;
         let head = self.head()?;

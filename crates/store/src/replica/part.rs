@@ -1,4 +1,4 @@
-//! The bytes that two nodes exchange for a copy. All of them are pairs of fields, each field behind its length (4 bytes LE).
+//! The wire format of a Raft snapshot transfer: pairs of fields, each prefixed by its length (4 bytes, little-endian).
 //!
 //! | message | pairs |
 //! |---|---|

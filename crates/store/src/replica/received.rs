@@ -1,8 +1,7 @@
-//! The receiving side of a [copy](super::Copy). It is written to a file of its own, which takes the place of the one there is when it is
-//! whole; a crash leaves either.
+//! The receiving side of a Raft snapshot. It fills a separate file, which atomically replaces the database file.
 //!
-//! The file of an interrupted copy stays. It does not say which snapshots its rows are from: the next attempt compares all of them with
-//! the sender's.
+//! An interrupted transfer keeps its file. Its rows may come from several snapshots, so the next attempt compares all
+//! of them with the sender's.
 
 use std::ops::Bound;
 use std::sync::Arc;
@@ -21,27 +20,27 @@ use crate::store::Store;
 use crate::sync::lock;
 use crate::transaction::writes::Effect;
 
-/// How many bytes of rows have one digest. One changed row has as many sent again.
+/// The bytes of rows per digest. One changed row causes this much to be resent.
 const BLOCK_BYTES: usize = 32 << 10;
-/// How many bytes of parts are committed together. Each commit also writes the free list of the file.
+/// The bytes of parts per commit. Each commit also writes the file's free list.
 const COMMIT_BYTES: usize = 4 << 20;
 
-/// Whether a replica has the file of a copy.
+/// The state of a replica's incoming snapshot file.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Receiving {
     Nothing,
     UnderWay,
-    /// With the last entry that the replica had when it needed the copy.
+    /// Holds the replica's last entry at the start of the transfer.
     Interrupted(EntryId),
 }
 
-/// A [copy](Replica::copy) that comes from another node, in a file beside that of the database. If it is dropped and not
-/// [installed](Store::install), the file stays for the next attempt, until the replica gets entries again.
+/// An incoming Raft snapshot. If it is dropped and not [installed](Store::install), its file stays for the next
+/// attempt, until the replica receives entries again.
 pub struct ReceivedCopy {
     database: String,
     state: CopiedState,
     files: Files,
-    /// Those of the database that it replaces, and the last of them in the beginning.
+    /// The Raft log of the database to replace, and its last entry at the start.
     entries: Arc<Entries>,
     last_entry: EntryId,
     /// None when it is closed.
@@ -67,7 +66,7 @@ impl ReceivedCopy {
     ///
     /// # Errors
     ///
-    /// Those of reading. Nothing stays of the copy then.
+    /// Read errors. The partial snapshot is then discarded.
     pub fn next_digests(mut self, hash: BlockHash) -> Result<(Self, Vec<u8>), Error> {
         let (mut digests, mut block, mut bytes) = (Vec::new(), Vec::new(), 0);
         let (Some(fresh), Some(after)) = (&self.fresh, self.compared.take()) else {
@@ -105,11 +104,11 @@ impl ReceivedCopy {
         Ok((self, digests))
     }
 
-    /// Writes the next part, in the place of all rows in its key range.
+    /// Writes the next part, replacing all rows in its key range.
     ///
     /// # Errors
     ///
-    /// Those of writing, and [`Error::Corrupted`] if it is no part of a copy. Nothing stays of the copy then.
+    /// Write errors, and [`Error::Corrupted`] for a malformed part. The partial snapshot is then discarded.
     pub fn write(mut self, part: Vec<u8>) -> Result<Self, Error> {
         let is_first = !std::mem::take(&mut self.is_kept);
         let fresh = self.fresh.as_ref().ok_or(Error::Closed)?;
@@ -147,7 +146,7 @@ impl ReceivedCopy {
         Ok(self)
     }
 
-    /// How many bytes of rows were compared, or received behind those.
+    /// Returns the bytes of rows compared, plus those received beyond them.
     pub fn done_bytes(&self) -> u64 {
         self.done_bytes
     }
@@ -179,8 +178,8 @@ impl std::fmt::Debug for ReceivedCopy {
 
 #[cfg(feature = "replication")]
 impl Store {
-    /// Begins or resumes to receive a [copy](Replica::copy) from another node, beside a replicated database that is in use. The copy of a
-    /// state without entries is empty, and needs no parts.
+    /// Starts or resumes receiving a Raft snapshot, while the database stays in use. The snapshot of a state without
+    /// entries needs no parts.
     ///
     /// # Errors
     ///
@@ -188,7 +187,7 @@ impl Store {
     pub fn receive(&self, name: &str, state: CopiedState) -> Result<ReceivedCopy, Error> {
         let Replica { inner, entries, .. } = self.replica(name)?;
         let database = name.to_owned();
-        // All copies of a database have the same file name.
+        // All incoming snapshots of a database use one file name.
         let before = std::mem::replace(&mut *lock(&entries.receiving), Receiving::UnderWay);
         if before == Receiving::UnderWay {
             return Err(Error::CopyUnderWay { database });
@@ -221,14 +220,13 @@ impl Store {
         Ok(received)
     }
 
-    /// Puts a copy in the place of the database, whose entries end before the first that others have. What this node kept in tables of its
-    /// own is gone, and has to be made again. Handles that are open answer with [`Error::Closed`] afterwards: open the database again.
-    /// The copy must have all its parts, and nothing may be [saved](Entries::save) meanwhile.
+    /// Replaces the database by a complete snapshot. Node-local tables are lost, and must be rebuilt. Open handles then
+    /// fail with [`Error::Closed`]: reopen the database. No hard state may be [saved](Entries::save) meanwhile.
     ///
     /// # Errors
     ///
-    /// Those of [`replica`](Self::replica) and of writing. The database is as before then, or has to be opened with the whole
-    /// store again.
+    /// Those of [`replica`](Self::replica) and of writing. The database is then unchanged, or the store must be
+    /// reopened.
     pub fn install(&self, mut received: ReceivedCopy) -> Result<(), Error> {
         let name = received.database.clone();
         let inner = self.database(&name)?.inner();
@@ -270,7 +268,8 @@ impl Inner {
         Ok(())
     }
 
-    /// Removes that file, unless it is needed by a replica that has `last_entry`: one that has got no entry since.
+    /// Removes the file of an interrupted snapshot, unless `last_entry` shows that the replica has received no entry
+    /// since.
     pub(crate) fn discard_interrupted_copy(&self, last_entry: Option<EntryId>) {
         let Some(entries) = self.entries.get() else {
             return;
@@ -285,7 +284,7 @@ impl Inner {
     }
 }
 
-/// Writes what a node says of its file, at last. `group` is what it must not forget of its group.
+/// Writes the file's own metadata, including Raft's hard state.
 fn write_end(
     fresh: &Engine,
     database: &str,

@@ -1,8 +1,7 @@
-//! The lease of a transaction that keeps losing: the others let it go first, for a limited time.
+//! Priority leases, which keep a repeatedly conflicting transaction from starving.
 //!
-//! Plans run code of the caller, which may wait for locks of the program, so no plan runs under a lock
-//! that keeps others out: a thread that holds such a lock and writes would wait for a plan that waits
-//! for this thread. A lease expires, so the thread goes on.
+//! Other transactions delay their planning while a lease is held. A lock would risk deadlock, because plans run caller
+//! code that may wait for the application's locks. A lease expires instead.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
@@ -10,15 +9,15 @@ use std::time::{Duration, Instant};
 
 use crate::sync::lock;
 
-/// How often a transaction is planned without a lease.
+/// The number of attempts without a lease.
 const FREE_ATTEMPTS: u32 = 3;
-/// How long a lease lasts at least: much longer than most plans take.
+/// The minimum duration of a lease, much longer than most plans.
 const LEASE_MIN: Duration = Duration::from_millis(20);
 
 /// The lease of one database, which one transaction holds at a time.
 #[derive(Debug, Default)]
 pub(crate) struct Leases {
-    /// Whether there is a lease: what most transactions have to know.
+    /// Whether a lease is held, for the lock-free fast path.
     is_any: AtomicBool,
     state: Mutex<State>,
     ended: Condvar,
@@ -26,7 +25,7 @@ pub(crate) struct Leases {
 
 #[derive(Debug, Default)]
 struct State {
-    /// When the present lease expires, if there is one.
+    /// The expiry of the current lease.
     expires: Option<Instant>,
     /// The number of the last lease.
     last: u64,
@@ -37,7 +36,7 @@ struct State {
 pub(crate) struct Attempts<'a> {
     leases: &'a Leases,
     count: u32,
-    /// When the second one began.
+    /// The start of the first retry.
     retried: Option<Instant>,
     lease: Option<Lease<'a>>,
 }
@@ -59,8 +58,7 @@ impl<'a> Attempts<'a> {
         }
     }
 
-    /// Waits until the next attempt can be made. The first ones are made side by side with those of
-    /// other transactions; the later ones with a lease, each longer than the one before.
+    /// Waits until the next attempt may start. Early attempts run concurrently; later ones take ever longer leases.
     pub(crate) fn next(&mut self) {
         self.count += 1;
         if self.count <= FREE_ATTEMPTS {
@@ -118,8 +116,7 @@ impl Leases {
 }
 
 impl Lease<'_> {
-    /// Makes the lease last for `duration` from now on; takes another one if it has expired and another
-    /// transaction came.
+    /// Extends the lease to `duration` from now, or takes a new one if another transaction has taken over.
     pub(crate) fn renew(self, duration: Duration) -> Self {
         let leases = self.leases;
         let mut state = lock(&leases.state);

@@ -1,7 +1,7 @@
-//! A write transaction while it is being planned.
+//! The plan of a write transaction: buffered writes and a read set.
 //!
-//! A plan reads its own writes over those that are queued for the disk over the published state,
-//! and collects effects; nothing of it is visible until it is admitted.
+//! A plan reads its own writes first, then the queued write sets, then the published version. Its writes are private
+//! until admission.
 
 use std::ops::Bound;
 
@@ -34,7 +34,7 @@ pub struct Plan<'a> {
     absence: Absence,
     /// What is changed in the list of tables.
     catalog: Option<Box<CatalogChange>>,
-    /// The first write that cannot be done.
+    /// The error of the first invalid write.
     refused: Option<Error>,
     /// The sequence is at least this before anything is appended.
     sequence_min: Sequence,
@@ -109,11 +109,9 @@ impl<'a> Plan<'a> {
         Ok(table)
     }
 
-    /// Drops a table with this transaction. Its space is freed in small steps in the background, and
-    /// on after a crash.
+    /// Drops a table with this transaction. A background sweep frees its space, and resumes after a crash.
     ///
-    /// Snapshots taken before go on reading it. What is planned or read later answers with
-    /// [`Error::TableMissing`].
+    /// Earlier snapshots can still read it. Later reads and writes fail with [`Error::TableMissing`].
     ///
     /// # Errors
     ///
@@ -132,7 +130,7 @@ impl<'a> Plan<'a> {
             .get_or_insert_with(|| Box::new(CatalogChange::begin(before)))
     }
 
-    /// Refuses to list a replicated table by derived writes.
+    /// Refuses derived writes that create or drop a replicated table.
     fn check_scope(&mut self, table: TableId) {
         if self.kind == Kind::Derived && table.scope() == Scope::Replicated {
             self.refused
@@ -140,7 +138,7 @@ impl<'a> Plan<'a> {
         }
     }
 
-    /// Takes in what an entry changes.
+    /// Adds the writes of another leader's Raft entry.
     pub(crate) fn follow(&mut self, entry: &Entry) -> Result<(), Error> {
         let corrupted = || {
             let identity = self.head.published.identity();
@@ -168,8 +166,7 @@ impl<'a> Plan<'a> {
 
     /// Reads a value and [guards](Self::guard) its key.
     ///
-    /// Store many entries under new keys in the order of the keys: then
-    /// not every one is looked for.
+    /// For bulk inserts, use ascending keys: the plan then skips most lookups.
     ///
     /// # Errors
     ///
@@ -189,7 +186,7 @@ impl<'a> Plan<'a> {
         Ok(value)
     }
 
-    /// Finds out how far there are no entries after `key`.
+    /// Finds the empty key range after `key`.
     fn absence_after(&self, table: TableId, key: &[u8]) -> Absence {
         let range = (Bound::Excluded(key), Bound::Unbounded);
         let next = self.range(table, range, Direction::Ascending);
@@ -205,22 +202,21 @@ impl<'a> Plan<'a> {
         }
     }
 
-    /// Makes this transaction be planned again when another one has written `key` since this plan
-    /// began, instead of being admitted on an outdated reading.
+    /// Adds `key` to the read set. If a concurrent transaction writes it, this one is planned again.
     ///
-    /// Every reading that a write depends on wants a guard.
+    /// Guard every key that a write depends on.
     pub fn guard(&mut self, table: TableId, key: &[u8]) {
         self.guards.add(table, key);
     }
 
-    /// Stores `value` under `key`, replacing what is there.
+    /// Inserts or replaces the value under `key`.
     pub fn put(&mut self, table: TableId, key: Vec<u8>, value: Vec<u8>) {
         if self.accepts(table, key.len(), value.len()) {
             self.writes.set(table, key, Effect::Put(value.into()));
         }
     }
 
-    /// Removes what is under `key`, if anything is.
+    /// Removes `key`, if it exists.
     pub fn delete(&mut self, table: TableId, key: Vec<u8>) {
         if self.accepts(table, key.len(), 0) {
             self.writes.set(table, key, Effect::Delete);
@@ -277,7 +273,7 @@ impl<'a> Plan<'a> {
         self.sequence_min = self.sequence_min.max(sequence);
     }
 
-    /// Reads a value in order to [raise](Self::raise) it, which then does not read it again.
+    /// Reads a value, and caches it as the base of a later [max merge](Self::raise).
     ///
     /// # Errors
     ///
@@ -294,8 +290,7 @@ impl<'a> Plan<'a> {
         Ok(value)
     }
 
-    /// Stores the byte-wise greater of `value` and what is under `key` when the transaction is
-    /// admitted. Two transactions that raise the same key do not make each other plan again.
+    /// Stores the byte-wise maximum of `value` and the key's value at admission. Concurrent max merges do not conflict.
     pub fn raise(&mut self, table: TableId, key: Vec<u8>, value: Vec<u8>) {
         if !self.accepts(table, key.len(), value.len()) {
             return;
@@ -316,7 +311,7 @@ impl<'a> Plan<'a> {
         self.writes.set(table, key, effect);
     }
 
-    /// Reads what is below a key that is raised, unless that is done.
+    /// Reads the base value of a max merge, unless it is cached.
     fn find_base(&mut self, table: TableId, key: &[u8]) -> Result<(), Error> {
         let mut raises = self.raises.iter();
         if !raises.any(|raise| raise.table == table && raise.key == key) {
@@ -363,7 +358,7 @@ impl<'a> Plan<'a> {
         }
     }
 
-    /// What is under `key` below this plan's own writes.
+    /// Reads `key` without this plan's own writes.
     fn get_below(&self, table: TableId, key: &[u8]) -> Result<Option<Value>, Error> {
         let mut value = Resolution::Open(None);
         for node in &self.head.queued {
@@ -399,16 +394,15 @@ fn last_key(writes: &TableWrites) -> Option<&[u8]> {
     writes.last_key_value().map(|(key, _)| key.as_slice())
 }
 
-/// How many entries a plan stores in the order of their keys before an absence is looked for, and how
-/// often one must be of use before the next is: finding one costs more than reading a key.
+/// The number of ascending writes before a plan searches for an empty range, and of hits before it searches again. A
+/// search costs more than a lookup.
 const ABSENCE_SERVED_MIN: usize = 8;
 
-/// Where there are no entries below the writes of a plan, which starts from a state that does not
-/// change: the table, the key after which there are none, and the next one there is.
+/// A cached empty key range below the plan's writes: the table, the key before the range, and the next existing key.
 #[derive(Default)]
 struct Absence {
     found: Option<(TableId, Vec<u8>, Option<Vec<u8>>)>,
-    /// How many reads it has answered.
+    /// The number of cache hits.
     served: usize,
 }
 

@@ -1,11 +1,11 @@
-//! From a closure of the user to a committed transaction: plan, admit, plan again if need be.
+//! The optimistic transaction loop: plan, validate, and retry on a conflict.
 //!
-//! Planning runs outside all locks. What a plan has read may be outdated by the time it is admitted;
-//! then it is planned again, from the fourth time on with a [lease](crate::transaction::lease).
+//! Planning holds no lock. If admission finds the read set outdated, the transaction is planned again, from the fourth
+//! attempt on with a [lease](crate::txn::Leases).
 //!
 //! Invariants:
-//! 1. Nothing is answered that rests on a write which is not durable yet.
-//! 2. A panic of the user's closure passes through and leaves nothing behind.
+//! 1. No result is returned that depends on a write which is not durable yet.
+//! 2. A panic in the caller's closure propagates and leaves no state behind.
 
 use std::cell::RefCell;
 use std::sync::Arc;
@@ -23,7 +23,7 @@ use crate::transaction::lease::Attempts;
 use crate::transaction::pending::{Pending, PendingCommit};
 use crate::transaction::plan::Plan;
 
-/// For how long transactions wait for a node that is about to admit them. The founder of a group needs one election.
+/// The time that a transaction waits for this node to become the leader. A new Raft group needs one election.
 const PATIENCE: Duration = Duration::from_secs(3);
 
 impl Inner {
@@ -41,21 +41,20 @@ impl Inner {
         Ok(())
     }
 
-    /// Begins the log and marks the file as open, unless that is done. A database that is only read
-    /// needs neither.
+    /// Creates the WAL and sets the file's dirty flag, before the first write. Reading needs neither.
     pub(crate) fn begin_writing(&self, published: &Published) -> Result<(), Error> {
         let engine = &published.stored.engine;
         if engine.is_marked() {
             return Ok(());
         }
         self.mark(engine).or_else(|error| {
-            self.pipeline.check_usable()?; // Closing comes first.
+            self.pipeline.check_usable()?; // If the database was closed, report that.
             Err(self.writing_failed(error))
         })
     }
 
     fn mark(&self, engine: &Engine) -> Result<(), Error> {
-        // The log first: a marked file without one has lost it.
+        // Create the WAL first: recovery takes a dirty file without one for data loss.
         if let Some((log, _)) = self.pipeline.log() {
             log.begin().map_err(|cause| Error::CommitFailed {
                 database: self.name.clone(),
@@ -65,7 +64,7 @@ impl Inner {
         engine.mark()
     }
 
-    /// Admits a draft, the first one after what it takes to write.
+    /// Admits a draft, and prepares the file if this is the first write.
     pub(crate) fn admit(&self, draft: Draft, head: &Head) -> Result<Admission, Error> {
         if !draft.is_empty() {
             self.begin_writing(&head.published)?;
@@ -73,10 +72,10 @@ impl Inner {
         self.pipeline.admit(draft, head)
     }
 
-    /// Waits for a checkpoint when memtables are over their limit. Refuses when the disk has no room for it.
+    /// Applies back-pressure: waits for a checkpoint while the memtables are over their limit. Fails on a full disk.
     pub(crate) fn make_room(&self) -> Result<(), Error> {
         while self.pipeline.is_full() {
-            // What is to be written to the file may wait for transactions of this very thread.
+            // The freeze may need pending transactions of this thread to commit.
             self.pipeline.freeze()?;
             if !self.pipeline.is_stalled() && self.start_checkpoint() {
                 self.pipeline.wait_for_room();
@@ -98,8 +97,7 @@ impl Inner {
         finished
     }
 
-    /// Plans a transaction until it is committed: where the group of the database has something else in its place, it is planned
-    /// again.
+    /// Runs a transaction to its commit. Retries if another leader's entry displaces it.
     pub(crate) fn carry_out<T, E: From<Error>>(
         self: &Arc<Self>,
         kind: Kind,
@@ -130,7 +128,7 @@ impl Inner {
         Ok(submitted.map(|index| Ok((last?, index?))))
     }
 
-    /// What is the same for all plans, compiled once. `plan` returns whether it has succeeded.
+    /// The non-generic part of `submit`. `plan` returns whether it succeeded.
     fn plan_until_admitted(
         self: &Arc<Self>,
         kind: Kind,
@@ -149,7 +147,7 @@ impl Inner {
             let head = self.head()?;
             let draft = match self.draft(&head, kind, plan) {
                 Ok(Some(draft)) => draft,
-                // The failure may rest on a write that is not durable yet.
+                // The error may depend on a write that is not durable yet.
                 failed => return Ok(pending(failed.map(|_| None), head.tail)),
             };
             let since = (kind == Kind::Transaction).then(Instant::now);
@@ -174,7 +172,7 @@ impl Inner {
         }
     }
 
-    /// Waits for this node to lead a replicated database, if that may be soon. `patience` is how long all waiting may take together.
+    /// Waits for an expected election, and returns whether this node leads. `deadline` spans all attempts.
     fn will_lead(&self, patience: &mut Option<Instant>) -> bool {
         let until = *patience.get_or_insert_with(|| Instant::now() + PATIENCE);
         let group = self.pipeline.group();
@@ -202,8 +200,8 @@ thread_local! {
     static PLANNING: RefCell<Vec<usize>> = const { RefCell::new(Vec::new()) };
 }
 
-/// Marks this thread as running a plan. A write from within a plan would wait for the lease of that
-/// plan, and make it lose again, so it is refused always.
+/// A guard that marks this thread as planning. Nested writes are refused, because they would wait for the outer plan's
+/// lease and then conflict with it.
 struct Planning;
 
 impl Planning {

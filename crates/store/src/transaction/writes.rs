@@ -1,9 +1,8 @@
-//! The writes of one transaction, as data, and what they rest on.
+//! The write set of a transaction: its effects by table and key.
 //!
 //! Invariants:
 //! 1. No table is present without at least one write.
-//! 2. Once admitted, every effect is a put or a delete: raises are resolved, appended keys carry
-//!    their sequence.
+//! 2. After admission every effect is a put or a delete: max merges are resolved, and appended keys are numbered.
 //! 3. `bytes` is the sum of the lengths of all keys and values.
 
 use std::cmp::Ordering;
@@ -13,7 +12,7 @@ use std::ops::Range;
 use crate::ids::TableId;
 use crate::value::Written;
 
-/// What happens to one key.
+/// The write to one key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Effect {
     Put(Written),
@@ -60,7 +59,7 @@ impl Writes {
         self.bytes += effect_bytes;
     }
 
-    /// Adds writes to tables that this one has none to.
+    /// Adds writes to tables that this set does not touch.
     pub(crate) fn append(&mut self, other: Self) {
         self.bytes += other.bytes;
         self.tables.extend(other.tables);
@@ -122,7 +121,7 @@ impl Writes {
     }
 }
 
-/// The keys that a plan relies on, by table.
+/// The keys that a plan depends on, by table.
 #[derive(Debug, Default)]
 pub(crate) struct Guards(Vec<(TableId, GuardedKeys)>);
 
@@ -136,7 +135,7 @@ impl Guards {
         self.0[position].1.add(key);
     }
 
-    /// Puts the keys in order; none is added any more.
+    /// Sorts the keys, after the last one is added.
     pub(crate) fn close(&mut self) {
         for (_, keys) in &mut self.0 {
             keys.close();
@@ -148,11 +147,11 @@ impl Guards {
     }
 }
 
-/// Keys of one table, one after the other: there may be many, and they are needed for a short time.
+/// The keys of one table, in one buffer to save allocations.
 #[derive(Debug, Default)]
 pub(crate) struct GuardedKeys {
     bytes: Vec<u8>,
-    /// Where each key is; in the order of the keys once they are closed.
+    /// The range of each key in `bytes`, in key order after `close`.
     places: Vec<Range<usize>>,
     is_unordered: bool,
 }

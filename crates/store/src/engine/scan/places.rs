@@ -1,4 +1,4 @@
-//! The places of all pages of a file, for tests that damage them.
+//! A map of a file's pages, for tests that damage them.
 
 use super::Scan;
 use crate::engine::page::{BLOCK_BYTES, BRANCH, Branch, FREE_LIST, PACKED};
@@ -12,7 +12,7 @@ pub(crate) struct PagePlace {
 }
 
 impl Scan<'_> {
-    /// All pages that count.
+    /// Returns all live pages.
     pub(crate) fn places(&self) -> Vec<PagePlace> {
         let commit = self.commit.unwrap();
         let (mut pending, mut places) = (

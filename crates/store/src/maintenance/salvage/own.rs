@@ -1,6 +1,7 @@
-//! The rows of this crate in a damaged file: which tables there are, and how far the file was.
+//! Salvage of the system rows: the catalog and the WAL position.
 //!
-//! All of them are in a few pages, and copied behind the free list. If these are damaged too, former versions of the rows are as good, but for how far the file was.
+//! They occupy a few pages, with a copy after the free list. If both are damaged, stale versions serve for everything
+//! except the WAL position.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,21 +13,21 @@ use crate::ids::{LogIndex, Progress, Scope, Sequence, Stream, TableId};
 use crate::load::{APPLIED_KEY, FORMAT_KEY, LOG_KEY, NAME_KEY, progress_rows, read_place};
 use crate::transaction::writes::{Effect, Writes};
 
-/// By how much indexes and sequences go on if it is lost how far they were: none may be given twice.
+/// The jump of indexes and sequences when their last values are lost, so that none is reused.
 const SKIPPED: u64 = 1 << 32;
 
-/// Where the new file goes on.
+/// The relation of the new file to the WAL.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Onward {
-    /// Where the former one ended, which has everything.
+    /// The old file was closed cleanly, and needs no WAL.
     Here,
-    /// With what the log has beyond that.
+    /// The WAL is replayed onto it.
     InLog,
-    /// Behind all that there may have been, because it is lost.
+    /// The WAL or the position in it is lost, so numbering skips ahead.
     Behind,
 }
 
-/// The rows by their keys, each with whether it is known to be the last one written there.
+/// The system rows by key, each with whether it is certainly the latest version.
 #[derive(Default)]
 pub(super) struct OwnRows(BTreeMap<Vec<u8>, (bool, Vec<u8>)>);
 
@@ -35,7 +36,7 @@ fn number(bytes: &[u8]) -> Option<u32> {
 }
 
 impl OwnRows {
-    /// Takes a row. All numbers in them only grow, so of several former ones the greatest is the last.
+    /// Adds a row. Their numbers only grow, so the greatest stale version is the latest.
     pub(super) fn take(&mut self, row_key: &[u8], value: &[u8], is_certain: bool) {
         let known = self.0.entry(row_key.to_vec()).or_default();
         if (known.0, &known.1[..]) <= (is_certain, value) {
@@ -68,13 +69,13 @@ impl OwnRows {
         id >= next.map_or(first, TableId::new)
     }
 
-    /// Whether it is known how far the file was.
+    /// Returns whether the file's WAL position is certain.
     pub(super) fn is_progress_known(&self) -> bool {
         let mut rows = [LOG_KEY, APPLIED_KEY].into_iter().map(|key| self.meta(key));
         rows.all(|row| row.is_some_and(|(is_certain, _)| *is_certain))
     }
 
-    /// How far the new file is if it is lost how far the former one was.
+    /// Returns the progress rows for a file whose WAL position is lost.
     fn skipped_progress(&self) -> Writes {
         let place = self.meta(LOG_KEY).and_then(|(_, place)| read_place(place));
         let [_, records, index] = place.unwrap_or_default();
@@ -114,7 +115,7 @@ impl OwnRows {
         names.filter(|(id, _)| !dropped.contains(id)).collect()
     }
 
-    /// Whether tables that have rows were dropped for all that is known, and others have their names.
+    /// Returns whether a table with rows is named only by a stale catalog row, so that it may have been dropped.
     pub(super) fn may_be_dropped(&self, mut has_rows: impl FnMut(TableId) -> bool) -> bool {
         let mut former = self.0.iter().filter(|(_, (is_certain, _))| !is_certain);
         former.any(|(row_key, (_, id))| {
@@ -123,8 +124,8 @@ impl OwnRows {
         })
     }
 
-    /// What the new file has of these rows. `found` are the tables that have rows in it; those without a name are removed when the
-    /// database is opened, unless the log may have it.
+    /// Returns the new file's system rows. `found` lists the tables with rows. Nameless ones are marked as dropped,
+    /// unless the WAL may name them.
     pub(super) fn writes(
         &self,
         database: &str,
