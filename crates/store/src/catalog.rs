@@ -2,131 +2,93 @@
 //!
 //! Invariants, for the tables of each scope:
 //! 1. `live` holds exactly the numbers in `names`, sorted, each once.
-//! 2. Every number, live or dropped, is of the scope, and less than `next`.
+//! 2. Every number, live or dropped, is in the scope's `assigned` range.
 //! 3. No dropped number is live.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use crate::ids::{Scope, TableId};
-use crate::transaction::writes::{Effect, Writes};
+use crate::write_set::{Effect, Writes};
 
 /// Row of a meta table with the number of the next table: 4 bytes, big-endian.
 pub(crate) const NEXT_TABLE_KEY: &[u8] = b"next-table";
 
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Catalog {
-    replicated: Tables<{ TableId::FIRST.as_u32() }>,
-    node: Tables<{ TableId::NODE_FIRST.as_u32() }>,
+    /// Indexed by [`Scope`].
+    scopes: [Tables; 2],
     /// Dropped tables which still have rows.
     dropped: BTreeSet<TableId>,
 }
 
 /// The tables of one scope.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Tables<const FIRST: u32> {
+pub(crate) struct Tables {
     names: BTreeMap<String, TableId>,
     live: Vec<TableId>,
-    next: TableId,
+    /// The numbers assigned so far. Its end is the next one.
+    assigned: Range<TableId>,
 }
 
-impl<const FIRST: u32> Default for Tables<FIRST> {
-    fn default() -> Self {
-        Self::new(BTreeMap::new(), TableId::new(FIRST))
-    }
-}
-
-impl<const FIRST: u32> Tables<FIRST> {
-    pub(crate) fn new(names: BTreeMap<String, TableId>, next: TableId) -> Self {
+impl Tables {
+    pub(crate) fn new(
+        scope: Scope,
+        names: BTreeMap<String, TableId>,
+        next: Option<TableId>,
+    ) -> Self {
         let mut live: Vec<_> = names.values().copied().collect();
         live.sort_unstable();
-        Self { names, live, next }
-    }
-
-    /// Adds a table; `None` when all numbers are used up.
-    fn create(&mut self, name: &str) -> Option<TableId> {
-        let id = self.next;
-        let next = TableId::new(id.as_u32().checked_add(1)?);
-        if next.scope() != id.scope() {
-            return None;
+        let first = scope.first_table();
+        Self {
+            names,
+            live,
+            assigned: first..next.unwrap_or(first),
         }
-        self.next = next;
-        self.names.insert(name.to_owned(), id);
-        // Numbers only grow, so the newest is the last.
-        self.live.push(id);
-        Some(id)
-    }
-
-    fn remove(&mut self, id: TableId) -> Option<String> {
-        let mut names = self.names.iter();
-        let name = names.find_map(|(name, found)| (*found == id).then(|| name.clone()))?;
-        self.names.remove(&name);
-        self.live.retain(|live| *live != id);
-        Some(name)
-    }
-
-    fn has_given(&self, id: TableId) -> bool {
-        (TableId::new(FIRST)..self.next).contains(&id)
     }
 
     fn check(&self) -> Result<(), String> {
         let mut numbers: Vec<_> = self.names.values().copied().collect();
         numbers.sort_unstable();
         if numbers != self.live || numbers.windows(2).any(|pair| pair[0] == pair[1]) {
-            return Err("the list of tables gives one number twice".to_owned());
+            return Err("the catalog has a duplicate table number".to_owned());
         }
-        match self.live.iter().find(|id| !self.has_given(**id)) {
-            Some(id) => Err(format!("table {id} is not among the numbers given")),
+        match self.live.iter().find(|id| !self.assigned.contains(id)) {
+            Some(id) => Err(format!("table number {id} was never assigned")),
             None => Ok(()),
         }
     }
 }
 
-/// The tables of this crate that list those of a scope.
-const fn listed_in(scope: Scope) -> (TableId, TableId) {
-    match scope {
-        Scope::Replicated => (TableId::CATALOG, TableId::META),
-        Scope::Node => (TableId::NODE_CATALOG, TableId::NODE_META),
+impl Default for Catalog {
+    fn default() -> Self {
+        let empty = |scope| Tables::new(scope, BTreeMap::new(), None);
+        Self {
+            scopes: [Scope::Replicated, Scope::Node].map(empty),
+            dropped: BTreeSet::new(),
+        }
     }
-}
-
-fn number_of(id: TableId) -> Vec<u8> {
-    id.as_u32().to_be_bytes().to_vec()
 }
 
 impl Catalog {
     /// Builds and validates a catalog read from disk.
-    pub(crate) fn load(
-        replicated: (BTreeMap<String, TableId>, Option<TableId>),
-        node: (BTreeMap<String, TableId>, Option<TableId>),
-        dropped: BTreeSet<TableId>,
-    ) -> Result<Self, String> {
-        let catalog = Self {
-            replicated: Tables::new(replicated.0, replicated.1.unwrap_or(TableId::FIRST)),
-            node: Tables::new(node.0, node.1.unwrap_or(TableId::NODE_FIRST)),
-            dropped,
-        };
+    pub(crate) fn load(scopes: [Tables; 2], dropped: BTreeSet<TableId>) -> Result<Self, String> {
+        let catalog = Self { scopes, dropped };
         catalog.check()?;
         Ok(catalog)
     }
 
     pub(crate) fn find(&self, name: &str, scope: Scope) -> Option<TableId> {
-        let names = match scope {
-            Scope::Replicated => &self.replicated.names,
-            Scope::Node => &self.node.names,
-        };
-        names.get(name).copied()
+        self.scopes[scope as usize].names.get(name).copied()
     }
 
     pub(crate) fn contains(&self, table: TableId) -> bool {
-        let live = match table.scope() {
-            Scope::Replicated => &self.replicated.live,
-            Scope::Node => &self.node.live,
-        };
-        live.binary_search(&table).is_ok()
+        let tables = &self.scopes[table.scope() as usize];
+        tables.live.binary_search(&table).is_ok()
     }
 
     pub(crate) fn names(&self) -> impl Iterator<Item = (&str, TableId)> {
-        let names = self.replicated.names.iter().chain(&self.node.names);
+        let names = self.scopes.iter().flat_map(|tables| &tables.names);
         names.map(|(name, id)| (name.as_str(), *id))
     }
 
@@ -146,42 +108,46 @@ impl Catalog {
         }
     }
 
-    /// Adds a table; `None` when all numbers are used up.
+    /// Adds a table. Returns `None` if the scope has no numbers left.
     pub(crate) fn create(
         &mut self,
         name: &str,
         scope: Scope,
         writes: &mut Writes,
     ) -> Option<TableId> {
-        let (id, next) = match scope {
-            Scope::Replicated => (self.replicated.create(name)?, self.replicated.next),
-            Scope::Node => (self.node.create(name)?, self.node.next),
-        };
-        let (catalog, meta) = listed_in(scope);
-        let name = name.as_bytes().to_vec();
-        writes.set(catalog, name, Effect::Put(number_of(id).into()));
-        let next = Effect::Put(number_of(next).into());
-        writes.set(meta, NEXT_TABLE_KEY.to_vec(), next);
+        let id = self.scopes[scope as usize].assigned.end;
+        if id.scope() != scope || TableId::new(id.as_u32().checked_add(1)?).scope() != scope {
+            return None;
+        }
+        self.insert(name, id, writes);
         Some(id)
+    }
+
+    fn insert(&mut self, name: &str, id: TableId, writes: &mut Writes) {
+        let (scope, after) = (id.scope(), TableId::new(id.as_u32().saturating_add(1)));
+        let tables = &mut self.scopes[scope as usize];
+        tables.names.insert(name.to_owned(), id);
+        tables.live.push(id);
+        tables.live.sort_unstable();
+        let next = tables.assigned.end.max(after);
+        tables.assigned.end = next;
+        writes.put(scope.catalog_table(), name.as_bytes(), &id.to_bytes());
+        writes.put(scope.meta_table(), NEXT_TABLE_KEY, &next.to_bytes());
     }
 
     /// Removes a table and returns whether there was one. Its rows remain to be swept.
     pub(crate) fn drop_table(&mut self, id: TableId, writes: &mut Writes) -> bool {
-        let removed = match id.scope() {
-            Scope::Replicated => self.replicated.remove(id),
-            Scope::Node => self.node.remove(id),
-        };
-        let Some(name) = removed else {
+        let tables = &mut self.scopes[id.scope() as usize];
+        let mut names = tables.names.iter();
+        let Some(name) = names.find_map(|(name, found)| (*found == id).then(|| name.clone()))
+        else {
             return false;
         };
+        tables.names.remove(&name);
+        tables.live.retain(|live| *live != id);
         self.dropped.insert(id);
-        let (catalog, _) = listed_in(id.scope());
-        writes.set(catalog, name.into_bytes(), Effect::Delete);
-        writes.set(
-            TableId::DROPPED,
-            number_of(id),
-            Effect::Put(Vec::new().into()),
-        );
+        writes.set(id.scope().catalog_table(), name.into(), Effect::Delete);
+        writes.put(TableId::DROPPED, &id.to_bytes(), &[]);
         true
     }
 
@@ -198,34 +164,22 @@ impl Catalog {
         if id.scope() != Scope::Replicated || self.contains(id) {
             return false;
         }
-        let tables = &mut self.replicated;
-        tables.names.insert(name.to_owned(), id);
-        tables.live.push(id);
-        tables.live.sort_unstable();
-        tables.next = tables.next.max(TableId::new(id.as_u32().saturating_add(1)));
-        writes.set(
-            TableId::CATALOG,
-            name.as_bytes().to_vec(),
-            Effect::Put(number_of(id).into()),
-        );
-        let next = Effect::Put(number_of(tables.next).into());
-        writes.set(TableId::META, NEXT_TABLE_KEY.to_vec(), next);
+        self.insert(name, id, writes);
         true
     }
 
     /// Forgets a dropped table whose last row is removed by the same writes.
     pub(crate) fn swept(&mut self, id: TableId, writes: &mut Writes) {
         self.dropped.remove(&id);
-        writes.set(TableId::DROPPED, number_of(id), Effect::Delete);
+        writes.set(TableId::DROPPED, id.to_bytes().to_vec(), Effect::Delete);
     }
 
-    /// Tests the invariants and names the one that does not hold.
+    /// Checks the invariants, and describes the first violation.
     pub(crate) fn check(&self) -> Result<(), String> {
-        self.replicated.check()?;
-        self.node.check()?;
+        self.scopes.iter().try_for_each(Tables::check)?;
         for id in &self.dropped {
-            if !self.replicated.has_given(*id) && !self.node.has_given(*id) {
-                return Err(format!("table {id} is not among the numbers given"));
+            if !self.scopes[id.scope() as usize].assigned.contains(id) {
+                return Err(format!("table number {id} was never assigned"));
             }
             if self.contains(*id) {
                 return Err(format!("table {id} is listed and dropped"));
@@ -260,12 +214,11 @@ mod tests {
 
     #[test]
     fn replicated_numbers_end_where_those_of_the_node_begin() {
-        let mut tables = Tables::<{ TableId::FIRST.as_u32() }>::new(
-            BTreeMap::new(),
-            TableId::new(TableId::NODE_FIRST.as_u32() - 2),
-        );
-        assert!(tables.create("a").is_some());
-        assert!(tables.create("b").is_none());
+        let mut catalog = Catalog::default();
+        catalog.scopes[0].assigned.end = TableId::new(TableId::NODE_FIRST.as_u32() - 2);
+        let mut create = |name| catalog.create(name, Scope::Replicated, &mut Writes::default());
+        assert!(create("a").is_some());
+        assert!(create("b").is_none());
     }
 
     #[test]
@@ -274,8 +227,10 @@ mod tests {
             let names = names.iter();
             let names = names.map(|(name, id)| ((*name).to_owned(), TableId::new(*id)));
             Catalog::load(
-                (names.collect(), Some(TableId::new(next))),
-                (BTreeMap::new(), None),
+                [
+                    Tables::new(Scope::Replicated, names.collect(), Some(TableId::new(next))),
+                    Tables::new(Scope::Node, BTreeMap::new(), None),
+                ],
                 dropped.iter().copied().map(TableId::new).collect(),
             )
         };

@@ -11,27 +11,67 @@
 //! 3. The WAL never drops records for a checkpoint into a file that was unlinked.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, OnceLock, Weak};
 use std::thread;
 use std::time::Duration;
 
-use crate::database::Inner;
-use crate::engine::{Engine, PackedTables, Tree};
+use crate::btree::{Engine, PackedTables, Tree};
 use crate::error::Error;
-use crate::load::progress_rows;
-use crate::log::Client;
-use crate::memory::Usage;
+use crate::files::Files;
+use crate::ids::Stream;
 use crate::memtable::Memtable;
-use crate::reading::published::{Frozen, Stored};
+use crate::metadata::progress_rows;
+use crate::mvcc::{Frozen, Published, Stored};
+use crate::options::Options;
+use crate::raft_log::RaftLog;
 use crate::sync::lock;
+use crate::txn::{Admission, Draft, Head, Pipeline, Stop};
+use crate::wal::Client;
+use crate::worker::Worker;
 
 /// The number of pauses for which the thread waits for readers to release a checkpointed memtable.
 const RELEASE_ATTEMPTS: u32 = 50;
 const RELEASE_PAUSE: Duration = Duration::from_millis(1);
-/// The longest wait of a writer for another database's checkpoint.
-const BACK_PRESSURE_MAX: Duration = Duration::from_millis(200);
 
-impl Inner {
+/// The writer of one database's file.
+pub(crate) struct Checkpointer {
+    this: Weak<Self>,
+    pub(crate) pipeline: Arc<Pipeline>,
+    pub(crate) files: Arc<Files>,
+    pub(crate) stream: Stream,
+    /// The Raft log of a replicated database, which each checkpoint syncs first.
+    pub(crate) entries: OnceLock<Arc<RaftLog>>,
+    /// Held while the file is written, replaced, opened or closed.
+    pub(crate) maintenance: Mutex<()>,
+    pub(crate) on_checkpoint: OnceLock<Box<dyn Fn() + Send + Sync>>,
+    pub(crate) read_only: bool,
+    pub(crate) manual_checkpoints: bool,
+    is_packed: fn(&str) -> bool,
+    worker: Worker,
+}
+
+impl Checkpointer {
+    pub(crate) fn new(
+        pipeline: Pipeline,
+        files: Files,
+        stream: Stream,
+        options: &Options,
+    ) -> Arc<Self> {
+        Arc::new_cyclic(|this| Self {
+            this: Weak::clone(this),
+            pipeline: Arc::new(pipeline),
+            files: Arc::new(files),
+            stream,
+            entries: OnceLock::new(),
+            maintenance: Mutex::new(()),
+            on_checkpoint: OnceLock::new(),
+            read_only: options.read_only,
+            manual_checkpoints: options.manual_checkpoints,
+            is_packed: options.is_packed,
+            worker: Worker::new("bonsaidb-checkpoint"),
+        })
+    }
+
     pub(crate) fn packed_tables(&self) -> PackedTables {
         let published = self.pipeline.last_published();
         let mut packed = PackedTables::default();
@@ -43,52 +83,166 @@ impl Inner {
         packed
     }
 
-    /// Checkpoints the largest other database if the store's memtables are over budget. Its own writers see any
-    /// failure.
-    pub(crate) fn checkpoint_largest_other(&self) {
-        let limit = self.pipeline.limits.memtable;
-        if self.manual_checkpoints
-            || self.open_databases.memory.reserved_bytes(Usage::Memtables) <= limit
-        {
-            return;
-        }
-        let others = self
-            .open_databases
-            .all()
-            .into_iter()
-            .filter(|other| other.name != self.name && other.pipeline.check_usable().is_ok());
-        let others = others
-            .map(|other| (other.pipeline.memtable_bytes(), other))
-            .collect::<Vec<_>>();
-        // Otherwise the memory belongs to this database, which limits itself, or to snapshots.
-        if others.iter().map(|(bytes, _)| bytes).sum::<u64>() > limit as u64 / 8
-            && let Some((_, largest)) = others.iter().max_by_key(|(bytes, _)| bytes)
-        {
-            largest.request_checkpoint();
-            largest.pipeline.wait_for_checkpoint(BACK_PRESSURE_MAX);
-        }
-    }
-
     /// Checkpoints in the background. Returns whether there is a thread to do it.
     pub(crate) fn start_checkpoint(&self) -> bool {
-        let Some(inner) = self.this.upgrade().filter(|_| !self.manual_checkpoints) else {
+        let Some(this) = self.this.upgrade().filter(|_| !self.manual_checkpoints) else {
             return false;
         };
-        self.read_only || self.checkpointer.start(move || write_all_frozen(&inner))
+        self.read_only || self.worker.start(move || this.write_all_frozen())
     }
-}
 
-/// The thread's work. A failure stalls or poisons the pipeline, and writers report it.
-fn write_all_frozen(inner: &Inner) {
-    let steps = AssertUnwindSafe(|| {
-        while let Ok(Some(written)) = step(inner) {
-            inner.on_checkpoint.get().inspect(|release| release());
-            release(written);
+    /// Creates the WAL and sets the file's dirty flag, before the first write. Reading needs neither.
+    pub(crate) fn begin_writing(&self, published: &Published) -> Result<(), Error> {
+        let engine = &published.stored.engine;
+        if engine.is_marked() {
+            return Ok(());
         }
-    });
-    if catch_unwind(steps).is_err() {
-        // Otherwise writers would wait for room for ever.
-        drop(inner.poison(Error::Panicked));
+        self.mark(engine).or_else(|error| {
+            self.pipeline.check_usable()?; // If the database was closed, report that.
+            Err(self.writing_failed(error))
+        })
+    }
+
+    fn mark(&self, engine: &Engine) -> Result<(), Error> {
+        // Create the WAL first: recovery takes a dirty file without one for data loss.
+        if let Some((log, _)) = self.pipeline.log() {
+            log.begin().map_err(|cause| Error::CommitFailed {
+                database: self.files.database.clone(),
+                cause,
+            })?;
+        }
+        engine.mark()
+    }
+
+    /// Admits a draft, and prepares the file if this is the first write.
+    pub(crate) fn admit(&self, draft: Draft, head: &Head) -> Result<Admission, Error> {
+        if !draft.is_empty() {
+            self.begin_writing(&head.published)?;
+        }
+        self.pipeline.admit(draft, head)
+    }
+
+    /// Handles a failed write to the file. Anything but a full disk poisons the pipeline.
+    pub(crate) fn writing_failed(&self, error: Error) -> Error {
+        match error {
+            Error::CommitFailed { .. } => error,
+            error => self.pipeline.poison(error),
+        }
+    }
+
+    /// Starts a checkpoint if one is due.
+    pub(crate) fn start_due_checkpoint(&self) {
+        if self.pipeline.take_checkpoint_due() {
+            self.start_checkpoint();
+        }
+    }
+
+    /// The thread's work. A failure stalls or poisons the pipeline, and writers report it.
+    fn write_all_frozen(&self) {
+        let steps = AssertUnwindSafe(|| {
+            while let Ok(Some(written)) = self.step() {
+                self.on_checkpoint.get().inspect(|release| release());
+                release(written);
+            }
+        });
+        if catch_unwind(steps).is_err() {
+            // Otherwise writers would wait for room for ever.
+            drop(self.pipeline.poison(Error::Panicked));
+        }
+    }
+
+    /// Checkpoints and returns the frozen memtable, if there is one.
+    pub(crate) fn step(&self) -> Result<Option<Arc<Memtable>>, Error> {
+        let _maintenance = lock(&self.maintenance);
+        self.step_with(|_| Ok(()))
+    }
+
+    /// Checkpoints all committed writes. The caller holds `file_lock`.
+    pub(crate) fn flush_locked(&self) -> Result<(), Error> {
+        self.flush_with(|_| ())
+    }
+
+    fn flush_with(&self, before_last: impl FnOnce(&Engine)) -> Result<(), Error> {
+        while self.step_with(|_| Ok(()))?.is_some() {}
+        if self.pipeline.freeze()? {
+            before_last(&self.pipeline.last_published().stored.engine);
+            self.step_with(|_| Ok(()))?;
+        }
+        Ok(())
+    }
+
+    /// Checkpoints the frozen memtable. The caller holds `file_lock`. `also` runs after the write, before its publication.
+    pub(crate) fn step_with(
+        &self,
+        also: impl FnOnce(&Frozen) -> Result<(), Error>,
+    ) -> Result<Option<Arc<Memtable>>, Error> {
+        let published = self.pipeline.last_published();
+        let Some(frozen) = &published.frozen else {
+            return Ok(None);
+        };
+        if self.read_only || self.pipeline.is_deleted() {
+            return Ok(None);
+        }
+        self.pipeline.check_poison()?;
+        let engine = &published.stored.engine;
+        let written = self.write(engine, frozen);
+        let written = written.and_then(|rows| self.files.check_present().map(|()| rows));
+        let written = written.map_err(|error| self.writing_failed(error));
+        let written = written.and_then(|rows| also(frozen).map(|()| rows));
+        let rows = written.inspect_err(|_| self.pipeline.stall())?;
+        let stored = Stored::new(rows, Arc::clone(engine), frozen.progress);
+        self.pipeline.checkpointed(stored);
+        if let Some((log, stream)) = self.pipeline.log() {
+            log.advance(*stream, frozen.progress.records);
+        }
+        // The next one may have been frozen meanwhile.
+        self.start_due_checkpoint();
+        Ok(Some(Arc::clone(&frozen.memtable)))
+    }
+
+    fn write(&self, engine: &Engine, frozen: &Frozen) -> Result<Arc<Tree>, Error> {
+        if let Some(entries) = self.entries.get() {
+            // A Raft entry can be applied before it is durable locally. Without this sync, a crash could leave a different
+            // entry at its index.
+            entries.sync()?;
+        }
+        let progress = progress_rows(self.stream, frozen.progress);
+        engine.write_memtable(
+            &frozen.memtable,
+            &|_| true,
+            &progress,
+            &self.packed_tables(),
+        )
+    }
+
+    /// Publishes a tree that was committed without a checkpoint. The caller holds `file_lock`.
+    pub(crate) fn publish_tree(&self, tree: Arc<Tree>, engine: &Arc<Engine>) {
+        let progress = self.pipeline.last_published().stored.progress;
+        self.pipeline
+            .exchange(Stored::new(tree, Arc::clone(engine), progress));
+        self.start_due_checkpoint();
+    }
+
+    /// Writes the final checkpoint and closes the file. `stopped` is the result of stopping the pipeline.
+    pub(crate) fn close(&self, stop: Stop, stopped: Result<(), Error>) -> Result<(), Error> {
+        let flushed = self.pipeline.check_poison().and_then(|()| {
+            if stop == Stop::Closed && !self.read_only {
+                let _maintenance = lock(&self.maintenance);
+                self.flush_with(Engine::end_with_next_commit)
+            } else {
+                Ok(())
+            }
+        });
+        self.worker.join();
+        let _maintenance = lock(&self.maintenance);
+        let is_complete = stop == Stop::Closed && stopped.is_ok() && flushed.is_ok();
+        let closed = self.files.close(stop == Stop::Deleted, is_complete);
+        let flushed = flushed.or_else(|error| match error {
+            // The disk was full, and the WAL still has the data.
+            Error::CommitFailed { .. } if self.pipeline.log().is_some() => Ok(()),
+            error => Err(error),
+        });
+        stopped.and(flushed).and(closed)
     }
 }
 
@@ -103,72 +257,15 @@ fn release(written: Arc<Memtable>) {
     }
 }
 
-/// Checkpoints and returns the frozen memtable, if there is one.
-pub(crate) fn step(inner: &Inner) -> Result<Option<Arc<Memtable>>, Error> {
-    let _maintenance = lock(&inner.maintenance);
-    step_with(inner, |_| Ok(()))
-}
-
-/// Writes the final checkpoint, after the pipeline has stopped.
-pub(crate) fn flush_last(inner: &Inner) -> Result<(), Error> {
-    let _maintenance = lock(&inner.maintenance);
-    flush_with(inner, Engine::end_with_next_commit)
-}
-
-/// Checkpoints all committed writes. The caller holds `file_lock`.
-pub(crate) fn flush_locked(inner: &Inner) -> Result<(), Error> {
-    flush_with(inner, |_| ())
-}
-
-fn flush_with(inner: &Inner, before_last: impl FnOnce(&Engine)) -> Result<(), Error> {
-    while step_with(inner, |_| Ok(()))?.is_some() {}
-    if inner.pipeline.freeze()? {
-        before_last(&inner.pipeline.last_published().stored.engine);
-        step_with(inner, |_| Ok(()))?;
+impl Client for Checkpointer {
+    fn request_checkpoint(&self) {
+        self.pipeline.freeze_soon();
+        self.start_due_checkpoint();
     }
-    Ok(())
-}
 
-/// Checkpoints the frozen memtable. The caller holds `file_lock`. `also` runs after the write, before its publication.
-pub(crate) fn step_with(
-    inner: &Inner,
-    also: impl FnOnce(&Frozen) -> Result<(), Error>,
-) -> Result<Option<Arc<Memtable>>, Error> {
-    let published = inner.pipeline.last_published();
-    let Some(frozen) = &published.frozen else {
-        return Ok(None);
-    };
-    if inner.read_only || inner.pipeline.is_deleted() {
-        return Ok(None);
+    fn undo(&self, durable: u64, cause: &Arc<Error>) {
+        self.pipeline.undo(durable, cause);
+        // Removing old segments may free enough space for the next write.
+        self.request_checkpoint();
     }
-    inner.pipeline.check_poison()?;
-    let engine = &published.stored.engine;
-    let written = write(inner, engine, frozen);
-    let written = written.and_then(|rows| inner.files.check_present().map(|()| rows));
-    let written = written.map_err(|error| inner.writing_failed(error));
-    let written = written.and_then(|rows| also(frozen).map(|()| rows));
-    let rows = written.inspect_err(|_| inner.pipeline.stall())?;
-    let stored = Stored::new(rows, Arc::clone(engine), frozen.progress);
-    inner.pipeline.checkpointed(stored);
-    if let Some((log, stream)) = inner.pipeline.log() {
-        log.advance(*stream, frozen.progress.records);
-    }
-    // The next one may have been frozen meanwhile.
-    inner.start_due_checkpoint();
-    Ok(Some(Arc::clone(&frozen.memtable)))
-}
-
-fn write(inner: &Inner, engine: &Engine, frozen: &Frozen) -> Result<Arc<Tree>, Error> {
-    if let Some(entries) = inner.entries.get() {
-        // A Raft entry can be applied before it is durable locally. Without this sync, a crash could leave a different
-        // entry at its index.
-        entries.sync()?;
-    }
-    let progress = progress_rows(inner.stream, frozen.progress);
-    engine.write_memtable(
-        &frozen.memtable,
-        &|_| true,
-        &progress,
-        &inner.packed_tables(),
-    )
 }

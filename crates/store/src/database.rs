@@ -1,86 +1,31 @@
 //! The public handle of a database: snapshots, transactions, tables and maintenance.
 
 use std::ops::ControlFlow;
-use std::sync::{Arc, Mutex, OnceLock, Weak};
+use std::sync::Arc;
 
-use crate::checkpoint;
 use crate::error::Error;
-use crate::files::Files;
-use crate::ids::{LogIndex, Scope, Stream, TableId};
-use crate::import::{self, DuplicateKey, Import};
-use crate::log::Client;
-use crate::maintenance::suspend::OpenDatabases;
-use crate::maintenance::verify::{self, Verification};
-use crate::maintenance::{compact, rekey, space};
-use crate::pipeline::{Kind, Pipeline, Stop};
-use crate::process::Process;
-use crate::reading::snapshot::Snapshot;
-use crate::replica::{Entries, Group};
-use crate::shared::Shared;
-use crate::statistics::Counters;
-use crate::sync::lock;
-use crate::transaction::lease::Leases;
-use crate::transaction::pending::Pending;
-use crate::transaction::plan::Plan;
-use crate::transaction::wal_writer::WalWriter;
-use crate::worker::Worker;
-
-/// A progress callback. It receives the number of rows processed, and may cancel the operation.
-pub(crate) type Progress<'a> = &'a mut dyn FnMut(u64) -> ControlFlow<()>;
-
-/// What all handles of one database share.
-pub(crate) struct Inner {
-    pub(crate) this: Weak<Self>,
-    pub(crate) process: Process,
-    pub(crate) name: String,
-    pub(crate) read_only: bool,
-    pub(crate) manual_checkpoints: bool,
-    pub(crate) is_packed: fn(&str) -> bool,
-    pub(crate) pipeline: Pipeline,
-    pub(crate) files: Files,
-    /// The place in the log.
-    pub(crate) stream: Stream,
-    /// Those of a replicated database.
-    pub(crate) entries: OnceLock<Arc<Entries>>,
-    pub(crate) leases: Leases,
-    pub(crate) counters: Counters,
-    /// Held while the file is written, exchanged or removed.
-    pub(crate) maintenance: Mutex<()>,
-    /// Held while rows are imported. Taken before `maintenance`.
-    pub(crate) importing: Mutex<()>,
-    pub(crate) wal_writer: Arc<WalWriter>,
-    pub(crate) sweeper: Worker,
-    pub(crate) checkpointer: Worker,
-    pub(crate) open_databases: Arc<OpenDatabases>,
-    /// Lets go of snapshots that are kept in case that they are of use.
-    pub(crate) on_idle: OnceLock<Box<dyn Fn() + Send + Sync>>,
-    pub(crate) on_checkpoint: OnceLock<Box<dyn Fn() + Send + Sync>>,
-}
+use crate::ids::{LogIndex, Scope, TableId};
+use crate::instance::{Inner, Pending};
+use crate::maintenance::import::Import;
+use crate::maintenance::verify::Verification;
+use crate::maintenance::{compact, import, rekey, space, verify};
+use crate::mvcc::Snapshot;
+use crate::registry::Shared;
+use crate::rows::DuplicateKey;
+use crate::txn::{Group, Kind, Plan};
 
 /// A handle on one database of a [`Store`](crate::Store). Cloning it is cheap, and clones are
 /// handles on the same database.
 #[derive(Clone)]
 pub struct Database {
-    inner: Arc<Inner>,
-    store: Arc<Shared>,
+    pub(crate) inner: Arc<Inner>,
+    pub(crate) store: Arc<Shared>,
 }
 
 impl Database {
     /// Counts a conflict that the caller's plan detected itself, for the statistics.
     pub fn count_conflict(&self) {
         self.inner.counters.add_conflict();
-    }
-
-    pub(crate) fn new(inner: Arc<Inner>, store: Arc<Shared>) -> Self {
-        Self { inner, store }
-    }
-
-    pub(crate) fn inner(&self) -> Arc<Inner> {
-        Arc::clone(&self.inner)
-    }
-
-    pub(crate) fn shared(&self) -> &Shared {
-        &self.store
     }
 
     /// Fails in a child of `fork`, as reads and writes do.
@@ -104,7 +49,7 @@ impl Database {
     ///
     /// [`Error::Closed`] or [`Error::DatabaseDeleted`].
     pub fn snapshot(&self) -> Result<Snapshot, Error> {
-        let published = self.inner.published()?;
+        let published = self.inner.file.published()?;
         Ok(Snapshot::new(published, Arc::clone(&self.store)))
     }
 
@@ -115,7 +60,7 @@ impl Database {
     ///
     /// [`Error::Closed`] or [`Error::DatabaseDeleted`].
     pub fn snapshot_if_open(&self) -> Result<Option<Snapshot>, Error> {
-        let published = self.inner.pipeline.published_unused()?;
+        let published = self.inner.pipeline.published(false)?;
         Ok(published.map(|published| Snapshot::new(published, Arc::clone(&self.store))))
     }
 
@@ -134,7 +79,7 @@ impl Database {
     /// leader does.
     pub fn takes_writes(&self) -> bool {
         let group = self.inner.pipeline.group();
-        !self.inner.read_only && group.is_none_or(Group::is_leading)
+        !self.inner.checkpointer.read_only && group.is_none_or(Group::is_leading)
     }
 
     /// Returns whether an [installed snapshot](crate::Store::install) has replaced the file, so that the database must
@@ -158,18 +103,18 @@ impl Database {
     /// Sets a callback to run before an idle file is suspended. It should drop cached snapshots, which keep the file
     /// open. Only the first call has an effect.
     pub fn on_idle(&self, let_go: impl Fn() + Send + Sync + 'static) {
-        let _ = self.inner.on_idle.set(Box::new(let_go));
+        let _ = self.inner.file.on_idle.set(Box::new(let_go));
     }
 
     /// Sets a callback to run after each background checkpoint. It should drop cached snapshots, which pin memtables
     /// and pages. Only the first call has an effect.
     pub fn on_checkpoint(&self, release: impl Fn() + Send + Sync + 'static) {
-        let _ = self.inner.on_checkpoint.set(Box::new(release));
+        let _ = self.inner.checkpointer.on_checkpoint.set(Box::new(release));
     }
 
     /// Returns the memory budget of the store.
     pub fn memory(&self) -> &Arc<crate::MemoryBudget> {
-        &self.inner.open_databases.memory
+        &self.inner.files.memory
     }
 
     /// Plans and commits one atomic transaction. On return it is durable and visible to snapshots. Concurrent
@@ -252,7 +197,7 @@ impl Database {
         self.inner.check_write()?;
         self.inner.pipeline.check_usable()?;
         let synced = self.inner.pipeline.sync();
-        self.inner.start_due_checkpoint();
+        self.inner.checkpointer.start_due_checkpoint();
         synced
     }
 
@@ -263,7 +208,7 @@ impl Database {
     /// [`Error::CommitFailed`], [`Error::Poisoned`], [`Error::Closed`] or [`Error::DatabaseDeleted`].
     pub fn checkpoint_if_due(&self) -> Result<(), Error> {
         self.inner.pipeline.check_usable()?;
-        checkpoint::step(&self.inner).map(drop)
+        self.inner.checkpointer.step().map(drop)
     }
 
     /// Returns the replicated table of this name, creating it if necessary; see [`Plan::table`].
@@ -272,7 +217,7 @@ impl Database {
     ///
     /// Those of [`transact`](Self::transact).
     pub fn table(&self, name: &str) -> Result<TableId, Error> {
-        let published = self.inner.published()?;
+        let published = self.inner.file.published()?;
         if let Some(table) = published.catalog.find(name, Scope::Replicated) {
             return Ok(table);
         }
@@ -326,7 +271,7 @@ impl Database {
         progress: &mut dyn FnMut(u64) -> ControlFlow<()>,
     ) -> Result<(), Error> {
         self.inner.check_write()?;
-        compact::compact(&self.inner, progress)?;
+        compact::compact(&self.inner, false, progress)?;
         space::trim_wal(&self.store);
         Ok(())
     }
@@ -425,64 +370,6 @@ impl std::fmt::Debug for Database {
     }
 }
 
-impl Inner {
-    /// Refuses all writes from here on, because of what went wrong with the file.
-    pub(crate) fn poison(&self, cause: Error) -> Error {
-        self.pipeline.poison(cause)
-    }
-
-    /// Handles a failed write to the file. Anything but a full disk poisons the pipeline.
-    pub(crate) fn writing_failed(&self, error: Error) -> Error {
-        match error {
-            Error::CommitFailed { .. } => error,
-            error => self.poison(error),
-        }
-    }
-
-    /// Starts a checkpoint if one is due.
-    pub(crate) fn start_due_checkpoint(&self) {
-        if self.pipeline.take_checkpoint_due() {
-            self.start_checkpoint();
-        }
-    }
-
-    /// Refuses new writes, waits for the admitted ones, checkpoints them, and closes the file.
-    pub(crate) fn close(&self, stop: Stop) -> Result<(), Error> {
-        let stopped = self.pipeline.stop(stop);
-        self.sweeper.join();
-        let flushed = self.pipeline.check_poison().and_then(|()| {
-            if stop == Stop::Closed && !self.read_only {
-                checkpoint::flush_last(self)
-            } else {
-                Ok(())
-            }
-        });
-        self.checkpointer.join();
-        let _maintenance = lock(&self.maintenance);
-        let is_complete = stop == Stop::Closed && stopped.is_ok() && flushed.is_ok();
-        let closed = self.files.close(stop == Stop::Deleted, is_complete);
-        let flushed = flushed.or_else(|error| match error {
-            // The disk was full, and the WAL still has the data.
-            Error::CommitFailed { .. } if self.pipeline.log().is_some() => Ok(()),
-            error => Err(error),
-        });
-        stopped.and(flushed).and(closed)
-    }
-}
-
-impl Client for Inner {
-    fn request_checkpoint(&self) {
-        self.pipeline.freeze_soon();
-        self.start_due_checkpoint();
-    }
-
-    fn undo(&self, durable: u64, cause: &Arc<Error>) {
-        self.pipeline.undo(durable, cause);
-        // Removing old segments may free enough space for the next write.
-        self.request_checkpoint();
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -499,7 +386,7 @@ mod tests {
                 Ok::<_, Error>(())
             })
             .unwrap();
-        let head = database.inner.head().unwrap();
+        let head = database.inner.file.head().unwrap();
         assert_eq!(head.tail.writes.bytes(), 0);
     }
 }

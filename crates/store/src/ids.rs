@@ -12,6 +12,22 @@ pub enum Scope {
     Node,
 }
 
+impl Scope {
+    /// Returns the system table that maps this scope's table names to numbers.
+    pub(crate) const fn catalog_table(self) -> TableId {
+        [TableId::CATALOG, TableId::NODE_CATALOG][self as usize]
+    }
+
+    /// Returns the system table with this scope's metadata rows.
+    pub(crate) const fn meta_table(self) -> TableId {
+        [TableId::META, TableId::NODE_META][self as usize]
+    }
+
+    pub(crate) const fn first_table(self) -> TableId {
+        [TableId::FIRST, TableId::NODE_FIRST][self as usize]
+    }
+}
+
 /// The number of a table within its database.
 ///
 /// [`Plan::table`](crate::Plan::table) assigns it. It never changes, and is never reused within a database.
@@ -49,6 +65,16 @@ impl TableId {
         } else {
             Scope::Node
         }
+    }
+
+    /// Returns the encoding in row keys and in the catalog.
+    #[inline]
+    pub(crate) const fn to_bytes(self) -> [u8; 4] {
+        self.0.to_be_bytes()
+    }
+
+    pub(crate) fn from_bytes(bytes: &[u8]) -> Option<Self> {
+        Some(Self(u32::from_be_bytes(bytes.try_into().ok()?)))
     }
 }
 
@@ -111,21 +137,18 @@ pub(crate) struct Progress {
 
 /// The random id of one database's records in the WAL. It is never reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) struct Stream(u64);
+pub(crate) struct Stream(pub(crate) u64);
 
 impl Stream {
     /// Picks a number that no other database has or had.
     pub(crate) fn pick() -> Self {
         Self(RandomState::new().build_hasher().finish())
     }
-
-    pub(crate) const fn as_u64(self) -> u64 {
-        self.0
-    }
 }
 
-impl From<u64> for Stream {
-    fn from(number: u64) -> Self {
-        Self(number)
-    }
+/// A logical time in the WAL. Group numbers alone are ambiguous: they are reused after a segment is truncated.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Moment {
+    pub(crate) segment: u64,
+    pub(crate) group: u64,
 }

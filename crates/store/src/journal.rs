@@ -12,17 +12,15 @@
 //! 2. A file is overwritten only when all its records are committed.
 //! 3. The files of an earlier run are removed, durably, before a record is appended: its number may be in them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 
-use twox_hash::XxHash3_128;
-
-use crate::files::io_error;
-use crate::log::LOG_FOLDER;
-use crate::shared::Shared;
+use crate::database::Database;
+use crate::error::Error;
+use crate::fs::{Backing, Folder, OpenMode};
+use crate::journal_files::journal_path;
 use crate::sync::lock;
-use crate::{Backing, Database, Error, Folder, OpenMode};
 
 /// From this length on, appends go to the other file as soon as that may be overwritten.
 const ROTATE_BYTES: u64 = 1 << 20;
@@ -74,17 +72,17 @@ impl Journal {
             buffer: Vec::new(),
         };
         let mut records = BTreeMap::new();
-        if lock(&database.shared().journaled).contains(database.name()) {
+        if lock(&database.store.journals.databases).contains(database.name()) {
             for side in 0..2 {
-                let (folder, path) = (&*database.shared().folder, path(database.name(), side));
-                let bytes = read(folder, &path)
-                    .map_err(|source| io_error(folder, "read", &path, source))?;
+                let (folder, path) = (&*database.store.folder, journal_path(database.name(), side));
+                let bytes =
+                    read(folder, &path).map_err(|source| folder.error("read", &path, source))?;
                 let rest = bytes.get(1 + database.name().len()..).unwrap_or_default();
                 let uncommitted = parse(rest, salt).filter(|(number, _)| *number > committed);
                 records.extend(uncommitted.map(|(number, content)| (number, content.to_vec())));
             }
         }
-        let (inner, mut contents) = (database.inner(), Vec::new());
+        let (inner, mut contents) = (&database.inner, Vec::new());
         while let Some(content) = records.remove(&(journal.last + 1)) {
             journal.last += 1;
             contents.push(if database.is_encrypted() {
@@ -109,7 +107,7 @@ impl Journal {
     ///
     /// [`Error::Io`], for example on a full disk. The record does not count then.
     pub fn append(&mut self, committed: u64, fill: impl FnOnce(&mut Vec<u8>)) -> Result<(), Error> {
-        if self.database.shared().log.is_none() {
+        if self.database.store.log.is_none() {
             return Ok(());
         }
         let number = self.last + 1;
@@ -135,7 +133,7 @@ impl Journal {
     /// [`Error::Io`].
     pub fn remove(&mut self) -> Result<(), Error> {
         self.files = [None, None];
-        remove(self.database.shared(), self.database.name())
+        self.database.store.journals.remove(self.database.name())
     }
 
     fn encode(&mut self, number: u64, fill: impl FnOnce(&mut Vec<u8>)) -> Result<(), Error> {
@@ -144,11 +142,11 @@ impl Journal {
         fill(&mut self.buffer);
         if self.database.is_encrypted() {
             let associated = self.associated(number);
-            self.database.inner().files.keys()?.encrypt(
-                &associated,
-                &mut self.buffer,
-                HEADER_BYTES,
-            );
+            self.database
+                .inner
+                .files
+                .keys()?
+                .encrypt(&associated, &mut self.buffer, HEADER_BYTES);
         }
         let length = u32::try_from(self.buffer.len() - HEADER_BYTES)
             .map_err(|_| self.failed("write", io::ErrorKind::FileTooLarge.into()))?;
@@ -179,12 +177,12 @@ impl Journal {
             file.end = start;
             return Ok(());
         }
-        let shared = self.database.shared();
-        lock(&shared.journaled).insert(name.to_owned());
+        let shared = &self.database.store;
+        lock(&shared.journals.databases).insert(name.to_owned());
         let header = [&name.len().to_le_bytes()[..1], name.as_bytes()].concat();
         let created = shared
             .folder
-            .open(&path(name, self.active), OpenMode::Create)
+            .open(&journal_path(name, self.active), OpenMode::Create)
             .and_then(|backing| backing.write(0, &header).map(|()| backing));
         let backing = created.map_err(|source| self.failed("create", source))?;
         self.files[self.active] = Some(File {
@@ -206,20 +204,12 @@ impl Journal {
     }
 
     fn failed(&self, action: &'static str, source: io::Error) -> Error {
-        io_error(
-            &*self.database.shared().folder,
+        self.database.store.folder.error(
             action,
-            &path(self.database.name(), self.active),
+            &journal_path(self.database.name(), self.active),
             source,
         )
     }
-}
-
-fn path(database: &str, side: usize) -> String {
-    format!(
-        "{LOG_FOLDER}/keys-{:032x}-{side}.journal",
-        XxHash3_128::oneshot(database.as_bytes())
-    )
 }
 
 fn checksum(salt: u32, bytes: &[u8]) -> u32 {
@@ -251,48 +241,4 @@ fn parse(mut bytes: &[u8], salt: u32) -> impl Iterator<Item = (u64, &[u8])> {
             checksum(salt, &checked[..checked.len() - rest.len()]) == u32::from_le_bytes(*stored);
         is_whole.then_some((u64::from_le_bytes(*number), content))
     })
-}
-
-/// Returns the names of the databases whose journals an earlier run has left.
-pub(crate) fn find(folder: &dyn Folder) -> Result<BTreeSet<String>, Error> {
-    let files = folder
-        .list(LOG_FOLDER)
-        .map_err(|source| io_error(folder, "list", LOG_FOLDER, source))?;
-    let mut names = BTreeSet::new();
-    for file in files.iter().filter(|file| file.starts_with("keys-")) {
-        let path = format!("{LOG_FOLDER}/{file}");
-        let bytes = folder
-            .read_file(&path)
-            .map_err(|source| io_error(folder, "read", &path, source))?;
-        let name = bytes
-            .as_deref()
-            .and_then(<[u8]>::split_first)
-            .and_then(|(length, rest)| rest.get(..usize::from(*length)));
-        names.extend(
-            name.and_then(|name| String::from_utf8(name.to_vec()).ok())
-                .filter(|name| (0..2).any(|side| self::path(name, side) == path)),
-        );
-    }
-    Ok(names)
-}
-
-/// Removes the files of a database's journal, durably.
-pub(crate) fn remove(shared: &Shared, database: &str) -> Result<(), Error> {
-    if shared.is_read_only() || !lock(&shared.journaled).contains(database) {
-        return Ok(());
-    }
-    let folder = &*shared.folder;
-    for path in [0, 1].map(|side| path(database, side)) {
-        match folder.remove(&path) {
-            Err(source) if source.kind() != io::ErrorKind::NotFound => {
-                return Err(io_error(folder, "remove", &path, source));
-            }
-            _ => {}
-        }
-    }
-    folder
-        .sync(LOG_FOLDER)
-        .map_err(|source| io_error(folder, "sync", LOG_FOLDER, source))?;
-    lock(&shared.journaled).remove(database);
-    Ok(())
 }

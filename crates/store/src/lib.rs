@@ -37,65 +37,72 @@
     allow(dead_code, unused_imports)
 )]
 
+mod btree;
 mod catalog;
-mod chain;
 mod checkpoint;
-mod create;
 mod database;
 mod encryption;
-mod engine;
 mod error;
+mod file_cache;
 mod files;
-
-mod folder;
+mod fs;
 mod histogram;
 mod ids;
-mod import;
+mod instance;
 mod journal;
-mod load;
+mod journal_files;
 mod lock;
-mod log;
 mod maintenance;
 mod memory;
 mod memtable;
+mod metadata;
+mod mvcc;
 mod options;
-mod pipeline;
 mod process;
-mod reading;
+mod raft_log;
+mod recovery;
+mod registry;
+#[cfg(feature = "replication")]
 mod replica;
-mod shared;
+mod rows;
+#[cfg(feature = "salvage")]
+mod salvage;
 mod statistics;
 mod store;
+mod sweep;
 mod sync;
-mod transaction;
+mod txn;
 mod value;
 pub mod varint;
+mod wal;
 mod worker;
+mod write_set;
 
 pub use self::database::Database;
 #[cfg(feature = "encryption")]
 pub use self::encryption::{MasterKeys, Unreadable, find_encrypted};
 pub use self::error::{Between, Error};
-pub use self::folder::{Backing, DiskFolder, Folder, MemoryFolder, OpenMode, write_secret};
+pub use self::fs::{Backing, DiskFolder, Folder, MemoryFolder, OpenMode, write_secret};
 pub use self::histogram::{Durations, Histogram};
 pub use self::ids::{LogIndex, Scope, Sequence, TableId};
-pub use self::import::{DuplicateKey, Import};
+pub use self::instance::Pending;
 pub use self::journal::Journal;
 pub use self::lock::Lock;
-#[cfg(feature = "salvage")]
-pub use self::maintenance::salvage::{Gap, IsNewer, Mark, Place, Salvaged, salvage};
+pub use self::maintenance::import::Import;
 pub use self::maintenance::verify::{Problem, Verification};
 pub use self::memory::{MemoryBudget, Reservation, Usage};
-pub use self::options::{KEY_BYTES_MAX, Options, VALUE_BYTES_MAX};
-pub use self::reading::read::{Direction, Entries, Read};
-pub use self::reading::snapshot::Snapshot;
+pub use self::mvcc::{Entries, Read, Snapshot};
+pub use self::options::Options;
 #[cfg(feature = "replication")]
-pub use self::replica::{
-    BlockHash, Content, CopiedState, Copy, Entries as ReplicaEntries, Entry, EntryId, Members, Own,
-    Proposal, ReceivedCopy, Replica, Step, SyncPoint, WriteSet,
+pub use self::raft_log::{
+    Content, Entry, EntryId, Members, Proposal, RaftLog, Step, SyncPoint, WriteSet,
 };
+#[cfg(feature = "replication")]
+pub use self::replica::{BlockHash, CopiedState, Copy, Own, ReceivedCopy, Replica};
+pub use self::rows::{Direction, DuplicateKey, KEY_BYTES_MAX, VALUE_BYTES_MAX};
+#[cfg(feature = "salvage")]
+pub use self::salvage::{Gap, IsNewer, Mark, Place, Salvaged, salvage};
 pub use self::statistics::{DatabaseStatistics, Health, Statistics, Writing};
 pub use self::store::Store;
-pub use self::transaction::pending::Pending;
-pub use self::transaction::plan::Plan;
+pub use self::txn::Plan;
 pub use self::value::Value;

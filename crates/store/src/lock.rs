@@ -32,33 +32,32 @@ impl Lock {
     /// [`Error::InUse`] when another process or handle still holds the lock after `wait`, or
     /// [`Error::Io`] when the file cannot be opened or locked.
     pub fn acquire(path: impl AsRef<Path>, wait: Duration, shared: bool) -> Result<Self, Error> {
-        let path = path.as_ref().to_path_buf();
+        let path = path.as_ref();
+        let holding = |file| Self {
+            path: path.to_owned(),
+            file,
+            process: Process::current(),
+        };
+        let failed = |action, source| Error::Io {
+            action,
+            path: path.to_owned(),
+            source,
+        };
         let opened = if shared {
-            File::open(&path)
+            File::open(path)
         } else {
             OpenOptions::new()
                 .read(true)
                 .write(true)
                 .create(true)
                 .truncate(false)
-                .open(&path)
+                .open(path)
         };
         let file = match opened {
-            Ok(file) => file,
             Err(error) if shared && error.kind() == io::ErrorKind::NotFound => {
-                return Ok(Self {
-                    path,
-                    file: None,
-                    process: Process::current(),
-                });
+                return Ok(holding(None));
             }
-            Err(source) => {
-                return Err(Error::Io {
-                    action: "open",
-                    path,
-                    source,
-                });
-            }
+            opened => opened.map_err(|source| failed("open", source))?,
         };
         let started = Instant::now();
         loop {
@@ -68,27 +67,15 @@ impl Lock {
                 file.try_lock()
             };
             match attempt {
-                Ok(()) => {
-                    return Ok(Self {
-                        path,
-                        file: Some(file),
-                        process: Process::current(),
-                    });
-                }
+                Ok(()) => return Ok(holding(Some(file))),
                 Err(TryLockError::WouldBlock) => {
                     let left = wait.saturating_sub(started.elapsed());
                     if left.is_zero() {
-                        return Err(Error::InUse { path });
+                        return Err(Error::InUse { path: path.into() });
                     }
                     thread::sleep(POLL.min(left));
                 }
-                Err(TryLockError::Error(source)) => {
-                    return Err(Error::Io {
-                        action: "lock",
-                        path,
-                        source,
-                    });
-                }
+                Err(TryLockError::Error(source)) => return Err(failed("lock", source)),
             }
         }
     }

@@ -3,12 +3,6 @@
 use crate::encryption::MasterKeys;
 use crate::lock::Lock;
 
-/// The length of the longest key.
-pub const KEY_BYTES_MAX: usize = 1 << 20;
-
-/// The length of the longest value.
-pub const VALUE_BYTES_MAX: usize = 1 << 30;
-
 /// The options of [`Store::open`](crate::Store::open).
 #[derive(Debug)]
 #[non_exhaustive]
@@ -78,7 +72,30 @@ impl Default for Options {
     }
 }
 
+/// Defines a builder method for each public field.
+macro_rules! setters {
+    ($($field:ident: $type:ty,)*) => {$(
+        #[doc = concat!("Sets the field `", stringify!($field), "`.")]
+        #[must_use]
+        pub fn $field(self, $field: $type) -> Self {
+            Self { $field, ..self }
+        }
+    )*};
+}
+
 impl Options {
+    setters! {
+        read_only: bool,
+        memory_bytes: usize,
+        open_databases_max: usize,
+        group_bytes_max: usize,
+        transaction_bytes_max: usize,
+        memtable_bytes_max: usize,
+        log_segment_bytes: usize,
+        accept_missing_log: bool,
+        has_list: bool,
+    }
+
     /// Returns options for opening the same folder read-only, while the caller holds the lock.
     pub(crate) fn to_look(&self) -> Self {
         Self {
@@ -88,69 +105,6 @@ impl Options {
             master_keys: self.master_keys.clone(),
             ..Self::default()
         }
-    }
-
-    /// Sets [`read_only`](Self::read_only).
-    #[must_use]
-    pub fn read_only(mut self, read_only: bool) -> Self {
-        self.read_only = read_only;
-        self
-    }
-
-    /// Sets [`memory_bytes`](Self::memory_bytes).
-    #[must_use]
-    pub fn memory_bytes(mut self, bytes: usize) -> Self {
-        self.memory_bytes = bytes;
-        self
-    }
-
-    /// Sets [`open_databases_max`](Self::open_databases_max).
-    #[must_use]
-    pub fn open_databases_max(mut self, count: usize) -> Self {
-        self.open_databases_max = count;
-        self
-    }
-
-    /// Sets [`group_bytes_max`](Self::group_bytes_max).
-    #[must_use]
-    pub fn group_bytes_max(mut self, bytes: usize) -> Self {
-        self.group_bytes_max = bytes;
-        self
-    }
-
-    /// Sets [`transaction_bytes_max`](Self::transaction_bytes_max).
-    #[must_use]
-    pub fn transaction_bytes_max(mut self, bytes: usize) -> Self {
-        self.transaction_bytes_max = bytes;
-        self
-    }
-
-    /// Sets [`memtable_bytes_max`](Self::memtable_bytes_max).
-    #[must_use]
-    pub fn memtable_bytes_max(mut self, bytes: usize) -> Self {
-        self.memtable_bytes_max = bytes;
-        self
-    }
-
-    /// Sets [`log_segment_bytes`](Self::log_segment_bytes).
-    #[must_use]
-    pub fn log_segment_bytes(mut self, bytes: usize) -> Self {
-        self.log_segment_bytes = bytes;
-        self
-    }
-
-    /// Sets [`accept_missing_log`](Self::accept_missing_log).
-    #[must_use]
-    pub fn accept_missing_log(mut self, accept: bool) -> Self {
-        self.accept_missing_log = accept;
-        self
-    }
-
-    /// Sets [`has_list`](Self::has_list).
-    #[must_use]
-    pub fn has_list(mut self, has_list: bool) -> Self {
-        self.has_list = has_list;
-        self
     }
 
     /// Starts no threads for checkpoints, so that a simulation decides when they happen. They are written by

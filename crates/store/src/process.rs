@@ -1,7 +1,7 @@
 //! Fork detection. A child of `fork` has the open files of a store but none of its threads, and shares the files with its parent. So it
 //! must not read, write or close them.
 
-use crate::Error;
+use crate::error::Error;
 
 /// The process that opened something.
 #[derive(Clone, Debug)]

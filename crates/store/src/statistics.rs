@@ -6,12 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use crate::database::Inner;
-use crate::error::Error;
 use crate::histogram::{Durations, Histogram};
-use crate::log::Log;
-use crate::shared::Shared;
-use crate::store::Store;
 
 /// The ability of a store to accept writes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -75,8 +70,8 @@ pub struct DatabaseStatistics {
 /// The live counters of one database.
 #[derive(Debug)]
 pub(crate) struct Counters {
-    commits: AtomicU64,
-    conflicts: AtomicU64,
+    pub(crate) commits: AtomicU64,
+    pub(crate) conflicts: AtomicU64,
     /// Commit latencies, shared by all databases.
     durations: Arc<Histogram>,
 }
@@ -97,70 +92,5 @@ impl Counters {
 
     pub(crate) fn add_conflict(&self) {
         self.conflicts.fetch_add(1, Ordering::Relaxed);
-    }
-}
-
-impl Store {
-    /// Returns the store's health, without reading any file.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Closed`].
-    pub fn health(&self) -> Result<Health, Error> {
-        let shared = self.shared();
-        shared.check_open()?;
-        let writing = shared.log().map_or(Writing::Possible, Log::writing);
-        Ok(Health {
-            writing: if shared.is_read_only() {
-                Writing::ReadOnly
-            } else {
-                writing
-            },
-            disk_free_bytes: shared.free_bytes(),
-        })
-    }
-
-    /// Returns the counters since opening, and the current sizes. Reads the length of each file.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::Closed`], or [`Error::Io`] if the folder cannot be listed.
-    pub fn statistics(&self) -> Result<Statistics, Error> {
-        let shared = self.shared();
-        let databases = self.databases()?.into_iter();
-        let databases = databases.map(|name| shared.count(name));
-        let log = shared.log();
-        Ok(Statistics {
-            health: self.health()?,
-            commits: shared.commits.read(),
-            log_syncs: log.map_or_else(Durations::default, |log| log.syncs().read()),
-            log_bytes: log.map_or(0, Log::bytes),
-            databases: databases.collect(),
-        })
-    }
-}
-
-impl Shared {
-    fn count(&self, name: String) -> DatabaseStatistics {
-        // One that is deleted meanwhile has no file.
-        let file_bytes = self.files(&name).bytes().unwrap_or_default();
-        let mut statistics = DatabaseStatistics {
-            name,
-            file_bytes,
-            ..DatabaseStatistics::default()
-        };
-        if let Some(inner) = self.opened(&statistics.name) {
-            inner.count(&mut statistics);
-        }
-        statistics
-    }
-}
-
-impl Inner {
-    fn count(&self, statistics: &mut DatabaseStatistics) {
-        statistics.commits = self.counters.commits.load(Ordering::Relaxed);
-        statistics.conflicts = self.counters.conflicts.load(Ordering::Relaxed);
-        statistics.memtable_bytes = self.pipeline.memtable_bytes();
-        statistics.has_failed = self.pipeline.check_poison().is_err();
     }
 }

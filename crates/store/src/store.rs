@@ -1,19 +1,23 @@
 //! The public handle of a store: opens, creates, deletes and closes the databases in one folder.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
-use crate::create::create;
 use crate::database::Database;
 use crate::error::Error;
-use crate::files::DATA_FILE;
-use crate::folder::Folder;
-use crate::load::leave_log;
-use crate::log::{LOG_FOLDER, Log};
+use crate::files::Files;
+use crate::fs::{DATA_FILE, Folder, LOG_FOLDER, MemoryFolder, OpenMode};
+use crate::histogram::Durations;
 use crate::maintenance::rekey;
+use crate::memory::MemoryBudget;
+use crate::metadata::first_rows;
 use crate::options::Options;
-use crate::pipeline::Stop;
-use crate::shared::{Shared, check_name};
+use crate::recovery::leave_log;
+use crate::registry::{Shared, check_name};
+use crate::statistics::{DatabaseStatistics, Health, Statistics, Writing};
 use crate::sync::lock;
+use crate::txn::Stop;
+use crate::wal::Log;
 
 /// Databases in one folder. Cloning a store is cheap, and clones are the same store.
 ///
@@ -88,7 +92,7 @@ impl Store {
     /// Returns whether the WAL exists and has its last segment.
     pub(crate) fn has_log(&self) -> bool {
         let log = self.shared.log.as_ref();
-        log.is_some_and(|log| log.is_begun() && !log.lacks_end())
+        log.is_some_and(|log| log.is_begun() && !log.lacks_end)
     }
 
     /// Opens the databases that have WAL records, so that an unused one cannot retain segments for ever. A database
@@ -133,7 +137,7 @@ impl Store {
             log.forget_found(|found| found == Some(name));
         }
         // A leftover journal is harmless: the next database of this name has another salt.
-        let _ = crate::journal::remove(&self.shared, name);
+        let _ = self.shared.journals.remove(name);
     }
 
     /// Opens the databases that have WAL records. Returns the WAL if all are open and it still has orphaned records.
@@ -195,17 +199,19 @@ impl Store {
         let mut slot = lock(&slot);
         // Close waits for this slot, so either it sees what is opened here or this sees it.
         self.shared.check_open()?;
-        if slot.is_none() {
+        let inner = if let Some(inner) = &*slot {
+            inner
+        } else {
             if !self.shared.options.read_only && !self.database_exists(name)? {
                 let is_encrypted = is_encrypted || self.shared.options.encrypts_all;
                 create(&self.shared, name, is_encrypted, fill)?;
             }
-            *slot = Some(self.shared.open_database(name)?);
-        }
-        match &*slot {
-            Some(inner) => Ok(Database::new(Arc::clone(inner), Arc::clone(&self.shared))),
-            None => unreachable!("it was just filled"),
-        }
+            slot.insert(self.shared.open_database(name)?)
+        };
+        Ok(Database {
+            inner: Arc::clone(inner),
+            store: Arc::clone(&self.shared),
+        })
     }
 
     /// Returns whether there is a database of this name.
@@ -216,7 +222,7 @@ impl Store {
     pub fn database_exists(&self, name: &str) -> Result<bool, Error> {
         self.shared.check_open()?;
         check_name(name)?;
-        self.shared.exists(&format!("{name}/{DATA_FILE}"))
+        self.shared.folder.has(&format!("{name}/{DATA_FILE}"))
     }
 
     /// Returns whether a database has a file that is not encrypted. Reads its first bytes, without opening the database.
@@ -237,7 +243,12 @@ impl Store {
     /// [`Error::Closed`] or [`Error::Io`].
     pub fn databases(&self) -> Result<Vec<String>, Error> {
         self.shared.check_open()?;
-        let mut databases = self.shared.database_names()?;
+        let mut databases = Vec::new();
+        for name in self.shared.folder_names()? {
+            if self.database_exists(&name)? {
+                databases.push(name);
+            }
+        }
         databases.sort_unstable();
         Ok(databases)
     }
@@ -324,12 +335,7 @@ impl Store {
         if let Some(inner) = slot.take() {
             // Errors of a deleted database do not matter.
             let _ = inner.close(Stop::Deleted);
-            if let Some(log) = log {
-                log.forget(inner.stream);
-                if let Some(entries) = inner.entries.get() {
-                    entries.forget();
-                }
-            }
+            inner.forget_streams();
         }
         // A database that failed to open has left its recovered records.
         self.give_up_lost(name);
@@ -377,16 +383,15 @@ impl Store {
 
     /// Returns the names of the databases that have a [`Journal`](crate::Journal) on the disk.
     pub fn journaled(&self) -> Vec<String> {
-        lock(&self.shared.journaled).iter().cloned().collect()
+        lock(&self.shared.journals.databases)
+            .iter()
+            .cloned()
+            .collect()
     }
 
     /// Returns the folder that the store is in.
     pub fn folder(&self) -> &dyn Folder {
         &*self.shared.folder
-    }
-
-    pub(crate) fn shared(&self) -> &Shared {
-        &self.shared
     }
 
     /// Commits the pending writes and closes all files. Afterwards the store, its databases and their snapshots fail
@@ -398,4 +403,80 @@ impl Store {
     pub fn close(&self) -> Result<(), Error> {
         self.shared.close()
     }
+
+    /// Returns the store's health, without reading any file.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Closed`].
+    pub fn health(&self) -> Result<Health, Error> {
+        let shared = &self.shared;
+        shared.check_open()?;
+        let writing = shared.log().map_or(Writing::Possible, Log::writing);
+        Ok(Health {
+            writing: if shared.options.read_only {
+                Writing::ReadOnly
+            } else {
+                writing
+            },
+            disk_free_bytes: shared.folder.free_bytes().ok().flatten(),
+        })
+    }
+
+    /// Returns the counters since opening, and the current sizes. Reads the length of each file.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Closed`], or [`Error::Io`] if the folder cannot be listed.
+    pub fn statistics(&self) -> Result<Statistics, Error> {
+        let shared = &self.shared;
+        let databases = self.databases()?.into_iter();
+        let databases = databases.map(|name| self.database_statistics(name));
+        let log = shared.log();
+        Ok(Statistics {
+            health: self.health()?,
+            commits: shared.commits.read(),
+            log_syncs: log.map_or_else(Durations::default, |log| log.syncs.read()),
+            log_bytes: log.map_or(0, Log::bytes),
+            databases: databases.collect(),
+        })
+    }
+
+    fn database_statistics(&self, name: String) -> DatabaseStatistics {
+        let mut statistics = DatabaseStatistics {
+            // A concurrently deleted database has no file.
+            file_bytes: self.shared.files(&name).bytes().unwrap_or_default(),
+            name,
+            ..DatabaseStatistics::default()
+        };
+        if let Some(inner) = self.shared.opened(&statistics.name) {
+            statistics.commits = inner.counters.commits.load(Ordering::Relaxed);
+            statistics.conflicts = inner.counters.conflicts.load(Ordering::Relaxed);
+            statistics.memtable_bytes = inner.pipeline.memtable_bytes();
+            statistics.has_failed = inner.pipeline.check_poison().is_err();
+        }
+        statistics
+    }
+}
+
+/// Creates a database file with the content that `fill` writes. Builds it in memory first, so that creation is atomic
+/// and syncs the file once.
+fn create<E: From<Error>>(
+    shared: &Shared,
+    name: &str,
+    is_encrypted: bool,
+    fill: impl FnOnce(&Database) -> Result<(), E>,
+) -> Result<(), E> {
+    let folder: Arc<dyn Folder> = Arc::new(MemoryFolder::new());
+    let options = Options::default();
+    let memory = MemoryBudget::new(options.memory_bytes);
+    let rows = first_rows(name, shared.log().map(Log::now).unwrap_or_default());
+    Files::new(Arc::clone(&folder), name, memory, None).create_in_memory(&rows)?;
+    let store = Store::open(Arc::clone(&folder), options)?;
+    fill(&store.database(name)?)?;
+    store.close()?;
+    let path = format!("{name}/{DATA_FILE}");
+    let made = folder.open(&path, OpenMode::Read);
+    let made = made.map_err(|source| folder.error("open", &path, source))?;
+    Ok(shared.files(name).create(&*made, is_encrypted)?)
 }

@@ -51,7 +51,7 @@ impl fmt::Debug for Value {
 const SHARED_BYTES_MIN: usize = 4_096;
 
 /// A written value. The write set, the WAL record and the memtable share one buffer if it is long.
-#[derive(Clone)]
+#[derive(Clone, PartialEq, Eq)]
 pub(crate) enum Written {
     Own(Vec<u8>),
     Shared(Arc<Vec<u8>>),
@@ -83,14 +83,6 @@ impl Deref for Written {
         }
     }
 }
-
-impl PartialEq for Written {
-    fn eq(&self, other: &Self) -> bool {
-        **self == **other
-    }
-}
-
-impl Eq for Written {}
 
 impl fmt::Debug for Written {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -19,7 +19,7 @@ use std::sync::{Arc, Mutex};
 
 use bonsaidb_store::{
     Content, Database, Direction, Entry, EntryId, Error, Import, LogIndex, Pending, Plan, Proposal,
-    Read, Replica, ReplicaEntries, Scope, Step, Store,
+    RaftLog, Read, Replica, Scope, Step, Store,
 };
 use bonsaidb_testkit::disk::{Faults, FaultyFolder, Random};
 
@@ -94,7 +94,7 @@ fn own(plan: &mut Plan<'_>, entry: &Entry) -> Result<(), Error> {
 }
 
 /// Whether there is this entry, or was.
-fn has(entries: &ReplicaEntries, id: EntryId) -> bool {
+fn has(entries: &RaftLog, id: EntryId) -> bool {
     if id.index <= entries.given_up().index {
         return true; // They were agreed on.
     }
@@ -314,7 +314,7 @@ impl Cluster {
         let (theirs, ours) = (from.replica.entries(), follower.replica.entries());
         let mut common = theirs.last().index.min(ours.last().index).as_u64();
         let first = theirs.given_up().index.max(ours.given_up().index).as_u64();
-        let id = |entries: &ReplicaEntries, index: u64| {
+        let id = |entries: &RaftLog, index: u64| {
             let entry = entries.read(LogIndex::from(index - 1), LogIndex::from(index));
             entry.first().map(|entry| entry.id)
         };
@@ -394,8 +394,7 @@ impl Cluster {
         }
         let last = theirs.last().index.as_u64().min(synced);
         let first = theirs.given_up().index.max(ours.given_up().index).as_u64();
-        let range =
-            |entries: &ReplicaEntries| entries.read(LogIndex::from(first), LogIndex::from(last));
+        let range = |entries: &RaftLog| entries.read(LogIndex::from(first), LogIndex::from(last));
         let (theirs, ours) = (range(theirs), range(ours));
         let same = theirs.iter().zip(&ours).take_while(|(a, b)| a.id == b.id);
         first.min(last) + same.count() as u64
@@ -691,7 +690,7 @@ fn a_copy_is_taken_in_as_a_whole_or_not_at_all_and_votes_stay() {
     assert!(found.iter().all(|count| *count > 0), "{found:?}");
 }
 
-fn append_empty(entries: &ReplicaEntries, term: u64, index: u64) -> LogIndex {
+fn append_empty(entries: &RaftLog, term: u64, index: u64) -> LogIndex {
     let index = LogIndex::from(index);
     entries
         .append([(EntryId { term, index }, Step::Known(Content::Empty))])

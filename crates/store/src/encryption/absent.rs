@@ -4,7 +4,7 @@ use std::convert::Infallible;
 use std::io;
 use std::sync::Arc;
 
-use crate::folder::Backing;
+use crate::fs::Backing;
 
 /// An uninhabited type, so none of its methods can run.
 #[derive(Clone, Debug)]

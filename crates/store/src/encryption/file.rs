@@ -2,12 +2,14 @@
 
 use std::fmt::{self, Debug};
 use std::io;
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use super::header::Header;
 use super::keys::MasterKeys;
 use super::xts::{BLOCK_BYTES, Xts};
-use crate::folder::Backing;
+use crate::error::Error;
+use crate::fs::{Backing, DATA_FILE, Folder, OpenMode};
 
 /// The maximum size of one encrypted write.
 const PIECE_BYTES: usize = 1 << 20;
@@ -137,12 +139,36 @@ impl Backing for EncryptedFile {
     }
 }
 
+/// Returns the path of a file in `folder` that is encrypted and belongs to a database of a `wanted` name, if there is one.
+///
+/// # Errors
+///
+/// [`Error::Io`].
+pub fn find_encrypted(
+    folder: &dyn Folder,
+    wanted: impl Fn(&str) -> bool,
+) -> Result<Option<PathBuf>, Error> {
+    for name in folder.names("")?.iter().filter(|name| wanted(name)) {
+        if has_encrypted_file(folder, name)? {
+            return Ok(Some(folder.locate(&format!("{name}/{DATA_FILE}"))));
+        }
+    }
+    Ok(None)
+}
+
+pub(crate) fn has_encrypted_file(folder: &dyn Folder, database: &str) -> Result<bool, Error> {
+    let path = format!("{database}/{DATA_FILE}");
+    let io = |source| folder.error("read", &path, source);
+    Ok(folder.exists(&path).map_err(io)?
+        && super::is_encrypted(&*folder.open(&path, OpenMode::Read).map_err(io)?).map_err(io)?)
+}
+
 #[cfg(test)]
 mod tests {
     use std::sync::atomic::{AtomicUsize, Ordering};
 
     use super::*;
-    use crate::folder::{Folder, MemoryFolder, OpenMode};
+    use crate::fs::{Folder, MemoryFolder, OpenMode};
 
     fn keys(number: u32) -> MasterKeys {
         let keys = MasterKeys::new().unwrap();

@@ -20,7 +20,7 @@ use zeroize::Zeroizing;
 use super::keys::{MasterKeys, fill_randomly};
 use super::xts::KEY_BYTES;
 use super::{AROUND_BYTES, HEADERS_AT, MAGIC, START_BYTES, format_of};
-use crate::folder::Backing;
+use crate::fs::Backing;
 
 /// The offsets of one header format.
 #[derive(Debug)]

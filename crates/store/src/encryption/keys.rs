@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::{self, Debug};
 use std::io;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::{Arc, RwLock};
 
 use chacha20poly1305::aead::{AeadInOut, KeyInit};
 use chacha20poly1305::{Tag, XChaCha20Poly1305, XNonce};
@@ -69,18 +69,16 @@ impl MasterKeys {
 
     /// Adds a key. It becomes the current one if its number is the highest.
     pub fn add(&self, number: u32, key: &[u8; KEY_BYTES]) {
-        let mut keys = self.0.keys.write().unwrap_or_else(PoisonError::into_inner);
-        keys.insert(number, XChaCha20Poly1305::new(key.into()));
+        crate::sync::write(&self.0.keys).insert(number, XChaCha20Poly1305::new(key.into()));
     }
 
     /// Removes a key. Data encrypted with it becomes unreadable.
     pub fn remove(&self, number: u32) {
-        let mut keys = self.0.keys.write().unwrap_or_else(PoisonError::into_inner);
-        keys.remove(&number);
+        crate::sync::write(&self.0.keys).remove(&number);
     }
 
     fn with_last<T>(&self, with: impl FnOnce(u32, &XChaCha20Poly1305) -> T) -> Option<T> {
-        let keys = self.0.keys.read().unwrap_or_else(PoisonError::into_inner);
+        let keys = crate::sync::read(&self.0.keys);
         let (number, key) = keys.last_key_value()?;
         Some(with(*number, key))
     }
@@ -136,7 +134,7 @@ impl MasterKeys {
             .split_last_chunk::<TAG_BYTES>()
             .ok_or(Unreadable::Incomplete)?;
         let number = u32::from_le_bytes(*number);
-        let keys = self.0.keys.read().unwrap_or_else(PoisonError::into_inner);
+        let keys = crate::sync::read(&self.0.keys);
         let key = keys.get(&number).ok_or(Unreadable::NoKey(number))?;
         let mut content = content.to_vec();
         let (nonce, tag) = (XNonce::from(*nonce), Tag::from(*tag));
@@ -148,7 +146,7 @@ impl MasterKeys {
 
 impl Debug for MasterKeys {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let keys = self.0.keys.read().unwrap_or_else(PoisonError::into_inner);
+        let keys = crate::sync::read(&self.0.keys);
         f.debug_list().entries(keys.keys()).finish()
     }
 }

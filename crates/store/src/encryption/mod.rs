@@ -25,21 +25,18 @@ mod keys;
 mod xts;
 
 use std::io;
-#[cfg(feature = "encryption")]
-use std::path::PathBuf;
 
 #[cfg(not(feature = "encryption"))]
 pub(crate) use self::absent::MasterKeys;
 #[cfg(feature = "encryption")]
-pub use self::keys::{MasterKeys, Unreadable};
-use crate::engine::has_header;
+pub(crate) use self::file::has_encrypted_file;
 #[cfg(feature = "encryption")]
-use crate::error::Error;
-#[cfg(feature = "encryption")]
-use crate::files::{DATA_FILE, io_error};
-use crate::folder::Backing;
-#[cfg(feature = "encryption")]
-use crate::folder::{Folder, OpenMode};
+pub use self::{
+    file::find_encrypted,
+    keys::{MasterKeys, Unreadable},
+};
+use crate::btree::has_header;
+use crate::fs::Backing;
 
 /// The first bytes of an encrypted file.
 const MAGIC: &[u8; 8] = b"BonsaiEn";
@@ -77,32 +74,4 @@ fn format_of(file: &dyn Backing) -> io::Result<Option<u32>> {
         }
     }
     is_read.map(|()| None)
-}
-
-/// Returns the path of a file in `folder` that is encrypted and belongs to a database of a `wanted` name, if there is one.
-///
-/// # Errors
-///
-/// [`Error::Io`].
-#[cfg(feature = "encryption")]
-pub fn find_encrypted(
-    folder: &dyn Folder,
-    wanted: impl Fn(&str) -> bool,
-) -> Result<Option<PathBuf>, Error> {
-    let names = folder.list("");
-    let names = names.map_err(|source| io_error(folder, "list", "", source))?;
-    for name in names.iter().filter(|name| wanted(name)) {
-        if has_encrypted_file(folder, name)? {
-            return Ok(Some(folder.locate(&format!("{name}/{DATA_FILE}"))));
-        }
-    }
-    Ok(None)
-}
-
-#[cfg(feature = "encryption")]
-pub(crate) fn has_encrypted_file(folder: &dyn Folder, database: &str) -> Result<bool, Error> {
-    let path = format!("{database}/{DATA_FILE}");
-    let io = |source| io_error(folder, "read", &path, source);
-    Ok(folder.exists(&path).map_err(io)?
-        && is_encrypted(&*folder.open(&path, OpenMode::Read).map_err(io)?).map_err(io)?)
 }

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use super::{COPY_FILE, DATA_FILE, Files};
+use super::{COPY_FILE, Files};
+use crate::btree::Engine;
 use crate::encryption;
-use crate::engine::Engine;
 use crate::error::Error;
-use crate::folder::{Backing, IncrementalSync, OpenMode, reclaim};
+use crate::fs::{Backing, DATA_FILE, IncrementalSync, OpenMode, reclaim};
 
 impl Files {
     /// Creates an empty snapshot file.
@@ -14,7 +14,7 @@ impl Files {
         self.remove_if_there(COPY_FILE)?;
         let path = self.path(COPY_FILE);
         let created = self.copy_file(OpenMode::Create).and_then(|file| {
-            self.io("sync", &self.database, self.folder.sync(&self.database))?;
+            self.folder.sync_names(&self.database)?;
             self.engine(self.begin(&path, file, is_encrypted)?, false)
         });
         created.inspect_err(|_| self.remove_copy())

@@ -4,11 +4,11 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use super::{DATA_FILE, Files, NEW_FILE};
+use super::{Files, NEW_FILE};
+use crate::btree::Engine;
 use crate::encryption;
-use crate::engine::Engine;
 use crate::error::Error;
-use crate::folder::{Backing, OpenMode};
+use crate::fs::{Backing, DATA_FILE, OpenMode};
 
 /// The name of a replaced damaged file. Later ones get a numeric suffix.
 const DAMAGED_FILE: &str = "data.redb.damaged";

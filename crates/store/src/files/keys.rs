@@ -1,13 +1,16 @@
 //! Encryption of a database's files: opening, creating and key rotation.
 
+use std::borrow::Cow;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use super::{DATA_FILE, DELETED_FILE, Files, io_error};
-use crate::encryption::{self, MasterKeys};
+use super::{DELETED_FILE, Files};
+use crate::encryption;
+use crate::encryption::MasterKeys;
 use crate::error::Error;
-use crate::folder::{Backing, OpenMode};
+use crate::fs::{Backing, DATA_FILE, OpenMode};
+use crate::wal::Record;
 
 impl Files {
     /// Wraps a file for decryption if it is encrypted.
@@ -28,7 +31,7 @@ impl Files {
         if source.kind() == io::ErrorKind::InvalidData {
             return self.encrypted(source.to_string());
         }
-        io_error(&*self.folder, action, path, source)
+        self.folder.error(action, path, source)
     }
 
     /// Initializes encryption on a new file, if `is_encrypted`.
@@ -66,11 +69,6 @@ impl Files {
     pub(crate) fn decrypt(&self, associated: &[u8], encrypted: &[u8]) -> Result<Vec<u8>, Error> {
         let decrypted = self.keys()?.decrypt(associated, encrypted);
         decrypted.map_err(|reason| self.encrypted(format!("a record of it in the log: {reason}")))
-    }
-
-    /// What is wrong with a part of an encrypted database.
-    pub(crate) fn refuse(&self, detail: &str) -> Error {
-        self.encrypted(detail.to_owned())
     }
 
     /// Whether the file of the database is encrypted.
@@ -114,5 +112,16 @@ impl Files {
         let file = self.io("open", &path, self.folder.open(&path, OpenMode::Read))?;
         let is_whole = self.keys()?.is_file_whole(&*file);
         is_whole.map_err(|source| self.key_error("read", &path, source))
+    }
+
+    /// Returns the plaintext of a WAL record. An encrypted database accepts only encrypted records.
+    pub(crate) fn open_record<'r>(&self, record: &'r Record) -> Result<Cow<'r, [u8]>, Error> {
+        match &record.associated {
+            None if self.is_encrypted() => {
+                Err(self.encrypted("a record of it in the log is not".to_owned()))
+            }
+            None => Ok(Cow::Borrowed(&record.content)),
+            Some(associated) => self.decrypt(associated, &record.content).map(Cow::Owned),
+        }
     }
 }

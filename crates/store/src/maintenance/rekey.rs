@@ -4,32 +4,35 @@
 
 use std::sync::Arc;
 
-use crate::checkpoint;
-use crate::database::{Inner, Progress};
+use super::{OnProgress, compact};
 use crate::error::Error;
-use crate::log::{Client, LOG_FOLDER};
-use crate::maintenance::compact;
-use crate::shared::Shared;
+use crate::fs::LOG_FOLDER;
+use crate::instance::Inner;
+use crate::registry::Shared;
 use crate::sync::lock;
+use crate::wal::Client;
 
 /// Encrypts a database. A crash leaves it as it was, or encrypted.
 ///
 /// The WAL comes first, because a retry is triggered only by a plaintext file. Segments that busy or unopenable
 /// databases retain are removed after their next checkpoint.
-pub(crate) fn encrypt(inner: &Inner, store: &Shared, progress: Progress<'_>) -> Result<(), Error> {
-    inner.pipeline.encrypt(inner.files.keys()?);
-    if let Some(entries) = inner.entries.get() {
-        entries.encrypt(inner.files.keys()?);
-    }
+pub(crate) fn encrypt(
+    inner: &Inner,
+    store: &Shared,
+    progress: OnProgress<'_>,
+) -> Result<(), Error> {
+    inner.encrypt_streams()?;
     renew_log(store, |inner| {
-        if let Ok(_maintenance) = inner.maintenance.try_lock() {
+        if let Ok(_maintenance) = inner.checkpointer.maintenance.try_lock() {
             return flush(inner);
         }
-        inner.request_checkpoint();
+        inner.checkpointer.request_checkpoint();
         Ok(())
     })?;
-    inner.discard_interrupted_copy(None);
-    compact::encrypt(inner, progress)
+    if let Some(entries) = inner.raft_log() {
+        entries.discard_interrupted_copy(&inner.files, None);
+    }
+    compact::compact(inner, true, progress)
 }
 
 /// Rotates all encrypted files and the WAL to the current master key.
@@ -43,18 +46,18 @@ pub(crate) fn renew_keys(store: &Shared) -> Result<(), Error> {
             continue;
         };
         drop(slot);
-        let _maintenance = lock(&inner.maintenance);
+        let _maintenance = lock(&inner.checkpointer.maintenance);
         inner.files.renew_keys()?;
     }
     let is_renewed = renew_log(store, |inner| {
-        let _maintenance = lock(&inner.maintenance);
+        let _maintenance = lock(&inner.checkpointer.maintenance);
         flush(inner)
     })?;
     if is_renewed {
         return Ok(());
     }
     Err(Error::Encrypted {
-        path: store.locate(LOG_FOLDER),
+        path: store.folder.locate(LOG_FOLDER),
         detail:
             "it has records that need a former master key, of databases that could not be opened"
                 .to_owned(),
@@ -64,10 +67,10 @@ pub(crate) fn renew_keys(store: &Shared) -> Result<(), Error> {
 fn flush(inner: &Inner) -> Result<(), Error> {
     // A suspended database has everything in its file.
     if !inner.pipeline.is_suspended() {
-        checkpoint::flush_locked(inner)?;
+        inner.checkpointer.flush_locked()?;
     }
-    match inner.entries.get() {
-        Some(entries) => entries.release(inner.stored_index(), u64::MAX),
+    match inner.raft_log() {
+        Some(entries) => entries.release(inner.pipeline.stored_index(), u64::MAX),
         None => Ok(()),
     }
 }

@@ -1,10 +1,9 @@
 //! Space reclamation after deletions: tombstones in the memtable, free pages in the file, and old WAL segments.
 
-use crate::checkpoint;
-use crate::database::Inner;
 use crate::error::Error;
-use crate::log::Client;
-use crate::shared::Shared;
+use crate::instance::Inner;
+use crate::registry::Shared;
+use crate::wal::Client;
 
 /// Fewer tombstones do not slow readers down.
 const TOMBSTONES_MIN: usize = 64;
@@ -16,8 +15,8 @@ const WAL_BYTES_MIN: u64 = 2 << 20;
 /// Checkpoints if there are many tombstones.
 pub(crate) fn drop_tombstones(inner: &Inner) -> Result<(), Error> {
     if inner.pipeline.last_published().active.tombstones() >= TOMBSTONES_MIN {
-        let _maintenance = inner.maintain()?;
-        checkpoint::flush_locked(inner)?;
+        let _maintenance = inner.file.maintain()?;
+        inner.checkpointer.flush_locked()?;
     }
     Ok(())
 }
@@ -25,17 +24,17 @@ pub(crate) fn drop_tombstones(inner: &Inner) -> Result<(), Error> {
 /// Returns the used bytes of a large file that was written since it was opened, if they are less than a third of it.
 pub(crate) fn sparse_bytes(inner: &Inner) -> Result<Option<u64>, Error> {
     let engine = || std::sync::Arc::clone(&inner.pipeline.last_published().stored.engine);
-    if inner.read_only
+    if inner.checkpointer.read_only
         || inner.pipeline.is_suspended()
         || !engine().is_marked()
         || inner.files.bytes()? < FILE_BYTES_MIN
     {
         return Ok(None);
     }
-    let _maintenance = inner.maintain()?;
+    let _maintenance = inner.file.maintain()?;
     let published = inner.pipeline.last_published();
     if published.frozen.is_some() || published.active.tombstones() > 0 {
-        checkpoint::flush_locked(inner)?;
+        inner.checkpointer.flush_locked()?;
     }
     let (used, all) = (engine().used_bytes()?, inner.files.bytes()?);
     Ok((used < all / 3).then_some(used))
@@ -48,7 +47,7 @@ pub(crate) fn trim_wal(store: &Shared) {
         && let Ok(segment) = log.begin_anew()
     {
         for inner in store.open.all() {
-            inner.request_checkpoint();
+            inner.checkpointer.request_checkpoint();
             inner
                 .pipeline
                 .wait_for_checkpoint(std::time::Duration::from_secs(1));

@@ -5,15 +5,13 @@ use std::fmt::{self, Display};
 use std::ops::{Bound, ControlFlow};
 use std::sync::Arc;
 
-use crate::database::{Inner, Progress};
-use crate::engine::rows::split_row_key;
+use super::OnProgress;
 use crate::error::{Between, Error, shown};
 use crate::ids::{LogIndex, TableId};
-use crate::load::Loaded;
-use crate::reading::merge::Merge;
-use crate::reading::published::{Published, Stored};
-use crate::reading::read::Direction;
-use crate::reading::stored_range::Row;
+use crate::instance::Inner;
+use crate::mvcc::{Merge, Published, ScanItem, Stored};
+use crate::recovery::Loaded;
+use crate::rows::{Direction, split_row_key};
 
 /// The number of rows between progress reports.
 const ROWS_TOLD: u64 = 1 << 14;
@@ -80,10 +78,10 @@ impl Verification {
 /// 3. the system rows match the catalog and progress in memory,
 /// 4. the file is not ahead of what was committed,
 /// 5. the free list has exactly the blocks that no page uses.
-pub(crate) fn verify(inner: &Inner, progress: Progress<'_>) -> Result<Verification, Error> {
+pub(crate) fn verify(inner: &Inner, progress: OnProgress<'_>) -> Result<Verification, Error> {
     // Holding the version keeps its pages from being reused.
     let (published, opened) = {
-        let _maintenance = inner.maintain()?;
+        let _maintenance = inner.file.maintain()?;
         let published = inner.pipeline.last_published();
         let opened = from_disk(inner, &published);
         (published, opened)
@@ -121,7 +119,7 @@ fn from_disk(inner: &Inner, published: &Published) -> Result<Published, Error> {
 fn read(
     published: &Published,
     found: &mut Verification,
-    progress: Progress<'_>,
+    progress: OnProgress<'_>,
 ) -> Result<(), Error> {
     let catalog = &published.catalog;
     let mut strays: BTreeMap<TableId, u64> = BTreeMap::new();
@@ -175,7 +173,7 @@ fn read(
 fn read_tables(
     published: &Published,
     found: &mut Verification,
-    progress: Progress<'_>,
+    progress: OnProgress<'_>,
     error: &Error,
 ) -> Result<(), Error> {
     found.problems.clear();
@@ -203,7 +201,7 @@ fn visit(
     mut rows: Merge<'_>,
     published: &Published,
     found: &mut Verification,
-    progress: Progress<'_>,
+    progress: OnProgress<'_>,
     mut look: impl FnMut(&mut Verification, &[u8], &[u8]),
 ) -> Result<(), Error> {
     let name = |table: TableId| {
@@ -218,14 +216,14 @@ fn visit(
             return ControlFlow::Break(());
         }
         match row {
-            Row::Whole(key, value) => look(found, key, value),
-            Row::Damaged { table, key, .. } => found.problems.push(Problem {
+            ScanItem::Whole(key, value) => look(found, key, value),
+            ScanItem::Damaged { table, key, .. } => found.problems.push(Problem {
                 table: name(table),
                 key: Some(key.to_vec()),
                 between: None,
                 detail: format!("the value under key {} is damaged", shown(key)),
             }),
-            Row::Lost(lost) => found.problems.push(Problem {
+            ScanItem::Lost(lost) => found.problems.push(Problem {
                 table: name(lost.table),
                 key: None,
                 between: Some(lost.keys.clone()),

@@ -18,7 +18,6 @@ mod versions;
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
-
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock, RwLock};
 
@@ -26,13 +25,12 @@ use self::filter::Filter;
 use self::key::Key;
 pub(crate) use self::range::MemoryRange;
 use self::versions::{Version, Versions};
-use crate::engine::rows::with_row_key;
 use crate::ids::TableId;
 use crate::memory::{MemoryBudget, Reservation, Usage};
-
+use crate::rows::with_row_key;
 use crate::sync::{read, write};
-use crate::transaction::writes::{Effect, Writes};
 use crate::value::Written;
+use crate::write_set::{Effect, Writes};
 
 /// The memory overhead of a row beyond its key and value.
 const ROW_BYTES: usize = 144;

@@ -8,8 +8,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use super::key::Key;
 use super::versions::Version;
 use super::{BATCH_ROWS, MemoryRow, Memtable};
-use crate::engine::rows::KeyRange;
-use crate::reading::read::Direction;
+use crate::rows::{Direction, KeyRange};
 use crate::sync::read;
 
 impl Memtable {

@@ -3,7 +3,7 @@
 use std::ops::Bound;
 
 use super::*;
-use crate::reading::read::Direction;
+use crate::rows::Direction;
 
 fn shown(memtable: &Memtable, version: u64, direction: Direction) -> String {
     let rows = memtable.range(version, (Bound::Unbounded, Bound::Unbounded), direction);

@@ -7,16 +7,14 @@ use std::collections::VecDeque;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use super::Members;
-use super::entry::EntryId;
 use super::part::{BlockHash, push_pair, take_pair};
 use crate::catalog::NEXT_TABLE_KEY;
-use crate::engine::rows::split_row_key;
 use crate::error::Error;
 use crate::ids::{Sequence, TableId};
-use crate::reading::published::Published;
-use crate::reading::stored_range::Row;
-use crate::replica::{MEMBERS_KEY, TERM_KEY};
+use crate::metadata::{MEMBERS_KEY, TERM_KEY};
+use crate::mvcc::{Published, ScanItem};
+use crate::raft_log::{EntryId, Members, read_members};
+use crate::rows::split_row_key;
 
 /// A part takes no more rows when it has this length.
 const PART_BYTES: usize = 256 << 10;
@@ -86,7 +84,7 @@ impl Copy {
     ///
     /// Those of reading.
     pub fn members(&self) -> Result<Option<Members>, Error> {
-        super::members(&self.published)
+        read_members(&self.published)
     }
 
     /// Accepts the receiver's [next digests](super::ReceivedCopy::next_digests). The next parts cover the blocks that
@@ -143,17 +141,17 @@ impl Copy {
     /// Reads the next rows up to a key. Returns the key of the last one if the others do not fit into the part.
     fn read(&self, through: &[u8], rows: &mut Vec<u8>) -> Result<Option<Vec<u8>>, Error> {
         let published = &*self.published;
-        let node_tables = TableId::NODE_FIRST.as_u32().to_be_bytes();
+        let node_tables = TableId::NODE_FIRST.to_bytes();
         let is_beyond =
             |key: &[u8]| key >= &node_tables[..] || (!through.is_empty() && key > through);
         let (mut last, mut outcome) = (Vec::new(), Ok(None));
         let _ = published.all_rows(Some(&self.after))?.visit(&mut |row| {
             outcome = match row {
-                Row::Lost(page) => Err(published.lost(page)),
+                ScanItem::Lost(page) => Err(published.lost(page)),
                 _ if is_beyond(row.place()) => Ok(None),
-                Row::Damaged { table, key, .. } => Err(published.damaged(table, key)),
-                Row::Whole(..) if rows.len() >= PART_BYTES => Ok(Some(last.clone())),
-                Row::Whole(row_key, value) => {
+                ScanItem::Damaged { table, key, .. } => Err(published.damaged(table, key)),
+                ScanItem::Whole(..) if rows.len() >= PART_BYTES => Ok(Some(last.clone())),
+                ScanItem::Whole(row_key, value) => {
                     if split_row_key(row_key)
                         .is_some_and(|(table, key)| is_copied(published, table, key))
                     {

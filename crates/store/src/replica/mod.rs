@@ -13,9 +13,6 @@
 //! applied index, so a crash leaves the state after some entry.
 
 mod copy;
-mod entries;
-mod entry;
-mod group;
 mod opening;
 mod part;
 mod received;
@@ -23,24 +20,17 @@ mod received;
 use std::sync::Arc;
 
 pub use self::copy::{CopiedState, Copy};
-pub(crate) use self::entries::Kept;
-pub use self::entries::{Entries, Proposal, Step, SyncPoint};
-pub use self::entry::{Content, Entry, EntryId, WriteSet};
-use self::entry::{MEMBERS_KEY, TERM_KEY};
-pub(crate) use self::entry::{is_catalog, set_members};
-pub(crate) use self::group::Group;
 pub use self::part::BlockHash;
 pub use self::received::ReceivedCopy;
-use crate::checkpoint;
-use crate::database::Inner;
 use crate::error::Error;
-use crate::ids::{LogIndex, TableId};
-use crate::log::Client;
-use crate::pipeline::Kind;
-use crate::reading::published::Published;
-use crate::shared::Shared;
-
-use crate::transaction::plan::Plan;
+use crate::ids::LogIndex;
+use crate::instance::Inner;
+use crate::raft_log::{
+    Content, Entry, EntryId, Members, Proposal, RaftLog, last_entry, read_members,
+};
+use crate::registry::Shared;
+use crate::txn::{Group, Kind, Plan};
+use crate::wal::Client;
 
 /// A callback that adds node-local writes to an entry from another leader.
 pub type Own<'a> = &'a dyn Fn(&mut Plan<'_>, &Entry) -> Result<(), Error>;
@@ -50,14 +40,14 @@ pub type Own<'a> = &'a dyn Fn(&mut Plan<'_>, &Entry) -> Result<(), Error>;
 #[derive(Clone)]
 pub struct Replica {
     inner: Arc<Inner>,
-    entries: Arc<Entries>,
+    entries: Arc<RaftLog>,
     _store: Arc<Shared>,
 }
 
 impl Replica {
     pub(crate) fn new(inner: Arc<Inner>, store: Arc<Shared>) -> Option<Self> {
         Some(Self {
-            entries: Arc::clone(inner.entries.get()?),
+            entries: Arc::clone(inner.raft_log()?),
             inner,
             _store: store,
         })
@@ -71,7 +61,7 @@ impl Replica {
     }
 
     /// Returns this node's Raft log.
-    pub fn entries(&self) -> &Entries {
+    pub fn entries(&self) -> &RaftLog {
         &self.entries
     }
 
@@ -86,7 +76,7 @@ impl Replica {
     ///
     /// Those of reading.
     pub fn applied(&self) -> Result<EntryId, Error> {
-        last_entry(&*self.inner.published()?)
+        last_entry(&*self.inner.file.published()?)
     }
 
     /// Returns a Raft snapshot of the applied state, for a follower that needs purged entries. The follower calls
@@ -96,7 +86,7 @@ impl Replica {
     ///
     /// Those of reading.
     pub fn copy(&self) -> Result<Copy, Error> {
-        let published = self.inner.published()?;
+        let published = self.inner.file.published()?;
         let last = last_entry(&published)?;
         Ok(Copy::new(published, last, self.inner.files.is_encrypted()))
     }
@@ -107,7 +97,7 @@ impl Replica {
     ///
     /// Those of reading.
     pub fn members(&self) -> Result<Option<Members>, Error> {
-        members(&*self.inner.published()?)
+        read_members(&*self.inner.file.published()?)
     }
 
     /// Estimates the size of the database: what its file takes on the disk, and its memtables. A suspended database stays so.
@@ -119,9 +109,7 @@ impl Replica {
 
     /// Returns whether a snapshot or a checkpoint is in use, after releasing cached snapshots.
     pub fn is_read(&self) -> bool {
-        if let Some(let_go) = self.inner.on_idle.get() {
-            let_go();
-        }
+        self.inner.file.release_snapshots();
         self.inner.pipeline.is_read() || self.inner.files.open_count() > 1
     }
 
@@ -169,7 +157,7 @@ impl Replica {
         self.inner.pipeline.check_usable()?;
         self.entries.sync()?;
         if self.inner.pipeline.is_stalled() {
-            checkpoint::step(&self.inner)?;
+            self.inner.checkpointer.step()?;
         }
         Ok(())
     }
@@ -196,7 +184,7 @@ impl Replica {
         // Waiters wake once, and find their writes published.
         self.inner.pipeline.publish();
         self.group().tell();
-        self.inner.start_due_checkpoint();
+        self.inner.checkpointer.start_due_checkpoint();
         applied
     }
 
@@ -213,8 +201,8 @@ impl Replica {
             self.group().committed(),
             &Arc::new(Error::Undecided { database }),
         );
-        let _maintenance = self.inner.maintain()?;
-        crate::checkpoint::flush_locked(&self.inner)
+        let _maintenance = self.inner.file.maintain()?;
+        self.inner.checkpointer.flush_locked()
     }
 
     /// Returns whether `entry` is this node's own queued proposal.
@@ -256,7 +244,8 @@ impl Replica {
 
     /// Purges checkpointed entries through `index`. A follower that lacks them then needs a snapshot.
     pub fn give_up(&self, index: LogIndex) {
-        self.entries.give_up(index.min(self.inner.stored_index()));
+        self.entries
+            .give_up(index.min(self.inner.pipeline.stored_index()));
     }
 
     /// Lets the WAL drop purged entries, and applied ones that retain its oldest segments. The latter stay in memory.
@@ -264,52 +253,17 @@ impl Replica {
     ///
     /// # Errors
     ///
-    /// Those of [`Entries::sync`].
+    /// Those of [`RaftLog::sync`].
     pub fn trim_log(&self) -> Result<(), Error> {
-        self.inner
-            .discard_interrupted_copy(Some(self.entries.last()));
-        let stored = self.inner.stored_index();
+        self.entries
+            .discard_interrupted_copy(&self.inner.files, Some(self.entries.last()));
+        let stored = self.inner.pipeline.stored_index();
         let (record, index) = self.entries.overdue();
         if stored < index {
-            self.inner.request_checkpoint();
+            self.inner.checkpointer.request_checkpoint();
         }
         self.entries.release(stored, record)
     }
-}
-
-impl Inner {
-    /// Returns the index of the last checkpointed entry.
-    pub(crate) fn stored_index(&self) -> LogIndex {
-        self.pipeline.last_published().stored.progress.index
-    }
-}
-
-/// The id of a membership entry, and the membership in the caller's encoding.
-pub type Members = (EntryId, Vec<u8>);
-
-fn members(published: &Published) -> Result<Option<Members>, Error> {
-    let row = published.row(TableId::META, MEMBERS_KEY)?;
-    Ok(row.and_then(|row| {
-        let (place, members) = row.split_at_checked(16)?;
-        let [term, index] = *place.as_chunks::<8>().0 else {
-            return None;
-        };
-        let id = EntryId {
-            term: u64::from_be_bytes(term),
-            index: LogIndex::from(u64::from_be_bytes(index)),
-        };
-        Some((id, members.to_vec()))
-    }))
-}
-
-/// Returns the id of the last entry applied to a version.
-pub(crate) fn last_entry(published: &Published) -> Result<EntryId, Error> {
-    let term = published.row(TableId::META, TERM_KEY)?;
-    let term = term.and_then(|term| Some(*term.first_chunk()?));
-    Ok(EntryId {
-        term: term.map_or(0, u64::from_be_bytes),
-        index: published.progress.index,
-    })
 }
 
 impl std::fmt::Debug for Replica {

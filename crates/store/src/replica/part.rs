@@ -7,8 +7,7 @@
 
 use std::ops::Bound;
 
-use crate::engine::rows::{KeyRange, TABLE_BYTES};
-use crate::import::Row;
+use crate::rows::{KeyRange, Row, TABLE_BYTES};
 
 /// A collision-resistant hash function, the same on both nodes.
 pub type BlockHash = fn(&[u8]) -> [u8; 32];

@@ -7,32 +7,22 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use super::part::{BlockHash, Part, push_pair};
-use super::{CopiedState, Entries, EntryId, Replica};
-use crate::database::Inner;
-use crate::engine::{Cursor, Engine, PackedTables};
+use super::{CopiedState, Replica};
+use crate::btree::{Cursor, Engine, PackedTables};
 use crate::error::Error;
 use crate::files::Files;
 use crate::ids::{Progress, Stream, TableId};
-use crate::load::{ENTRIES_KEY, NAME_KEY, progress_rows};
-use crate::pipeline::Stop;
-use crate::reading::read::Direction;
+use crate::metadata::{ENTRIES_KEY, NAME_KEY, progress_rows};
+use crate::raft_log::{EntryId, RaftLog, Receiving};
+use crate::rows::{Direction, split_row_key};
 use crate::store::Store;
 use crate::sync::lock;
-use crate::transaction::writes::Effect;
+use crate::txn::Stop;
 
 /// The bytes of rows per digest. One changed row causes this much to be resent.
 const BLOCK_BYTES: usize = 32 << 10;
 /// The bytes of parts per commit. Each commit also writes the file's free list.
 const COMMIT_BYTES: usize = 4 << 20;
-
-/// The state of a replica's incoming snapshot file.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Receiving {
-    Nothing,
-    UnderWay,
-    /// Holds the replica's last entry at the start of the transfer.
-    Interrupted(EntryId),
-}
 
 /// An incoming Raft snapshot. If it is dropped and not [installed](Store::install), its file stays for the next
 /// attempt, until the replica receives entries again.
@@ -41,7 +31,7 @@ pub struct ReceivedCopy {
     state: CopiedState,
     files: Files,
     /// The Raft log of the database to replace, and its last entry at the start.
-    entries: Arc<Entries>,
+    entries: Arc<RaftLog>,
     last_entry: EntryId,
     /// None when it is closed.
     fresh: Option<Arc<Engine>>,
@@ -84,7 +74,7 @@ impl ReceivedCopy {
             let damaged = || {
                 fresh
                     .identity
-                    .corrupted("a row does not match its checksum".to_owned())
+                    .corrupted("a row does not match its checksum")
             };
             let (row_key, value) = (rows.key(), rows.value().ok_or_else(damaged)?);
             push_pair(row_key, value, &mut block);
@@ -113,7 +103,7 @@ impl ReceivedCopy {
         let is_first = !std::mem::take(&mut self.is_kept);
         let fresh = self.fresh.as_ref().ok_or(Error::Closed)?;
         let Some(is_last) = Part::decode(&part).map(|part| part.is_last()) else {
-            return Err(fresh.identity.corrupted("a part of the copy".to_owned()));
+            return Err(fresh.identity.corrupted("a part of the copy"));
         };
         if self.compared.is_none() {
             self.done_bytes += part.len() as u64;
@@ -126,12 +116,11 @@ impl ReceivedCopy {
             let parts = self.parts.iter().filter_map(|part| Part::decode(part));
             for row in parts.clone().flat_map(Part::rows) {
                 // The catalog comes before the tables that it names.
-                if let (Some((TableId::CATALOG, name)), Ok(table)) = (
-                    crate::engine::rows::split_row_key(row.row_key),
-                    row.value.try_into(),
-                ) && str::from_utf8(name).is_ok_and(self.is_packed)
+                if let Some((TableId::CATALOG, name)) = split_row_key(row.row_key)
+                    && let Some(table) = TableId::from_bytes(row.value)
+                    && str::from_utf8(name).is_ok_and(self.is_packed)
                 {
-                    self.packed.insert(TableId::new(u32::from_be_bytes(table)));
+                    self.packed.insert(table);
                 }
             }
             fresh.replace(
@@ -176,7 +165,6 @@ impl std::fmt::Debug for ReceivedCopy {
     }
 }
 
-#[cfg(feature = "replication")]
 impl Store {
     /// Starts or resumes receiving a Raft snapshot, while the database stays in use. The snapshot of a state without
     /// entries needs no parts.
@@ -203,7 +191,7 @@ impl Store {
             compared: None,
             parts: Vec::new(),
             parts_bytes: 0,
-            is_packed: inner.is_packed,
+            is_packed: self.shared.options.is_packed,
             packed: PackedTables::default(),
             done_bytes: 0,
         };
@@ -221,7 +209,7 @@ impl Store {
     }
 
     /// Replaces the database by a complete snapshot. Node-local tables are lost, and must be rebuilt. Open handles then
-    /// fail with [`Error::Closed`]: reopen the database. No hard state may be [saved](Entries::save) meanwhile.
+    /// fail with [`Error::Closed`]: reopen the database. No hard state may be [saved](RaftLog::save) meanwhile.
     ///
     /// # Errors
     ///
@@ -229,9 +217,9 @@ impl Store {
     /// reopened.
     pub fn install(&self, mut received: ReceivedCopy) -> Result<(), Error> {
         let name = received.database.clone();
-        let inner = self.database(&name)?.inner();
-        let is_the_same = |entries: &&Arc<Entries>| Arc::ptr_eq(entries, &received.entries);
-        let Some(entries) = inner.entries.get().filter(is_the_same) else {
+        let inner = self.database(&name)?.inner;
+        let is_the_same = |entries: &&Arc<RaftLog>| Arc::ptr_eq(entries, &received.entries);
+        let Some(entries) = inner.raft_log().filter(is_the_same) else {
             return Err(Error::DatabaseNotFound(name));
         };
         let slot = self.shared.slot(&name)?;
@@ -248,39 +236,9 @@ impl Store {
         // Nothing of the old file is needed, so it does not matter if the disk has no room for closing it.
         let _ = inner.close(Stop::Closed);
         received.files.adopt_copy()?;
-        if let Some(log) = &self.shared.log {
-            log.forget(inner.stream);
-        }
-        entries.forget();
+        inner.forget_streams();
         *slot = None;
         Ok(())
-    }
-}
-
-impl Inner {
-    /// Looks for the file of an interrupted copy, when the database is opened.
-    pub(crate) fn find_interrupted_copy(&self) -> Result<(), Error> {
-        match self.entries.get() {
-            _ if self.read_only || !self.files.has_copy()? => {}
-            Some(entries) => *lock(&entries.receiving) = Receiving::Interrupted(entries.last()),
-            None => self.files.remove_copy(),
-        }
-        Ok(())
-    }
-
-    /// Removes the file of an interrupted snapshot, unless `last_entry` shows that the replica has received no entry
-    /// since.
-    pub(crate) fn discard_interrupted_copy(&self, last_entry: Option<EntryId>) {
-        let Some(entries) = self.entries.get() else {
-            return;
-        };
-        let mut receiving = lock(&entries.receiving);
-        if let Receiving::Interrupted(then) = *receiving
-            && last_entry.is_none_or(|now| (now.term, now.index) > (then.term, then.index))
-        {
-            self.files.remove_copy();
-            *receiving = Receiving::Nothing;
-        }
     }
 }
 
@@ -297,11 +255,8 @@ fn write_end(
         sequence: state.sequence,
     };
     let mut writes = progress_rows(Stream::pick(), progress);
-    let mut put = |table, key: &[u8], value: Vec<u8>| {
-        writes.set(table, key.to_vec(), Effect::Put(value.into()));
-    };
-    put(TableId::META, NAME_KEY, database.as_bytes().to_vec());
-    let entries = Stream::pick().as_u64().to_be_bytes();
-    put(TableId::NODE_META, ENTRIES_KEY, [&entries, group].concat());
+    writes.put(TableId::META, NAME_KEY, database.as_bytes());
+    let entries = Stream::pick().0.to_be_bytes();
+    writes.put(TableId::NODE_META, ENTRIES_KEY, &[&entries, group].concat());
     fresh.write(&writes).map(drop)
 }

@@ -1,0 +1,267 @@
+//! The bulk loader, which builds a tree from left to right out of rows and unchanged subtrees.
+//!
+//! Invariants:
+//! 1. The pending keys of a level sort after those of all higher levels.
+//! 2. Pages are filled. Only the last two in front of an unchanged subtree share their rows, unless a table ends there: it is appended to.
+
+use std::ops::Range;
+
+use super::PackedTables;
+use super::leaf::{Leaf, RowChecksum};
+use super::packed::{self, PackedLeaf, common_prefix};
+use super::page::{BLOCK_BYTES, Branch, PageRef};
+use super::page_writer::PageWriter;
+use super::row_buffer::RowBuffer;
+use crate::error::Error;
+use crate::rows::TABLE_BYTES;
+
+/// A leaf of several rows grows up to this length, if it would waste much otherwise. A longer row has a leaf of its own.
+pub(super) const LEAF_BYTES_MAX: usize = 4 * BLOCK_BYTES;
+/// So that salvage finds the length of a leaf in its first block.
+pub(super) const LEAF_ROWS_MAX: usize = 500;
+/// More than any leaf takes.
+const LOOKAHEAD_BYTES: usize = packed::DECODED_BYTES_MAX + BLOCK_BYTES;
+/// A page with less is merged with the next one.
+const UNDERFULL_BYTES: usize = BLOCK_BYTES / 4;
+/// The minimum fan-out, however long the separators are.
+const CHILDREN_MIN: usize = 4;
+/// Longer separators are cut. Shorter ones stay whole keys, which reports of damage can show.
+const SEPARATOR_BYTES: usize = 64;
+
+/// A page and its separator.
+type Child = (PageRef, Vec<u8>);
+
+pub(super) struct Builder<'w, 'a> {
+    pages: &'w mut PageWriter<'a>,
+    packed: &'w PackedTables,
+    rows: RowBuffer,
+    /// The checksum of each of these rows, or `None` if it may be packed.
+    checksums: Vec<Option<RowChecksum>>,
+    /// The pages of each height that have no parent yet, and the bytes that they take in one.
+    levels: Vec<(Vec<Child>, usize)>,
+    page: Vec<u8>,
+}
+
+impl<'w, 'a> Builder<'w, 'a> {
+    pub fn new(pages: &'w mut PageWriter<'a>, packed: &'w PackedTables) -> Self {
+        Self {
+            pages,
+            packed,
+            rows: RowBuffer::default(),
+            checksums: Vec::new(),
+            levels: Vec::new(),
+            page: Vec::new(),
+        }
+    }
+
+    /// Adds a row, with the checksum that it had in a plain leaf.
+    pub fn push_row(
+        &mut self,
+        key: &[u8],
+        value: &[u8],
+        stored: Option<RowChecksum>,
+    ) -> Result<(), Error> {
+        let length = key.len() + value.len();
+        let checksum = || stored.unwrap_or_else(|| RowChecksum::of(key, value));
+        if length > LEAF_BYTES_MAX {
+            self.end_leaves_before(key)?;
+            Leaf::write(&[(key, checksum(), value)], &mut self.page);
+            return self.push_page(0, key.to_vec());
+        }
+        let is_packed = length <= packed::ROW_BYTES_MAX
+            && self.packed.contains(key)
+            && stored.is_none_or(|stored| stored.matches);
+        self.checksums.push((!is_packed).then(checksum));
+        self.rows.push(key, value);
+        if self.rows.bytes.len() > 3 * LOOKAHEAD_BYTES {
+            self.write_leaves(None)?;
+        }
+        Ok(())
+    }
+
+    /// Adds an unchanged leaf with a single row.
+    pub fn push_single(&mut self, leaf: PageRef, key: &[u8]) -> Result<(), Error> {
+        self.end_leaves_before(key)?;
+        self.push_child(0, (leaf, key.to_vec()))
+    }
+
+    /// Adds an unchanged subtree with its fences, which are empty at the ends of the tree.
+    pub fn push_subtree(
+        &mut self,
+        root: PageRef,
+        height: usize,
+        [lower, upper]: [&[u8]; 2],
+    ) -> Result<(), Error> {
+        self.write_leaves(Some(lower))?;
+        (0..height).try_for_each(|below| self.end_branches(below))?;
+        self.push_child(height, (root, upper.to_vec()))
+    }
+
+    /// Whether a subtree of this height would end a page that is nearly empty.
+    pub fn is_underfull(&self, height: usize) -> bool {
+        let bytes_min = if self.checksums.last() == Some(&None) {
+            BLOCK_BYTES
+        } else {
+            UNDERFULL_BYTES
+        };
+        (1..bytes_min).contains(&self.rows.bytes.len())
+            || self
+                .levels
+                .iter()
+                .take(height)
+                .any(|(_, bytes)| (1..UNDERFULL_BYTES).contains(bytes))
+    }
+
+    /// Returns the root, unless there are no rows.
+    pub fn finish(mut self) -> Result<Option<PageRef>, Error> {
+        self.write_leaves(Some(&[]))?;
+        let mut height = 0;
+        loop {
+            let mut waiting = self.levels.iter().flat_map(|(children, _)| children);
+            if let (root, None) = (waiting.next(), waiting.next()) {
+                return Ok(root.map(|(root, _)| *root));
+            }
+            self.end_branches(height)?;
+            height += 1;
+        }
+    }
+
+    fn end_leaves_before(&mut self, next: &[u8]) -> Result<(), Error> {
+        match self.rows.len().checked_sub(1) {
+            Some(last) => self.write_leaves(Some(&separator(self.rows.key(last), next))),
+            None => Ok(()),
+        }
+    }
+
+    /// Writes the waiting rows: all of them, given the separator at their `end`, or else those that later ones cannot affect.
+    fn write_leaves(&mut self, end: Option<&[u8]>) -> Result<(), Error> {
+        let (mut start, all) = (0, self.rows.len());
+        while start < all && (end.is_some() || self.rows.bytes_from(start) > LOOKAHEAD_BYTES) {
+            let mut count = self.fill_leaf(start..all);
+            let is_inside_table = end.is_some_and(|end| {
+                end.get(..TABLE_BYTES) == self.rows.key(start).get(..TABLE_BYTES)
+            });
+            if is_inside_table && (1..count / 2).contains(&(all - start - count)) {
+                count = self.fill_leaf(start..start.midpoint(all));
+            }
+            start += count;
+            let separator = match end {
+                Some(end) if start == all => end.to_vec(),
+                _ => separator(self.rows.key(start - 1), self.rows.key(start)),
+            };
+            self.push_page(0, separator)?;
+        }
+        self.rows.remove_first(start);
+        self.checksums.drain(..start);
+        Ok(())
+    }
+
+    /// Makes a leaf of the first rows in `range`, and returns their number.
+    fn fill_leaf(&mut self, range: Range<usize>) -> usize {
+        self.page.clear();
+        let (rows, start) = (&self.rows, range.start);
+        let (mut count, mut bytes) = (0, 0_usize);
+        for row in range.clone().take(LEAF_ROWS_MAX) {
+            let (room, after) = (
+                bytes.next_multiple_of(BLOCK_BYTES),
+                Leaf::bytes(
+                    count + 1,
+                    rows.bytes_from(start) - rows.bytes_from(row + 1),
+                    rows.key(start),
+                    rows.key(row),
+                ),
+            );
+            if count > 0 && after > room && (room - bytes <= room / 4 || after > LEAF_BYTES_MAX) {
+                break;
+            }
+            (count, bytes) = (count + 1, after);
+        }
+        let packable = self.checksums[range]
+            .iter()
+            .take(BLOCK_BYTES / 2)
+            .take_while(|checksum| checksum.is_none())
+            .count();
+        if packable > count {
+            return PackedLeaf::write(rows, start..start + packable, &mut self.page);
+        }
+        let plain = (start..start + count).map(|row| {
+            let (key, value) = (rows.key(row), rows.value(row));
+            (
+                key,
+                self.checksums[row].unwrap_or_else(|| RowChecksum::of(key, value)),
+                value,
+            )
+        });
+        Leaf::write(&plain.collect::<Vec<_>>(), &mut self.page);
+        count
+    }
+
+    fn push_page(&mut self, height: usize, separator: Vec<u8>) -> Result<(), Error> {
+        let page = self.pages.write(&mut self.page)?;
+        self.push_child(height, (page, separator))
+    }
+
+    fn push_child(&mut self, height: usize, child: Child) -> Result<(), Error> {
+        self.levels
+            .resize_with(self.levels.len().max(height + 1), Default::default);
+        let (children, bytes) = &mut self.levels[height];
+        *bytes += child_bytes(&child);
+        children.push(child);
+        if *bytes > 2 * BLOCK_BYTES && children.len() > 2 * CHILDREN_MIN {
+            self.write_branch(height)?;
+        }
+        Ok(())
+    }
+
+    fn end_branches(&mut self, height: usize) -> Result<(), Error> {
+        while self
+            .levels
+            .get(height)
+            .is_some_and(|(children, _)| !children.is_empty())
+        {
+            self.write_branch(height)?;
+        }
+        Ok(())
+    }
+
+    /// Writes a parent for the first pages of one height.
+    fn write_branch(&mut self, height: usize) -> Result<(), Error> {
+        let (children, bytes) = &mut self.levels[height];
+        let mut used = Branch::HEADER_BYTES;
+        let fits = |child: &&Child| {
+            used += child_bytes(child);
+            used <= BLOCK_BYTES
+        };
+        let mut count = children
+            .iter()
+            .take_while(fits)
+            .count()
+            .max(CHILDREN_MIN)
+            .min(children.len());
+        if (1..count / 2).contains(&(children.len() - count)) {
+            count = children.len() / 2;
+        }
+        Branch::write(&children[..count], &mut self.page);
+        *bytes -= children[..count].iter().map(child_bytes).sum::<usize>();
+        let separator = children
+            .drain(..count)
+            .next_back()
+            .map(|(_, separator)| separator);
+        self.push_page(height + 1, separator.unwrap_or_default())
+    }
+}
+
+const fn child_bytes((_, separator): &Child) -> usize {
+    Branch::CHILD_BYTES + separator.len()
+}
+
+/// Returns a key from `last` up to before `next`. Between tables it lies right before the next one, so that appended rows go to the
+/// last leaf of their own table.
+fn separator(last: &[u8], next: &[u8]) -> Vec<u8> {
+    let length = (common_prefix(last, next) + 1).max(TABLE_BYTES);
+    if length < next.len() && (length == TABLE_BYTES || last.len() > SEPARATOR_BYTES) {
+        next[..length].to_vec()
+    } else {
+        last.to_vec()
+    }
+}

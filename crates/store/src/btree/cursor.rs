@@ -1,0 +1,307 @@
+//! A B+ tree cursor over a key range, in either direction. It reads no page outside the range, and can skip a damaged
+//! one.
+
+use std::ops::{Bound, Range};
+use std::sync::Arc;
+
+use super::Tree;
+use super::leaf::Leaf;
+use super::packed::{GROUP_ROWS, PackedLeaf};
+use super::page::{
+    BLOCK_BYTES, BRANCH, Branch, Fences, LEAF, LEVELS_MAX, PACKED, PageRef, WIDE_LEAF, partition,
+};
+use super::page_file::Page;
+use super::pinned::Pinned;
+use super::row_buffer::RowBuffer;
+use super::tree::Child;
+use crate::error::Error;
+use crate::memory::{Reuse, prefetch_start};
+use crate::rows::{Direction, KeyRange, is_less};
+
+/// After this many pages, a cursor counts as a scan for the cache.
+const SCAN_PAGES: usize = 32;
+
+pub(crate) struct Cursor<'t> {
+    tree: &'t Tree,
+    span: Span,
+    direction: Direction,
+    /// Until the first step.
+    root: Option<PageRef>,
+    /// From the root down.
+    path: Vec<Level<'t>>,
+    /// The current group of a packed leaf.
+    group: RowBuffer,
+    /// The current key of a plain leaf.
+    key: Vec<u8>,
+    pages_read: usize,
+    /// Whether its pages stay out of the cache.
+    pub bypasses_cache: bool,
+}
+
+struct Level<'t> {
+    node: Node<'t>,
+    /// The children, groups or rows that are still to come.
+    rest: Range<usize>,
+    current: usize,
+}
+
+enum Node<'t> {
+    Pinned(&'t Pinned),
+    Branch(Page),
+    Leaf(Page),
+    Packed(Page, PageRef),
+    Group,
+}
+
+/// A half-open range of keys.
+pub(super) struct Span {
+    /// The start, then the end.
+    bytes: Vec<u8>,
+    start_bytes: usize,
+    has_end: bool,
+}
+
+impl Span {
+    pub fn new((start, end): KeyRange<'_>) -> Self {
+        let mut bytes = Vec::with_capacity(96);
+        if let Bound::Included(key) | Bound::Excluded(key) = start {
+            bytes.extend_from_slice(key);
+        }
+        // A key with a zero appended is the next one.
+        bytes.extend(matches!(start, Bound::Excluded(_)).then_some(0));
+        let start_bytes = bytes.len();
+        if let Bound::Included(key) | Bound::Excluded(key) = end {
+            bytes.extend_from_slice(key);
+        }
+        bytes.extend(matches!(end, Bound::Included(_)).then_some(0));
+        Self {
+            bytes,
+            start_bytes,
+            has_end: end != Bound::Unbounded,
+        }
+    }
+
+    fn start(&self) -> &[u8] {
+        &self.bytes[..self.start_bytes]
+    }
+
+    fn end(&self) -> Option<&[u8]> {
+        self.has_end.then(|| &self.bytes[self.start_bytes..])
+    }
+
+    pub fn starts_after(&self, key: &[u8]) -> bool {
+        is_less(key, self.start())
+    }
+
+    pub fn ends_after(&self, key: &[u8]) -> bool {
+        self.end().is_none_or(|end| is_less(key, end))
+    }
+
+    /// Whether it reaches a key that is greater than `fence`.
+    pub fn reaches_past(&self, fence: &[u8]) -> bool {
+        self.end()
+            .is_none_or(|end| is_less(fence, end.strip_suffix(&[0]).unwrap_or(end)))
+    }
+
+    pub fn children(&self, branch: Branch<'_>) -> Range<usize> {
+        self.children_from(branch.find(self.start()), branch)
+    }
+
+    #[inline]
+    fn children_from(&self, first: usize, branch: Branch<'_>) -> Range<usize> {
+        first..1 + end_of(first..branch.separators, |index| {
+            self.reaches_past(branch.separator(index))
+        })
+    }
+
+    /// Replaces the content of `rows` by those of a group that are within this.
+    fn decode(&self, leaf: PackedLeaf<'_>, group: usize, rows: &mut RowBuffer) -> Option<()> {
+        rows.clear();
+        leaf.visit(group, |key, value| {
+            if rows.len() == 0 && self.starts_after(key) {
+                return true;
+            }
+            let is_within = self.ends_after(key);
+            if is_within {
+                rows.push(key, value);
+            }
+            is_within
+        })
+    }
+}
+
+/// Does what [`partition`] does, and tries both ends first: most ranges end at once, or not on this page.
+fn end_of(range: Range<usize>, is_inside: impl Fn(usize) -> bool) -> usize {
+    if range.is_empty() || !is_inside(range.start) {
+        range.start
+    } else if is_inside(range.end - 1) {
+        range.end
+    } else {
+        partition(range, is_inside)
+    }
+}
+
+impl<'t> Cursor<'t> {
+    /// Returns a cursor in front of the first row.
+    pub fn new(tree: &'t Tree, range: KeyRange<'_>, direction: Direction) -> Self {
+        Self {
+            tree,
+            span: Span::new(range),
+            direction,
+            root: tree.commit.root,
+            path: Vec::with_capacity(6),
+            group: RowBuffer::default(),
+            key: Vec::new(),
+            pages_read: 0,
+            bypasses_cache: false,
+        }
+    }
+
+    /// Moves to the next row, and returns whether there is one. After an error, it goes on behind the page that failed.
+    #[inline]
+    pub fn advance(&mut self) -> Result<bool, Error> {
+        if let Some(root) = self.root.take() {
+            match self.tree.root(root)? {
+                pinned if pinned.page[0] == BRANCH => self.enter_pinned(pinned),
+                leaf => self.enter(root, Arc::clone(&leaf.page))?,
+            }
+        }
+        while let (depth, Some(level)) = (self.path.len(), self.path.last_mut()) {
+            let next = match self.direction {
+                Direction::Ascending => level.rest.next(),
+                Direction::Descending => level.rest.next_back(),
+            };
+            let Some(next) = next else {
+                self.path.pop();
+                continue;
+            };
+            level.current = next;
+            match &level.node {
+                Node::Group => return Ok(true),
+                Node::Leaf(page) => {
+                    let leaf = Leaf::new(page);
+                    self.key.truncate(leaf.prefix.len());
+                    self.key.extend_from_slice(leaf.suffix(next));
+                    return Ok(true);
+                }
+                // Only the way to the first leaf is pinned.
+                Node::Pinned(parent)
+                    if self.pages_read < depth.min(LEVELS_MAX) && !self.bypasses_cache =>
+                {
+                    self.pages_read += 1;
+                    match self.tree.child(parent, next, self.span.start())? {
+                        Child::Pinned(child) => self.enter_pinned(child),
+                        Child::Page(at, page) => self.enter(at, page)?,
+                    }
+                }
+                Node::Branch(page) | Node::Pinned(Pinned { page, .. }) => {
+                    let at = Branch::new(page).child(next);
+                    self.pages_read += 1;
+                    let reuse = if self.bypasses_cache {
+                        Reuse::Never
+                    } else if self.pages_read > SCAN_PAGES {
+                        Reuse::Unlikely
+                    } else {
+                        Reuse::Likely
+                    };
+                    self.enter(at, self.tree.file.page(at, reuse)?)?;
+                }
+                Node::Packed(page, at) => {
+                    let decoded = self
+                        .span
+                        .decode(PackedLeaf::new(page), next, &mut self.group);
+                    decoded.ok_or_else(|| self.tree.file.damaged(*at))?;
+                    self.push(Node::Group, 0..self.group.len());
+                }
+            }
+        }
+        Ok(false)
+    }
+
+    fn enter(&mut self, at: PageRef, page: Page) -> Result<(), Error> {
+        let span = &self.span;
+        let (rest, node) = match page[0] {
+            BRANCH if self.path.len() < LEVELS_MAX => {
+                (span.children(Branch::new(&page)), Node::Branch(page))
+            }
+            LEAF | WIDE_LEAF => {
+                if self.pages_read > self.path.len() {
+                    prefetch_start::<{ BLOCK_BYTES / 64 }>(&page);
+                }
+                let leaf = Leaf::new(&page);
+                self.key.reserve(32);
+                leaf.prefix.clone_into(&mut self.key);
+                (
+                    leaf.search(span.start()).0
+                        ..span.end().map_or(leaf.len, |end| leaf.search(end).0),
+                    Node::Leaf(page),
+                )
+            }
+            PACKED => {
+                self.group.bytes.reserve(1_000);
+                self.group.places.reserve(GROUP_ROWS);
+                let leaf = PackedLeaf::new(&page);
+                let first = leaf.find_group(span.start());
+                let end = end_of(first + 1..leaf.groups(), |group| {
+                    span.end().is_none_or(|end| leaf.begins_by(group, end))
+                });
+                (first..end, Node::Packed(page, at))
+            }
+            _ => return Err(self.tree.file.damaged(at)),
+        };
+        self.push(node, rest);
+        Ok(())
+    }
+
+    fn enter_pinned(&mut self, pinned: &'t Pinned) {
+        let rest = self
+            .span
+            .children_from(pinned.find(self.span.start()), pinned.branch());
+        self.push(Node::Pinned(pinned), rest);
+    }
+
+    #[inline]
+    fn push(&mut self, node: Node<'t>, rest: Range<usize>) {
+        self.path.push(Level {
+            node,
+            rest,
+            current: 0,
+        });
+    }
+
+    /// The key of the current row.
+    #[inline]
+    pub fn key(&self) -> &[u8] {
+        match self.path.last() {
+            Some(Level {
+                node: Node::Group,
+                current,
+                ..
+            }) => self.group.key(*current),
+            _ => &self.key,
+        }
+    }
+
+    /// The value of the current row, or `None` if it is damaged.
+    #[inline]
+    pub fn value(&self) -> Option<&[u8]> {
+        let Level { node, current, .. } = self.path.last()?;
+        match node {
+            Node::Leaf(page) => Leaf::new(page).checked_value(*current, &self.key),
+            Node::Group => Some(self.group.value(*current)),
+            Node::Pinned(_) | Node::Branch(_) | Node::Packed(..) => None,
+        }
+    }
+
+    /// The bounds of the page that has failed: its keys are after the first, up to and including the second.
+    pub fn fences(&self) -> Fences<'_> {
+        self.path
+            .iter()
+            .fold((None, None), |fences, level| match &level.node {
+                Node::Branch(page) | Node::Pinned(Pinned { page, .. }) => {
+                    Branch::new(page).fences(level.current, fences)
+                }
+                _ => fences,
+            })
+    }
+}

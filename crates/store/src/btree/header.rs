@@ -1,0 +1,167 @@
+//! The file header: two commit slots, a bit that selects the current one, and the dirty flag.
+//!
+//! A commit is written to the spare slot, and counts once one bit is flipped. Up to format 3 the files were redb's, whose header has
+//! the same frame. Its slots are read as well, so such a file is converted by its first commit.
+
+use super::leaf::Leaf;
+use super::page::{PageRef, checksum};
+use super::page_file::read_page;
+use crate::fs::Backing;
+
+const MAGIC: [u8; 9] = *b"BonsaiDb\n";
+const REDB_MAGIC: [u8; 9] = *b"redb\x1a\n\xa9\r\n";
+const FLAGS: usize = 9;
+const SECOND_SLOT: u8 = 1;
+const OPEN: u8 = 2;
+const ALWAYS_SET: u8 = 4;
+const SLOTS: usize = 64;
+pub(super) const SLOT_BYTES: usize = 128;
+/// The first byte of a slot.
+const OWN_SLOT: u8 = 0x80;
+const REDB_SLOT: u8 = 3;
+
+/// Whether the file of a database begins like this.
+pub(crate) fn has_header(start: &[u8]) -> bool {
+    [MAGIC, REDB_MAGIC]
+        .iter()
+        .any(|magic| start.starts_with(&magic[..8]))
+}
+
+/// One committed state of a file.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Commit {
+    pub number: u64,
+    /// `None` without rows.
+    pub root: Option<PageRef>,
+    pub rows: u64,
+    /// `None` if it has to be computed from the tree.
+    pub free_list: Option<PageRef>,
+    /// The end of the last page, in blocks.
+    pub blocks: u64,
+}
+
+impl Commit {
+    pub fn encode(&self) -> [u8; SLOT_BYTES] {
+        let mut slot = [0; SLOT_BYTES];
+        slot[0] = OWN_SLOT;
+        for (flag, at, page) in [(1, 8, self.root), (2, 40, self.free_list)] {
+            if let Some(page) = page {
+                slot[flag] = 1;
+                slot[at..at + 8].copy_from_slice(&page.number());
+                slot[at + 8..at + 24].copy_from_slice(&page.checksum);
+            }
+        }
+        for (at, number) in [(32, self.rows), (64, self.blocks), (104, self.number)] {
+            slot[at..at + 8].copy_from_slice(&number.to_le_bytes());
+        }
+        let checksum = checksum(&slot[..112]);
+        slot[112..].copy_from_slice(&checksum);
+        slot
+    }
+
+    /// Reads a slot of either kind as one of ours. Returns `None` if it is damaged.
+    pub fn decode(slot: &[u8; SLOT_BYTES]) -> Option<Self> {
+        let page = |flag: usize, at: usize| PageRef::read(&slot[at..]).filter(|_| slot[flag] != 0);
+        (slot[112..] == checksum(&slot[..112])).then_some(Self {
+            number: u64_at(slot, 104)?,
+            root: page(1, 8),
+            rows: u64_at(slot, 32)?,
+            free_list: page(2, 40),
+            blocks: u64_at(slot, 64)?,
+        })
+    }
+
+    /// In a slot of redb, the root is a leaf that describes the table `rows`.
+    fn of_redb(self, file: &dyn Backing) -> Option<Self> {
+        let tables = self.root?;
+        let page = read_page(file, tables.extent(), None)
+            .ok()
+            .filter(|page| tables.matches(page))?;
+        let (_, table) = Leaf::new(&page)
+            .rows()
+            .flatten()
+            .find(|(name, _)| name == b"rows")?;
+        let root = PageRef::read(table.get(10..)?).filter(|_| table[9] != 0);
+        Some(Self {
+            root,
+            rows: u64_at(table, 1)?,
+            free_list: None,
+            blocks: 0,
+            ..self
+        })
+    }
+}
+
+fn u64_at(bytes: &[u8], at: usize) -> Option<u64> {
+    Some(u64::from_le_bytes(*bytes.get(at..)?.first_chunk()?))
+}
+
+/// The header's bytes. They fit one sector, so a write is atomic.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Header(pub [u8; SLOTS + 2 * SLOT_BYTES]);
+
+impl Header {
+    pub const BLANK: Self = Self([0; SLOTS + 2 * SLOT_BYTES]);
+
+    /// Returns the header of an empty, dirty file.
+    pub fn new() -> Self {
+        let mut header = Self::BLANK
+            .with_spare(&Commit::default())
+            .flipped()
+            .with_spare(&Commit::default());
+        header.0[FLAGS] |= OPEN;
+        header
+    }
+
+    pub fn read(file: &dyn Backing) -> std::io::Result<Self> {
+        let mut header = Self::BLANK;
+        file.read(0, &mut header.0).map(|()| header)
+    }
+
+    /// Whether the magic and the flags are possible.
+    pub fn is_sound(&self) -> bool {
+        has_header(&self.0) && self.0[FLAGS] & !(OPEN | SECOND_SLOT) == ALWAYS_SET
+    }
+
+    /// Whether the WAL may have more than the file.
+    pub const fn is_open(&self) -> bool {
+        self.0[FLAGS] & OPEN != 0
+    }
+
+    pub const fn with_open(mut self, is_open: bool) -> Self {
+        self.0[FLAGS] = self.0[FLAGS] & !OPEN | if is_open { OPEN } else { 0 };
+        self
+    }
+
+    /// Makes the other slot current.
+    pub const fn flipped(mut self) -> Self {
+        self.0[FLAGS] ^= SECOND_SLOT;
+        self
+    }
+
+    pub fn with_spare(mut self, commit: &Commit) -> Self {
+        let start = self.flipped().slot_start();
+        self.0[start..start + SLOT_BYTES].copy_from_slice(&commit.encode());
+        self.0[..FLAGS].copy_from_slice(&MAGIC);
+        self.0[FLAGS] |= ALWAYS_SET;
+        self
+    }
+
+    fn slot_start(&self) -> usize {
+        SLOTS + usize::from(self.0[FLAGS] & SECOND_SLOT) * SLOT_BYTES
+    }
+
+    pub fn is_of_redb(&self) -> bool {
+        self.0[self.slot_start()] == REDB_SLOT
+    }
+
+    /// Returns the current commit, unless it is damaged.
+    pub fn commit(&self, file: &dyn Backing) -> Option<Commit> {
+        let slot = self.0[self.slot_start()..].first_chunk()?;
+        match slot[0] {
+            OWN_SLOT => Commit::decode(slot),
+            REDB_SLOT => Commit::decode(slot)?.of_redb(file),
+            _ => None,
+        }
+    }
+}

@@ -1,0 +1,95 @@
+//! The name and the status of an open file, and the errors that name it.
+
+use std::io;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU8, Ordering};
+
+use crate::error::{Error, is_full};
+use crate::fs::LOG_FOLDER;
+
+const OPEN: u8 = 0;
+const CLOSED: u8 = 1;
+const DELETED: u8 = 2;
+
+/// Names one open database file.
+#[derive(Debug)]
+pub(crate) struct Identity {
+    pub(crate) database: String,
+    pub(crate) path: PathBuf,
+    status: AtomicU8,
+}
+
+impl Identity {
+    pub(crate) fn new(database: String, path: PathBuf) -> Self {
+        Self {
+            database,
+            path,
+            status: AtomicU8::new(OPEN),
+        }
+    }
+
+    pub(super) fn io(&self, action: &'static str, source: io::Error) -> Error {
+        Error::Io {
+            action,
+            path: self.path.clone(),
+            source,
+        }
+    }
+
+    /// Wraps a write error. A full disk is retryable; anything else is fatal.
+    pub(super) fn write_failed(&self, source: io::Error) -> Error {
+        if !is_full(&source) {
+            return self.io("write", source);
+        }
+        Error::CommitFailed {
+            database: self.database.clone(),
+            cause: Arc::new(self.io("write", source)),
+        }
+    }
+
+    pub(crate) fn corrupted(&self, detail: impl Into<String>) -> Error {
+        Error::Corrupted {
+            path: self.path.clone(),
+            detail: detail.into(),
+        }
+    }
+
+    /// Returns the error for a gap between the file and the WAL.
+    pub(crate) fn missing_log(&self) -> Error {
+        // The file is in the folder of the database, beside that of the log.
+        let folder = self.path.ancestors().nth(2).unwrap_or(&self.path);
+        Error::MissingLog {
+            path: folder.join(LOG_FOLDER),
+            databases: vec![self.database.clone()],
+        }
+    }
+
+    /// Returns the error for using a closed file.
+    #[cold]
+    pub(crate) fn gone(&self) -> Error {
+        if self.status.load(Ordering::Acquire) == DELETED {
+            Error::DatabaseDeleted(self.database.clone())
+        } else {
+            Error::Closed
+        }
+    }
+
+    /// Refuses when the file has been closed under a snapshot.
+    pub(crate) fn check_open(&self) -> Result<(), Error> {
+        if self.is_open() {
+            Ok(())
+        } else {
+            Err(self.gone())
+        }
+    }
+
+    pub(crate) fn is_open(&self) -> bool {
+        self.status.load(Ordering::Acquire) == OPEN
+    }
+
+    pub(crate) fn mark_closed(&self, deleted: bool) {
+        let status = if deleted { DELETED } else { CLOSED };
+        self.status.store(status, Ordering::Release);
+    }
+}

@@ -1,0 +1,218 @@
+//! Plain leaves, whose rows have checksums of their own, so that damage mostly costs one row.
+//!
+//! A leaf has the prefix that its keys share, the ends of all keys and values, the rest of the keys, and the values. A *wide* leaf has no
+//! prefix, and ends of 4 bytes instead of 2: it holds a single row, or is of an earlier format.
+
+use super::packed::common_prefix;
+use super::page::{BLOCK_BYTES, LEAF, WIDE_LEAF, partition, push_number, u16_at, u32_at};
+use crate::rows::open_row_value;
+
+/// The second byte of a leaf whose rows all matched their checksums when it was written. Its own checksum covers them then.
+const VERIFIED: u8 = 0x56;
+const WIDE_HEADER_BYTES: usize = 4;
+const HEADER_BYTES: usize = 6;
+
+/// A row keeps its checksum when it moves to another leaf, so that damage stays known.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) struct RowChecksum {
+    pub bytes: [u8; 4],
+    pub matches: bool,
+}
+
+impl RowChecksum {
+    pub fn of(key: &[u8], value: &[u8]) -> Self {
+        Self {
+            bytes: crate::rows::checksum(key, value),
+            matches: true,
+        }
+    }
+}
+
+/// A view of a plain leaf. Any other page reads as a leaf without rows.
+#[derive(Clone, Copy)]
+pub(super) struct Leaf<'p> {
+    page: &'p [u8],
+    pub len: usize,
+    pub prefix: &'p [u8],
+    is_wide: bool,
+}
+
+impl<'p> Leaf<'p> {
+    #[inline]
+    pub fn new(page: &'p [u8]) -> Self {
+        let (len, prefix) = match page.first() {
+            Some(&LEAF) => (
+                u16_at(page, 2),
+                page.get(HEADER_BYTES..HEADER_BYTES + u16_at(page, 4)),
+            ),
+            Some(&WIDE_LEAF) => (u16_at(page, 2), None),
+            _ => (0, None),
+        };
+        Self {
+            page,
+            len,
+            prefix: prefix.unwrap_or_default(),
+            is_wide: prefix.is_none(),
+        }
+    }
+
+    /// Returns the length of a leaf with `count` rows from `first` to `last`, whose keys and values have `bytes` together.
+    pub fn bytes(count: usize, bytes: usize, first: &[u8], last: &[u8]) -> usize {
+        match count {
+            1 => WIDE_HEADER_BYTES + 12 + bytes,
+            _ => HEADER_BYTES + 8 * count + bytes - (count - 1) * prefix_bytes(first, last),
+        }
+    }
+
+    /// Appends a leaf with keys, checksums and values.
+    pub fn write(rows: &[(&[u8], RowChecksum, &[u8])], page: &mut Vec<u8>) {
+        let (start, bytes) = (
+            page.len(),
+            rows.iter()
+                .map(|(key, _, value)| 12 + key.len() + value.len())
+                .sum::<usize>(),
+        );
+        let prefix = match rows {
+            [(first, ..), .., (last, ..)] if bytes < usize::from(u16::MAX) => {
+                Some(&first[..prefix_bytes(first, last)])
+            }
+            _ => None,
+        };
+        page.reserve(bytes + 2 * BLOCK_BYTES);
+        page.push(if prefix.is_some() { LEAF } else { WIDE_LEAF });
+        page.push(if rows.iter().all(|(_, checksum, _)| checksum.matches) {
+            VERIFIED
+        } else {
+            0
+        });
+        push_number::<2>(rows.len(), page);
+        if let Some(prefix) = prefix {
+            push_number::<2>(prefix.len(), page);
+            page.extend_from_slice(prefix);
+        }
+        let keys = rows
+            .iter()
+            .map(|(key, ..)| &key[prefix.map_or(0, <[u8]>::len)..]);
+        let mut end = page.len() - start + rows.len() * if prefix.is_some() { 4 } else { 8 };
+        for length in keys
+            .clone()
+            .map(<[u8]>::len)
+            .chain(rows.iter().map(|(.., value)| 4 + value.len()))
+        {
+            end += length;
+            match prefix {
+                Some(_) => push_number::<2>(end, page),
+                None => push_number::<4>(end, page),
+            }
+        }
+        keys.for_each(|key| page.extend_from_slice(key));
+        for (_, checksum, value) in rows {
+            page.extend_from_slice(&checksum.bytes);
+            page.extend_from_slice(value);
+        }
+    }
+
+    /// Forces a checksum test on each read of a damaged leaf's rows.
+    pub fn distrust(page: &mut [u8]) {
+        page[1] = 0;
+    }
+
+    /// The fields are all keys, and then all values.
+    #[inline]
+    pub fn field_start(self, field: usize) -> usize {
+        let ends = HEADER_BYTES + self.prefix.len();
+        match (field, self.is_wide) {
+            (0, false) => ends + 4 * self.len,
+            (0, true) => WIDE_HEADER_BYTES + 8 * self.len,
+            (_, false) => u16_at(self.page, ends + 2 * (field - 1)),
+            (_, true) => u32_at(self.page, 4 * field),
+        }
+    }
+
+    pub fn used_bytes(self) -> usize {
+        self.field_start(2 * self.len)
+    }
+
+    #[inline]
+    fn field(self, field: usize) -> Option<&'p [u8]> {
+        self.page
+            .get(self.field_start(field)..self.field_start(field + 1))
+    }
+
+    /// A key without the prefix.
+    #[inline]
+    pub fn suffix(self, row: usize) -> &'p [u8] {
+        self.field(row).unwrap_or_default()
+    }
+
+    pub fn key(self, row: usize) -> Vec<u8> {
+        [self.prefix, self.suffix(row)].concat()
+    }
+
+    /// Returns the first row whose key is not less than `key`, and whether it is equal.
+    #[inline]
+    pub fn search(self, key: &[u8]) -> (usize, bool) {
+        if common_prefix(key, self.prefix) < self.prefix.len() {
+            return (if key < self.prefix { 0 } else { self.len }, false);
+        }
+        let suffix = &key[self.prefix.len()..];
+        let row = partition(0..self.len, |row| self.suffix(row).iter().lt(suffix));
+        (row, row < self.len && self.suffix(row).iter().eq(suffix))
+    }
+
+    /// Returns a value with its checksum prefix.
+    #[inline]
+    pub fn stored_value(self, row: usize) -> &'p [u8] {
+        self.field(self.len + row).unwrap_or_default()
+    }
+
+    /// Returns the range of a value that needs no check, without reading it.
+    #[inline]
+    pub fn verified_value(self, row: usize) -> Option<std::ops::Range<usize>> {
+        let place =
+            self.field_start(self.len + row).checked_add(4)?..self.field_start(self.len + row + 1);
+        (self.page[1] == VERIFIED && self.page.get(place.clone()).is_some()).then_some(place)
+    }
+
+    /// The checksum and the value of the row with this key.
+    #[inline]
+    pub fn value(self, row: usize, key: &[u8]) -> (RowChecksum, &'p [u8]) {
+        let stored = self.stored_value(row);
+        let (bytes, value) = stored.split_first_chunk().unwrap_or((&[0; 4], &[]));
+        (
+            RowChecksum {
+                bytes: *bytes,
+                matches: self.page[1] == VERIFIED || open_row_value(key, stored).is_some(),
+            },
+            value,
+        )
+    }
+
+    /// The value, or `None` if it is damaged.
+    #[inline]
+    pub fn checked_value(self, row: usize, key: &[u8]) -> Option<&'p [u8]> {
+        let (checksum, value) = self.value(row, key);
+        checksum.matches.then_some(value)
+    }
+
+    /// Returns keys and checksum-prefixed values, or `None` for a row with damaged offsets.
+    pub fn rows(self) -> impl Iterator<Item = Option<(Vec<u8>, &'p [u8])>> {
+        (0..self.len).map(move |row| {
+            self.field(row)
+                .map(|_| self.key(row))
+                .zip(self.field(self.len + row))
+        })
+    }
+
+    /// Whether any row matches its checksum, which shows that the prefix is intact.
+    pub fn has_intact_row(self) -> bool {
+        self.rows()
+            .flatten()
+            .any(|(key, value)| open_row_value(&key, value).is_some())
+    }
+}
+
+/// Returns the length of the shared prefix. The limit keeps all offsets in the first block.
+fn prefix_bytes(first: &[u8], last: &[u8]) -> usize {
+    common_prefix(first, last).min(64)
+}

@@ -1,0 +1,268 @@
+//! The database file: one copy-on-write B+ tree of [rows](crate::rows), written in sorted batches.
+//!
+//! Invariants:
+//! 1. There is at most one commit at a time, and it is durable when it returns. One that the disk has no room for is refused.
+//! 2. After closing, nothing of the file is read or written, also if a snapshot is still held.
+//! 3. The header's dirty flag is set durably before the first write to the file or its WAL stream. It is cleared only
+//!    when all commits are in the file.
+
+mod builder;
+mod cursor;
+mod free_list;
+mod header;
+mod identity;
+mod leaf;
+mod multi_get;
+mod packed;
+mod page;
+mod page_file;
+mod page_writer;
+mod pinned;
+mod read_ahead;
+mod row_buffer;
+#[cfg(feature = "salvage")]
+pub(crate) mod scan;
+#[cfg(test)]
+mod tests;
+mod tree;
+mod update;
+mod writer;
+
+use std::io;
+use std::iter;
+use std::ops::{Bound, ControlFlow};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
+
+pub(crate) use self::cursor::Cursor;
+use self::cursor::Span;
+use self::free_list::FreeList;
+use self::header::Header;
+pub(crate) use self::header::has_header;
+pub(crate) use self::identity::Identity;
+use self::page_file::PageFile;
+pub(crate) use self::tree::Tree;
+use self::update::{Abort, Batch, Edit};
+use self::writer::Writer;
+use crate::error::Error;
+use crate::fs::Backing;
+use crate::ids::TableId;
+use crate::memory::MemoryBudget;
+use crate::memtable::Memtable;
+use crate::metadata::LOG_KEY;
+use crate::rows::{Direction, DuplicateKey, KeyRange, Row, split_row_key, to_row_key};
+use crate::sync::lock;
+use crate::write_set::Writes;
+
+/// Whether a file was closed with everything in it, so that nothing of it is in the WAL alone.
+pub(crate) fn was_closed(file: &dyn Backing) -> io::Result<bool> {
+    Ok(!Header::read(file)?.is_open())
+}
+
+/// The tables whose rows go into [packed] leaves. Readers need not know them.
+#[derive(Debug, Default)]
+pub(crate) struct PackedTables(Vec<TableId>);
+
+impl PackedTables {
+    pub(crate) fn insert(&mut self, table: TableId) {
+        self.0
+            .insert(self.0.partition_point(|other| *other < table), table);
+    }
+
+    #[inline]
+    fn contains(&self, row_key: &[u8]) -> bool {
+        split_row_key(row_key).is_some_and(|(table, _)| self.0.binary_search(&table).is_ok())
+    }
+}
+
+/// One open file.
+pub(crate) struct Engine {
+    pub(crate) identity: Arc<Identity>,
+    file: Arc<PageFile>,
+    writer: Mutex<Writer>,
+    /// A copy of the dirty flag, which transactions read without the writer's lock.
+    is_marked: AtomicBool,
+    read_only: bool,
+}
+
+impl Engine {
+    /// Opens a file, which may be empty. It writes nothing, also after a crash.
+    pub(crate) fn open(
+        identity: Identity,
+        file: Arc<dyn Backing>,
+        memory: &Arc<MemoryBudget>,
+        read_only: bool,
+    ) -> Result<Self, Error> {
+        let identity = Arc::new(identity);
+        let file = Arc::new(PageFile::new(
+            Arc::clone(&identity),
+            file,
+            Arc::clone(memory),
+        ));
+        let writer = Writer::open(&file)?;
+        Ok(Self {
+            identity,
+            file,
+            is_marked: AtomicBool::new(writer.is_marked()),
+            writer: Mutex::new(writer),
+            read_only,
+        })
+    }
+
+    /// Returns the dirty flag.
+    pub(crate) fn is_marked(&self) -> bool {
+        self.is_marked.load(Ordering::Acquire)
+    }
+
+    /// Sets the dirty flag durably. From then on the WAL may be ahead of the file.
+    pub(crate) fn mark(&self) -> Result<(), Error> {
+        if !self.is_marked() {
+            let mut writer = lock(&self.writer);
+            writer.mark(&*self.file.backing()?, true)?;
+            self.is_marked.store(true, Ordering::Release);
+        }
+        Ok(())
+    }
+
+    /// Makes the last commit durable, before the WAL or the free list rely on it.
+    pub(crate) fn sync_header(&self) -> Result<(), Error> {
+        lock(&self.writer).sync_header(&*self.file.backing()?)
+    }
+
+    /// Makes the next commit clear the dirty flag. It must be the final checkpoint.
+    pub(crate) fn end_with_next_commit(&self) {
+        lock(&self.writer).is_ending = true;
+    }
+
+    /// The tree of the last commit.
+    pub(crate) fn tree(&self) -> Result<Arc<Tree>, Error> {
+        self.identity.check_open()?;
+        Ok(Arc::clone(&lock(&self.writer).tree))
+    }
+
+    /// Returns the row with the file's WAL position. Files of format 1 have none.
+    pub(crate) fn wal_position(&self) -> Result<Option<Vec<u8>>, Error> {
+        self.tree()?.get(&to_row_key(TableId::META, LOG_KEY))
+    }
+
+    /// The bytes of all pages of the last commit.
+    pub(crate) fn used_bytes(&self) -> Result<u64, Error> {
+        lock(&self.writer).used_bytes()
+    }
+
+    /// Fails unless the stored free list has exactly the blocks that the tree does not use.
+    pub(crate) fn check_free_list(&self) -> Result<(), Error> {
+        let tree = self.tree()?;
+        match FreeList::stored(&tree)? {
+            Some(stored) if stored != FreeList::computed(&tree)? => Err(self
+                .identity
+                .corrupted("its free list is wrong: compact it")),
+            _ => Ok(()),
+        }
+    }
+
+    /// Commits a write set.
+    pub(crate) fn write(&self, writes: &Writes) -> Result<Arc<Tree>, Error> {
+        self.commit_all(Batch {
+            cleared: &[],
+            edits: &mut edits(writes),
+            packed: &PackedTables::default(),
+        })
+    }
+
+    /// Commits the rows of a memtable whose keys are wanted, and `more` on top of them.
+    pub(crate) fn write_memtable(
+        &self,
+        memtable: &Memtable,
+        is_wanted: &dyn Fn(&[u8]) -> bool,
+        more: &Writes,
+        packed: &PackedTables,
+    ) -> Result<Arc<Tree>, Error> {
+        let rows = memtable.range(
+            u64::MAX,
+            (Bound::Unbounded, Bound::Unbounded),
+            Direction::Ascending,
+        );
+        let mut rows = rows
+            .filter(|row| is_wanted(row.row_key()))
+            .map(Edit::Memtable)
+            .peekable();
+        let mut more = edits(more).peekable();
+        let edits = &mut iter::from_fn(|| match more.peek() {
+            Some(next) if rows.peek().is_none_or(|row| next.key() <= row.key()) => {
+                rows.next_if(|row| row.key() == next.key());
+                more.next()
+            }
+            _ => rows.next(),
+        });
+        self.commit_all(Batch {
+            cleared: &[],
+            edits,
+            packed,
+        })
+    }
+
+    /// Commits sorted rows, unless a key exists.
+    pub(crate) fn import<'r>(
+        &self,
+        rows: impl Iterator<Item = Row<'r>>,
+        packed: &PackedTables,
+    ) -> Result<ControlFlow<DuplicateKey, Arc<Tree>>, Error> {
+        self.commit(Batch {
+            cleared: &[],
+            edits: &mut rows.map(Edit::Insert),
+            packed,
+        })
+    }
+
+    /// Replaces all rows of ascending ranges by sorted ones, in one commit.
+    pub(crate) fn replace<'r>(
+        &self,
+        ranges: impl IntoIterator<Item = KeyRange<'r>>,
+        rows: impl IntoIterator<Item = Row<'r>>,
+        packed: &PackedTables,
+    ) -> Result<Arc<Tree>, Error> {
+        let cleared = &ranges.into_iter().map(Span::new).collect::<Vec<_>>();
+        self.commit_all(Batch {
+            cleared,
+            edits: &mut rows.into_iter().map(Edit::Insert),
+            packed,
+        })
+    }
+
+    fn commit_all(&self, batch: Batch<'_, '_>) -> Result<Arc<Tree>, Error> {
+        self.commit(batch)?
+            .continue_value()
+            .ok_or_else(|| self.identity.corrupted("a row is outside of its range"))
+    }
+
+    fn commit(&self, batch: Batch<'_, '_>) -> Result<ControlFlow<DuplicateKey, Arc<Tree>>, Error> {
+        self.mark()?;
+        let mut writer = lock(&self.writer);
+        match writer.commit(batch) {
+            Ok(()) => Ok(ControlFlow::Continue(Arc::clone(&writer.tree))),
+            Err(Abort::Duplicate(taken)) => Ok(ControlFlow::Break(taken)),
+            Err(Abort::Failed(error)) => Err(error),
+        }
+    }
+
+    /// Closes the file, which fails its remaining snapshots. It stays dirty unless `is_complete`.
+    pub(crate) fn close(&self, deleted: bool, is_complete: bool) -> Result<(), Error> {
+        self.identity.mark_closed(deleted);
+        let mut writer = lock(&self.writer);
+        let backing = self.file.close().filter(|_| is_complete && !self.read_only);
+        match backing.map(|backing| writer.close(&*backing)) {
+            // On a full disk it stays dirty, which only costs an empty replay.
+            None | Some(Err(Error::CommitFailed { .. })) => Ok(()),
+            Some(closed) => closed,
+        }
+    }
+}
+
+fn edits(writes: &Writes) -> impl Iterator<Item = Edit<'_>> {
+    writes.tables().flat_map(|(table, writes)| {
+        writes
+            .iter()
+            .map(move |(key, effect)| Edit::Write(to_row_key(table, key), effect.value()))
+    })
+}

@@ -1,0 +1,99 @@
+//! Multi-get: batched point lookups with group prefetching.
+
+use std::ops::Range;
+
+use super::leaf::Leaf;
+use super::page::{BRANCH, Branch, LEVELS_MAX, PageRef};
+use super::page_file::Page;
+use super::tree::{Tree, VALUE_LINES};
+use crate::ids::TableId;
+use crate::memory::{PREFETCH_KEYS, Reuse, prefetch_start};
+use crate::rows::with_row_key;
+
+/// A value within its page.
+pub(crate) struct PinnedValue(Page, Range<usize>);
+
+impl PinnedValue {
+    #[inline]
+    fn find(page: Page, key: &[u8]) -> Option<Self> {
+        let leaf = Leaf::new(&page);
+        let (row, true) = leaf.search(key) else {
+            return None;
+        };
+        let place = leaf.verified_value(row)?;
+        Some(Self(page, place))
+    }
+
+    #[inline]
+    pub fn bytes(&self) -> &[u8] {
+        &self.0[self.1.clone()]
+    }
+}
+
+impl Tree {
+    /// Finds the rows of up to [`PREFETCH_KEYS`] keys, as far as that is quick: `None` says nothing about a row. Each step is done for all keys
+    /// before the next, so that the waits for memory overlap (group prefetching).
+    pub fn find_many(
+        &self,
+        table: TableId,
+        keys: &[&[u8]],
+    ) -> [Option<PinnedValue>; PREFETCH_KEYS] {
+        let mut values = [const { None }; PREFETCH_KEYS];
+        let root = self
+            .commit
+            .root
+            .and_then(|at| Some((self.root(at).ok()?, at)));
+        let Some((root, at)) = root.filter(|(root, _)| root.page[0] == BRANCH) else {
+            return values;
+        };
+        let (mut parents, mut leaves) = ([(root, 0); PREFETCH_KEYS], [at; PREFETCH_KEYS]);
+        for (parent, key) in parents.iter_mut().zip(keys) {
+            *parent = with_row_key(table, key, |key| root.descend(key));
+        }
+        let leaves = &mut leaves[..keys.len()];
+        for (leaf, (parent, index)) in leaves.iter_mut().zip(parents) {
+            *leaf = parent.branch().child(index);
+        }
+        let mut pages = self.file.cached(leaves);
+        for _ in 0..LEVELS_MAX {
+            if !descend_unpinned(table, keys, &pages, leaves) {
+                break;
+            }
+            pages = self.file.cached(leaves);
+        }
+        for (((value, page), key), at) in values.iter_mut().zip(pages).zip(keys).zip(leaves) {
+            let load = || (at.blocks == 1).then(|| self.file.page(*at, Reuse::Likely).ok())?;
+            *value = page
+                .or_else(load)
+                .and_then(|page| with_row_key(table, key, |key| PinnedValue::find(page, key)));
+        }
+        values
+            .iter()
+            .flatten()
+            .for_each(|value| prefetch_start::<VALUE_LINES>(value.bytes()));
+        values
+    }
+}
+
+/// Goes from each page that is a branch to the child with its key. Returns whether there was any.
+fn descend_unpinned(
+    table: TableId,
+    keys: &[&[u8]],
+    pages: &[Option<Page>],
+    places: &mut [PageRef],
+) -> bool {
+    let branches = pages.iter().enumerate().filter_map(|(index, page)| {
+        Some((
+            index,
+            Branch::new(page.as_ref().filter(|page| page[0] == BRANCH)?),
+        ))
+    });
+    let mut children = [0; PREFETCH_KEYS];
+    for (index, branch) in branches.clone() {
+        children[index] = with_row_key(table, keys[index], |key| branch.find(key));
+    }
+    for (index, branch) in branches.clone() {
+        places[index] = branch.child(children[index]);
+    }
+    branches.count() > 0
+}

@@ -1,0 +1,171 @@
+//! An open file, read in pages through the cache. Each page that comes from the disk is checked against the checksum in its parent.
+
+use std::io::{self, ErrorKind};
+use std::ops::Range;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
+
+use super::Identity;
+use super::leaf::Leaf;
+use super::page::{PageRef, offset_of};
+use super::read_ahead::RandomReadAhead;
+use crate::error::Error;
+use crate::fs::Backing;
+use crate::memory::{MemoryBudget, PREFETCH_KEYS, Reuse};
+use crate::rows::{VALUE_BYTES_MAX, open_row_value};
+use crate::sync::lock;
+
+/// Up to this length, memory is taken for a page without a look at the length of the file.
+const UNCHECKED_BYTES: u64 = 1 << 20;
+
+pub(super) type Page = Arc<[u8]>;
+
+pub(super) struct PageFile {
+    pub identity: Arc<Identity>,
+    /// `None` after closing: a remaining snapshot does not keep the file open.
+    backing: Mutex<Option<Arc<dyn Backing>>>,
+    pub memory: Arc<MemoryBudget>,
+    /// The file's id in the page cache.
+    number: u64,
+    read_ahead: RandomReadAhead,
+}
+
+impl PageFile {
+    pub fn new(
+        identity: Arc<Identity>,
+        backing: Arc<dyn Backing>,
+        memory: Arc<MemoryBudget>,
+    ) -> Self {
+        static NEXT: AtomicU64 = AtomicU64::new(0);
+        Self {
+            identity,
+            backing: Mutex::new(Some(backing)),
+            memory,
+            read_ahead: RandomReadAhead::default(),
+            number: NEXT.fetch_add(1, Ordering::Relaxed),
+        }
+    }
+
+    pub fn backing(&self) -> Result<Arc<dyn Backing>, Error> {
+        lock(&self.backing)
+            .clone()
+            .ok_or_else(|| self.identity.gone())
+    }
+
+    pub fn close(&self) -> Option<Arc<dyn Backing>> {
+        let backing = lock(&self.backing).take()?;
+        self.memory.cache.remove_file(self.number);
+        Some(backing)
+    }
+
+    /// Returns a page, or [`Error::Corrupted`] if it is damaged.
+    #[inline]
+    pub fn page(&self, at: PageRef, reuse: Reuse) -> Result<Page, Error> {
+        self.page_near(at, 0, reuse)
+    }
+
+    /// Like `page`, and prefetches the bytes before `offset`.
+    #[inline]
+    pub fn page_near(&self, at: PageRef, offset: usize, reuse: Reuse) -> Result<Page, Error> {
+        match self
+            .memory
+            .cache
+            .get((self.number, at.block), &at.checksum, offset)
+        {
+            Some(page) => Ok(page),
+            None => self.load(at, reuse),
+        }
+    }
+
+    /// Returns those of up to [`PREFETCH_KEYS`] pages that are cached.
+    pub fn cached(&self, pages: &[PageRef]) -> [Option<Page>; PREFETCH_KEYS] {
+        self.memory.cache.get_many(
+            pages
+                .iter()
+                .map(|at| ((self.number, at.block), &at.checksum)),
+        )
+    }
+
+    fn load(&self, at: PageRef, reuse: Reuse) -> Result<Page, Error> {
+        let (backing, cache, key) = (self.backing()?, &self.memory.cache, (self.number, at.block));
+
+        if reuse == Reuse::Likely
+            && let Some(extent) = self.read_ahead.count(at.block)
+        {
+            backing.will_need(offset_of(extent.start)..offset_of(extent.end));
+        }
+        let length = usize::try_from(offset_of(at.blocks)).unwrap_or(usize::MAX);
+        let read = |buffer| match read_page(&*backing, at.extent(), buffer) {
+            Ok(page) if at.matches(&page) => Ok((page, true)),
+            // In an encrypted page the key of another row may be random, and that row seem not to be there.
+            Ok(mut page) if !backing.is_encrypted() && has_damaged_row(&page) => {
+                Leaf::distrust(Arc::make_mut(&mut page));
+                Ok((page, false))
+            }
+            Err(source) if source.kind() != ErrorKind::UnexpectedEof => {
+                Err(self.identity.io("read", source))
+            }
+            _ => Err(self.damaged(at)),
+        };
+        cache.load(
+            (key, at.checksum),
+            length,
+            (reuse, self.memory.cache_bytes_max()),
+            read,
+        )
+    }
+
+    /// Drops pages from the cache that a commit has replaced.
+    pub fn retire(&self, blocks: impl Iterator<Item = u64>) {
+        blocks.for_each(|block| self.memory.cache.retire((self.number, block)));
+    }
+
+    #[cold]
+    pub fn damaged(&self, at: PageRef) -> Error {
+        // Closing cuts off the pages that only older snapshots have.
+        if !self.identity.is_open() {
+            return self.identity.gone();
+        }
+        self.identity.corrupted(format!(
+            "the page at byte {} does not match its checksum",
+            offset_of(at.block)
+        ))
+    }
+}
+
+impl Drop for PageFile {
+    fn drop(&mut self) {
+        self.close();
+    }
+}
+
+/// Reads blocks, into `buffer` if there is one, which must have their length.
+pub(super) fn read_page(
+    file: &dyn Backing,
+    blocks: Range<u64>,
+    buffer: Option<Page>,
+) -> io::Result<Page> {
+    let length = offset_of(blocks.end - blocks.start);
+    if length > UNCHECKED_BYTES
+        && (length > 2 * VALUE_BYTES_MAX as u64 || offset_of(blocks.end) > file.length()?)
+    {
+        return Err(ErrorKind::UnexpectedEof.into());
+    }
+    let length = usize::try_from(length).map_err(io::Error::other)?;
+    let mut page = buffer.unwrap_or_else(|| std::iter::repeat_n(0, length).collect());
+    file.read(offset_of(blocks.start), Arc::make_mut(&mut page))?;
+    Ok(page)
+}
+
+/// Whether the rows of a damaged leaf are in order, and one does not match its own checksum. The others can be used then, and a reader
+/// of that one gets an error.
+fn has_damaged_row(page: &[u8]) -> bool {
+    let leaf = Leaf::new(page);
+    (leaf.prefix.is_empty() || leaf.has_intact_row())
+        && leaf.rows().collect::<Option<Vec<_>>>().is_some_and(|rows| {
+            rows.is_sorted_by(|one, next| one.0 < next.0)
+                && rows
+                    .iter()
+                    .any(|(key, value)| open_row_value(key, value).is_none())
+        })
+}

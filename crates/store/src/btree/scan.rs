@@ -1,0 +1,410 @@
+//! The salvage scan, which extracts rows from a corrupt B+ tree file.
+//!
+//! Row checksums cover the keys, so a leaf can be recognized without its parent.
+//!
+//! 1. The scan walks the tree from the header, or from the newest free list, and verifies each page against its parent.
+//! 2. If a branch is damaged, it searches all unvisited pages for the lost key ranges. The [free
+//!    list](super::free_list) identifies the live ones. Without it, deleted or overwritten rows may appear, and are
+//!    flagged as uncertain.
+//! 3. No page is visited twice, so cycles terminate.
+
+use super::free_list::FreeList;
+use super::header::{Commit, Header};
+use super::leaf::Leaf;
+use super::packed::PackedLeaf;
+use super::page::{
+    BLOCK_BYTES, BRANCH, Branch, Fences, LEAF, LEVELS_MAX, PACKED, PageRef, WIDE_LEAF, is_within,
+    used_bytes,
+};
+use super::page_file::{Page, read_page};
+use super::row_buffer::RowBuffer;
+use crate::fs::Backing;
+use crate::ids::TableId;
+use crate::metadata::LOG_KEY;
+use crate::rows::{open_row_value, split_row_key};
+
+/// Set in the numbers of tables of the node.
+const NODE_BIT: u32 = 1 << 31;
+/// More tables than a database ever has.
+const TABLES_MAX: u32 = 1 << 20;
+
+/// The memory limit for the bounds of lost ranges. Beyond it, further losses extend the last range.
+const LOST_BYTES_MAX: usize = 32 << 20;
+
+/// One result of the scan.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Found<'p> {
+    /// An intact row: its key, its value, and whether it is certainly the latest version.
+    Row(&'p [u8], &'p [u8], bool),
+    /// A row that does not match its checksum: its key, which may be damaged as well.
+    Damaged(&'p [u8]),
+    /// Rows may be missing behind the first of these keys, up to the second.
+    Lost(Option<&'p [u8]>, Option<&'p [u8]>),
+}
+
+type Take<'t, E> = dyn FnMut(Found<'_>) -> Result<(), E> + 't;
+
+/// A file whose rows are read.
+pub(crate) struct Scan<'f> {
+    file: &'f dyn Backing,
+    blocks: u64,
+    /// The last commit, and its free blocks.
+    commit: Option<Commit>,
+    free: Option<FreeList>,
+    /// Whether the file is known to have been closed with everything in it.
+    pub(crate) was_closed: bool,
+}
+
+/// A bit for each block that was looked at.
+struct Seen(Vec<u64>);
+
+#[allow(clippy::cast_possible_truncation)] // The file has fewer blocks than memory has bits.
+impl Seen {
+    fn new(blocks: u64) -> Self {
+        Self(vec![0; blocks.div_ceil(64) as usize])
+    }
+
+    fn contains(&self, block: u64) -> bool {
+        self.0
+            .get((block / 64) as usize)
+            .is_none_or(|bits| bits & (1 << (block % 64)) != 0)
+    }
+
+    fn add(&mut self, page: PageRef) {
+        for block in page.block..page.extent().end.min(self.0.len() as u64 * 64) {
+            self.0[(block / 64) as usize] |= 1 << (block % 64);
+        }
+    }
+}
+
+/// The state of the tree walk.
+struct Followed {
+    seen: Seen,
+    /// The remaining depth limit at the leaves.
+    leaves_at: Option<usize>,
+    lost: Vec<Lost>,
+    lost_bytes: usize,
+}
+
+/// A run of adjacent unreadable pages.
+struct Lost {
+    start: Option<Vec<u8>>,
+    end: Option<Vec<u8>>,
+    /// The remaining depth limit at the highest of them.
+    levels: usize,
+}
+
+/// Whether a key is in one of the lost ranges, which are in order.
+fn is_lost(lost: &[Lost], key: &[u8]) -> bool {
+    let before = |lost: &Lost| lost.end.as_deref().is_some_and(|end| end < key);
+    let lost = lost.get(lost.partition_point(before));
+    lost.is_some_and(|lost| is_within(key, (lost.start.as_deref(), lost.end.as_deref())))
+}
+
+/// Calls `take` unless the row's key is unwanted, which means that it is misplaced or stale.
+fn take_wanted<E>(
+    found: Found<'_>,
+    is_wanted: impl Fn(&[u8]) -> bool,
+    take: &mut Take<'_, E>,
+) -> Result<(), E> {
+    match found {
+        Found::Row(key, ..) | Found::Damaged(key) if !is_wanted(key) => Ok(()),
+        found => take(found),
+    }
+}
+
+impl Followed {
+    fn add_lost(&mut self, (start, end): Fences<'_>, levels: usize) {
+        let is_full = self.lost_bytes >= LOST_BYTES_MAX;
+        if let Some(last) = self.lost.last_mut()
+            && (is_full || last.end.as_deref() == start)
+        {
+            last.end = end.map(<[u8]>::to_vec);
+            last.levels = last.levels.max(levels);
+            return;
+        }
+        let keys = [start, end].into_iter().flatten();
+        self.lost_bytes += size_of::<Lost>() + keys.map(<[u8]>::len).sum::<usize>();
+        self.lost.push(Lost {
+            start: start.map(<[u8]>::to_vec),
+            end: end.map(<[u8]>::to_vec),
+            levels,
+        });
+    }
+}
+
+impl<'f> Scan<'f> {
+    /// Finds the last commit of a file.
+    pub(crate) fn new(file: &'f dyn Backing) -> Option<Self> {
+        let header = Header::read(file).unwrap_or(Header::BLANK);
+        let was_closed = header.is_sound() && !header.is_open();
+        let mut commits = [header, header.flipped()]
+            .iter()
+            .filter_map(|header| header.commit(file))
+            .collect::<Vec<_>>();
+        if was_closed || !header.is_sound() {
+            // Else the last commit may have been cut short, and the flags say so.
+            commits.sort_by_key(|commit| std::cmp::Reverse(commit.number));
+        }
+        let mut scan = Self {
+            file,
+            blocks: file.length().ok()? / BLOCK_BYTES as u64,
+            commit: commits.first().copied(),
+            free: None,
+            was_closed,
+        };
+        scan.free = scan.commit.and_then(|commit| {
+            let at = commit.free_list?;
+            FreeList::decode(
+                &scan
+                    .read(at.block, at.blocks)
+                    .filter(|page| at.matches(page))?,
+            )
+        });
+        if commits.len() < 2 && !(header.is_sound() && header.commit(file).is_some()) {
+            scan.search();
+        }
+        Some(scan)
+    }
+
+    /// Reads blocks. An I/O error counts as damage.
+    fn read(&self, block: u64, count: u64) -> Option<Page> {
+        read_page(self.file, block..block + count, None).ok()
+    }
+
+    /// Reads the rest of a page, given its first block.
+    fn read_on(&self, block: u64, first: Page) -> Option<Page> {
+        match used_bytes(&first)?.div_ceil(BLOCK_BYTES) {
+            0 | 1 => Some(first),
+            count => self.read(block, count as u64),
+        }
+    }
+
+    /// Finds the last commit without the header, by the newest free list. That of a later commit may be damaged too: then the row that
+    /// counts the records of the WAL is greater somewhere else, and nothing is certain.
+    fn search(&mut self) {
+        let (mut newest, mut furthest) = (None::<(Commit, u64)>, Vec::new());
+        for (block, page) in
+            (1..self.blocks).filter_map(|block| Some((block, self.read(block, 1)?)))
+        {
+            let found = FreeList::commit_of(&page).map(|commit| (commit, block));
+            newest = newest
+                .into_iter()
+                .chain(found)
+                .max_by_key(|(commit, _)| commit.number);
+            furthest = furthest.max(wal_position(&page).unwrap_or_default());
+        }
+        let newest = newest.filter(|(commit, _)| {
+            self.first_leaf(commit).and_then(|leaf| wal_position(&leaf)) == Some(furthest)
+        });
+        self.commit = newest.map(|(commit, _)| commit);
+        self.free = newest
+            .and_then(|(_, block)| FreeList::decode(&self.read_on(block, self.read(block, 1)?)?));
+    }
+
+    fn first_leaf(&self, commit: &Commit) -> Option<Page> {
+        let read = |at: PageRef| {
+            self.read(at.block, at.blocks)
+                .filter(|page| at.matches(page))
+        };
+        let below = |page: &Page| (page[0] == BRANCH).then(|| read(Branch::new(page).child(0)))?;
+        std::iter::successors(read(commit.root?), below)
+            .take(LEVELS_MAX)
+            .last()
+    }
+
+    /// Calls `take` with every result.
+    pub(crate) fn rows<E>(&self, take: &mut Take<'_, E>) -> Result<(), E> {
+        let mut followed = Followed {
+            seen: Seen::new(self.blocks),
+            leaves_at: None,
+            lost: Vec::new(),
+            lost_bytes: 0,
+        };
+        let mut count = 0;
+        let mut take_one = |found: Found<'_>| {
+            count += u64::from(!matches!(found, Found::Row(.., false)));
+            take(found)
+        };
+        if let Some(root) = self.commit.and_then(|commit| commit.root) {
+            let all = (None, None);
+            self.follow(root, all, LEVELS_MAX, &mut followed, &mut take_one)?;
+        } else {
+            followed.add_lost((None, None), LEVELS_MAX);
+        }
+        let Followed {
+            seen,
+            leaves_at,
+            lost,
+            ..
+        } = followed;
+        if lost.iter().any(|lost| Some(lost.levels) != leaves_at) {
+            let counts = |place| self.free.as_ref().is_none_or(|free| !free.contains(place));
+            let is_wanted = |place| !seen.contains(place) && counts(place);
+            self.others(&is_wanted, self.free.is_some(), &mut |found| {
+                take_wanted(found, |key| is_lost(&lost, key), &mut take_one)
+            })?;
+        }
+        if self.free.is_some() && self.commit.is_some_and(|commit| commit.rows <= count) {
+            return Ok(()); // All rows below the damaged pages were recovered.
+        }
+        for Lost { start, end, .. } in lost {
+            take(Found::Lost(start.as_deref(), end.as_deref()))?;
+        }
+        Ok(())
+    }
+
+    /// Calls `take` with the stale rows in free pages.
+    pub(crate) fn former_rows<E>(&self, take: &mut Take<'_, E>) -> Result<(), E> {
+        let counts = |place| self.free.as_ref().is_some_and(|free| !free.contains(place));
+        self.others(&|place| !counts(place), false, take)
+    }
+
+    /// Takes the rows of a page and of those below it.
+    fn follow<E>(
+        &self,
+        at: PageRef,
+        (start, end): Fences<'_>,
+        levels: usize,
+        followed: &mut Followed,
+        take: &mut Take<'_, E>,
+    ) -> Result<(), E> {
+        let page = (!followed.seen.contains(at.block))
+            .then(|| self.read(at.block, at.blocks))
+            .flatten();
+        followed.seen.add(at);
+        let page = page.as_deref().unwrap_or_default();
+        match page.first().filter(|_| at.matches(page)) {
+            Some(&(LEAF | WIDE_LEAF | PACKED)) => {
+                followed.leaves_at = Some(levels);
+                take_leaf(page, true, take)
+            }
+            Some(&BRANCH) if levels > 0 => {
+                let branch = Branch::new(page);
+                (0..=branch.separators).try_for_each(|index| {
+                    self.follow(
+                        branch.child(index),
+                        branch.fences(index, (start, end)),
+                        levels - 1,
+                        followed,
+                        take,
+                    )
+                })
+            }
+            _ => {
+                let leaf = DamagedLeaf::new(page, (start, end));
+                if leaf.has_rows || leaf.has_all {
+                    take_leaf(page, !leaf.is_former, &mut |found| {
+                        take_wanted(found, |key| is_within(key, (start, end)), take)
+                    })?;
+                }
+                if !leaf.has_all || leaf.is_former {
+                    followed.add_lost((start, end), levels);
+                }
+                Ok(())
+            }
+        }
+    }
+
+    /// Extracts the rows of all leaves in the wanted blocks.
+    fn others<E>(
+        &self,
+        is_wanted: &dyn Fn(u64) -> bool,
+        is_certain: bool,
+        take: &mut Take<'_, E>,
+    ) -> Result<(), E> {
+        let mut block = 1;
+        while block < self.blocks {
+            let leaf = is_wanted(block).then(|| self.leaf(block)).flatten();
+            if let Some(leaf) = &leaf {
+                take_leaf(leaf, is_certain, take)?;
+            }
+            block += leaf.map_or(1, |leaf| (leaf.len() / BLOCK_BYTES) as u64);
+        }
+        Ok(())
+    }
+
+    /// Reads the leaf that begins with a block, if its own checksums show that it is one.
+    fn leaf(&self, block: u64) -> Option<Page> {
+        let first = self.read(block, 1)?;
+        if ![LEAF, WIDE_LEAF].contains(&first[0]) {
+            return PackedLeaf::new(&first).is_intact().then_some(first);
+        }
+        // Check the first key before allocating for a page that only resembles a long leaf.
+        let first_key = first
+            .get(Leaf::new(&first).field_start(0)..)
+            .and_then(split_row_key);
+        let is_possible = used_bytes(&first)? <= u16::MAX.into()
+            || first_key?.0.as_u32() & !NODE_BIT <= TABLES_MAX;
+        let page = is_possible.then(|| self.read_on(block, first))??;
+        Leaf::new(&page).has_intact_row().then_some(page)
+    }
+}
+
+/// Returns the file's WAL record count, big-endian, if this leaf has that row.
+fn wal_position(page: &[u8]) -> Option<Vec<u8>> {
+    let is_position = |key: &[u8]| split_row_key(key) == Some((TableId::META, LOG_KEY));
+    let (key, value) = Leaf::new(page)
+        .rows()
+        .flatten()
+        .find(|(key, _)| is_position(key))?;
+    Some(open_row_value(&key, value)?.get(8..)?.to_vec())
+}
+
+/// The diagnosis of a leaf that fails its checksum.
+struct DamagedLeaf {
+    /// Whether it has any row that matches its own checksum.
+    has_rows: bool,
+    /// Whether all rows can be delimited, and lie in the leaf's key range.
+    has_all: bool,
+    /// Whether all rows are intact. Then the page is stale: the disk lost its last write.
+    is_former: bool,
+}
+
+impl DamagedLeaf {
+    fn new(page: &[u8], (start, end): Fences<'_>) -> Self {
+        let (mut has_rows, mut has_all, mut is_former) = (false, true, true);
+        let mut last = start;
+        let mut count = 0;
+        let rows = Leaf::new(page).rows().collect::<Vec<_>>();
+        for entry in rows.iter().map(Option::as_ref) {
+            let is_whole = entry.is_some_and(|(key, value)| open_row_value(key, value).is_some());
+            has_rows |= is_whole;
+            is_former &= is_whole;
+            let key = entry.map(|(key, _)| &key[..]);
+            has_all &= key.is_some_and(|key| last.is_none_or(|last| last < key));
+            last = key.or(last);
+            count += 1;
+        }
+        has_all &= has_rows || Leaf::new(page).prefix.is_empty();
+        has_all &= count > 0 && end.is_none_or(|end| last.is_some_and(|last| last <= end));
+        Self {
+            has_rows,
+            has_all,
+            is_former,
+        }
+    }
+}
+
+/// Extracts the rows of a leaf that can be delimited.
+fn take_leaf<E>(page: &[u8], is_certain: bool, take: &mut Take<'_, E>) -> Result<(), E> {
+    if page.first() == Some(&PACKED) {
+        let (leaf, mut rows) = (PackedLeaf::new(page), RowBuffer::default());
+        leaf.decode(0..leaf.groups(), &mut rows);
+        return (0..rows.len())
+            .try_for_each(|row| take(Found::Row(rows.key(row), rows.value(row), is_certain)));
+    }
+    for (ref key, value) in Leaf::new(page).rows().flatten() {
+        take(match open_row_value(key, value) {
+            Some(value) => Found::Row(key, value, is_certain),
+            None => Found::Damaged(key),
+        })?;
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+pub(crate) mod places;
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,55 @@
+//! A file made on purpose, of pages that match their checksums.
+
+use super::*;
+use crate::btree::page::{checksum, offset_of};
+use crate::fs::{Folder, MemoryFolder, OpenMode};
+
+/// Pages of which each matches its checksum, and which all lead to the same ones: 100 to the power of 20 ways.
+#[test]
+fn pages_that_lead_to_the_same_ones_are_followed_once() {
+    let file = MemoryFolder::new().open("f", OpenMode::Create).unwrap();
+    let (mut page, mut root) = (Vec::new(), None);
+    Leaf::write(
+        &[(b"a", crate::btree::leaf::RowChecksum::of(b"a", b"c"), b"b")],
+        &mut page,
+    );
+    for block in 1..=21 {
+        let at = *root.insert(PageRef {
+            block,
+            blocks: 1,
+            checksum: checksum(&page),
+        });
+        page.resize(BLOCK_BYTES, 0);
+        file.write(offset_of(block), &std::mem::take(&mut page))
+            .unwrap();
+        Branch::write(
+            &(1..=100).map(|key| (at, vec![key])).collect::<Vec<_>>(),
+            &mut page,
+        );
+    }
+    file.write(
+        0,
+        &Header::new()
+            .with_spare(&Commit {
+                root,
+                ..Commit::default()
+            })
+            .flipped()
+            .0,
+    )
+    .unwrap();
+
+    let scan = Scan::new(&*file).unwrap();
+    let (mut damaged, mut lost) = (0, 0);
+    let take = &mut |found: Found<'_>| {
+        match found {
+            Found::Row(..) => panic!("there is none"),
+            Found::Damaged(key) => damaged += usize::from(key == b"a"),
+            Found::Lost(..) => lost += 1,
+        }
+        Ok::<_, ()>(())
+    };
+    scan.rows(take).unwrap();
+    assert_eq!(damaged, 1);
+    assert!(lost > 0);
+}

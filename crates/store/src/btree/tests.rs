@@ -1,0 +1,211 @@
+//! The tree against a model: random batches of edits and cleared ranges, with rows of all sizes, while earlier trees are held.
+
+use std::collections::BTreeMap;
+
+use bonsaidb_testkit::seeds::effort;
+use proptest::prelude::*;
+
+use super::page::BLOCK_BYTES;
+use super::*;
+use crate::fs::{Folder, MemoryFolder, OpenMode};
+use crate::rows::is_void;
+
+type Model = BTreeMap<Vec<u8>, Vec<u8>>;
+type Edits = BTreeMap<Vec<u8>, Option<Vec<u8>>>;
+
+const ALL: KeyRange<'_> = (Bound::Unbounded, Bound::Unbounded);
+const PLAIN: u32 = 16;
+const PACKED: u32 = 17;
+
+fn file() -> Arc<dyn Backing> {
+    MemoryFolder::new().open("f", OpenMode::Create).unwrap()
+}
+
+/// With pinned branches, but too little for a cache, so that a page that is reused too early shows.
+fn open(file: &Arc<dyn Backing>) -> Engine {
+    Engine::open(
+        Identity::new("d".to_owned(), "f".into()),
+        Arc::clone(file),
+        &MemoryBudget::new(32 << 10),
+        false,
+    )
+    .unwrap()
+}
+
+/// The keys of later tables are long, so that trees get high.
+fn key(table: u32, number: u32) -> Vec<u8> {
+    let padding = [0, 0, 300, 5_000][(table - PLAIN) as usize];
+    [
+        &table.to_be_bytes()[..],
+        &vec![7; padding],
+        &(number / 2).to_be_bytes(),
+        &[0][..number as usize % 2],
+    ]
+    .concat()
+}
+
+fn commit(engine: &Engine, cleared: &[Span], edits: &Edits) -> Arc<Tree> {
+    let edits = &mut edits
+        .iter()
+        .map(|(key, value)| Edit::Write(key.clone(), value.as_deref()));
+    let packed = &PackedTables([PACKED, PACKED + 1].map(TableId::new).into());
+    let tree = engine
+        .commit_all(Batch {
+            cleared,
+            edits,
+            packed,
+        })
+        .unwrap();
+    engine.check_free_list().unwrap();
+    tree
+}
+
+fn check(tree: &Tree, model: &Model, range: KeyRange<'_>) {
+    let mut expected = model.range::<[u8], _>(range).collect::<Vec<_>>();
+    for direction in [Direction::Ascending, Direction::Descending] {
+        let mut cursor = Cursor::new(tree, range, direction);
+        for (key, value) in &expected {
+            assert!(
+                cursor.advance().unwrap() && cursor.key() == *key && cursor.value() == Some(value)
+            );
+        }
+        assert!(!cursor.advance().unwrap());
+        expected.reverse();
+    }
+}
+
+/// Rows at even distances, which are removed or get values of up to some length.
+fn run() -> impl Strategy<Value = (u32, u32, u32, u32, Option<u32>)> {
+    let length = prop::option::weighted(
+        0.7,
+        prop::sample::select(&[1_u32, 8, 40, 400, 3_000, 40_000][..]),
+    );
+    (
+        PLAIN..PLAIN + 4,
+        0..3_000_u32,
+        prop_oneof![1..4_u32, 1..3_000_u32],
+        prop_oneof![Just(1), 1..200_u32],
+        length,
+    )
+}
+
+fn bound() -> impl Strategy<Value = Bound<(u32, u32)>> {
+    let place = || (PLAIN..PLAIN + 4, 0..4_000_u32);
+    prop_oneof![1 => Just(Bound::Unbounded), 4 => place().prop_map(Bound::Included), 4 => place().prop_map(Bound::Excluded)]
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(effort(40, 3_000)))]
+
+    #[test]
+    fn trees_are_as_the_model(batches in prop::collection::vec((prop::collection::vec(run(), 0..5), [bound(), bound()], 0..8_u8), 1..14)) {
+        let (file, mut model, mut held) = (file(), Model::new(), Vec::new());
+        let mut engine = open(&file);
+        for (runs, bounds, choice) in batches {
+            let bounds = bounds.map(|bound| bound.map(|(table, number)| key(table, number)));
+            let range = Some(KeyRange::from(bounds.each_ref().map(|bound| bound.as_ref().map(Vec::as_slice)))).filter(|range| !is_void(*range));
+            let cleared = range.filter(|_| choice < 2);
+            model.retain(|key, _| cleared.is_none_or(|range| !std::ops::RangeBounds::<[u8]>::contains(&range, &key[..])));
+            let mut edits = Edits::new();
+            for (table, first, count, step, length) in runs {
+                let count_max = 400_000 / (key(table, 0).len() + length.unwrap_or(0) as usize);
+                for number in (0..count).take(count_max).map(|index| first + index * step) {
+                    let seed = (number ^ count).wrapping_mul(0x9e37_79b9);
+                    let value = length.map(|length| (0..(seed >> 8) % length).map(|at| (seed >> (at % 29) & 1) as u8).collect());
+                    edits.insert(key(table, number), value);
+                }
+            }
+            let tree = commit(&engine, cleared.map(Span::new).as_slice(), &edits);
+            for (key, value) in edits {
+                assert!(tree.get(&key).unwrap() == value);
+                match value {
+                    Some(value) => model.insert(key, value),
+                    None => model.remove(&key),
+                };
+            }
+            assert_eq!(tree.commit.rows, model.len() as u64);
+            assert!(model.iter().step_by(7).all(|(key, value)| tree.get(key).unwrap().as_ref() == Some(value)));
+            check(&tree, &model, range.unwrap_or(ALL));
+            held.push((tree, model.clone()));
+            for (tree, model) in &held {
+                check(tree, model, ALL);
+            }
+            match choice {
+                2 | 3 => {}
+                4 => drop(held.remove(0)),
+                5 => {
+                    held.clear();
+                    engine.close(false, true).unwrap();
+                    engine = open(&file);
+                }
+                _ => drop(held.pop()),
+            }
+        }
+    }
+
+    #[test]
+    fn any_bytes_can_be_read_as_a_page(kind in 1..6_u8, rest in prop::collection::vec(prop_oneof![Just(0), 0..40_u8, any::<u8>()], 0..200)) {
+        let page = [&[kind][..], &rest, &[0; BLOCK_BYTES]].concat();
+        let (branch, packed) = (page::Branch::new(&page), packed::PackedLeaf::new(&page));
+        let _ = (page::used_bytes(&page), leaf::Leaf::new(&page).rows().count(), branch.child(branch.separators), branch.separator(0));
+        packed.decode(packed.find_group(b"key")..packed.groups(), &mut row_buffer::RowBuffer::default());
+        assert!(!packed.is_intact() && FreeList::decode(&page).is_none());
+    }
+}
+
+#[test]
+fn rows_that_are_appended_one_commit_at_a_time_fill_their_pages() {
+    let file = file();
+    let engine = open(&file);
+    for number in 0..1_000 {
+        commit(
+            &engine,
+            &[],
+            &[
+                (key(PLAIN, 2 * number), Some(vec![1; 180])),
+                (key(PACKED, 0), Some(Vec::new())),
+            ]
+            .into(),
+        );
+    }
+    let length = file.length().unwrap();
+    assert!((180_000..240_000).contains(&length), "{length}");
+}
+
+#[test]
+fn packed_rows_take_what_differs() {
+    let engine = open(&file());
+    commit(
+        &engine,
+        &[],
+        &(0..100_000)
+            .map(|number| (key(PACKED, 2 * number), Some(vec![1; 20])))
+            .collect(),
+    );
+    assert!(engine.used_bytes().unwrap() < 350_000);
+}
+
+#[test]
+fn leaves_are_merged_when_rows_are_removed() {
+    let engine = open(&file());
+    let keys = (0..4_000)
+        .map(|number| key(PLAIN, number))
+        .collect::<Vec<_>>();
+    commit(
+        &engine,
+        &[],
+        &keys
+            .iter()
+            .map(|key| (key.clone(), Some(vec![1; 180])))
+            .collect(),
+    );
+    let full = engine.used_bytes().unwrap();
+    for leaf in keys.chunks(20).rev() {
+        commit(
+            &engine,
+            &[],
+            &leaf[1..].iter().map(|key| (key.clone(), None)).collect(),
+        );
+    }
+    assert!(engine.used_bytes().unwrap() < full / 4);
+}

@@ -1,0 +1,195 @@
+//! The B+ tree of one commit. Its pages are not reused while it is held.
+
+use std::ops::Range;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
+
+use super::cursor::Span;
+use super::header::Commit;
+use super::leaf::Leaf;
+use super::packed::PackedLeaf;
+use super::page::{BRANCH, Branch, LEAF, LEVELS_MAX, PACKED, PageRef, WIDE_LEAF, offset_of};
+use super::page_file::{Page, PageFile};
+use super::pinned::Pinned;
+use crate::error::Error;
+use crate::memory::{Reservation, Reuse, Usage, prefetch_start};
+use crate::rows::{KeyRange, is_less};
+
+/// The divisor of the memory budget that limits the pinned branches of all trees.
+const PINNED_SHARE: usize = 32;
+
+/// The number of a value's cache lines to prefetch. The hardware prefetcher loads the rest.
+pub(super) const VALUE_LINES: usize = 6;
+
+pub(super) enum Child<'t> {
+    Pinned(&'t Pinned),
+    Page(PageRef, Page),
+}
+
+pub(crate) struct Tree {
+    pub(super) file: Arc<PageFile>,
+    pub(super) commit: Commit,
+    root: OnceLock<Pinned>,
+    pinned_bytes: AtomicUsize,
+    reservation: Reservation,
+}
+
+impl Tree {
+    pub(super) fn new(file: &Arc<PageFile>, commit: Commit) -> Self {
+        Self {
+            file: Arc::clone(file),
+            commit,
+            root: OnceLock::new(),
+            pinned_bytes: AtomicUsize::new(0),
+            reservation: file.memory.reserve(Usage::Branches),
+        }
+    }
+
+    pub(super) fn root(&self, at: PageRef) -> Result<&Pinned, Error> {
+        if let Some(root) = self.root.get() {
+            return Ok(root);
+        }
+        let root = self.file.page(at, Reuse::Never)?;
+        Ok(self.root.get_or_init(|| Pinned::new(root)))
+    }
+
+    /// Returns the first page on the way to a key that is not pinned, or the root if that is a leaf.
+    #[inline]
+    fn descend(&self, root: PageRef, key: &[u8]) -> Result<(PageRef, Page), Error> {
+        let mut pinned = self.root(root)?;
+        if pinned.page[0] != BRANCH {
+            return Ok((root, Arc::clone(&pinned.page)));
+        }
+        for _ in 0..LEVELS_MAX {
+            match self.child(pinned, pinned.find(key), key)? {
+                Child::Pinned(child) => pinned = child,
+                Child::Page(at, page) => return Ok((at, page)),
+            }
+        }
+        Err(self.file.damaged(root))
+    }
+
+    /// Returns a child of a pinned branch. If that is a branch, it is pinned while there is room. `key` is read next.
+    #[inline]
+    pub(super) fn child<'t>(
+        &self,
+        parent: &'t Pinned,
+        index: usize,
+        key: &[u8],
+    ) -> Result<Child<'t>, Error> {
+        if let Some(child) = parent.child(index) {
+            return Ok(Child::Pinned(child));
+        }
+        let (at, memory) = (parent.branch().child(index), &self.file.memory);
+        let page = self
+            .file
+            .page_near(at, parent.guess_offset(index, key), Reuse::Likely)?;
+        if page[0] != BRANCH
+            || memory.reserved_bytes(Usage::Branches) >= memory.bytes() / PINNED_SHARE
+        {
+            return Ok(Child::Page(at, page));
+        }
+        self.reservation
+            .resize(self.pinned_bytes.fetch_add(page.len(), Ordering::Relaxed) + page.len());
+        Ok(Child::Pinned(parent.pin_child(index, page)))
+    }
+
+    /// Calls `look` if there is a row with this key: with its value, or with `None` if that is damaged.
+    pub fn find(&self, key: &[u8], look: &mut dyn FnMut(Option<&[u8]>)) -> Result<(), Error> {
+        let Some(root) = self.commit.root else {
+            return Ok(());
+        };
+        let (mut at, mut page) = self.descend(root, key)?;
+        for _ in 0..LEVELS_MAX {
+            match page[0] {
+                BRANCH => {
+                    let branch = Branch::new(&page);
+                    at = branch.child(branch.find(key));
+                    page = self.file.page(at, Reuse::Likely)?;
+                }
+                LEAF | WIDE_LEAF => {
+                    let leaf = Leaf::new(&page);
+                    if let (row, true) = leaf.search(key) {
+                        prefetch_start::<VALUE_LINES>(leaf.stored_value(row));
+                        look(leaf.checked_value(row, key));
+                    }
+                    return Ok(());
+                }
+                PACKED => {
+                    let leaf = PackedLeaf::new(&page);
+                    let visited = leaf.visit(leaf.find_group(key), |found, value| {
+                        let is_before = is_less(found, key);
+                        if !is_before && found == key {
+                            look(Some(value));
+                        }
+                        is_before
+                    });
+                    return visited.ok_or_else(|| self.file.damaged(at));
+                }
+                _ => break,
+            }
+        }
+        Err(self.file.damaged(at))
+    }
+
+    /// Returns a copy of a value, unless it is missing or damaged.
+    pub fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Error> {
+        let mut found = None;
+        self.find(key, &mut |value| found = value.map(<[u8]>::to_vec))?;
+        Ok(found)
+    }
+
+    /// Returns the number of levels above the leaves.
+    pub(super) fn height(&self, root: PageRef) -> Result<usize, Error> {
+        let mut page = Arc::clone(&self.root(root)?.page);
+        for height in 0..LEVELS_MAX {
+            if page[0] != BRANCH {
+                return Ok(height);
+            }
+            page = self.file.page(Branch::new(&page).child(0), Reuse::Likely)?;
+        }
+        Err(self.file.damaged(root))
+    }
+
+    /// Returns the length of all leaves that may have rows of a range. It reads only branches.
+    pub fn leaf_bytes(&self, range: KeyRange<'_>) -> Result<u64, Error> {
+        let mut blocks = 0;
+        self.walk(range, &mut |extent, height| {
+            blocks += if height == 0 {
+                extent.end - extent.start
+            } else {
+                0
+            };
+            true
+        })?;
+        Ok(offset_of(blocks))
+    }
+
+    /// Calls `each` with the blocks and the height of all pages over a range, and reads only the branches. It returns false for a page that
+    /// cannot be right.
+    pub(super) fn walk(
+        &self,
+        range: KeyRange<'_>,
+        each: &mut dyn FnMut(Range<u64>, usize) -> bool,
+    ) -> Result<(), Error> {
+        let Some(root) = self.commit.root else {
+            return Ok(());
+        };
+        let span = Span::new(range);
+        let mut pending = vec![(root, self.height(root)?)];
+        while let Some((at, height)) = pending.pop() {
+            if !each(at.extent(), height) {
+                return Err(self.file.damaged(at));
+            }
+            if height > 0 {
+                let page = self.file.page(at, Reuse::Never)?;
+                let branch = Branch::new(&page);
+                pending.extend(
+                    span.children(branch)
+                        .map(|index| (branch.child(index), height - 1)),
+                );
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,288 @@
+//! A batch update of a tree, by copy on write: one pass merges sorted edits into the leaves that they touch.
+
+use std::iter::Peekable;
+use std::ops::Range;
+
+use super::builder::{Builder, LEAF_BYTES_MAX};
+use super::cursor::Span;
+use super::header::Commit;
+use super::leaf::Leaf;
+use super::packed::PackedLeaf;
+use super::page::{BRANCH, Branch, Fences, LEAF, PACKED, PageRef, WIDE_LEAF, is_within};
+use super::page_writer::PageWriter;
+use super::{PackedTables, Tree};
+use crate::error::Error;
+use crate::ids::TableId;
+use crate::memory::Reuse;
+use crate::memtable::MemoryRow;
+use crate::rows::{DuplicateKey, Row, is_less, split_row_key};
+
+/// The new value of a row, or its removal.
+pub(super) enum Edit<'a> {
+    Memtable(MemoryRow),
+    Write(Vec<u8>, Option<&'a [u8]>),
+    /// There must be no such row yet.
+    Insert(Row<'a>),
+}
+
+impl Edit<'_> {
+    pub fn key(&self) -> &[u8] {
+        match self {
+            Self::Memtable(row) => row.row_key(),
+            Self::Write(key, _) => key,
+            Self::Insert(row) => row.row_key,
+        }
+    }
+
+    fn value(&self) -> Option<&[u8]> {
+        match self {
+            Self::Memtable(row) => row.value(),
+            Self::Write(_, value) => *value,
+            Self::Insert(row) => Some(row.value),
+        }
+    }
+}
+
+/// The changes of one commit.
+pub(super) struct Batch<'b, 'a> {
+    /// Ranges whose stored rows are removed, ascending.
+    pub cleared: &'b [Span],
+    /// Ascending.
+    pub edits: &'b mut dyn Iterator<Item = Edit<'a>>,
+    pub packed: &'b PackedTables,
+}
+
+/// The reason why nothing is committed.
+pub(super) enum Abort {
+    Duplicate(DuplicateKey),
+    Failed(Error),
+}
+
+impl From<Error> for Abort {
+    fn from(error: Error) -> Self {
+        Self::Failed(error)
+    }
+}
+
+/// Writes the pages of the next tree. Returns its commit, so far without a free list, and the blocks of the pages that it replaces.
+pub(super) fn update(
+    tree: &Tree,
+    Batch {
+        cleared,
+        edits,
+        packed,
+        ..
+    }: Batch<'_, '_>,
+    pages: &mut PageWriter<'_>,
+) -> Result<(Commit, Vec<Range<u64>>), Abort> {
+    let mut update = Update {
+        tree,
+        cleared,
+        edits: (edits as &mut dyn Iterator<Item = _>).peekable(),
+        builder: Builder::new(pages, packed),
+        replaced: Vec::new(),
+        rows: tree.commit.rows,
+    };
+    if let Some(root) = tree.commit.root {
+        update.subtree(root, tree.height(root)?, (None, None))?;
+    }
+    update.apply_while(|_| true)?;
+    let (root, number) = (
+        update.builder.finish()?,
+        tree.commit.number.saturating_add(1),
+    );
+    Ok((
+        Commit {
+            number,
+            root,
+            rows: update.rows,
+            ..Commit::default()
+        },
+        update.replaced,
+    ))
+}
+
+struct Update<'u, 'a, 'f> {
+    tree: &'u Tree,
+    cleared: &'u [Span],
+    edits: Peekable<&'u mut (dyn Iterator<Item = Edit<'a>> + 'u)>,
+    builder: Builder<'u, 'f>,
+    replaced: Vec<Range<u64>>,
+    rows: u64,
+}
+
+impl Update<'_, '_, '_> {
+    fn subtree(&mut self, at: PageRef, height: usize, fences: Fences<'_>) -> Result<(), Abort> {
+        let (lower, upper) = fences;
+        let is_by_upper = |key: &[u8]| upper.is_none_or(|upper| !is_less(upper, key));
+        let cleared = self
+            .cleared
+            .iter()
+            .find(|span| lower.is_none_or(|lower| span.reaches_past(lower)));
+        let cleared = cleared.filter(|span| upper.is_none_or(|upper| !span.starts_after(upper)));
+        let is_touched = cleared.is_some()
+            || self
+                .edits
+                .peek()
+                .is_some_and(|edit| is_by_upper(edit.key()));
+        let is_merged = at.blocks == 1 && self.builder.is_underfull(height);
+        match (is_touched || is_merged).then(|| self.read(at, height, fences)) {
+            Some(Ok(page)) if height > 0 => {
+                self.replace(at);
+                let branch = Branch::new(&page);
+                (0..=branch.separators).try_for_each(|index| {
+                    self.subtree(
+                        branch.child(index),
+                        height - 1,
+                        branch.fences(index, fences),
+                    )
+                })
+            }
+            Some(Ok(page)) => {
+                self.leaf(at, &page)?;
+                self.apply_while(is_by_upper)
+            }
+            // Dropping a table gets rid of its damaged leaves.
+            Some(Err(Error::Corrupted { .. }))
+                if height == 0 && cleared.is_some_and(|span| covers(span, fences)) =>
+            {
+                self.replace(at);
+                self.apply_while(is_by_upper)
+            }
+            Some(Err(error)) if is_touched => Err(error.into()),
+            _ => Ok(self.builder.push_subtree(
+                at,
+                height,
+                [lower, upper].map(Option::unwrap_or_default),
+            )?),
+        }
+    }
+
+    fn read(
+        &self,
+        at: PageRef,
+        height: usize,
+        fences: Fences<'_>,
+    ) -> Result<super::page_file::Page, Error> {
+        let page = self.tree.file.page(at, Reuse::Never)?;
+        let leaf = Leaf::new(&page);
+        match (page[0], height) {
+            (BRANCH, 1..) | (PACKED, 0) => Ok(page),
+            // A damaged key must not end up among the rows of another leaf.
+            (LEAF | WIDE_LEAF, 0)
+                if [0, leaf.len.saturating_sub(1)]
+                    .iter()
+                    .all(|row| is_within(&leaf.key(*row), fences)) =>
+            {
+                Ok(page)
+            }
+            _ => Err(self.tree.file.damaged(at)),
+        }
+    }
+
+    fn leaf(&mut self, at: PageRef, page: &[u8]) -> Result<(), Abort> {
+        if page[0] == PACKED {
+            let leaf = PackedLeaf::new(page);
+            for group in 0..leaf.groups() {
+                let mut kept = Ok(());
+                let visited = leaf.visit(group, |key, value| {
+                    match self.reach(key, value) {
+                        Ok(true) => {
+                            if let Err(error) = self.builder.push_row(key, value, None) {
+                                kept = Err(error.into());
+                            }
+                        }
+                        Ok(false) => {}
+                        Err(abort) => kept = Err(abort),
+                    }
+                    kept.is_ok()
+                });
+                kept?;
+                visited.ok_or_else(|| self.tree.file.damaged(at))?;
+            }
+        }
+        let leaf = Leaf::new(page);
+        let key = &mut leaf.prefix.to_vec();
+        for row in 0..leaf.len {
+            key.truncate(leaf.prefix.len());
+            key.extend_from_slice(leaf.suffix(row));
+            let (checksum, value) = leaf.value(row, key);
+            if self.reach(key, value)? {
+                if leaf.len == 1 && value.len() > LEAF_BYTES_MAX {
+                    return Ok(self.builder.push_single(at, key)?);
+                }
+                self.builder.push_row(key, value, Some(checksum))?;
+            }
+        }
+        self.replace(at);
+        Ok(())
+    }
+
+    /// Applies the edits in front of a stored row, and returns whether that stays.
+    fn reach(&mut self, key: &[u8], value: &[u8]) -> Result<bool, Abort> {
+        while let [span, later @ ..] = self.cleared
+            && !span.ends_after(key)
+        {
+            self.cleared = later;
+        }
+        let mut stays = self
+            .cleared
+            .first()
+            .is_none_or(|span| span.starts_after(key));
+        if self
+            .edits
+            .peek()
+            .is_some_and(|edit| !is_less(key, edit.key()))
+        {
+            self.apply_while(|edited| is_less(edited, key))?;
+            match self.edits.peek().filter(|edit| edit.key() == key) {
+                Some(Edit::Insert(row)) if stays => {
+                    let (table, key) = split_row_key(key).unwrap_or((TableId::META, &[]));
+                    return Err(Abort::Duplicate(DuplicateKey {
+                        table,
+                        key: key.to_vec(),
+                        first: value.to_vec(),
+                        second: row.value.to_vec(),
+                    }));
+                }
+                edit => stays &= edit.is_none(),
+            }
+        }
+        self.rows = self.rows.saturating_sub((!stays).into());
+        Ok(stays)
+    }
+
+    fn apply_while(&mut self, is_due: impl Fn(&[u8]) -> bool) -> Result<(), Abort> {
+        while let Some(edit) = self.edits.next_if(|edit| is_due(edit.key())) {
+            if self
+                .edits
+                .peek()
+                .is_some_and(|next| !is_less(edit.key(), next.key()))
+            {
+                return Err(self
+                    .tree
+                    .file
+                    .identity
+                    .corrupted("rows are out of order")
+                    .into());
+            }
+            if let Some(value) = edit.value() {
+                self.rows = self.rows.saturating_add(1);
+                self.builder.push_row(edit.key(), value, None)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn replace(&mut self, page: PageRef) {
+        match self.replaced.last_mut() {
+            Some(last) if last.end == page.block => last.end += page.blocks,
+            _ => self.replaced.push(page.extent()),
+        }
+    }
+}
+
+fn covers(span: &Span, (lower, upper): Fences<'_>) -> bool {
+    lower.is_some_and(|lower| !span.starts_after(lower))
+        && upper.is_some_and(|upper| span.ends_after(upper))
+}

@@ -1,0 +1,249 @@
+//! The commit protocol of a file, and the reuse of its pages.
+//!
+//! A commit writes its pages to free blocks and itself to the spare slot of the header, and syncs. Then it flips the header, and syncs again.
+//!
+//! Invariants:
+//! 1. No block is written that the last durable commit uses, or a tree that is still held.
+//! 2. A commit that fails changes nothing here. If its header may have reached the disk, the old one is restored before any other write.
+//! 3. After a failed sync, nothing is written.
+
+use std::io;
+use std::ops::{Bound, Range};
+use std::sync::{Arc, Weak};
+
+use super::builder::LEAF_ROWS_MAX;
+use super::free_list::FreeList;
+use super::header::{Commit, Header};
+use super::leaf::{Leaf, RowChecksum};
+use super::page::{BLOCK_BYTES, offset_of};
+use super::page_file::PageFile;
+use super::page_writer::PageWriter;
+use super::update::{Abort, Batch, update};
+use super::{Cursor, Tree};
+use crate::error::Error;
+use crate::fs::Backing;
+use crate::ids::TableId;
+use crate::rows::Direction;
+
+/// While a file is open, up to this much may be free at its end.
+const SLACK_BYTES: u64 = 4 << 20;
+
+pub(super) struct Writer {
+    /// The tree of the last commit.
+    pub tree: Arc<Tree>,
+    header: Header,
+    /// Whether the disk may have another header.
+    is_header_stale: bool,
+    has_failed_sync: bool,
+    /// Whether the next commit marks the file as closed.
+    pub is_ending: bool,
+    /// The blocks that the last commit does not use. They are read when they are first needed.
+    free: Option<FreeList>,
+    /// Earlier trees that may still be held, each with the blocks that it does not use.
+    retired: Vec<(Weak<Tree>, FreeList)>,
+}
+
+impl Writer {
+    /// Reads the last commit. An empty file gets its header with the first one.
+    pub fn open(file: &Arc<PageFile>) -> Result<Self, Error> {
+        let (backing, identity) = (file.backing()?, &file.identity);
+        let corrupted = |detail: &str| identity.corrupted(detail);
+        let length = backing
+            .length()
+            .map_err(|source| identity.io("read", source))?;
+        let mut header = match length {
+            0 => Header::new(),
+            _ if length < offset_of(1) => return Err(corrupted("it is cut short")),
+            _ => Header::read(&*backing).map_err(|source| identity.io("read", source))?,
+        };
+        let commit = header.commit(&*backing).filter(|_| header.is_sound());
+        let commit = commit.ok_or_else(|| corrupted("its header is damaged"))?;
+        if length < offset_of(commit.blocks) {
+            return Err(corrupted("it is cut short"));
+        }
+        if let Some(spare) = header.flipped().commit(&*backing)
+            && spare.number > commit.number
+        {
+            // In an open file, it is a commit that a crash has interrupted.
+            if !header.is_open() && spare.free_list.is_some() {
+                return Err(corrupted("its header is damaged"));
+            }
+            header = header.with_spare(&commit);
+        }
+        Ok(Self {
+            tree: Arc::new(Tree::new(file, commit)),
+            header,
+            is_header_stale: false,
+            has_failed_sync: false,
+            is_ending: false,
+            free: None,
+            retired: Vec::new(),
+        })
+    }
+
+    pub const fn is_marked(&self) -> bool {
+        self.header.is_open()
+    }
+
+    /// Marks the file as open or closed, durably.
+    pub fn mark(&mut self, backing: &dyn Backing, is_open: bool) -> Result<(), Error> {
+        let header = self.header.with_open(is_open);
+        if header != self.header || self.is_header_stale {
+            self.write_header(backing, &header)?;
+            (self.header, self.is_header_stale) = (header, false);
+        }
+        Ok(())
+    }
+
+    fn write_header(&mut self, backing: &dyn Backing, header: &Header) -> Result<(), Error> {
+        let identity = &self.tree.file.identity;
+        if self.has_failed_sync {
+            return Err(identity.io("sync", io::Error::other("an earlier sync has failed")));
+        }
+        self.is_header_stale = true;
+        backing
+            .write(0, &header.0)
+            .map_err(|source| identity.write_failed(source))?;
+        let synced = backing.sync();
+        self.has_failed_sync = synced.is_err();
+        synced.map_err(|source| identity.io("sync", source))
+    }
+
+    /// Makes the header durable that was read: a process that was killed may have left it in the cache of the operating system.
+    pub fn sync_header(&mut self, backing: &dyn Backing) -> Result<(), Error> {
+        // After a failed sync, only another write makes it dirty again.
+        self.is_header_stale = true;
+        match self.mark(backing, self.is_marked()) {
+            // A database on a full disk can still be read.
+            Err(_) if !self.has_failed_sync => backing
+                .sync()
+                .map_err(|source| self.tree.file.identity.io("sync", source)),
+            synced => synced,
+        }
+    }
+
+    /// Writes a commit to the spare slot, and flips the header.
+    fn activate(
+        &mut self,
+        backing: &dyn Backing,
+        commit: &Commit,
+        is_open: bool,
+    ) -> Result<(), Error> {
+        let prepared = self.header.with_spare(commit);
+        self.write_header(backing, &prepared)?;
+        let committed = prepared.flipped().with_open(is_open);
+        self.write_header(backing, &committed)?;
+        (self.header, self.is_header_stale) = (committed, false);
+        Ok(())
+    }
+
+    pub fn commit(&mut self, batch: Batch<'_, '_>) -> Result<(), Abort> {
+        let file = Arc::clone(&self.tree.file);
+        let backing = &*file.backing()?;
+        self.mark(backing, true)?;
+        if self.header.is_of_redb() {
+            // Its slot needs a page outside of the tree, which counts as free.
+            let commit = self.tree.commit;
+            self.activate(backing, &commit, true)?;
+        }
+        let before = self.free()?.clone();
+        self.retired.retain(|(tree, _)| tree.strong_count() > 0);
+        let writable = self
+            .retired
+            .iter()
+            .fold(before.clone(), |all, (_, free)| all.intersection(free));
+        let end = writable.end();
+        let mut pages = PageWriter::new(backing, &file.identity, before.clone(), writable);
+        // On a full disk, the pages would take what the WAL needs.
+        let (commit, replaced) = self
+            .write_pages(batch, &mut pages)
+            .inspect_err(|_| truncate(backing, end, 0))?;
+
+        self.activate(backing, &commit, !self.is_ending)?;
+        truncate(backing, pages.writable.end(), SLACK_BYTES);
+        self.free = Some(pages.free);
+        file.retire(replaced.iter().cloned().flatten());
+        self.retired.push((Arc::downgrade(&self.tree), before));
+        self.tree = Arc::new(Tree::new(&file, commit));
+        Ok(())
+    }
+
+    /// Returns the commit, and the blocks that it no longer uses.
+    fn write_pages(
+        &self,
+        batch: Batch<'_, '_>,
+        pages: &mut PageWriter<'_>,
+    ) -> Result<(Commit, Vec<Range<u64>>), Abort> {
+        let (mut commit, mut replaced) = update(&self.tree, batch, pages)?;
+        pages.flush()?;
+        replaced.extend(self.tree.commit.free_list.map(super::page::PageRef::extent));
+        // No reader survives the process, so the stored list has what readers hold now.
+        for extent in &replaced {
+            pages.free.insert(extent);
+        }
+        let mut page = pages.free.encode(&commit);
+        push_own_rows(&Tree::new(&self.tree.file, commit), &mut page)?;
+        let free_list = pages.write(&mut page)?;
+        pages.flush()?;
+        (commit.free_list, commit.blocks) = (Some(free_list), pages.free.end());
+        Ok((commit, replaced))
+    }
+
+    fn free(&mut self) -> Result<&FreeList, Error> {
+        let free = self
+            .free
+            .take()
+            .map_or_else(|| FreeList::of(&self.tree), Ok)?;
+        Ok(self.free.insert(free))
+    }
+
+    /// Returns the bytes of all pages of the last commit.
+    pub fn used_bytes(&mut self) -> Result<u64, Error> {
+        Ok(offset_of(self.free()?.used_blocks()))
+    }
+
+    /// Marks the file as closed, and cuts off its free end if it was written.
+    pub fn close(&mut self, backing: &dyn Backing) -> Result<(), Error> {
+        self.mark(backing, false)?;
+        if self.free.is_some() && self.tree.commit.free_list.is_some() {
+            truncate(backing, self.tree.commit.blocks, 0);
+        }
+        Ok(())
+    }
+}
+
+/// Cuts the file at a block, if more than `slack_bytes` follow. A failure costs only space.
+fn truncate(backing: &dyn Backing, end: u64, slack_bytes: u64) {
+    if backing
+        .length()
+        .is_ok_and(|length| length > offset_of(end) + slack_bytes)
+    {
+        let _ = backing.resize(offset_of(end));
+    }
+}
+
+/// Appends leaves with a copy of the system rows. Salvage could recover nothing without the catalog.
+fn push_own_rows(tree: &Tree, page: &mut Vec<u8>) -> Result<(), Error> {
+    let end = TableId::FIRST.to_bytes();
+    let mut cursor = Cursor::new(
+        tree,
+        (Bound::Unbounded, Bound::Excluded(&end)),
+        Direction::Ascending,
+    );
+    let mut rows = Vec::new();
+    while cursor.advance()? {
+        rows.extend(
+            cursor
+                .value()
+                .map(|value| (cursor.key().to_vec(), value.to_vec())),
+        );
+    }
+    for rows in rows.chunks(LEAF_ROWS_MAX) {
+        page.resize(page.len().next_multiple_of(BLOCK_BYTES), 0);
+        let rows = rows
+            .iter()
+            .map(|(key, value)| (&key[..], RowChecksum::of(key, value), &value[..]));
+        Leaf::write(&rows.collect::<Vec<_>>(), page);
+    }
+    Ok(())
+}

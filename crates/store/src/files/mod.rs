@@ -1,0 +1,326 @@
+//! The files in a database's folder: their creation, atomic replacement and deletion.
+//!
+//! Invariants:
+//! 1. A file is written under a temporary name, and renamed only when complete and durable.
+//! 2. Every open B+ tree file is listed here.
+//! 3. Only this crate's temporary names are removed. `data.redb` is renamed before its deletion.
+//! 4. The replacement of an encrypted file is encrypted.
+
+mod copy;
+mod damaged;
+mod keys;
+
+use std::io;
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, Weak};
+
+use crate::btree::{Engine, Identity, was_closed};
+use crate::encryption::MasterKeys;
+use crate::error::Error;
+use crate::fs::{Backing, DATA_FILE, Folder, OpenMode, parent};
+use crate::memory::MemoryBudget;
+use crate::sync::lock;
+use crate::write_set::Writes;
+
+/// A database that is being created.
+const NEW_FILE: &str = "data.redb.new";
+/// A database that is being compacted.
+const COMPACT_FILE: &str = "data.redb.compact";
+/// An incomplete Raft snapshot.
+const COPY_FILE: &str = "data.redb.copy";
+/// A database that is being deleted.
+const DELETED_FILE: &str = "data.redb.deleted";
+
+/// The buffer size for copying.
+const PIECE_BYTES: usize = 16 << 10;
+
+/// The files of one database.
+pub(crate) struct Files {
+    folder: Arc<dyn Folder>,
+    pub(crate) database: String,
+    pub(crate) memory: Arc<MemoryBudget>,
+    keys: Option<MasterKeys>,
+    /// Whether the file is encrypted, as it was found or made.
+    is_encrypted: AtomicBool,
+    /// Every file opened and, perhaps, still in use by a snapshot.
+    engines: Mutex<Vec<Weak<Engine>>>,
+    /// Whether the database is deleted. Held while its file is replaced or deleted.
+    is_deleted: Mutex<bool>,
+}
+
+impl Files {
+    pub(crate) fn new(
+        folder: Arc<dyn Folder>,
+        database: &str,
+        memory: Arc<MemoryBudget>,
+        keys: Option<MasterKeys>,
+    ) -> Self {
+        Self {
+            folder,
+            database: database.to_owned(),
+            memory,
+            keys,
+            is_encrypted: AtomicBool::new(false),
+            engines: Mutex::new(Vec::new()),
+            is_deleted: Mutex::new(false),
+        }
+    }
+
+    fn path(&self, file: &str) -> String {
+        format!("{}/{file}", self.database)
+    }
+
+    fn io<T>(&self, action: &'static str, path: &str, result: io::Result<T>) -> Result<T, Error> {
+        result.map_err(|source| self.folder.error(action, path, source))
+    }
+
+    fn engine(&self, file: Arc<dyn Backing>, read_only: bool) -> Result<Arc<Engine>, Error> {
+        let path = self.data_path();
+        let identity = Identity::new(self.database.clone(), path);
+        let engine = Arc::new(Engine::open(identity, file, &self.memory, read_only)?);
+        let mut engines = lock(&self.engines);
+        engines.retain(|engine| engine.strong_count() > 0);
+        engines.push(Arc::downgrade(&engine));
+        Ok(engine)
+    }
+
+    fn open_existing(&self, mode: OpenMode) -> Result<Option<Arc<dyn Backing>>, Error> {
+        let path = self.path(DATA_FILE);
+        let file = match self.folder.open(&path, mode) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+            opened => self.io("open", &path, opened)?,
+        };
+        let file = self.decrypted(&path, file)?;
+        // The B+ tree would treat an empty file as a new database, and hide the loss.
+        if self.io("read", &path, file.length())? == 0 {
+            return Err(Error::Corrupted {
+                path: self.folder.locate(&path),
+                detail: "the file is empty".to_owned(),
+            });
+        }
+        Ok(Some(file))
+    }
+
+    /// Returns whether the file is dirty, so that some commits may be only in the WAL.
+    pub(crate) fn needs_log(&self) -> Result<bool, Error> {
+        let Some(file) = self.open_existing(OpenMode::Read)? else {
+            return Ok(false);
+        };
+        let path = self.path(DATA_FILE);
+        if self.io("read", &path, was_closed(&*file))? {
+            return Ok(false);
+        }
+        Ok(self.open(true)?.wal_position()?.is_some())
+    }
+
+    /// Opens the file, which must be there.
+    pub(crate) fn open(&self, read_only: bool) -> Result<Arc<Engine>, Error> {
+        let mode = if read_only {
+            OpenMode::Read
+        } else {
+            OpenMode::Write
+        };
+        let Some(file) = self.open_existing(mode)? else {
+            return Err(Error::DatabaseNotFound(self.database.clone()));
+        };
+        self.engine(file, read_only)
+    }
+
+    /// Creates the database file as a copy of `content`, which must be cleanly closed.
+    pub(crate) fn create(&self, content: &dyn Backing, is_encrypted: bool) -> Result<(), Error> {
+        self.remove_if_there(COPY_FILE)?;
+        self.remove_leftovers()?;
+        let folder = self.folder.create_folder(&self.database);
+        self.io("create", &self.database, folder)?;
+        let created = self.create_new(content, is_encrypted);
+        if created.is_err() {
+            // Free the space, in case the disk is full.
+            let _ = self.remove_if_there(NEW_FILE);
+        }
+        created
+    }
+
+    fn create_new(&self, content: &dyn Backing, is_encrypted: bool) -> Result<(), Error> {
+        let path = self.path(NEW_FILE);
+        let file = self.io("create", &path, self.folder.open(&path, OpenMode::Create))?;
+        let file = self.begin(&path, file, is_encrypted)?;
+        self.io("write", &path, copy(content, &*file))?;
+        self.io("sync", &path, file.sync())?;
+        self.rename(NEW_FILE, DATA_FILE)
+    }
+
+    /// Makes an empty database in a folder in memory, where no crash can leave half of it.
+    pub(crate) fn create_in_memory(&self, first_rows: &Writes) -> Result<(), Error> {
+        let engine = self.create_file(DATA_FILE, false)?;
+        engine.write(first_rows)?;
+        self.close(false, true)
+    }
+
+    fn create_file(&self, name: &str, is_encrypted: bool) -> Result<Arc<Engine>, Error> {
+        let path = self.path(name);
+        let file = self.io("create", &path, self.folder.open(&path, OpenMode::Create))?;
+        let file = self.begin(&path, file, is_encrypted)?;
+        self.engine(file, false)
+    }
+
+    pub(crate) fn data_path(&self) -> PathBuf {
+        self.folder.locate(&self.path(DATA_FILE))
+    }
+
+    /// Renames a file durably.
+    fn rename(&self, from: &str, to: &str) -> Result<(), Error> {
+        let (from, to) = (self.path(from), self.path(to));
+        self.io("rename", &from, self.folder.rename(&from, &to))?;
+        self.folder.sync_names(&self.database)
+    }
+
+    /// Returns the length of the database file.
+    pub(crate) fn bytes(&self) -> Result<u64, Error> {
+        if !self.exists(DATA_FILE)? {
+            return Ok(0); // It has nothing yet.
+        }
+        let path = self.path(DATA_FILE);
+        let file = self.io("read", &path, self.folder.open(&path, OpenMode::Read))?;
+        self.io("read", &path, file.length())
+    }
+
+    /// Fails if the file was removed from outside. It can be written still, but all of it is gone once it is closed.
+    pub(crate) fn check_present(&self) -> Result<(), Error> {
+        // A running deletion has renamed the file. It may be waiting for the WAL, and so for the caller.
+        let Ok(is_deleted) = self.is_deleted.try_lock() else {
+            return Ok(());
+        };
+        if *is_deleted || self.exists(DATA_FILE)? || self.is_being_deleted()? {
+            return Ok(());
+        }
+        let source = io::Error::new(io::ErrorKind::NotFound, "it was removed while in use");
+        self.io("write", &self.path(DATA_FILE), Err(source))
+    }
+
+    fn exists(&self, name: &str) -> Result<bool, Error> {
+        self.folder.has(&self.path(name))
+    }
+
+    fn remove_if_there(&self, name: &str) -> Result<(), Error> {
+        self.folder.remove_if_exists(&self.path(name))
+    }
+
+    /// Removes temporary files that cannot be resumed.
+    pub(crate) fn remove_leftovers(&self) -> Result<(), Error> {
+        for leftover in [NEW_FILE, COMPACT_FILE, DELETED_FILE] {
+            self.remove_if_there(leftover)?;
+        }
+        Ok(())
+    }
+
+    /// Renames the file durably for deletion, then runs `forget`. [`remove`](Self::remove) unlinks it later. A failure
+    /// restores the name, unless `is_undecided` says that the outcome of `forget` is unknown until reopening.
+    pub(crate) fn delete<E: From<Error>>(
+        &self,
+        forget: impl FnOnce() -> Result<(), E>,
+        is_undecided: impl FnOnce() -> bool,
+    ) -> Result<(), E> {
+        let mut is_deleted = lock(&self.is_deleted);
+        let renamed = self.rename(DATA_FILE, DELETED_FILE);
+        if let Err(error) = renamed.map_err(E::from).and_then(|()| forget()) {
+            if !is_undecided() && matches!(self.exists(DATA_FILE), Ok(false)) {
+                // If this fails as well, the next opening does it.
+                let _ = self.restore();
+            }
+            return Err(error);
+        }
+        *is_deleted = true;
+        Ok(())
+    }
+
+    /// Whether a deletion was begun and not finished.
+    pub(crate) fn is_being_deleted(&self) -> Result<bool, Error> {
+        self.exists(DELETED_FILE)
+    }
+
+    /// Rolls back an unfinished deletion.
+    pub(crate) fn restore(&self) -> Result<(), Error> {
+        self.rename(DELETED_FILE, DATA_FILE)
+    }
+
+    /// Removes what is left of a deleted database, and the folder if there is nothing else in it.
+    pub(crate) fn remove(&self) -> Result<(), Error> {
+        self.remove_if_there(COPY_FILE)?;
+        let deleted = self.folder.open(&self.path(DELETED_FILE), OpenMode::Write);
+        self.remove_leftovers()?;
+        match self.folder.remove_folder(&self.database) {
+            Err(error) if error.kind() == io::ErrorKind::DirectoryNotEmpty => return Ok(()),
+            removed => self.io("remove", &self.database, removed)?,
+        }
+        let parent = parent(&self.database);
+        self.folder.sync_names(parent)?;
+        if let Ok(deleted) = deleted {
+            crate::fs::reclaim(deleted);
+        }
+        Ok(())
+    }
+
+    /// Makes the file to compact into.
+    pub(crate) fn create_fresh(&self, is_encrypted: bool) -> Result<Arc<Engine>, Error> {
+        self.create_file(COMPACT_FILE, is_encrypted)
+    }
+
+    /// Replaces the database file by the compacted one.
+    pub(crate) fn adopt_fresh(&self, is_encrypted: bool) -> Result<(), Error> {
+        let is_deleted = lock(&self.is_deleted);
+        if *is_deleted {
+            return Err(Error::DatabaseDeleted(self.database.clone()));
+        }
+        self.rename(COMPACT_FILE, DATA_FILE)?;
+        self.is_encrypted.store(is_encrypted, Ordering::Release);
+        Ok(())
+    }
+
+    /// Removes the file of a failed compaction. If that fails, the next opening does it.
+    pub(crate) fn remove_fresh(&self) {
+        let _ = self.remove_if_there(COMPACT_FILE);
+    }
+
+    /// Opens the raw database file for reading.
+    pub(crate) fn handle(&self) -> Option<Arc<dyn Backing>> {
+        self.folder.open(&self.path(DATA_FILE), OpenMode::Read).ok()
+    }
+
+    /// Returns the number of open B+ tree files. A snapshot from before a compaction holds the old one.
+    pub(crate) fn open_count(&self) -> usize {
+        lock(&self.engines)
+            .iter()
+            .filter(|engine| engine.strong_count() > 0)
+            .count()
+    }
+
+    /// Closes all files, which fails the remaining snapshots. `is_complete` says whether all commits are checkpointed.
+    pub(crate) fn close(&self, deleted: bool, is_complete: bool) -> Result<(), Error> {
+        let engines = std::mem::take(&mut *lock(&self.engines));
+        let mut result = Ok(());
+        for engine in engines.iter().filter_map(Weak::upgrade) {
+            result = result.and(engine.close(deleted, is_complete));
+        }
+        result
+    }
+}
+
+/// Copies a file into an empty one, leaving holes for zeros.
+fn copy(from: &dyn Backing, to: &dyn Backing) -> io::Result<()> {
+    const ZEROS: [u8; PIECE_BYTES] = [0; PIECE_BYTES];
+    let length = from.length()?;
+    to.resize(length)?;
+    let mut piece = vec![0; PIECE_BYTES];
+    let mut at = 0;
+    while at < length {
+        let left = usize::try_from(length - at).unwrap_or(PIECE_BYTES);
+        piece.truncate(left);
+        from.read(at, &mut piece)?;
+        if piece != ZEROS[..piece.len()] {
+            to.write(at, &piece)?;
+        }
+        at += piece.len() as u64;
+    }
+    Ok(())
+}

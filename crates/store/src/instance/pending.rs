@@ -1,0 +1,162 @@
+//! The pending commit: a submitted transaction's result, available once the commit is durable.
+
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll, Waker};
+use std::time::Instant;
+
+use super::Inner;
+use crate::error::Error;
+use crate::txn::Node;
+
+/// The result of a [submitted](crate::Database::submit) transaction. [Wait](Self::wait) for it, or await it.
+///
+/// Later transactions already read its writes; snapshots do not. The result, even an error, is withheld until every
+/// write that the plan could read is durable.
+///
+/// As a future it needs no particular runtime, and polling neither waits nor does I/O. The store's WAL writer thread
+/// does the sync; in a replicated database, [`Replica::apply`](crate::Replica::apply) wakes the task. Dropping a
+/// `Pending` does not cancel the transaction: it still becomes durable and visible.
+#[must_use = "only waiting or awaiting shows whether the transaction committed"]
+pub struct Pending<T, E> {
+    /// `None` after the future has completed.
+    pub(crate) result: Option<Result<T, E>>,
+    pub(crate) commit: PendingCommit,
+}
+
+/// The part of a [`Pending`] that is independent of its result type.
+pub(crate) struct PendingCommit {
+    database: Arc<Inner>,
+    /// The transaction's own write set or, if it has none, the last one that it could read.
+    node: Arc<Node>,
+    pub(crate) changes_tables: bool,
+    /// The end of planning, for the commit latency. `None` unless it is a transaction with writes.
+    pub(crate) since: Option<Instant>,
+    /// The waker that was registered last.
+    waker: Option<Waker>,
+    is_finished: bool,
+}
+
+impl<T, E: From<Error>> Pending<T, E> {
+    /// Blocks until the transaction is durable and visible. Leads the group commit if no other thread does, which
+    /// makes all transactions submitted so far durable together.
+    ///
+    /// # Errors
+    ///
+    /// Those of the plan, [`Error::CommitFailed`] and [`Error::Poisoned`]. In a replicated database also
+    /// [`Error::Displaced`] and [`Error::Undecided`].
+    pub fn wait(mut self) -> Result<T, E> {
+        self.commit.wait()?;
+        self.take_result()
+    }
+
+    /// Returns whether the outcome is known, so that [`wait`](Self::wait) returns at once. Starts no sync.
+    pub fn is_ready(&self) -> bool {
+        self.commit.database.pipeline.is_ready(&self.commit.node)
+    }
+
+    /// Transforms the plan's result. `change` runs now, before the commit is durable.
+    pub fn map<U, F>(self, change: impl FnOnce(Result<T, E>) -> Result<U, F>) -> Pending<U, F> {
+        Pending {
+            result: self.result.map(change),
+            commit: self.commit,
+        }
+    }
+
+    pub(crate) fn take_result(&mut self) -> Result<T, E> {
+        self.result
+            .take()
+            .expect("a completed future is not used again")
+    }
+}
+
+// The result is never pinned.
+impl<T, E> Unpin for Pending<T, E> {}
+
+impl<T, E: From<Error>> Future for Pending<T, E> {
+    type Output = Result<T, E>;
+
+    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
+        self.commit
+            .poll(context.waker())?
+            .map(|()| self.take_result())
+    }
+}
+
+impl<T, E> std::fmt::Debug for Pending<T, E> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "Pending({:?})", self.commit.database.name)
+    }
+}
+
+impl PendingCommit {
+    pub(crate) fn new(database: &Arc<Inner>, node: Arc<Node>) -> Self {
+        Self {
+            database: Arc::clone(database),
+            node,
+            changes_tables: false,
+            since: None,
+            waker: None,
+            is_finished: false,
+        }
+    }
+
+    pub(crate) fn wait(&mut self) -> Result<(), Error> {
+        self.is_finished = true;
+        self.database.finish(&self.node, self.changes_tables)?;
+        if let Some(since) = self.since {
+            self.database.counters.add_commit(since.elapsed());
+        }
+        Ok(())
+    }
+
+    fn poll(&mut self, waker: &Waker) -> Poll<Result<(), Error>> {
+        self.database.process.check()?;
+        let pipeline = &self.database.pipeline;
+        if pipeline.is_ready(&self.node) {
+            return Poll::Ready(self.wait());
+        }
+        // A registered waker is woken only when the commit is ready, so one registration is enough.
+        if !self
+            .waker
+            .as_ref()
+            .is_some_and(|known| known.will_wake(waker))
+        {
+            self.waker = Some(waker.clone());
+            if let Some(group) = pipeline.group() {
+                group.register(&self.node, waker);
+                if pipeline.is_ready(&self.node) {
+                    return Poll::Ready(self.wait());
+                }
+            } else {
+                self.finish_in_background(waker);
+            }
+        }
+        Poll::Pending
+    }
+
+    fn finish_in_background(&self, waker: &Waker) {
+        self.database
+            .wal_writer
+            .send(super::wal_writer::SyncRequest {
+                database: Arc::clone(&self.database),
+                node: Arc::clone(&self.node),
+                changes_tables: self.changes_tables,
+                waker: waker.clone(),
+            });
+    }
+}
+
+impl Drop for PendingCommit {
+    fn drop(&mut self) {
+        if self.is_finished || self.database.process.is_forked() {
+            return;
+        }
+        let pipeline = &self.database.pipeline;
+        if pipeline.is_ready(&self.node) {
+            let _ = self.wait();
+        } else if self.waker.is_none() && pipeline.group().is_none() {
+            self.finish_in_background(Waker::noop());
+        }
+    }
+}

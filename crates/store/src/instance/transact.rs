@@ -1,0 +1,171 @@
+//! The optimistic transaction loop: plan, validate, and retry on a conflict.
+//!
+//! Planning holds no lock. If admission finds the read set outdated, the transaction is planned again, from the fourth
+//! attempt on with a [lease](crate::txn::Leases).
+//!
+//! Invariants:
+//! 1. No result is returned that depends on a write which is not durable yet.
+//! 2. A panic in the caller's closure propagates and leaves no state behind.
+
+use std::cell::RefCell;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use super::pending::PendingCommit;
+use super::{Inner, Pending};
+use crate::error::Error;
+use crate::ids::LogIndex;
+use crate::txn::{Admission, Attempts, Draft, Head, Kind, Node, Plan};
+
+/// The time that a transaction waits for this node to become the leader. A new Raft group needs one election.
+const PATIENCE: Duration = Duration::from_secs(3);
+
+impl Inner {
+    /// Refuses writes to a read-only store, and from within a plan.
+    pub(crate) fn check_write(&self) -> Result<(), Error> {
+        self.process.check()?;
+        if self.checkpointer.read_only {
+            return Err(Error::ReadOnly);
+        }
+        if Planning::is_active(self) {
+            return Err(Error::NestedWrite {
+                database: self.name.clone(),
+            });
+        }
+        Ok(())
+    }
+
+    /// Waits until an admitted write set is committed.
+    pub(crate) fn finish(&self, node: &Node, changes_tables: bool) -> Result<(), Error> {
+        let finished = self.pipeline.wait_for(node);
+        self.checkpointer.start_due_checkpoint();
+        if finished.is_ok() && changes_tables {
+            self.sweeper.start();
+        }
+        finished
+    }
+
+    /// Runs a transaction to its commit. Retries if another leader's entry displaces it.
+    pub(crate) fn carry_out<T, E: From<Error>>(
+        self: &Arc<Self>,
+        kind: Kind,
+        plan: &mut dyn FnMut(&mut Plan<'_>) -> Result<T, E>,
+    ) -> Result<(T, Option<LogIndex>), E> {
+        loop {
+            let mut pending = self.submit(kind, plan)?;
+            match pending.commit.wait() {
+                Err(Error::Displaced { .. }) => {}
+                Err(error) => return Err(error.into()),
+                Ok(()) => return pending.take_result(),
+            }
+        }
+    }
+
+    /// Plans a transaction until it is admitted.
+    pub(crate) fn submit<T, E: From<Error>>(
+        self: &Arc<Self>,
+        kind: Kind,
+        plan: &mut dyn FnMut(&mut Plan<'_>) -> Result<T, E>,
+    ) -> Result<Pending<(T, Option<LogIndex>), E>, Error> {
+        let mut last = None;
+        let submitted = self.plan_until_admitted(kind, &mut |planned| {
+            last = None; // The outcome of an outdated attempt may hold what this one needs.
+            last.insert(plan(planned)).is_ok()
+        })?;
+        let last = last.expect("the plan runs at least once");
+        Ok(submitted.map(|index| Ok((last?, index?))))
+    }
+
+    /// The non-generic part of `submit`. `plan` returns whether it succeeded.
+    fn plan_until_admitted(
+        self: &Arc<Self>,
+        kind: Kind,
+        plan: &mut dyn FnMut(&mut Plan<'_>) -> bool,
+    ) -> Result<Pending<Option<LogIndex>, Error>, Error> {
+        self.check_write()?;
+        self.file.make_room()?;
+        let pending = |result, node| Pending {
+            result: Some(result),
+            commit: PendingCommit::new(self, node),
+        };
+        let mut attempts = Attempts::new(&self.leases);
+        let mut patience = None;
+        loop {
+            attempts.next();
+            let head = self.file.head()?;
+            let draft = match self.draft(&head, kind, plan) {
+                Ok(Some(draft)) => draft,
+                // The error may depend on a write that is not durable yet.
+                failed => return Ok(pending(failed.map(|_| None), head.tail)),
+            };
+            let changes_tables = draft.catalog.is_some();
+            let since = (kind == Kind::Transaction).then(Instant::now);
+            let admission = match self.checkpointer.admit(draft, &head) {
+                Err(Error::NotLeading { .. }) if self.will_lead(&mut patience) => continue,
+                admission => admission?,
+            };
+            return Ok(match admission {
+                Admission::Admitted(node) => {
+                    let mut pending = pending(Ok(Some(node.progress.index)), node);
+                    pending.commit.changes_tables = changes_tables;
+                    pending.commit.since = since;
+                    pending
+                }
+                Admission::Nothing(node) => pending(Ok(None), node),
+                Admission::Refused(node, error) => pending(Err(error), node),
+                Admission::Conflict => {
+                    self.counters.add_conflict();
+                    continue;
+                }
+            });
+        }
+    }
+
+    /// Waits for an expected election, and returns whether this node leads. `deadline` spans all attempts.
+    fn will_lead(&self, patience: &mut Option<Instant>) -> bool {
+        let until = *patience.get_or_insert_with(|| Instant::now() + PATIENCE);
+        let group = self.pipeline.group();
+        group.is_some_and(|group| group.wait_for_lead(until)) && Instant::now() < until
+    }
+
+    /// Runs the user's plan. There is no draft if it fails.
+    fn draft(
+        &self,
+        head: &Head,
+        kind: Kind,
+        plan: &mut dyn FnMut(&mut Plan<'_>) -> bool,
+    ) -> Result<Option<Draft>, Error> {
+        let mut planned = Plan::new(head, kind);
+        let has_succeeded = {
+            let _planning = Planning::begin(self);
+            plan(&mut planned)
+        };
+        has_succeeded.then(|| planned.into_draft()).transpose()
+    }
+}
+
+thread_local! {
+    /// The databases this thread runs plans for, by address.
+    static PLANNING: RefCell<Vec<usize>> = const { RefCell::new(Vec::new()) };
+}
+
+/// A guard that marks this thread as planning. Nested writes are refused, because they would wait for the outer plan's
+/// lease and then conflict with it.
+struct Planning;
+
+impl Planning {
+    fn begin(inner: &Inner) -> Self {
+        PLANNING.with_borrow_mut(|planning| planning.push(std::ptr::from_ref(inner).addr()));
+        Self
+    }
+
+    fn is_active(inner: &Inner) -> bool {
+        PLANNING.with_borrow(|planning| planning.contains(&std::ptr::from_ref(inner).addr()))
+    }
+}
+
+impl Drop for Planning {
+    fn drop(&mut self) {
+        PLANNING.with_borrow_mut(Vec::pop);
+    }
+}

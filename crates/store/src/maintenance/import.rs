@@ -1,0 +1,347 @@
+//! Bulk import: writes rebuildable rows, such as a new index, straight to the file, bypassing the WAL and memtables.
+//!
+//! The rows are buffered, sorted, and written in one B+ tree commit. The caller ensures that no other thread writes to
+//! the table.
+//!
+//! Invariants:
+//! 1. An import is atomic, and durable when [`import`] returns.
+//! 2. No write set outside the file overlaps the imported range. Its older rows would hide the new ones.
+//! 3. The target table is not dropped, so a sweep misses no row, and its creation is durable.
+
+use std::collections::BTreeMap;
+use std::ops::{Bound, ControlFlow};
+
+use crate::error::Error;
+use crate::ids::{Scope, TableId};
+use crate::instance::Inner;
+use crate::mvcc::Layer;
+use crate::rows::{Direction, DuplicateKey, Row, TABLE_BYTES, check_size};
+use crate::sync::lock;
+
+/// Rows to be [imported](crate::Database::import), in any order.
+#[derive(Debug, Default)]
+pub struct Import {
+    /// Keys of rows and values, one after the other.
+    bytes: Vec<u8>,
+    /// The rows of each table.
+    tables: BTreeMap<TableId, Vec<Place>>,
+    /// The first row that cannot be stored.
+    refused: Option<Error>,
+}
+
+/// The location of a row in the buffer, and the 8 key bytes that it was last sorted by.
+#[derive(Clone, Copy, Debug)]
+struct Place {
+    prefix: u64,
+    start: usize,
+    key_bytes: u32,
+    value_bytes: u32,
+}
+
+impl Import {
+    /// Adds a row. `key` and `value` each append their bytes to the given buffer.
+    pub fn put(
+        &mut self,
+        table: TableId,
+        key: impl FnOnce(&mut Vec<u8>),
+        value: impl FnOnce(&mut Vec<u8>),
+    ) {
+        let start = self.bytes.len();
+        reserve_mapped(&mut self.bytes).extend_from_slice(&table.to_bytes());
+        key(&mut self.bytes);
+        let value_start = self.bytes.len();
+        value(&mut self.bytes);
+        let key = &self.bytes[start + TABLE_BYTES..value_start];
+        let (key_bytes, value_bytes) = (key.len(), self.bytes.len() - value_start);
+        match check_size(table, key_bytes, value_bytes) {
+            #[allow(clippy::cast_possible_truncation)] // Both limits are below 4 GiB.
+            Ok(()) => {
+                let place = Place {
+                    prefix: 0,
+                    start,
+                    key_bytes: key_bytes as u32,
+                    value_bytes: value_bytes as u32,
+                };
+                reserve_mapped(self.tables.entry(table).or_default()).push(place);
+            }
+            Err(error) => {
+                self.refused.get_or_insert(error);
+                self.bytes.truncate(start);
+            }
+        }
+    }
+
+    /// Appends the rows of another import.
+    pub fn append(&mut self, other: Self) {
+        let moved = self.bytes.len();
+        reserve_mapped(&mut self.bytes).extend_from_slice(&other.bytes);
+        for (table, places) in other.tables {
+            let places = places.into_iter().map(|place| Place {
+                start: place.start + moved,
+                ..place
+            });
+            reserve_mapped(self.tables.entry(table).or_default()).extend(places);
+        }
+        if let Some(error) = other.refused {
+            self.refused.get_or_insert(error);
+        }
+    }
+
+    /// The memory that the rows take.
+    pub fn bytes(&self) -> usize {
+        let places = self.tables.values().map(|places| size_of_val(&places[..]));
+        self.bytes.len() + places.sum::<usize>()
+    }
+
+    fn row(&self, place: &Place) -> Row<'_> {
+        let value_start = place.start + TABLE_BYTES + place.key_bytes as usize;
+        Row {
+            row_key: &self.bytes[place.start..value_start],
+            value: &self.bytes[value_start..][..place.value_bytes as usize],
+        }
+    }
+
+    /// Sorts the rows by key, stably.
+    fn sort(&mut self) {
+        let mut tables = std::mem::take(&mut self.tables);
+        for places in tables.values_mut() {
+            self.sort_from(0, places);
+        }
+        self.tables = tables;
+    }
+
+    /// Sorts rows whose keys agree up to byte `depth`, 8 bytes at a time (multikey sort), so that few comparisons read a key.
+    fn sort_from(&self, depth: usize, places: &mut [Place]) {
+        const DEPTH_MAX: usize = 32;
+        const SHORT_RUN: usize = 4;
+        for place in &mut *places {
+            place.prefix = prefix(
+                self.row(place)
+                    .row_key
+                    .get(TABLE_BYTES + depth..)
+                    .unwrap_or_default(),
+            );
+        }
+        places.sort_unstable_by_key(|place| place.prefix);
+        for run in places.chunk_by_mut(|one, next| one.prefix == next.prefix) {
+            if run.len() <= SHORT_RUN || depth == DEPTH_MAX {
+                run.sort_unstable_by_key(|place| (self.row(place).row_key, place.start));
+            } else {
+                self.sort_from(depth + 8, run);
+            }
+        }
+    }
+
+    /// Returns the earliest duplicate key. The rows must be sorted.
+    fn twice(&self) -> Option<DuplicateKey> {
+        let pairs = self.tables.iter().flat_map(|(table, places)| {
+            let pairs = places.windows(2).map(|pair| (&pair[0], &pair[1]));
+            pairs.map(|(one, other)| (*table, one, other))
+        });
+        let twice = pairs.filter(|(_, one, other)| {
+            one.prefix == other.prefix && self.row(one).row_key == self.row(other).row_key
+        });
+        let (table, one, other) = twice.min_by_key(|(_, _, other)| other.start)?;
+        let (one, other) = (self.row(one), self.row(other));
+        Some(DuplicateKey {
+            table,
+            key: one.row_key[TABLE_BYTES..].to_vec(),
+            first: one.value.to_vec(),
+            second: other.value.to_vec(),
+        })
+    }
+
+    /// The rows, which are sorted.
+    pub(crate) fn rows(&self) -> impl Iterator<Item = Row<'_>> {
+        let places = self.tables.values().flatten();
+        places.map(|place| self.row(place))
+    }
+
+    /// Each table with its least and its greatest key, of rows that are sorted.
+    fn tables(&self) -> impl Iterator<Item = (TableId, &[u8], &[u8])> {
+        self.tables.iter().filter_map(|(table, places)| {
+            let key = |place| &self.row(place).row_key[TABLE_BYTES..];
+            Some((*table, key(places.first()?), key(places.last()?)))
+        })
+    }
+}
+
+/// Gives a buffer that is getting long a mapping of its own, whose unused part takes no memory. Below 32 MiB, glibc may keep it and each
+/// of its earlier sizes in the arena of this thread for good (`M_MMAP_THRESHOLD` in `mallopt(3)`).
+#[inline]
+fn reserve_mapped<T>(buffer: &mut Vec<T>) -> &mut Vec<T> {
+    const MAPPED_BYTES: usize = 32 << 20;
+    if cfg!(target_env = "gnu")
+        && (384 << 10..MAPPED_BYTES).contains(&(buffer.capacity() * size_of::<T>()))
+    {
+        // Without it, the buffer grows as usual.
+        let _ = buffer.try_reserve_exact(MAPPED_BYTES / size_of::<T>() + 1);
+    }
+    buffer
+}
+
+/// The first bytes of a key as a number that sorts as they do.
+fn prefix(key: &[u8]) -> u64 {
+    if let Some(first) = key.first_chunk() {
+        return u64::from_be_bytes(*first);
+    }
+    let mut prefix = [0; 8];
+    prefix[..key.len()].copy_from_slice(key);
+    u64::from_be_bytes(prefix)
+}
+
+/// Writes rows to the file, unless one of their keys exists.
+pub(crate) fn import(inner: &Inner, rows: &mut Import) -> Result<Option<DuplicateKey>, Error> {
+    inner.check_write()?;
+    if let Some(error) = rows.refused.take() {
+        return Err(error);
+    }
+    if rows.tables.is_empty() {
+        return Ok(None);
+    }
+    rows.sort();
+    if let Some(taken) = rows.twice() {
+        return Ok(Some(taken));
+    }
+    let _importing = lock(&inner.sweeper.importing);
+    let _maintenance = inner.file.maintain()?;
+    check_tables(inner, rows)?;
+    inner
+        .checkpointer
+        .begin_writing(&inner.pipeline.last_published())?;
+    inner.pipeline.sync()?;
+    if is_in_memory(inner, rows)? {
+        inner.checkpointer.flush_locked()?;
+        if is_in_memory(inner, rows)? {
+            return Err(Error::ImportDisturbed {
+                database: inner.name.clone(),
+            });
+        }
+    }
+    let published = inner.pipeline.last_published();
+    let engine = &published.stored.engine;
+    let written = engine.import(rows.rows(), &inner.checkpointer.packed_tables());
+    let after = match written.map_err(|error| inner.checkpointer.writing_failed(error))? {
+        ControlFlow::Break(taken) => return Ok(Some(taken)),
+        ControlFlow::Continue(after) => after,
+    };
+    inner.checkpointer.publish_tree(after, engine);
+    Ok(None)
+}
+
+fn check_tables(inner: &Inner, rows: &Import) -> Result<(), Error> {
+    inner.pipeline.check_usable()?;
+    let mut tables = rows.tables.keys().copied();
+    if inner.pipeline.group().is_some()
+        && let Some(table) = tables.find(|table| table.scope() == Scope::Replicated)
+    {
+        return Err(Error::ReplicatedInImport { table });
+    }
+    let published = inner.pipeline.last_published();
+    rows.tables()
+        .try_for_each(|(table, _, _)| published.check_table(table))
+}
+
+/// Returns whether a memtable or a queued write set overlaps the rows' key range.
+fn is_in_memory(inner: &Inner, rows: &Import) -> Result<bool, Error> {
+    let head = inner.pipeline.head()?.ok_or(Error::Closed)?;
+    for (table, first, last) in rows.tables() {
+        let range = (Bound::Included(first), Bound::Included(last));
+        let mut queued = head
+            .queued
+            .iter()
+            .filter_map(|node| node.writes.table(table));
+        let is_queued = queued.any(|writes| writes.range::<[u8], _>(range).next().is_some());
+        let layers = head.published.layers(table, range, Direction::Ascending);
+        if is_queued || layers.into_iter().any(Layer::has_any) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const TABLES: [TableId; 2] = [TableId::new(20), TableId::new(21)];
+
+    fn put(rows: &mut Import, table: TableId, key: &[u8], value: &[u8]) {
+        rows.put(
+            table,
+            |bytes| bytes.extend_from_slice(key),
+            |bytes| bytes.extend_from_slice(value),
+        );
+    }
+
+    #[test]
+    fn rows_are_sorted_by_table_and_key_whatever_their_keys_begin_with() {
+        let keys = [
+            &b""[..],
+            b"\0",
+            b"\0\0",
+            b"aaaaaaaa",
+            b"aaaaaaaaa",
+            b"aaaaaaaab",
+            b"b",
+        ];
+        let mut rows = Import::default();
+        let mut others = Import::default();
+        let mut expected = Vec::new();
+        for (number, key) in keys.iter().enumerate().rev() {
+            for table in TABLES {
+                let rows = if number % 2 == 0 {
+                    &mut rows
+                } else {
+                    &mut others
+                };
+                put(rows, table, key, &[7; 3]);
+                expected.push([&table.to_bytes(), *key].concat());
+            }
+        }
+        rows.append(others);
+        rows.sort();
+        expected.sort();
+        assert!(rows.rows().map(|row| row.row_key).eq(&expected));
+        assert_eq!(rows.twice(), None);
+        let tables = rows.tables().collect::<Vec<_>>();
+        assert_eq!(tables, TABLES.map(|table| (table, &b""[..], &b"b"[..])));
+    }
+
+    #[test]
+    fn keys_that_differ_late_or_in_trailing_zeros_are_sorted() {
+        let mut rows = Import::default();
+        for number in (0..300_usize).map(|number| number * 7 % 300) {
+            let key = [vec![0; number / 5], vec![1; number % 5]].concat();
+            put(&mut rows, TABLES[0], &key, b"");
+        }
+        rows.sort();
+        assert!(
+            rows.rows()
+                .is_sorted_by(|one, next| one.row_key < next.row_key)
+        );
+        assert_eq!(rows.twice(), None);
+    }
+
+    #[test]
+    fn of_two_rows_with_one_key_the_one_that_came_first_is_named_first() {
+        let mut rows = Import::default();
+        for (key, value) in [
+            (b"k", b"z"),
+            (b"l", b"0"),
+            (b"a", b"0"),
+            (b"k", b"y"),
+            (b"a", b"1"),
+        ] {
+            put(&mut rows, TABLES[0], key, value);
+        }
+        rows.sort();
+        let expected = DuplicateKey {
+            table: TABLES[0],
+            key: b"k".to_vec(),
+            first: b"z".to_vec(),
+            second: b"y".to_vec(),
+        };
+        assert_eq!(rows.twice(), Some(expected));
+    }
+}

@@ -1,0 +1,171 @@
+//! A range scan of the database file, which can report damaged pages and continue.
+
+use std::ops::Bound;
+
+use super::Published;
+use crate::btree::Cursor;
+use crate::error::{Between, Error};
+use crate::ids::TableId;
+use crate::rows::{Direction, KeyRange, TABLE_BYTES, split_row_key, with_row_range};
+
+/// The sort key of a loss that reaches the end of a table. A range that starts after it is empty.
+const LAST_KEY: [u8; 64] = [u8::MAX; 64];
+
+/// Rows of the file in key order. It ends after the first error.
+pub(crate) struct StoredRange<'a> {
+    pub(crate) published: &'a Published,
+    /// The table all rows belong to; without one, keys are returned with their table's number.
+    table: Option<TableId>,
+    /// `None` at the end.
+    pub(super) cursor: Option<Cursor<'a>>,
+    direction: Direction,
+    goes_on: bool,
+    /// Replaces the current row.
+    lost: Option<Box<Lost>>,
+}
+
+/// Rows of a table that cannot be read, because the page that has them is damaged.
+#[derive(Clone, Debug)]
+pub(crate) struct Lost {
+    pub(crate) table: TableId,
+    /// A key after all lost rows in scan order, and before the next readable one.
+    place: Vec<u8>,
+    pub(crate) keys: Between,
+}
+
+/// One item of a scan.
+#[derive(Clone, Copy)]
+pub(crate) enum ScanItem<'r> {
+    Whole(&'r [u8], &'r [u8]),
+    Damaged {
+        table: TableId,
+        key: &'r [u8],
+        /// The key that an intact row would be returned with.
+        place: &'r [u8],
+    },
+    Lost(&'r Lost),
+}
+
+impl<'r> ScanItem<'r> {
+    /// Returns the key that orders this item.
+    pub(crate) fn place(self) -> &'r [u8] {
+        match self {
+            Self::Whole(key, _) => key,
+            Self::Damaged { place, .. } => place,
+            Self::Lost(lost) => &lost.place,
+        }
+    }
+}
+
+impl<'a> StoredRange<'a> {
+    pub(crate) const fn new(
+        published: &'a Published,
+        table: Option<TableId>,
+        cursor: Option<Cursor<'a>>,
+        direction: Direction,
+    ) -> Self {
+        Self {
+            published,
+            table,
+            cursor,
+            direction,
+            goes_on: false,
+            lost: None,
+        }
+    }
+
+    /// Continues past damaged pages. Call it before the first read, with the scan's range.
+    pub(crate) fn go_on(&mut self, range: KeyRange<'_>) {
+        self.goes_on = true;
+        if range.0 == Bound::Excluded(&LAST_KEY[..]) && self.direction == Direction::Ascending {
+            self.cursor = None;
+        }
+    }
+
+    /// Moves to the next row.
+    #[inline]
+    pub(crate) fn advance(&mut self) -> Result<(), Error> {
+        self.lost = None;
+        let Some(cursor) = &mut self.cursor else {
+            return Ok(());
+        };
+        self.published.identity().check_open()?;
+        match (cursor.advance(), self.table) {
+            (Ok(true), _) => {}
+            (Err(Error::Corrupted { .. }), Some(table)) if self.goes_on => {
+                self.lost = Some(Box::new(self.describe_loss(table)));
+            }
+            (advanced, _) => {
+                self.cursor = None;
+                advanced?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The key of the current row, and whether that is a [`Lost`].
+    #[inline]
+    pub(crate) fn place(&self) -> Option<(&[u8], bool)> {
+        if let Some(lost) = &self.lost {
+            return Some((&lost.place, true));
+        }
+        let start = if self.table.is_some() { TABLE_BYTES } else { 0 };
+        Some((
+            self.cursor.as_ref()?.key().get(start..).unwrap_or_default(),
+            false,
+        ))
+    }
+
+    /// The current row, or `None` at the end.
+    #[inline]
+    pub(crate) fn row(&self) -> Option<ScanItem<'_>> {
+        if let Some(lost) = &self.lost {
+            return Some(ScanItem::Lost(lost));
+        }
+        let (cursor, (place, _)) = (self.cursor.as_ref()?, self.place()?);
+        if let Some(value) = cursor.value() {
+            return Some(ScanItem::Whole(place, value));
+        }
+        let (table, key) = split_row_key(cursor.key()).unwrap_or((TableId::META, &[]));
+        Some(ScanItem::Damaged { table, key, place })
+    }
+
+    #[cold]
+    fn describe_loss(&self, table: TableId) -> Lost {
+        let (lower, upper) = self.cursor.as_ref().map(Cursor::fences).unwrap_or_default();
+        let of_table = |row_key: &[u8]| {
+            split_row_key(row_key)
+                .filter(|(found, _)| *found == table)
+                .map(|(_, key)| key.to_vec())
+        };
+        let first_key = |range: KeyRange<'_>, direction| {
+            let mut cursor = Cursor::new(self.published.stored.tree().ok()?, range, direction);
+            cursor.advance().ok()?.then(|| of_table(cursor.key()))?
+        };
+        let keys = with_row_range(
+            table,
+            (Bound::Unbounded, Bound::Unbounded),
+            |(first, last)| Between {
+                after: lower.and_then(|lower| {
+                    first_key((first, Bound::Included(lower)), Direction::Descending)
+                }),
+                before: upper.and_then(|upper| {
+                    first_key((Bound::Excluded(upper), last), Direction::Ascending)
+                }),
+            },
+        );
+        let place = match self.direction {
+            Direction::Ascending => upper
+                .and_then(of_table)
+                .unwrap_or_else(|| LAST_KEY.to_vec()),
+            Direction::Descending => lower
+                .and_then(of_table)
+                .map_or_else(Vec::new, |lower| [&lower[..], &[0]].concat()),
+        };
+        Lost {
+            table,
+            place,
+            keys: keys.unwrap_or_default(),
+        }
+    }
+}

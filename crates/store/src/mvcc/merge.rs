@@ -1,0 +1,332 @@
+//! The merging iterator over write sets, memtables and the file.
+//!
+//! Invariants:
+//! 1. Every layer is at its first key that was not yet returned or hidden; the rows of the file are
+//!    there or right before it.
+//! 2. For equal keys the newest source wins. Only a max merge also reads the older ones.
+//! 3. A damaged row is ignored if a newer source overrides it.
+
+use std::cmp::Ordering;
+use std::collections::btree_map;
+use std::ops::{Bound, ControlFlow};
+
+use super::file_range::StoredRange;
+use super::{Published, ScanItem};
+use crate::error::Error;
+use crate::memtable::MemoryRange;
+use crate::rows::{Direction, KeyRange, is_void};
+use crate::value::Value;
+use crate::write_set::{Effect, TableWrites};
+
+/// One source above the stored rows, at its next entry.
+#[allow(clippy::large_enum_variant)] // Most layers are the large one.
+pub(crate) enum Layer<'a> {
+    Writes {
+        range: btree_map::Range<'a, Vec<u8>, Effect>,
+        head: Option<(&'a Vec<u8>, &'a Effect)>,
+    },
+    Memory {
+        range: MemoryRange<'a>,
+
+        /// The length of the row key prefix that the merge ignores.
+        prefix_bytes: usize,
+    },
+}
+
+impl<'a> Layer<'a> {
+    pub(crate) fn of_writes(writes: &'a TableWrites, range: (Bound<&[u8]>, Bound<&[u8]>)) -> Self {
+        let range = if is_void(range) {
+            btree_map::Range::default()
+        } else {
+            writes.range::<[u8], _>(range)
+        };
+        Self::Writes { range, head: None }
+    }
+
+    pub(crate) fn of_memory(range: MemoryRange<'a>, prefix_bytes: usize) -> Self {
+        Self::Memory {
+            range,
+            prefix_bytes,
+        }
+    }
+
+    /// Returns whether an unread layer has any entry.
+    pub(crate) fn has_any(mut self) -> bool {
+        self.advance(Direction::Ascending);
+        self.key().is_some()
+    }
+
+    fn key(&self) -> Option<&[u8]> {
+        match self {
+            Self::Writes { head, .. } => head.map(|(key, _)| key.as_slice()),
+            Self::Memory {
+                range,
+                prefix_bytes,
+            } => range.row_key()?.get(*prefix_bytes..),
+        }
+    }
+
+    fn advance(&mut self, direction: Direction) {
+        match self {
+            Self::Writes { range, head } => {
+                *head = match direction {
+                    Direction::Ascending => range.next(),
+                    Direction::Descending => range.next_back(),
+                };
+            }
+            Self::Memory { range, .. } => range.advance(),
+        }
+    }
+}
+
+/// The merging iterator.
+pub(crate) struct Merge<'a> {
+    /// Newest first.
+    layers: Vec<Layer<'a>>,
+    pub(super) stored: StoredRange<'a>,
+    /// Whether `stored` is at a row that was not passed yet, or at its end.
+    is_ahead: bool,
+    direction: Direction,
+}
+
+impl<'a> Merge<'a> {
+    /// Returns the version being read.
+    pub(crate) fn published(&self) -> &'a Published {
+        self.stored.published
+    }
+
+    /// Continues past damaged pages. Call it before the first read, with the range of all layers.
+    pub(crate) fn go_on(&mut self, range: KeyRange<'_>) {
+        self.stored.go_on(range);
+    }
+
+    /// Merges `layers`, newest first, over `stored`, all within the same range.
+    pub(crate) fn new(
+        layers: impl Iterator<Item = Layer<'a>>,
+        stored: StoredRange<'a>,
+        direction: Direction,
+    ) -> Self {
+        let layers = layers.filter_map(|mut layer| {
+            layer.advance(direction);
+            layer.key().is_some().then_some(layer)
+        });
+        Self {
+            layers: layers.collect(),
+            stored,
+            is_ahead: false,
+            direction,
+        }
+    }
+
+    /// Calls `look` with one row after the other, damaged or not, until it breaks. It must not panic.
+    /// Returns whether it broke.
+    pub(crate) fn visit(
+        &mut self,
+        mut look: &mut dyn FnMut(ScanItem<'_>) -> ControlFlow<()>,
+    ) -> Result<ControlFlow<()>, Error> {
+        while let Some(first) = self.first_layer() {
+            self.read_ahead()?;
+            let order = self.order_of_stored(self.layers[first].key().unwrap_or_default());
+            let flow = if order.is_lt() {
+                self.is_ahead = false;
+                self.stored
+                    .row()
+                    .map_or(ControlFlow::Continue(()), &mut look)
+            } else {
+                let below = order.is_eq().then(|| self.stored.row()).flatten();
+                let row = self.resolve(first, below);
+                #[cfg(debug_assertions)]
+                let returned = row.map(|row| row.place().to_vec());
+                let flow = row.map_or(ControlFlow::Continue(()), &mut look);
+                self.pass(first, order.is_eq());
+                #[cfg(debug_assertions)]
+                self.check(returned.as_deref());
+                flow
+            };
+            if flow.is_break() {
+                return Ok(flow);
+            }
+        }
+        loop {
+            self.read_ahead()?;
+            self.is_ahead = false;
+            match self.stored.row().map(&mut look) {
+                None => return Ok(ControlFlow::Continue(())),
+                Some(ControlFlow::Break(())) => return Ok(ControlFlow::Break(())),
+                Some(ControlFlow::Continue(())) => {}
+            }
+        }
+    }
+
+    fn read_ahead(&mut self) -> Result<(), Error> {
+        if !std::mem::replace(&mut self.is_ahead, true) {
+            self.stored.advance()?;
+        }
+        Ok(())
+    }
+
+    /// Compares the file's current key with `key`, in scan order. A lost range sorts after its rewritten keys.
+    fn order_of_stored(&self, key: &[u8]) -> Ordering {
+        match self.stored.place() {
+            Some((place, false)) => self.order(place, key),
+            Some((place, true)) => self.order(place, key).then(Ordering::Greater),
+            None => Ordering::Greater,
+        }
+    }
+
+    /// Compares two keys in scan order.
+    fn order(&self, key: &[u8], other: &[u8]) -> Ordering {
+        match self.direction {
+            Direction::Ascending => key.cmp(other),
+            Direction::Descending => other.cmp(key),
+        }
+    }
+
+    /// The newest of the layers whose key comes first.
+    fn first_layer(&self) -> Option<usize> {
+        let mut first: Option<(usize, &[u8])> = None;
+        for (index, layer) in self.layers.iter().enumerate() {
+            if let Some(key) = layer.key()
+                && first.is_none_or(|(_, first)| self.order(key, first).is_lt())
+            {
+                first = Some((index, key));
+            }
+        }
+        first.map(|(index, _)| index)
+    }
+
+    /// Resolves the current key of layer `first` across all layers and the file's row `below`.
+    fn resolve<'r>(&'r self, first: usize, below: Option<ScanItem<'r>>) -> Option<ScanItem<'r>> {
+        let layers = &self.layers[first..];
+        let key = layers[0].key()?;
+        let mut value = Resolution::Open(None);
+        let others = layers[1..].iter().filter(|layer| layer.key() == Some(key));
+        for layer in layers[..1].iter().chain(others) {
+            value = match layer {
+                Layer::Writes { head, .. } => match head {
+                    Some((_, effect)) => value.under(effect),
+                    None => value,
+                },
+                Layer::Memory { range, .. } => value.under_row(range.value()),
+            };
+        }
+        let below = match (&value, below) {
+            (Resolution::Open(_), damaged @ Some(ScanItem::Damaged { .. })) => return damaged,
+            (_, Some(ScanItem::Whole(_, below))) => Some(below),
+            _ => None,
+        };
+        value.over(below).map(|value| ScanItem::Whole(key, value))
+    }
+
+    /// Moves every layer past the key of the `first`, and past the row that was read ahead if that
+    /// has the same.
+    fn pass(&mut self, first: usize, with_stored: bool) {
+        if with_stored {
+            self.is_ahead = false;
+        }
+        if let Some((first, others)) = self.layers[first..].split_first_mut() {
+            for layer in others {
+                if layer.key() == first.key() {
+                    layer.advance(self.direction);
+                }
+            }
+            first.advance(self.direction);
+        }
+    }
+
+    #[cfg(debug_assertions)]
+    fn check(&self, returned: Option<&[u8]>) {
+        let Some(returned) = returned else { return };
+        for key in self.layers.iter().filter_map(Layer::key) {
+            assert!(
+                self.order(returned, key).is_lt(),
+                "1: a layer stayed behind"
+            );
+        }
+        if self.is_ahead {
+            assert!(
+                self.order_of_stored(returned).is_gt(),
+                "1: the rows stayed behind"
+            );
+        }
+    }
+}
+
+/// The partial result of resolving one key from the newest layer down.
+pub(crate) enum Resolution<'a> {
+    /// Undecided, with the lower bound from max merges so far.
+    Open(Option<&'a [u8]>),
+    Decided(Option<&'a [u8]>),
+}
+
+impl<'a> Resolution<'a> {
+    /// Applies the effect of the next older layer.
+    pub(crate) fn under(self, effect: &'a Effect) -> Self {
+        let least = match self {
+            Self::Open(least) => least,
+            decided @ Self::Decided(_) => return decided,
+        };
+        match effect {
+            Effect::Put(value) => Self::Decided(least.max(Some(value))),
+            Effect::Delete => Self::Decided(least),
+            Effect::Raise(value) => Self::Open(least.max(Some(value))),
+        }
+    }
+
+    /// Applies a memtable row or tombstone.
+    pub(crate) fn under_row(self, value: Option<&'a [u8]>) -> Self {
+        match self {
+            Self::Open(least) => Self::Decided(least.max(value)),
+            decided @ Self::Decided(_) => decided,
+        }
+    }
+
+    /// Returns the final value, given the one below all layers.
+    pub(crate) fn over<'b>(self, stored: Option<&'b [u8]>) -> Option<&'b [u8]>
+    where
+        'a: 'b,
+    {
+        match self {
+            Self::Decided(value) => value,
+            Self::Open(least) => stored.max(least),
+        }
+    }
+
+    /// Like `over`, for an owned value.
+    pub(crate) fn finish(self, stored: Option<Value>) -> Option<Value> {
+        match self {
+            Self::Open(None) => stored,
+            value => value.over(stored.as_deref()).map(Value::copied),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn resolve(layers: &[&Effect], stored: Option<&[u8]>) -> Option<Vec<u8>> {
+        let mut value = Resolution::Open(None);
+        for effect in layers {
+            value = value.under(effect);
+        }
+        value.finish(stored.map(Value::copied)).map(Value::into_vec)
+    }
+
+    #[test]
+    fn the_newest_layer_decides_and_a_raise_looks_below() {
+        let put = |byte: u8| Effect::Put(vec![byte].into());
+        let raise = |byte: u8| Effect::Raise(vec![byte].into());
+        assert_eq!(resolve(&[], Some(&[1])), Some(vec![1]));
+        assert_eq!(resolve(&[&put(2), &put(3)], Some(&[1])), Some(vec![2]));
+        assert_eq!(resolve(&[&Effect::Delete, &put(3)], Some(&[1])), None);
+        assert_eq!(resolve(&[&raise(2)], Some(&[1])), Some(vec![2]));
+        assert_eq!(resolve(&[&raise(2)], Some(&[3])), Some(vec![3]));
+        assert_eq!(resolve(&[&raise(2)], None), Some(vec![2]));
+        assert_eq!(resolve(&[&raise(2), &put(5)], Some(&[9])), Some(vec![5]));
+        assert_eq!(
+            resolve(&[&raise(2), &Effect::Delete], Some(&[9])),
+            Some(vec![2])
+        );
+    }
+}

@@ -1,0 +1,13 @@
+//! MVCC reads: immutable versions of a database, snapshots of them, and their iterators.
+
+mod file_range;
+mod merge;
+mod read;
+mod snapshot;
+mod version;
+
+pub(crate) use self::file_range::ScanItem;
+pub(crate) use self::merge::{Layer, Merge, Resolution};
+pub use self::read::{Entries, Read};
+pub use self::snapshot::Snapshot;
+pub(crate) use self::version::{Frozen, Published, Stored, missing};

@@ -1,0 +1,171 @@
+//! The `Read` trait of snapshots and plans, and its range iterator.
+
+use std::iter::FusedIterator;
+use std::ops::{Bound, ControlFlow};
+
+use super::{Merge, ScanItem};
+use crate::error::Error;
+use crate::ids::TableId;
+use crate::rows::Direction;
+use crate::value::Value;
+
+/// Reads one consistent state of a database.
+pub trait Read {
+    /// Returns the value under `key`. O(log n) in the number of entries.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::TableMissing`], [`Error::Damaged`] when the value does not match its checksum,
+    /// [`Error::Closed`] or [`Error::DatabaseDeleted`] when the database was closed meanwhile,
+    /// and [`Error::Io`] or [`Error::Corrupted`] when the file cannot be read.
+    fn get(&self, table: TableId, key: &[u8]) -> Result<Option<Value>, Error>;
+
+    /// Calls `look` with the value under `key` and returns whether there is one. A snapshot copies
+    /// nothing for it. `look` must not panic.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`get`](Self::get).
+    fn look_at(
+        &self,
+        table: TableId,
+        key: &[u8],
+        look: &mut dyn FnMut(&[u8]),
+    ) -> Result<bool, Error> {
+        let value = self.get(table, key)?;
+        Ok(value.map(|value| look(&value)).is_some())
+    }
+
+    /// Whether all that is read here is committed. A plan also sees writes that may still fail.
+    fn is_committed(&self) -> bool {
+        false
+    }
+
+    /// Returns the entries with keys within `range`, in order.
+    ///
+    /// The iterator is lazy, and its memory does not depend on the length of the range. A range whose start is past its
+    /// end is empty.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`get`](Self::get), now or with an entry. After an error there are no more
+    /// entries.
+    fn range<'a>(
+        &'a self,
+        table: TableId,
+        range: (Bound<&[u8]>, Bound<&[u8]>),
+        direction: Direction,
+    ) -> Result<Entries<'a>, Error>;
+
+    /// Like [`range`](Self::range), but continues past damaged pages, also in encrypted files. For each,
+    /// [`Entries::visit_all`] yields one [`Error::DamagedPage`], under a key between the page's entries and the next
+    /// one.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`range`](Self::range).
+    fn range_past_damage<'a>(
+        &'a self,
+        table: TableId,
+        range: (Bound<&[u8]>, Bound<&[u8]>),
+        direction: Direction,
+    ) -> Result<Entries<'a>, Error> {
+        let mut entries = self.range(table, range, direction)?;
+        entries.merge.go_on(range);
+        Ok(entries)
+    }
+}
+
+/// Entries of one table in key order; see [`Read::range`].
+pub struct Entries<'a> {
+    merge: Merge<'a>,
+    has_ended: bool,
+}
+
+impl<'a> Entries<'a> {
+    pub(crate) fn new(merge: Merge<'a>) -> Self {
+        Self {
+            merge,
+            has_ended: false,
+        }
+    }
+
+    /// Adds no pages to the cache: this is a part of a long scan.
+    pub fn bypass_cache(&mut self) {
+        if let Some(cursor) = &mut self.merge.stored.cursor {
+            cursor.bypasses_cache = true;
+        }
+    }
+
+    /// Calls `visitor` with each key and value until it breaks or fails. A later call resumes after a break. Unlike the
+    /// iterator, this copies nothing. `visitor` must not panic.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`Read::get`], and what `look` returns. After an error there are no more entries.
+    pub fn visit<E: From<Error>>(
+        &mut self,
+        mut look: impl FnMut(&[u8], &[u8]) -> Result<ControlFlow<()>, E>,
+    ) -> Result<(), E> {
+        self.visit_all(|key, value| look(key, value?))
+    }
+
+    /// Like [`visit`](Self::visit), but passes an error for each damaged value, and continues.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`Read::get`] but [`Error::Damaged`], and what `look` returns. After an error there are no more entries.
+    pub fn visit_all<E: From<Error>>(
+        &mut self,
+        mut look: impl FnMut(&[u8], Result<&[u8], Error>) -> Result<ControlFlow<()>, E>,
+    ) -> Result<(), E> {
+        if self.has_ended {
+            return Ok(());
+        }
+        let published = self.merge.published();
+        let mut failure = None;
+        let visited = self.merge.visit(&mut |row| {
+            let looked = match row {
+                ScanItem::Whole(key, value) => look(key, Ok(value)),
+                ScanItem::Damaged { table, key, .. } => {
+                    look(key, Err(published.damaged(table, key)))
+                }
+                ScanItem::Lost(lost) => look(row.place(), Err(published.lost(lost))),
+            };
+            looked.unwrap_or_else(|error| {
+                failure = Some(error);
+                ControlFlow::Break(())
+            })
+        });
+        let visited = match failure {
+            Some(error) => Err(error),
+            None => visited.map_err(E::from),
+        };
+        self.has_ended = !matches!(visited, Ok(ControlFlow::Break(())));
+        visited.map(drop)
+    }
+}
+
+impl std::fmt::Debug for Entries<'_> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Entries").finish_non_exhaustive()
+    }
+}
+
+impl Iterator for Entries<'_> {
+    type Item = Result<(Vec<u8>, Value), Error>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        let mut entry = None;
+        let visited = self.visit(|key, value| {
+            entry = Some((key.to_vec(), Value::copied(value)));
+            Ok(ControlFlow::Break(()))
+        });
+        match visited {
+            Ok(()) => entry.map(Ok),
+            Err(error) => Some(Err(error)),
+        }
+    }
+}
+
+impl FusedIterator for Entries<'_> {}

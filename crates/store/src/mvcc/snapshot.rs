@@ -1,0 +1,138 @@
+//! The public MVCC snapshot.
+
+use std::ops::Bound;
+use std::sync::Arc;
+
+use super::{Entries, Published, Read};
+use crate::error::Error;
+use crate::ids::{LogIndex, Scope, Sequence, TableId};
+use crate::memory::PREFETCH_KEYS;
+use crate::rows::Direction;
+use crate::value::Value;
+
+/// One committed, durable state of a database.
+///
+/// It is immutable, and neither blocks writers nor waits for them. Creating and cloning it copies no data. It keeps
+/// overwritten pages from being reused, and the store open unless that is closed explicitly.
+#[derive(Clone)]
+pub struct Snapshot {
+    published: Arc<Published>,
+    _store: Arc<dyn Send + Sync>,
+}
+
+impl Snapshot {
+    pub(crate) fn new(published: Arc<Published>, store: Arc<impl Send + Sync + 'static>) -> Self {
+        Self {
+            published,
+            _store: store,
+        }
+    }
+
+    /// The last write set to replicated tables that this snapshot contains, 0 when there was none yet.
+    pub fn index(&self) -> LogIndex {
+        self.published.progress.index
+    }
+
+    /// The sequence of the last entry that was appended to a replicated table, 0 when there was none yet.
+    pub fn sequence(&self) -> Sequence {
+        self.published.progress.sequence
+    }
+
+    /// Returns the table of this name.
+    pub fn find_table(&self, name: &str, scope: Scope) -> Option<TableId> {
+        self.published.catalog.find(name, scope)
+    }
+
+    /// Returns about how many bytes a table takes: its leaves in the file, and its keys and values that are in the WAL alone. It reads
+    /// about a hundredth of the table.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`Read::get`].
+    pub fn table_bytes(&self, table: TableId) -> Result<u64, Error> {
+        self.published.table_bytes(table)
+    }
+
+    /// Calls `look` with the position and the value of each of the `keys` that has one, or with the error of [`Read::get`] for it. With
+    /// scattered keys, this is faster than getting each.
+    ///
+    /// # Errors
+    ///
+    /// The first one of `look`, [`Error::TableMissing`], [`Error::Closed`] and [`Error::DatabaseDeleted`].
+    pub fn look_at_each<E: From<Error>>(
+        &self,
+        table: TableId,
+        keys: &[&[u8]],
+        mut look: impl FnMut(usize, Result<&[u8], Error>) -> Result<(), E>,
+    ) -> Result<(), E> {
+        let published = &*self.published;
+        published.check_table(table)?;
+        for (keys, first) in keys.chunks(PREFETCH_KEYS).zip((0..).step_by(PREFETCH_KEYS)) {
+            let cached = published.stored.tree()?.find_many(table, keys);
+            for ((key, cached), position) in keys.iter().zip(&cached).zip(first..) {
+                match cached {
+                    Some(value) if !published.is_in_memtables(table, key) => {
+                        look(position, Ok(value.bytes()))?;
+                    }
+                    _ => match published.look_at_row(table, key, |value| look(position, Ok(value)))
+                    {
+                        Ok(looked) => looked.unwrap_or(Ok(()))?,
+                        Err(error) => look(position, Err(error))?,
+                    },
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns whether the table exists in this snapshot.
+    pub fn has_table(&self, table: TableId) -> bool {
+        self.published.catalog.contains(table)
+    }
+
+    /// Returns all tables: the replicated ones, sorted by name, then those of this node.
+    pub fn tables(&self) -> impl Iterator<Item = (&str, TableId)> {
+        self.published.catalog.names()
+    }
+}
+
+impl Read for Snapshot {
+    fn is_committed(&self) -> bool {
+        true
+    }
+
+    fn get(&self, table: TableId, key: &[u8]) -> Result<Option<Value>, Error> {
+        self.published.check_table(table)?;
+        self.published.row(table, key)
+    }
+
+    fn look_at(
+        &self,
+        table: TableId,
+        key: &[u8],
+        look: &mut dyn FnMut(&[u8]),
+    ) -> Result<bool, Error> {
+        self.published.check_table(table)?;
+        let looked = self.published.look_at_row(table, key, look)?;
+        Ok(looked.is_some())
+    }
+
+    fn range<'a>(
+        &'a self,
+        table: TableId,
+        range: (Bound<&[u8]>, Bound<&[u8]>),
+        direction: Direction,
+    ) -> Result<Entries<'a>, Error> {
+        self.published.check_table(table)?;
+        self.published.range(table, range, direction)
+    }
+}
+
+impl std::fmt::Debug for Snapshot {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Snapshot")
+            .field("database", &self.published.identity().database)
+            .field("index", &self.index())
+            .finish_non_exhaustive()
+    }
+}

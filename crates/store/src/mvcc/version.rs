@@ -1,0 +1,297 @@
+//! An MVCC version: one committed state of a database, as memtables over a B+ tree.
+//!
+//! Invariants:
+//! 1. `stored` holds a prefix of the write sets, `frozen` the next ones up to the last cut, and `active` the rest.
+//! 2. `progress`, `catalog` and `version` belong to the last committed write set. A memtable may already hold newer
+//!    rows, which a plan reads through a private copy with a higher `version`.
+//! 3. Every transaction up to `progress` is durable. Derived writes may still be queued.
+
+use std::ops::{Bound, ControlFlow};
+use std::sync::Arc;
+
+use super::file_range::{Lost, StoredRange};
+use super::{Entries, Layer, Merge};
+use crate::btree::{Cursor, Engine, Identity, Tree};
+use crate::catalog::Catalog;
+use crate::error::{Error, shown};
+use crate::ids::{Progress, TableId};
+use crate::memtable::Memtable;
+use crate::rows::{Direction, KeyRange, TABLE_BYTES, is_void, with_row_key, with_row_range};
+use crate::value::Value;
+
+/// The rows in the file, as of one checkpoint.
+pub(crate) struct Stored {
+    /// `None` while the database is suspended.
+    tree: Option<Arc<Tree>>,
+    pub(crate) engine: Arc<Engine>,
+    pub(crate) progress: Progress,
+}
+
+impl Stored {
+    pub(crate) fn new(tree: Arc<Tree>, engine: Arc<Engine>, progress: Progress) -> Self {
+        Self {
+            tree: Some(tree),
+            engine,
+            progress,
+        }
+    }
+
+    /// Returns a copy without the tree, for a file that is about to be closed.
+    pub(crate) fn without_rows(&self) -> Self {
+        Self {
+            tree: None,
+            engine: Arc::clone(&self.engine),
+            progress: self.progress,
+        }
+    }
+
+    pub(crate) fn tree(&self) -> Result<&Tree, Error> {
+        self.engine.identity.check_open()?;
+        self.tree.as_deref().ok_or(Error::Closed)
+    }
+}
+
+/// An immutable memtable that awaits its checkpoint.
+#[derive(Clone)]
+pub(crate) struct Frozen {
+    pub(crate) memtable: Arc<Memtable>,
+    /// The file's progress after that checkpoint.
+    pub(crate) progress: Progress,
+}
+
+#[derive(Clone)]
+pub(crate) struct Published {
+    pub(crate) stored: Arc<Stored>,
+    pub(crate) frozen: Option<Frozen>,
+    pub(crate) active: Arc<Memtable>,
+    pub(crate) version: u64,
+    pub(crate) progress: Progress,
+    pub(crate) catalog: Arc<Catalog>,
+}
+
+impl Published {
+    pub(crate) fn identity(&self) -> &Identity {
+        &self.stored.engine.identity
+    }
+
+    /// The memtables, newest first.
+    fn memtables(&self) -> impl Iterator<Item = &Memtable> {
+        let frozen = self.frozen.as_ref().map(|frozen| &*frozen.memtable);
+        std::iter::once(&*self.active)
+            .chain(frozen)
+            .filter(|memtable| !memtable.is_empty())
+    }
+
+    /// Returns the total size of the memtables.
+    pub(crate) fn memtable_bytes(&self) -> usize {
+        self.memtables().map(Memtable::bytes).sum()
+    }
+
+    pub(crate) fn table_bytes(&self, table: TableId) -> Result<u64, Error> {
+        let tree = self.stored.tree()?;
+        let bytes = with_row_range(table, (Bound::Unbounded, Bound::Unbounded), |range| {
+            let rows = self
+                .memtables()
+                .flat_map(|memtable| memtable.range(self.version, range, Direction::Ascending));
+            let in_memory = rows
+                .filter_map(|row| Some(row.row_key().len() + row.value()?.len()))
+                .sum::<usize>() as u64;
+            let is_empty = matches!(
+                Cursor::new(tree, range, Direction::Ascending).advance(),
+                Ok(false)
+            );
+            Ok(in_memory + if is_empty { 0 } else { tree.leaf_bytes(range)? })
+        });
+        bytes.unwrap_or(Ok(0))
+    }
+
+    /// Refuses a table that this state does not have.
+    pub(crate) fn check_table(&self, table: TableId) -> Result<(), Error> {
+        if self.catalog.contains(table) {
+            Ok(())
+        } else {
+            Err(missing(self.identity(), table))
+        }
+    }
+
+    /// Whether a memtable has a row or a tombstone with this key.
+    pub(crate) fn is_in_memtables(&self, table: TableId, key: &[u8]) -> bool {
+        self.memtables().any(|memtable| {
+            with_row_key(table, key, |key| memtable.find(key, self.version)).is_some()
+        })
+    }
+
+    /// Reads one row of any table, also of a dropped one.
+    pub(crate) fn row(&self, table: TableId, key: &[u8]) -> Result<Option<Value>, Error> {
+        self.look_at_row(table, key, Value::copied)
+    }
+
+    /// Calls `look` with the value of one row of any table, if there is one. It must not panic.
+    pub(crate) fn look_at_row<T>(
+        &self,
+        table: TableId,
+        key: &[u8],
+        look: impl FnOnce(&[u8]) -> T,
+    ) -> Result<Option<T>, Error> {
+        let tree = self.stored.tree()?;
+        with_row_key(table, key, |row_key| {
+            for memtable in self.memtables() {
+                if let Some(row) = memtable.find(row_key, self.version) {
+                    return Ok(row.value().map(look));
+                }
+            }
+            let (mut look, mut found) = (Some(look), None);
+            tree.find(row_key, &mut |value| {
+                found = look.take().map(|look| value.map(look));
+            })?;
+            match found {
+                Some(None) => Err(self.damaged(table, key)),
+                Some(value) => Ok(value),
+                None => Ok(None),
+            }
+        })
+    }
+
+    /// Reads rows of any table, also of a dropped one.
+    pub(crate) fn range(
+        &self,
+        table: TableId,
+        range: KeyRange<'_>,
+        direction: Direction,
+    ) -> Result<Entries<'_>, Error> {
+        Ok(Entries::new(self.merged(table, range, direction)?))
+    }
+
+    /// Merges rows of any table in memory and in the file.
+    pub(crate) fn merged(
+        &self,
+        table: TableId,
+        range: KeyRange<'_>,
+        direction: Direction,
+    ) -> Result<Merge<'_>, Error> {
+        let layers = self.layers(table, range, direction);
+        let stored = self.stored_range(table, range, direction)?;
+        Ok(Merge::new(layers.into_iter(), stored, direction))
+    }
+
+    /// The rows of one table in memory, newest first.
+    pub(crate) fn layers(
+        &self,
+        table: TableId,
+        range: KeyRange<'_>,
+        direction: Direction,
+    ) -> Vec<Layer<'_>> {
+        if self.is_all_stored() {
+            return Vec::new();
+        }
+        let layers = with_row_range(table, range, |rows| {
+            let layers = self.memtables().filter(|_| !is_void(rows)).map(|memtable| {
+                Layer::of_memory(memtable.range(self.version, rows, direction), TABLE_BYTES)
+            });
+            layers.collect()
+        });
+        layers.unwrap_or_default()
+    }
+
+    /// Whether nothing is in memory, so that reading the file is enough.
+    pub(crate) fn is_all_stored(&self) -> bool {
+        self.memtables().next().is_none()
+    }
+
+    /// Reads rows in the file of any table, also of a dropped one.
+    pub(crate) fn stored_range(
+        &self,
+        table: TableId,
+        range: KeyRange<'_>,
+        direction: Direction,
+    ) -> Result<StoredRange<'_>, Error> {
+        let tree = self.stored.tree()?;
+        let range = with_row_range(table, range, |bounds| Cursor::new(tree, bounds, direction));
+        Ok(StoredRange::new(self, Some(table), range, direction))
+    }
+
+    /// Reads every row in the file, in ascending order. Keys are returned with their table's number.
+    pub(crate) fn all_stored_rows(&self, after: Option<&[u8]>) -> Result<Entries<'_>, Error> {
+        let stored = self.stored_rows_after(after)?;
+        let no_layers = std::iter::empty();
+        Ok(Entries::new(Merge::new(
+            no_layers,
+            stored,
+            Direction::Ascending,
+        )))
+    }
+
+    fn stored_rows_after(&self, after: Option<&[u8]>) -> Result<StoredRange<'_>, Error> {
+        let tree = self.stored.tree()?;
+        let start = after.map_or(Bound::Unbounded, Bound::Excluded);
+        let mut cursor = Cursor::new(tree, (start, Bound::Unbounded), Direction::Ascending);
+        cursor.bypasses_cache = true;
+        Ok(StoredRange::new(
+            self,
+            None,
+            Some(cursor),
+            Direction::Ascending,
+        ))
+    }
+
+    /// Reads every row there is behind `after`, in ascending order. Keys are returned with their table's number.
+    pub(crate) fn all_rows(&self, after: Option<&[u8]>) -> Result<Merge<'_>, Error> {
+        let start = after.map_or(Bound::Unbounded, Bound::Excluded);
+        let all = (start, Bound::Unbounded);
+        let layers = self.memtables().map(|memtable| {
+            let range = memtable.range(self.version, all, Direction::Ascending);
+            Layer::of_memory(range, 0)
+        });
+        let stored = self.stored_rows_after(after)?;
+        Ok(Merge::new(layers, stored, Direction::Ascending))
+    }
+
+    /// The first keys of a table, whatever their values are.
+    pub(crate) fn row_keys(&self, table: TableId, count: usize) -> Result<Vec<Vec<u8>>, Error> {
+        let mut rows = self.merged(
+            table,
+            (Bound::Unbounded, Bound::Unbounded),
+            Direction::Ascending,
+        )?;
+        let mut keys = Vec::new();
+        if count > 0 {
+            let _ = rows.visit(&mut |row| {
+                keys.push(row.place().to_vec());
+                if keys.len() == count {
+                    ControlFlow::Break(())
+                } else {
+                    ControlFlow::Continue(())
+                }
+            })?;
+        }
+        Ok(keys)
+    }
+
+    /// Returns the error for a damaged row.
+    #[cold]
+    pub(crate) fn damaged(&self, table: TableId, key: &[u8]) -> Error {
+        Error::Damaged {
+            database: self.identity().database.clone(),
+            table: self.catalog.describe(table),
+            key: shown(key),
+        }
+    }
+
+    /// Returns the error for a damaged page.
+    #[cold]
+    pub(crate) fn lost(&self, lost: &Lost) -> Error {
+        Error::DamagedPage {
+            database: self.identity().database.clone(),
+            table: self.catalog.describe(lost.table),
+            keys: lost.keys.clone(),
+        }
+    }
+}
+
+#[cold]
+pub(crate) fn missing(identity: &Identity, table: TableId) -> Error {
+    Error::TableMissing {
+        database: identity.database.clone(),
+        table,
+    }
+}

@@ -1,0 +1,180 @@
+//! The in-memory copy of a Raft log. The [parent module](super) lists the invariants.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use super::{Content, Entry, EntryId, Proposal, SyncPoint};
+use crate::error::Error;
+use crate::files::Files;
+use crate::ids::LogIndex;
+use crate::wal::{GROUP_STATE, Record};
+
+/// The unpurged entries and the hard state of one Raft log.
+#[derive(Debug, Default)]
+pub(crate) struct Kept {
+    /// Each with the number of its record.
+    pub(super) entries: VecDeque<(u64, Entry)>,
+    /// The last purged entry.
+    pub(super) given_up: EntryId,
+    /// The last entry that the WAL may drop.
+    pub(super) released: EntryId,
+    /// The value of `released` in the last hard state record.
+    pub(super) saved_released: EntryId,
+    /// The LSN of the last record.
+    pub(super) handed_in: SyncPoint,
+    /// The caller's hard state.
+    pub(super) state: Arc<Vec<u8>>,
+    /// The number of the last hard state record.
+    pub(super) state_record: u64,
+    /// Whether the start of the log has advanced without a record in the WAL.
+    pub(super) has_jumped: bool,
+    /// The number of the last record.
+    pub(super) last_record: u64,
+    /// The leadership and index of the last entry, if it is an accepted proposal.
+    pub(super) last_taken: Option<(u64, LogIndex)>,
+    /// Whether a snapshot has replaced the database.
+    pub(super) has_ended: bool,
+}
+
+impl Kept {
+    /// Rebuilds the cache from recovered WAL records.
+    pub(crate) fn read(state: Vec<u8>, records: &[Record], files: &Files) -> Result<Self, Error> {
+        let mut kept = Self {
+            state: Arc::new(state),
+            ..Self::default()
+        };
+        kept.last_record = records.last().map_or(0, |last| last.progress.records);
+        if let Some(record) = records.iter().rfind(|record| record.kind == GROUP_STATE) {
+            kept.state = Arc::new(files.open_record(record)?.into_owned());
+            kept.state_record = record.progress.records;
+            let (term, index) = (record.term, record.progress.index);
+            kept.give_up(EntryId { term, index });
+            kept.saved_released = kept.released;
+        }
+        for record in records.iter().filter(|record| record.kind != GROUP_STATE) {
+            let index = record.progress.index;
+            // An entry behind a gap was replaced later. Otherwise the log would have kept those before it.
+            let is_behind_gap = index > kept.last().index.plus(1);
+            if index <= kept.given_up.index {
+                kept.entries.clear();
+            } else if !is_behind_gap
+                && let Some(entry) = Entry::of(record, files.open_record(record)?.into_owned())
+            {
+                kept.push(record.progress.records, entry);
+            }
+        }
+        Ok(kept)
+    }
+
+    /// Advances the start of the log to `id`, after bootstrap or a snapshot.
+    pub(crate) fn go_on_behind(&mut self, id: EntryId) {
+        if self.last().index < id.index {
+            self.give_up(id);
+            self.has_jumped = true;
+        }
+    }
+
+    pub(crate) fn last_record(&self) -> u64 {
+        self.last_record
+    }
+
+    /// The number of the last record that is not needed any more.
+    pub(super) fn unneeded(&self) -> u64 {
+        let first = self.entries.get(self.count_up_to(self.released.index));
+        let first = first.map_or(u64::MAX, |(record, _)| *record);
+        let first = match self.state_record {
+            0 => first,
+            state => first.min(state),
+        };
+        first.min(self.last_record + 1) - 1
+    }
+
+    pub(super) fn last(&self) -> EntryId {
+        let last = self.entries.back();
+        last.map_or(self.given_up, |(_, entry)| entry.id)
+    }
+
+    /// Returns the content of a proposal appended as `id` (invariant 3), and the new `last_accepted`.
+    pub(super) fn take(
+        &self,
+        id: EntryId,
+        proposal: &Proposal,
+    ) -> (Content, Option<(u64, LogIndex)>) {
+        let before = LogIndex::from(id.index.as_u64().saturating_sub(1));
+        let follows = proposal.is_first || self.last_taken == Some((proposal.lead, before));
+        if follows && proposal.entry.id == id {
+            let content = proposal.entry.content.clone();
+            (content, Some((proposal.lead, id.index)))
+        } else {
+            (Content::Empty, None)
+        }
+    }
+
+    /// Appends an entry, replacing those with the same or a higher index.
+    pub(super) fn push(&mut self, record: u64, entry: Entry) {
+        let index = entry.id.index;
+        if index <= self.given_up.index {
+            return; // It is already checkpointed.
+        }
+        self.truncate(LogIndex::from(index.as_u64().saturating_sub(1)));
+        debug_assert_eq!(self.last().index.plus(1), index, "1: an entry is missing");
+        self.entries.push_back((record, entry));
+    }
+
+    /// Forgets entries behind `index`.
+    pub(super) fn truncate(&mut self, index: LogIndex) {
+        while let Some((_, last)) = self.entries.back()
+            && last.id.index > index
+        {
+            self.entries.pop_back();
+        }
+    }
+
+    /// Purges the entries through `last`.
+    pub(super) fn give_up(&mut self, last: EntryId) {
+        while let Some((_, first)) = self.entries.front()
+            && first.id.index <= last.index
+        {
+            self.entries.pop_front();
+        }
+        if self.given_up.index <= last.index {
+            self.given_up = last;
+        }
+        self.released = self.released.max(last);
+    }
+
+    /// Returns the number of cached entries through `index`.
+    pub(super) fn count_up_to(&self, index: LogIndex) -> usize {
+        let count = index.as_u64().saturating_sub(self.given_up.index.as_u64());
+        usize::try_from(count)
+            .unwrap_or(usize::MAX)
+            .min(self.entries.len())
+    }
+
+    /// The last entry with this index or an earlier one, in this record or an earlier one.
+    pub(super) fn last_up_to(&self, index: LogIndex, record: u64) -> EntryId {
+        let count = self
+            .entries
+            .partition_point(|(number, _)| *number <= record);
+        let last = count.min(self.count_up_to(index)).checked_sub(1);
+        last.map_or(self.given_up, |last| self.entries[last].1.id)
+    }
+
+    /// Returns the cached entries after `after`, through `up_to`.
+    pub(super) fn range(&self, after: LogIndex, up_to: LogIndex) -> impl Iterator<Item = &Entry> {
+        let (start, end) = (self.count_up_to(after), self.count_up_to(up_to));
+        self.entries
+            .range(start..end.max(start))
+            .map(|(_, entry)| entry)
+    }
+
+    /// Like `range`, but returns `None` if any entry is missing.
+    pub(crate) fn all(
+        &self,
+        after: LogIndex,
+        up_to: LogIndex,
+    ) -> Option<impl Iterator<Item = &Entry>> {
+        let has_all = after >= self.given_up.index && up_to <= self.last().index;
+        (has_all || up_to <= after).then(|| self.range(after, up_to))
+    }
+}

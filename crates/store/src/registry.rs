@@ -1,0 +1,194 @@
+//! The registry of a store's open databases, with the resources that they share.
+//!
+//! Invariants:
+//! 1. There is at most one open [`Inner`] for each name.
+//! 2. The lock is released after every file is closed.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
+
+use crate::error::Error;
+use crate::file_cache::OpenDatabases;
+use crate::files::Files;
+use crate::fs::{Folder, LOG_FOLDER};
+use crate::histogram::Histogram;
+use crate::instance::{Inner, WalWriter};
+use crate::journal_files::JournalFiles;
+use crate::lock::Lock;
+use crate::options::Options;
+use crate::process::Process;
+use crate::statistics::Counters;
+use crate::sync::lock;
+use crate::txn::Stop;
+use crate::wal::Log;
+
+pub(crate) struct Shared {
+    pub(crate) folder: Arc<dyn Folder>,
+    pub(crate) options: Options,
+    /// `None` for a store in memory.
+    pub(crate) log: Option<Arc<Log>>,
+    databases: Mutex<BTreeMap<String, Arc<Slot>>>,
+    pub(crate) open: Arc<OpenDatabases>,
+    /// Commit latencies.
+    pub(crate) commits: Arc<Histogram>,
+    wal_writer: Arc<WalWriter>,
+    is_closed: AtomicBool,
+    pub(crate) process: Process,
+    pub(crate) journals: JournalFiles,
+    /// The folder lock. Its mutex is held during closing.
+    lock: Mutex<Option<Lock>>,
+}
+
+/// The registry slot of one database, locked while it is opened or deleted.
+pub(crate) type Slot = Mutex<Option<Arc<Inner>>>;
+
+impl std::fmt::Debug for Shared {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Shared")
+            .field("folder", &self.folder)
+            .field("options", &self.options)
+            .finish_non_exhaustive()
+    }
+}
+
+impl Shared {
+    /// Creates the folder if necessary, and opens its WAL.
+    pub(crate) fn open(folder: Arc<dyn Folder>, mut options: Options) -> Result<Self, Error> {
+        if !options.read_only {
+            folder
+                .create_folder("")
+                .map_err(|source| folder.error("create", "", source))?;
+        }
+        let log = if folder.is_durable() {
+            let log = Log::open(&folder, options.log_segment_bytes, options.group_bytes_max)?;
+            Some(Arc::new(log))
+        } else {
+            None
+        };
+        let lock = Mutex::new(options.lock.take());
+        let open = Arc::new(OpenDatabases::new(
+            options.open_databases_max,
+            options.memory_bytes,
+        ));
+        Ok(Self {
+            journals: JournalFiles::find(&folder, options.read_only)?,
+            process: Process::current(),
+            folder,
+            options,
+            log,
+            databases: Mutex::new(BTreeMap::new()),
+            open,
+            commits: Arc::default(),
+            wal_writer: Arc::default(),
+            is_closed: AtomicBool::new(false),
+            lock,
+        })
+    }
+
+    pub(crate) fn check_open(&self) -> Result<(), Error> {
+        self.process.check()?;
+        if self.is_closed.load(Ordering::Acquire) {
+            Err(Error::Closed)
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Returns the folder's entries that are valid database names.
+    pub(crate) fn folder_names(&self) -> Result<Vec<String>, Error> {
+        let mut names = self.folder.names("")?;
+        names.retain(|name| check_name(name).is_ok());
+        Ok(names)
+    }
+
+    pub(crate) fn log(&self) -> Option<&Log> {
+        self.log.as_deref()
+    }
+
+    /// The database of this name, if it is open and no thread opens or deletes it.
+    pub(crate) fn opened(&self, name: &str) -> Option<Arc<Inner>> {
+        let slot = lock(&self.databases).get(name).cloned()?;
+        slot.try_lock().ok()?.clone()
+    }
+
+    /// The databases that are open.
+    pub(crate) fn open_databases(&self) -> Vec<Arc<Inner>> {
+        let slots = lock(&self.databases).values().cloned().collect::<Vec<_>>();
+        slots.iter().filter_map(|slot| lock(slot).clone()).collect()
+    }
+
+    pub(crate) fn files(&self, name: &str) -> Files {
+        let (folder, memory) = (Arc::clone(&self.folder), Arc::clone(&self.open.memory));
+        Files::new(folder, name, memory, self.options.master_keys.clone())
+    }
+
+    pub(crate) fn slot(&self, name: &str) -> Result<Arc<Slot>, Error> {
+        self.check_open()?;
+        check_name(name)?;
+        let mut databases = lock(&self.databases);
+        Ok(Arc::clone(databases.entry(name.to_owned()).or_default()))
+    }
+
+    pub(crate) fn open_database(&self, name: &str) -> Result<Arc<Inner>, Error> {
+        Inner::open(
+            self.files(name),
+            self.log.as_ref(),
+            &self.options,
+            &self.open,
+            &self.wal_writer,
+            Counters::new(&self.commits),
+        )
+    }
+
+    pub(crate) fn close(&self) -> Result<(), Error> {
+        if self.process.is_forked() {
+            // The child closes its copy of the lock, so that it can open the store after the parent exits.
+            drop(self.lock.try_lock().map(|mut held| held.take()));
+            return Err(Error::Forked);
+        }
+        self.is_closed.store(true, Ordering::Release);
+        // Another thread that closes waits here, and finds nothing to do.
+        let mut held = lock(&self.lock);
+        let databases = std::mem::take(&mut *lock(&self.databases));
+        let mut result = Ok(());
+        for slot in databases.into_values() {
+            let inner = lock(&slot).take();
+            if let Some(inner) = inner {
+                result = result.and(inner.close(Stop::Closed));
+            }
+        }
+        if let Some(log) = self.log.as_ref().filter(|_| !self.options.read_only) {
+            log.close();
+        }
+        self.wal_writer.stop();
+        held.take();
+        result
+    }
+}
+
+impl Drop for Shared {
+    fn drop(&mut self) {
+        if let (Err(Error::Forked), Ok(databases)) = (self.close(), self.databases.get_mut()) {
+            // Dropping them would write to the files of the parent.
+            std::mem::forget((std::mem::take(databases), Arc::clone(&self.wal_writer)));
+        }
+    }
+}
+
+/// Fails unless `name` is a portable folder name. Windows drops a trailing dot, and some file systems ignore case; the
+/// name stored in the file detects such aliases.
+pub(crate) fn check_name(name: &str) -> Result<(), Error> {
+    let is_plain = |c: char| !c.is_control() && !r#"/\:*?"<>|"#.contains(c);
+    let is_name = !name.is_empty()
+        && name.len() <= 255
+        && !name.starts_with('.')
+        && !name.ends_with(' ')
+        && name != LOG_FOLDER
+        && name.chars().all(is_plain);
+    if is_name {
+        Ok(())
+    } else {
+        Err(Error::InvalidName(name.to_owned()))
+    }
+}

@@ -1,0 +1,366 @@
+//! Salvage: rebuilds a database file from the readable rows of a corrupt one, even if that cannot be opened.
+//!
+//! 1. The corrupt file is never written. It is renamed once the new one is complete and durable.
+//! 2. A row is recovered exactly as written, or not at all.
+//! 3. The WAL is replayed onto the new file, unless the old file's WAL position is lost.
+//! 4. Any other obstacle to opening the store is reported before anything changes.
+
+mod own;
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use self::own::{Onward, OwnRows};
+use crate::btree::scan::{Found, Scan};
+use crate::btree::{Engine, Tree};
+use crate::error::Error;
+use crate::files::Files;
+use crate::fs::Folder;
+use crate::ids::TableId;
+use crate::memory::MemoryBudget;
+use crate::metadata::FORMAT;
+use crate::options::Options;
+use crate::registry::check_name;
+use crate::rows::{split_row_key, to_row_key};
+use crate::store::Store;
+use crate::write_set::{Effect, Writes};
+
+/// The bytes of rows per commit.
+const BYTES_AT_ONCE: usize = 4 << 20;
+
+/// The memory limit for the keys of damaged rows.
+const DAMAGED_BYTES_MAX: usize = 64 << 20;
+
+/// The report of a [`salvage`].
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Salvaged {
+    /// The new path of the damaged file.
+    pub damaged_file: PathBuf,
+    /// The number of recovered entries in all tables.
+    pub entries: u64,
+    /// The damaged entries. The reported key may itself be damaged.
+    pub damaged: Vec<Place>,
+    /// The key ranges in which entries may be missing.
+    pub gaps: Vec<Gap>,
+    /// The number of entries dropped because their table's name is lost.
+    pub nameless: u64,
+    /// Whether deleted or overwritten entries may have reappeared.
+    pub is_uncertain: bool,
+    /// Whether the last writes before a crash may be lost, because the WAL or the file's WAL position is missing.
+    pub lacks_log: bool,
+    /// Whether the [mark](Mark) of an earlier salvage was present. That salvage's losses are not reported again.
+    pub was_marked: bool,
+}
+
+impl Salvaged {
+    /// Returns whether the new file has exactly the content of the old one.
+    pub fn is_whole(&self) -> bool {
+        let has_all = self.damaged.is_empty() && self.gaps.is_empty() && self.nameless == 0;
+        has_all && !self.is_uncertain && !self.lacks_log && !self.was_marked
+    }
+}
+
+/// A key in a table.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Place {
+    /// The name of the table; empty if it is lost, or the table is one of this crate.
+    pub table: String,
+    /// The key.
+    pub key: Vec<u8>,
+}
+
+/// A key range of a table, from `start` (exclusive) to `end` (inclusive). `None` is unbounded.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Gap {
+    /// The name of the table.
+    pub table: String,
+    /// The key before the first.
+    pub start: Option<Vec<u8>>,
+    /// The last key.
+    pub end: Option<Vec<u8>>,
+}
+
+/// A marker entry for the new file. The caller removes it after finishing its own repairs.
+#[derive(Clone, Copy, Debug)]
+pub struct Mark<'a> {
+    /// The name of the table. If it does not exist, no marker is written.
+    pub table: &'a str,
+    /// The key.
+    pub key: &'a [u8],
+}
+
+/// A callback that returns whether the second value of a key is newer. It is used when both may be stale.
+pub type IsNewer<'a> = &'a dyn Fn(&[u8], &[u8]) -> bool;
+
+/// Rebuilds a database file from its readable rows. The store must be closed. An encrypted file needs one intact copy
+/// of its data key.
+///
+/// A folder that was not closed has to be opened afterwards with its log, as after any crash.
+///
+/// # Errors
+///
+/// [`Error::CorruptedLog`] or [`Error::MissingLog`] if the store cannot be opened anyway, [`Error::DatabaseNotFound`]
+/// without a file, and [`Error::Lost`] without a readable catalog. Also [`Error::OtherDatabase`], [`Error::Encrypted`],
+/// [`Error::NewerFormat`] and [`Error::Io`]. Nothing has changed then.
+pub fn salvage(
+    folder: &Arc<dyn Folder>,
+    database: &str,
+    options: &Options,
+    is_newer: IsNewer<'_>,
+    mark: Mark<'_>,
+) -> Result<Salvaged, Error> {
+    check_name(database)?;
+    let has_log = Store::open(Arc::clone(folder), options.to_look())?.has_log();
+    let (memory, keys) = (
+        MemoryBudget::new(options.memory_bytes),
+        options.master_keys.clone(),
+    );
+    let files = Files::new(Arc::clone(folder), database, memory, keys);
+    let damaged = files.open_damaged()?;
+
+    let path = files.data_path();
+    let scan = Scan::new(&*damaged).ok_or(Error::Lost { path })?;
+    let engine = files.create_salvaged()?;
+    let salvage = Salvage::new(&engine, is_newer);
+    let salvaged = salvage.run(&scan, &files, has_log, mark);
+    let salvaged = salvaged.and_then(|(mut salvaged, onward)| {
+        files.close(false, onward != Onward::InLog)?;
+        salvaged.damaged_file = files.adopt_salvaged()?;
+        Ok(salvaged)
+    });
+    if salvaged.is_err() {
+        let _ = files.close(false, false);
+        files.remove_salvaged();
+    }
+    salvaged
+}
+
+/// A range of row keys, with an exclusive start and an inclusive end.
+type RowRange = (Option<Vec<u8>>, Option<Vec<u8>>);
+
+struct Salvage<'a> {
+    engine: &'a Engine,
+    /// The rows committed so far.
+    stored: Option<Arc<Tree>>,
+    is_newer: IsNewer<'a>,
+    own: OwnRows,
+    writes: Writes,
+    /// The number of entries per table.
+    counts: BTreeMap<TableId, u64>,
+    /// Keys of rows.
+    damaged: Vec<Vec<u8>>,
+    damaged_bytes: usize,
+    gaps: Vec<RowRange>,
+    is_uncertain: bool,
+}
+
+impl<'a> Salvage<'a> {
+    fn new(engine: &'a Engine, is_newer: IsNewer<'a>) -> Self {
+        Self {
+            engine,
+            stored: None,
+            is_newer,
+            own: OwnRows::default(),
+            writes: Writes::default(),
+            counts: BTreeMap::new(),
+            damaged: Vec::new(),
+            damaged_bytes: 0,
+            gaps: Vec::new(),
+            is_uncertain: false,
+        }
+    }
+
+    /// Writes all recovered rows. Returns the report and the new file's WAL continuation.
+    fn run(
+        mut self,
+        scan: &Scan<'_>,
+        files: &Files,
+        has_log: bool,
+        mark: Mark<'_>,
+    ) -> Result<(Salvaged, Onward), Error> {
+        scan.rows(&mut |found| self.take(found))?;
+        self.complete_own(scan)?;
+        let path = files.data_path();
+        let Some(found) = self.own.format() else {
+            return Err(Error::Lost { path });
+        };
+        if found > FORMAT {
+            return Err(Error::NewerFormat {
+                path,
+                found,
+                supported: FORMAT,
+            });
+        }
+        if let Some(other) = self.own.database()
+            && other != files.database
+        {
+            let database = other.to_owned();
+            return Err(Error::OtherDatabase { path, database });
+        }
+        let onward = match self.own.is_progress_known() {
+            true if scan.was_closed => Onward::Here,
+            true if has_log => Onward::InLog,
+            _ => Onward::Behind,
+        };
+        let mut salvaged = self.finish(&files.database, onward, mark)?;
+        salvaged.lacks_log = !scan.was_closed && onward == Onward::Behind;
+        Ok((salvaged, onward))
+    }
+
+    fn take(&mut self, found: Found<'_>) -> Result<(), Error> {
+        match found {
+            Found::Row(row_key, value, is_certain) => match split_row_key(row_key) {
+                Some((table, _)) if table < TableId::FIRST => {
+                    self.own.take(row_key, value, is_certain);
+                }
+                Some((table, key)) => self.take_row(table, key, value, is_certain)?,
+                None => {}
+            },
+            Found::Damaged(row_key) => {
+                self.damaged_bytes += size_of::<Place>() + row_key.len();
+                if self.damaged_bytes <= DAMAGED_BYTES_MAX {
+                    self.damaged.push(row_key.to_vec());
+                } else if self.gaps.first() != Some(&(None, None)) {
+                    self.gaps.insert(0, (None, None));
+                }
+            }
+            Found::Lost(start, end) => {
+                let gap = (start.map(<[u8]>::to_vec), end.map(<[u8]>::to_vec));
+                self.gaps.push(gap);
+            }
+        }
+        Ok(())
+    }
+
+    fn take_row(
+        &mut self,
+        table: TableId,
+        key: &[u8],
+        value: &[u8],
+        is_certain: bool,
+    ) -> Result<(), Error> {
+        self.is_uncertain |= !is_certain;
+        // As long as all is certain, no key is there twice.
+        let known = if self.is_uncertain {
+            self.find(table, key)?
+        } else {
+            None
+        };
+        match known {
+            Some(known) if !is_certain && !(self.is_newer)(&known, value) => return Ok(()),
+            Some(_) => {}
+            None => *self.counts.entry(table).or_default() += 1,
+        }
+        self.writes.put(table, key, value);
+        if self.writes.bytes() >= BYTES_AT_ONCE {
+            self.flush()?;
+        }
+        Ok(())
+    }
+
+    /// Returns the value recovered so far for a key.
+    fn find(&self, table: TableId, key: &[u8]) -> Result<Option<Vec<u8>>, Error> {
+        if let Some(known) = self.writes.get(table, key).and_then(Effect::value) {
+            return Ok(Some(known.to_vec()));
+        }
+        let Some(stored) = &self.stored else {
+            return Ok(None);
+        };
+        stored.get(&to_row_key(table, key))
+    }
+
+    fn flush(&mut self) -> Result<(), Error> {
+        let writes = std::mem::take(&mut self.writes);
+        self.stored = Some(self.engine.write(&writes)?);
+        Ok(())
+    }
+
+    /// Searches for stale versions of the system rows if some are lost.
+    fn complete_own(&mut self, scan: &Scan<'_>) -> Result<(), Error> {
+        let is_own = |key: &Vec<u8>| *key < to_row_key(TableId::FIRST, &[]);
+        let mut gaps = self.gaps.iter();
+        let lacks_any = self.damaged.iter().any(is_own)
+            || gaps.any(|(start, _)| start.as_ref().is_none_or(is_own));
+        if !lacks_any && self.own.is_progress_known() {
+            return Ok(());
+        }
+        scan.former_rows(&mut |found| {
+            if let Found::Row(row_key, value, _) = found
+                && split_row_key(row_key).is_some_and(|(table, _)| table < TableId::FIRST)
+            {
+                self.own.take(row_key, value, false);
+            }
+            Ok(())
+        })
+    }
+
+    /// Splits the lost ranges by table.
+    fn gaps(&self, names: &BTreeMap<TableId, String>) -> Vec<Gap> {
+        let mut gaps = Vec::new();
+        for (start, end) in &self.gaps {
+            let start = start.as_deref().and_then(split_row_key);
+            let end = end.as_deref().and_then(split_row_key);
+            let first = start.map_or(TableId::FIRST, |(table, _)| table);
+            let last = end.map_or(TableId::new(u32::MAX), |(table, _)| table);
+            let tables = names.iter().filter(|(id, _)| (first..=last).contains(*id));
+            gaps.extend(tables.map(|(id, name)| {
+                let key = |bound: Option<(TableId, &[u8])>| {
+                    let (_, key) = bound.filter(|(table, _)| table == id)?;
+                    Some(key.to_vec())
+                };
+                Gap {
+                    table: name.clone(),
+                    start: key(start),
+                    end: key(end),
+                }
+            }));
+        }
+        gaps
+    }
+
+    /// Writes the system rows, and builds the report.
+    fn finish(mut self, database: &str, onward: Onward, mark: Mark<'_>) -> Result<Salvaged, Error> {
+        let (names, dropped) = (self.own.names(), self.own.dropped());
+        let found = self.counts.keys().copied();
+        let own = self.own.writes(database, &names, found, onward);
+        let mut was_marked = false;
+        if let Some((table, _)) = names.iter().find(|(_, name)| *name == mark.table) {
+            was_marked = self.find(*table, mark.key)?.is_some();
+            self.writes.put(*table, mark.key, &[]);
+        }
+        self.flush()?;
+        self.engine.write(&own)?;
+        let count = |is_wanted: &dyn Fn(&TableId) -> bool| {
+            let counts = self.counts.iter().filter(|(table, _)| is_wanted(table));
+            counts.map(|(_, count)| count).sum()
+        };
+        let place = |row_key: &Vec<u8>| {
+            let (table, key) = split_row_key(row_key)?;
+            Some(Place {
+                table: names.get(&table).cloned().unwrap_or_default(),
+                key: key.to_vec(),
+            })
+        };
+        let mut damaged = self.damaged.iter().filter_map(place).collect::<Vec<_>>();
+        damaged.sort_unstable();
+        damaged.dedup();
+        Ok(Salvaged {
+            entries: count(&|table| names.contains_key(table)),
+            damaged,
+            gaps: self.gaps(&names),
+            nameless: count(&|table| {
+                let is_logged = onward == Onward::InLog && self.own.is_later(*table);
+                !names.contains_key(table) && !dropped.contains(table) && !is_logged
+            }),
+            was_marked,
+            is_uncertain: self.is_uncertain
+                || self.own.may_be_dropped(|id| self.counts.contains_key(&id)),
+            ..Salvaged::default()
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests;

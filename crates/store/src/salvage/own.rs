@@ -1,0 +1,171 @@
+//! Salvage of the system rows: the catalog and the WAL position.
+//!
+//! They occupy a few pages, with a copy after the free list. If both are damaged, stale versions serve for everything
+//! except the WAL position.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::catalog::NEXT_TABLE_KEY;
+use crate::ids::{LogIndex, Progress, Sequence, Stream, TableId};
+use crate::metadata::{APPLIED_KEY, FORMAT_KEY, LOG_KEY, NAME_KEY, progress_rows, read_place};
+use crate::rows::{split_row_key, to_row_key};
+use crate::write_set::{Effect, Writes};
+
+/// The jump of indexes and sequences when their last values are lost, so that none is reused.
+const SKIPPED: u64 = 1 << 32;
+
+/// The relation of the new file to the WAL.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Onward {
+    /// The old file was closed cleanly, and needs no WAL.
+    Here,
+    /// The WAL is replayed onto it.
+    InLog,
+    /// The WAL or the position in it is lost, so numbering skips ahead.
+    Behind,
+}
+
+/// The system rows by key, each with whether it is certainly the latest version.
+#[derive(Default)]
+pub(super) struct OwnRows(BTreeMap<Vec<u8>, (bool, Vec<u8>)>);
+
+fn number(bytes: &[u8]) -> Option<u32> {
+    bytes.try_into().ok().map(u32::from_be_bytes)
+}
+
+impl OwnRows {
+    /// Adds a row. Their numbers only grow, so the greatest stale version is the latest.
+    pub(super) fn take(&mut self, row_key: &[u8], value: &[u8], is_certain: bool) {
+        let known = self.0.entry(row_key.to_vec()).or_default();
+        if (known.0, &known.1[..]) <= (is_certain, value) {
+            *known = (is_certain, value.to_vec());
+        }
+    }
+
+    fn meta(&self, key: &[u8]) -> Option<&(bool, Vec<u8>)> {
+        self.0.get(&to_row_key(TableId::META, key))
+    }
+
+    /// The format of the file. Without one, nothing is known of its tables.
+    pub(super) fn format(&self) -> Option<u32> {
+        number(&self.meta(FORMAT_KEY)?.1)
+    }
+
+    /// The database that the file belongs to.
+    pub(super) fn database(&self) -> Option<&str> {
+        std::str::from_utf8(&self.meta(NAME_KEY)?.1).ok()
+    }
+
+    /// Whether a table was made after the file was written, so that the log alone has its name. Imports write rows of such tables.
+    pub(super) fn is_later(&self, id: TableId) -> bool {
+        let (meta, first) = (id.scope().meta_table(), id.scope().first_table());
+        let next = self.0.get(&to_row_key(meta, NEXT_TABLE_KEY));
+        let next = next.and_then(|(_, next)| number(next));
+        id >= next.map_or(first, TableId::new)
+    }
+
+    /// Returns whether the file's WAL position is certain.
+    pub(super) fn is_progress_known(&self) -> bool {
+        let mut rows = [LOG_KEY, APPLIED_KEY].into_iter().map(|key| self.meta(key));
+        rows.all(|row| row.is_some_and(|(is_certain, _)| *is_certain))
+    }
+
+    /// Returns the progress rows for a file whose WAL position is lost.
+    fn skipped_progress(&self) -> Writes {
+        let place = self.meta(LOG_KEY).and_then(|(_, place)| read_place(place));
+        let [_, records, index] = place.unwrap_or_default();
+        let sequence = self.meta(APPLIED_KEY);
+        let sequence = sequence.and_then(|(_, sequence)| Some(*sequence.first_chunk()?));
+        let sequence = sequence.map_or(0, u64::from_be_bytes);
+        let progress = Progress {
+            records,
+            index: LogIndex::from(index.saturating_add(SKIPPED)),
+            sequence: Sequence::from(sequence.saturating_add(SKIPPED)),
+        };
+        progress_rows(Stream::pick(), progress)
+    }
+
+    fn rows(&self) -> impl Iterator<Item = (TableId, &[u8], &[u8])> {
+        self.0.iter().filter_map(|(row_key, (_, value))| {
+            let (table, key) = split_row_key(row_key)?;
+            Some((table, key, &value[..]))
+        })
+    }
+
+    /// The tables that were dropped, of which there may be rows.
+    pub(super) fn dropped(&self) -> BTreeSet<TableId> {
+        let rows = self.rows().filter(|(table, ..)| *table == TableId::DROPPED);
+        let dropped = rows.filter_map(|(_, key, _)| number(key).map(TableId::new));
+        dropped.collect()
+    }
+
+    /// The names of all tables that were not dropped.
+    pub(super) fn names(&self) -> BTreeMap<TableId, String> {
+        let dropped = self.dropped();
+        let rows = self.rows().filter(|(table, ..)| is_catalog(*table));
+        let names = rows.filter_map(|(_, name, id)| {
+            let id = TableId::new(number(id)?);
+            Some((id, String::from_utf8(name.to_vec()).ok()?))
+        });
+        names.filter(|(id, _)| !dropped.contains(id)).collect()
+    }
+
+    /// Returns whether a table with rows is named only by a stale catalog row, so that it may have been dropped.
+    pub(super) fn may_be_dropped(&self, mut has_rows: impl FnMut(TableId) -> bool) -> bool {
+        let mut former = self.0.iter().filter(|(_, (is_certain, _))| !is_certain);
+        former.any(|(row_key, (_, id))| {
+            split_row_key(row_key).is_some_and(|(table, _)| is_catalog(table))
+                && number(id).is_some_and(|id| has_rows(TableId::new(id)))
+        })
+    }
+
+    /// Returns the new file's system rows. `found` lists the tables with rows. Nameless ones are marked as dropped,
+    /// unless the WAL may name them.
+    pub(super) fn writes(
+        &self,
+        database: &str,
+        names: &BTreeMap<TableId, String>,
+        found: impl Iterator<Item = TableId>,
+        onward: Onward,
+    ) -> Writes {
+        let mut writes = Writes::default();
+        let others = |table| table != TableId::DROPPED && !is_catalog(table);
+        for (table, key, value) in self.rows().filter(|(table, ..)| others(*table)) {
+            writes.put(table, key, value);
+        }
+        if onward == Onward::Behind {
+            for (table, rows) in self.skipped_progress().tables() {
+                for (key, effect) in rows {
+                    writes.set(table, key.clone(), effect.clone());
+                }
+            }
+        }
+        writes.put(TableId::META, NAME_KEY, database.as_bytes());
+        let mut next = BTreeMap::new();
+        let mut count = |id: TableId| {
+            let next = next.entry(id.scope()).or_insert(0);
+            *next = id.as_u32().saturating_add(1).max(*next);
+        };
+        for (id, name) in names {
+            writes.put(id.scope().catalog_table(), name.as_bytes(), &id.to_bytes());
+            count(*id);
+        }
+        let is_logged = |id| onward == Onward::InLog && self.is_later(id);
+        for id in found.filter(|id| !names.contains_key(id) && !is_logged(*id)) {
+            writes.put(TableId::DROPPED, &id.to_bytes(), &[]);
+            count(id);
+        }
+        for (scope, next) in next {
+            let meta = scope.meta_table();
+            let stored = writes.get(meta, NEXT_TABLE_KEY).and_then(Effect::value);
+            if stored.and_then(number).is_none_or(|stored| stored < next) {
+                writes.put(meta, NEXT_TABLE_KEY, &next.to_be_bytes());
+            }
+        }
+        writes
+    }
+}
+
+fn is_catalog(table: TableId) -> bool {
+    [TableId::CATALOG, TableId::NODE_CATALOG].contains(&table)
+}

@@ -1,0 +1,324 @@
+//! Every kind of page of a file is damaged, in several ways, and what comes back is counted.
+
+use std::collections::BTreeSet;
+use std::ops::Bound;
+use std::sync::{Arc, LazyLock};
+
+use bonsaidb_testkit::seeds::effort;
+use proptest::prelude::*;
+use proptest::sample::Index;
+
+use super::*;
+use crate::btree::scan::places::PagePlace;
+use crate::fs::DATA_FILE;
+use crate::fs::{MemoryFolder, OpenMode};
+use crate::ids::Scope;
+use crate::{Direction, Plan, Read, Store};
+
+const DATABASE: &str = "damaged";
+/// There is no such table.
+const MARK: Mark<'_> = Mark {
+    table: "marks",
+    key: b"",
+};
+
+/// The entries of all tables by their names.
+type Entries = BTreeMap<(String, Vec<u8>), Vec<u8>>;
+
+/// A file with all that there can be, of which parts were replaced and deleted several times.
+fn filled() -> (Vec<u8>, Entries) {
+    let folder: Arc<dyn Folder> = Arc::new(MemoryFolder::new());
+    for round in 0..6 {
+        let store = Store::open(
+            Arc::clone(&folder),
+            Options::default().packed_tables(|name| name == "node"),
+        )
+        .unwrap();
+        let database = store.database(DATABASE).unwrap();
+        database.transact(|plan| fill(plan, round)).unwrap();
+        store.close().unwrap();
+    }
+    (read(&folder), entries(&folder))
+}
+
+fn fill(plan: &mut Plan<'_>, round: u64) -> Result<(), Error> {
+    let small = plan.table("small", Scope::Replicated)?;
+    let long = plan.table("long", Scope::Replicated)?;
+    let node = plan.table("node", Scope::Node)?;
+    for key in 0..3_000_u64 {
+        let row_key = key.to_be_bytes().to_vec();
+        // Some are as they were at first, some are replaced, and some are gone.
+        if round == 0 || (key / 50) % 6 == round {
+            let value = format!("{key} in round {round} ").repeat(8).into_bytes();
+            plan.put(small, row_key.clone(), value.clone());
+            plan.put(node, row_key.clone(), value);
+        }
+        if round > 0 && (key / 10) % 17 == round {
+            plan.delete(small, row_key);
+        }
+    }
+    for key in 0..8_u8 {
+        // What is behind them in their pages is what was there before.
+        let value = vec![u8::try_from(round).unwrap(); 5_000 + 9_000 * usize::from(key)];
+        plan.put(long, vec![key], value);
+    }
+    if let Some(former) = plan.find_table("former", Scope::Replicated) {
+        plan.drop_table(former)?;
+    }
+    let former = plan.table("former", Scope::Replicated)?;
+    for key in 0..100 {
+        plan.put(former, vec![key], format!("{round}").into_bytes());
+    }
+    Ok(())
+}
+
+fn path() -> String {
+    format!("{DATABASE}/{DATA_FILE}")
+}
+
+fn read(folder: &Arc<dyn Folder>) -> Vec<u8> {
+    let file = folder.open(&path(), OpenMode::Read).unwrap();
+    let mut bytes = vec![0; usize::try_from(file.length().unwrap()).unwrap()];
+    file.read(0, &mut bytes).unwrap();
+    bytes
+}
+
+fn folder_with(bytes: &[u8]) -> Arc<dyn Folder> {
+    let folder: Arc<dyn Folder> = Arc::new(MemoryFolder::new());
+    folder.create_folder(DATABASE).unwrap();
+    let file = folder.open(&path(), OpenMode::Create).unwrap();
+    file.resize(bytes.len() as u64).unwrap();
+    file.write(0, bytes).unwrap();
+    folder
+}
+
+/// All entries of a database that opens, is sound, and can be used as any other.
+fn entries(folder: &Arc<dyn Folder>) -> Entries {
+    let store = Store::open(Arc::clone(folder), Options::default()).unwrap();
+    let database = store.database(DATABASE).unwrap();
+    let verification = database.verify().unwrap();
+    assert!(verification.is_sound(), "{:?}", verification.problems);
+    let snapshot = database.snapshot().unwrap();
+    let all = (Bound::Unbounded, Bound::Unbounded);
+    let mut entries = Entries::new();
+    for (name, table) in snapshot.tables() {
+        for row in snapshot.range(table, all, Direction::Ascending).unwrap() {
+            let (key, value) = row.unwrap();
+            entries.insert((name.to_owned(), key), value.into_vec());
+        }
+    }
+    drop(snapshot);
+    let table = database.table("new").unwrap();
+    let put = |plan: &mut Plan<'_>| {
+        plan.append(table, &[], b"entry".to_vec());
+        Ok::<_, Error>(())
+    };
+    database.transact(put).unwrap();
+    store.close().unwrap();
+    entries
+}
+
+fn salvaged(bytes: &[u8]) -> (Salvaged, Entries) {
+    let folder = folder_with(bytes);
+    let salvaged = salvage(&folder, DATABASE, &Options::default(), &|_, _| false, MARK).unwrap();
+    let kept = folder.exists(&format!("{DATABASE}/data.redb.damaged"));
+    assert!(kept.unwrap());
+    (salvaged, entries(&folder))
+}
+
+/// Some pages of each kind, and the parts of the header.
+fn places(bytes: &[u8]) -> Vec<PagePlace> {
+    let folder = folder_with(bytes);
+    let file = folder.open(&path(), OpenMode::Read).unwrap();
+
+    let mut kinds = BTreeMap::<_, Vec<PagePlace>>::new();
+    for place in Scan::new(&*file).unwrap().places() {
+        kinds.entry(place.kind).or_default().push(place);
+    }
+    let parts = [(0, 4_096), (0, 64), (9, 1), (64, 128), (192, 128)];
+    let mut places = Vec::from(parts.map(|(offset, bytes)| PagePlace {
+        kind: "header",
+        offset,
+        bytes,
+    }));
+    for pages in kinds.into_values() {
+        let per_kind = effort(2, 12);
+        let step = pages.len().div_ceil(per_kind);
+        places.extend(pages.into_iter().step_by(step));
+    }
+    places
+}
+
+/// Whether it is told that an entry is lost.
+fn is_told(salvaged: &Salvaged, (table, key): &(String, Vec<u8>)) -> bool {
+    let place = Place {
+        table: table.clone(),
+        key: key.clone(),
+    };
+    salvaged.damaged.contains(&place)
+        || salvaged.gaps.iter().any(|gap| {
+            gap.table == *table
+                && gap.start.as_ref().is_none_or(|start| start < key)
+                && gap.end.as_ref().is_none_or(|end| key <= end)
+        })
+}
+
+type Damage = fn(&mut [u8]);
+
+const DAMAGES: [(&str, Damage); 3] = [
+    ("zeros", |page| page.fill(0)),
+    ("a bit", |page| page[page.len() / 2] ^= 4),
+    ("the beginning", |page| {
+        let count = page.len().min(64);
+        page[..count].fill(0xa5);
+    }),
+];
+
+#[test]
+fn every_kind_of_page_may_be_damaged() {
+    let (bytes, expected) = filled();
+    let places = places(&bytes);
+    let kinds = places.iter().map(|place| place.kind);
+    let all = [
+        "branch",
+        "free list",
+        "header",
+        "leaf",
+        "long value",
+        "packed",
+    ];
+    assert!(kinds.collect::<BTreeSet<_>>().into_iter().eq(all));
+    let mut counts = BTreeMap::<_, [usize; 3]>::new();
+    let mut uncertain = BTreeSet::new();
+    for place in places {
+        for (name, damage) in DAMAGES {
+            let mut damaged = bytes.clone();
+            damage(&mut damaged[place.offset..][..place.bytes]);
+            let (salvaged, found) = salvaged(&damaged);
+            // The names of the tables are in one leaf, and former ones are taken if that is damaged.
+            uncertain.extend(salvaged.is_uncertain.then_some(place.offset));
+            for (key, value) in &found {
+                let is_of_now = expected.get(key) == Some(value);
+                assert!(
+                    is_of_now || salvaged.is_uncertain,
+                    "{place:?}, {name}: {key:?} was replaced"
+                );
+            }
+            let lost = expected.keys().filter(|key| !found.contains_key(*key));
+            let lost = lost.collect::<Vec<_>>();
+            // The key of a damaged entry may be damaged as well. A table that was made by the last commit has its name in one place.
+            let others = lost.iter().filter(|key| !is_told(&salvaged, key)).count();
+            let nameless = usize::try_from(salvaged.nameless).unwrap();
+            assert!(
+                others <= salvaged.damaged.len() + nameless,
+                "{place:?}, {name}: {lost:?}, {salvaged:?}"
+            );
+            let may_lose = match place.kind {
+                "leaf" | "packed" => 100 + nameless,
+                "long value" => 1,
+                _ => 0,
+            };
+            let count = lost.len();
+            assert!(count <= may_lose, "{place:?}, {name}: {count} are lost");
+            let counts = counts.entry(place.kind).or_default();
+            *counts = [counts[0] + 1, counts[1] + found.len(), counts[2] + count];
+        }
+    }
+    assert!(uncertain.len() <= 1, "{uncertain:?}");
+    eprintln!("kind: times damaged, entries found, entries lost: {counts:#?}");
+}
+
+#[test]
+fn what_is_whole_comes_back_as_it_was() {
+    let (bytes, expected) = filled();
+    let (salvaged, found) = salvaged(&bytes);
+    assert!(found == expected);
+    assert_eq!(salvaged.entries, expected.len() as u64);
+    assert!(salvaged.damaged.is_empty() && salvaged.gaps.is_empty());
+}
+
+/// Where it is lost what was deleted, that may come back, and it is said so.
+#[test]
+fn several_pages_may_be_damaged_at_once() {
+    let (bytes, expected) = filled();
+    let places = places(&bytes);
+    let mut damaged = bytes;
+    for kind in ["header", "free list", "branch"] {
+        let place = places.iter().find(|place| place.kind == kind).unwrap();
+        damaged[place.offset..][..place.bytes].fill(0);
+    }
+    let (salvaged, found) = salvaged(&damaged);
+    assert!(salvaged.is_uncertain);
+    let small = |entries: &Entries| {
+        let names = entries.keys().map(|(table, _)| table);
+        names.filter(|table| *table == "small").count()
+    };
+    assert!(small(&found) >= small(&expected));
+}
+
+#[test]
+fn a_file_of_which_nothing_is_left_stays_as_it_is() {
+    let bytes = vec![7; 100_000];
+    let folder = folder_with(&bytes);
+    let result = salvage(&folder, DATABASE, &Options::default(), &|_, _| false, MARK);
+    assert!(matches!(result, Err(Error::Lost { .. })), "{result:?}");
+    assert_eq!(folder.list(DATABASE).unwrap(), [DATA_FILE]);
+    assert_eq!(read(&folder), bytes);
+}
+
+/// A page that the disk did not write is whole, and yet not as it should be.
+#[test]
+fn what_a_page_had_before_is_uncertain() {
+    let (bytes, expected) = filled();
+    let places = places(&bytes);
+    let leaf = places.iter().rfind(|place| place.kind == "leaf").unwrap();
+    let mut damaged = bytes;
+    // The place of padding, which no row covers.
+    damaged[leaf.offset + 1] ^= 1;
+    let (salvaged, found) = salvaged(&damaged);
+    assert!(salvaged.is_uncertain && !salvaged.gaps.is_empty());
+    assert!(found == expected);
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(effort(16, 256)))]
+
+    /// Whatever is in a file, nothing comes back that was never written, and what comes back is a database.
+    #[test]
+    fn random_damage_ends_in_a_sound_database_or_an_error(
+        damages in prop::collection::vec((any::<Index>(), 1..9_000_usize, any::<Option<u8>>()), 1..6),
+        length in any::<Option<Index>>(),
+    ) {
+        static FILLED: LazyLock<(Vec<u8>, Entries)> = LazyLock::new(filled);
+        let mut damaged = FILLED.0.clone();
+        for (start, length, with) in damages {
+            let start = start.index(damaged.len());
+            let end = damaged.len().min(start + length);
+            match with {
+                Some(with) => damaged[start..end].fill(with),
+                // Another part of the file is written there.
+                None => damaged.copy_within(..end - start, start),
+            }
+        }
+        if let Some(length) = length {
+            damaged.truncate(length.index(damaged.len()));
+        }
+        let folder = folder_with(&damaged);
+        match salvage(&folder, DATABASE, &Options::default(), &|_, _| false, MARK) {
+            Ok(salvaged) => {
+                let found = entries(&folder);
+                prop_assert_eq!(salvaged.entries, found.len() as u64);
+                let lost = FILLED.1.keys().filter(|place| !found.contains_key(*place));
+                let untold = lost.filter(|place| !is_told(&salvaged, place)).count();
+                let may_be_untold = salvaged.is_uncertain || salvaged.nameless > 0;
+                prop_assert!(may_be_untold || untold <= salvaged.damaged.len(), "{}", untold);
+                for (place, value) in found {
+                    let is_of_now = FILLED.1.get(&place) == Some(&value);
+                    prop_assert!(is_of_now || salvaged.is_uncertain, "{:?}", place);
+                }
+            }
+            Err(Error::Lost { .. }) => prop_assert_eq!(read(&folder), damaged),
+            Err(error) => prop_assert!(false, "{}", error),
+        }
+    }
+}

@@ -1,0 +1,120 @@
+//! The sweeper: background garbage collection of dropped tables.
+//!
+//! Dropping a table only changes the catalog. The sweep then deletes its rows, and resumes when the database is
+//! reopened. It is idempotent, so it waits for no WAL sync.
+
+use std::ops::Bound;
+use std::sync::{Arc, Mutex};
+
+use crate::error::Error;
+use crate::file_cache::CachedFile;
+use crate::ids::TableId;
+use crate::rows::{KeyRange, with_row_range};
+use crate::sync::lock;
+use crate::txn::{Admission, CatalogChange, Draft, Kind};
+use crate::worker::Worker;
+use crate::write_set::{Effect, Writes};
+
+/// Up to this many rows are removed through the WAL, which takes no sync.
+const ROWS_MAX: usize = 1_000;
+
+/// The garbage collector of one database.
+pub(crate) struct Sweeper {
+    file: Arc<CachedFile>,
+    /// Held during an import, which a sweep must not overtake. Taken before `file_lock`.
+    pub(crate) importing: Mutex<()>,
+    pub(crate) worker: Worker,
+}
+
+impl Sweeper {
+    pub(crate) fn new(file: &Arc<CachedFile>) -> Arc<Self> {
+        Arc::new(Self {
+            file: Arc::clone(file),
+            importing: Mutex::new(()),
+            worker: Worker::new("bonsaidb-sweep"),
+        })
+    }
+
+    /// Starts a background sweep if a dropped table has rows. If no thread can start, the next opening sweeps.
+    pub(crate) fn start(self: &Arc<Self>) {
+        let dropped = self.file.pipeline.last_published().catalog.first_dropped();
+        if dropped.is_some() && !self.file.checkpointer.read_only {
+            let this = Arc::clone(self);
+            // Writers see the same errors, and report them. After a full disk, the next drop or opening retries.
+            self.worker.start(move || drop(this.sweep()));
+        }
+    }
+
+    /// Removes the rows of all dropped tables.
+    pub(crate) fn sweep(&self) -> Result<(), Error> {
+        while self.step()? {}
+        Ok(())
+    }
+
+    /// Removes all rows of a dropped table from the file, in one commit.
+    fn clear(&self, table: TableId) -> Result<(), Error> {
+        let checkpointer = &self.file.checkpointer;
+        let _maintenance = self.file.maintain()?;
+        self.file.pipeline.check_usable()?;
+        checkpointer.begin_writing(&self.file.pipeline.last_published())?;
+        // Then the file knows that the table is dropped, and no row of it is in the WAL alone.
+        checkpointer.flush_locked()?;
+        let before = Arc::clone(&self.file.pipeline.last_published().stored);
+        let clear = |rows: KeyRange<'_>| {
+            before
+                .engine
+                .replace([rows], [], &checkpointer.packed_tables())
+        };
+        if let Some(cleared) = with_row_range(table, (Bound::Unbounded, Bound::Unbounded), clear) {
+            let tree = cleared.map_err(|error| match error {
+                // Nothing was committed, and the other tables can still be written.
+                Error::Corrupted { .. } => error,
+                error => checkpointer.writing_failed(error),
+            })?;
+            checkpointer.publish_tree(tree, &before.engine);
+        }
+        Ok(())
+    }
+
+    /// Removes the rows of one dropped table. Returns whether there may be more to do.
+    fn step(&self) -> Result<bool, Error> {
+        self.file.make_room()?;
+        let mut published = self.file.published()?;
+        let Some(table) = published.catalog.first_dropped() else {
+            return Ok(false);
+        };
+        // An import that began before the table was dropped ends first; later ones are refused.
+        drop(lock(&self.importing));
+        published = self.file.published()?;
+        let mut keys = match published.row_keys(table, ROWS_MAX + 1) {
+            Err(Error::Corrupted { .. }) => None,
+            keys => Some(keys?),
+        };
+        drop(published);
+        keys.take_if(|keys| keys.len() > ROWS_MAX);
+        let Some(keys) = keys else {
+            return self.clear(table).map(|()| true);
+        };
+        let mut writes = Writes::default();
+        for key in keys {
+            writes.set(table, key, Effect::Delete);
+        }
+        let head = self.file.head()?;
+        if !head.catalog().was_dropped(table) {
+            return Ok(true);
+        }
+        let mut change = CatalogChange::begin(&head.tail.catalog);
+        change.after.swept(table, &mut change.writes);
+        let draft = Draft::internal(Kind::Swept, writes, Some(change));
+        // After a conflict or a displacement, the next step retries.
+        if let Admission::Admitted(node) = self.file.checkpointer.admit(draft, &head)? {
+            let finished = self.file.pipeline.wait_for(&node);
+            self.file.checkpointer.start_due_checkpoint();
+            if !matches!(finished, Err(Error::Displaced { .. })) {
+                finished?;
+            }
+        }
+
+        Ok(true)
+    }
+}

@@ -1,0 +1,308 @@
+//! The draft: a planned transaction, with its conflict validation and numbering.
+
+use std::sync::Arc;
+
+use super::Node;
+use super::read_set::Guards;
+use crate::catalog::Catalog;
+use crate::ids::{Progress, Scope, Sequence, TableId};
+use crate::write_set::{Effect, Writes};
+
+/// The number in front of an appended key.
+pub(crate) const NUMBER_BYTES: usize = 8;
+
+/// The origin of a write set, which decides its durability and replication.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Kind {
+    Transaction,
+    /// Writes to node-local tables, which can be rebuilt from the replicated ones.
+    Derived,
+    /// The store's own unreplicated writes, such as the sweep of a dropped table.
+    Swept,
+    /// A Raft entry that another node planned, with its sequence.
+    Followed(Sequence),
+}
+
+impl Kind {
+    /// Returns whether the caller waits for a sync. A crash may lose other writes, but only with all later ones.
+    pub(crate) fn is_synced(self) -> bool {
+        self == Self::Transaction
+    }
+}
+
+/// A key that is updated by a max merge.
+#[derive(Debug)]
+pub(crate) struct Raise {
+    pub(crate) table: TableId,
+    pub(crate) key: Vec<u8>,
+    /// The key's value before this draft.
+    pub(crate) base: Option<Vec<u8>>,
+}
+
+/// A planned transaction, not yet admitted.
+#[derive(Debug)]
+pub(crate) struct Draft {
+    pub(crate) kind: Kind,
+    pub(crate) writes: Writes,
+    pub(crate) appends: Vec<Append>,
+    pub(crate) guards: Guards,
+    pub(crate) raises: Vec<Raise>,
+    pub(crate) catalog: Option<Box<CatalogChange>>,
+    pub(crate) sequence_min: Sequence,
+}
+
+/// An entry whose key begins with a number that is not known yet.
+#[derive(Debug)]
+pub(crate) struct Append {
+    pub(crate) table: TableId,
+    /// With room for the number in front.
+    pub(crate) key: Vec<u8>,
+    pub(crate) value: Vec<u8>,
+    /// Whether the number is a new one, and not that of the entry before.
+    pub(crate) is_first: bool,
+}
+
+/// A change of the catalog. It conflicts with any other catalog change.
+#[derive(Debug)]
+pub(crate) struct CatalogChange {
+    pub(crate) before: Arc<Catalog>,
+    pub(crate) after: Catalog,
+    /// The catalog rows to write.
+    pub(crate) writes: Writes,
+}
+
+impl CatalogChange {
+    pub(crate) fn begin(before: &Arc<Catalog>) -> Self {
+        Self {
+            before: Arc::clone(before),
+            after: Catalog::clone(before),
+            writes: Writes::default(),
+        }
+    }
+}
+
+impl Draft {
+    /// A draft with writes that no other one can conflict with.
+    pub(crate) fn internal(kind: Kind, writes: Writes, catalog: Option<CatalogChange>) -> Self {
+        Self {
+            kind,
+            writes,
+            appends: Vec::new(),
+            guards: Guards::default(),
+            raises: Vec::new(),
+            catalog: catalog.map(Box::new),
+            sequence_min: Sequence::default(),
+        }
+    }
+
+    /// Validates the draft against a write set admitted after its plan began. Returns false on a conflict.
+    fn meet(&mut self, newer: &Writes) -> bool {
+        for (table, keys) in self.guards.tables() {
+            let Some(writes) = newer.table(table) else {
+                continue;
+            };
+            let touched = if keys.len() <= writes.len() {
+                keys.iter().any(|key| writes.contains_key(key))
+            } else {
+                writes.keys().any(|key| keys.contains(key))
+            };
+            if touched {
+                return false;
+            }
+        }
+        for raise in &mut self.raises {
+            match newer.get(raise.table, &raise.key) {
+                Some(Effect::Put(value) | Effect::Raise(value)) => {
+                    raise.base = Some(value.to_vec());
+                }
+                Some(Effect::Delete) => raise.base = None,
+                None => {}
+            }
+        }
+        true
+    }
+
+    /// Validates the draft against all entries after `entry`. Returns the last of them, or `None` on a conflict.
+    pub(super) fn meet_all_after(&mut self, node: &Arc<Node>) -> Option<Arc<Node>> {
+        let mut last = node;
+        while let Some(next) = last.next() {
+            // A follower's local effects depend on its catalog.
+            let is_followed = matches!(self.kind, Kind::Followed(_));
+            let has_other_tables = is_followed && !Arc::ptr_eq(&last.catalog, &next.catalog);
+            if has_other_tables || !self.meet(&next.writes) {
+                return None;
+            }
+            last = next;
+        }
+        Some(Arc::clone(last))
+    }
+
+    /// Turns max merges into puts, and drops those that change nothing.
+    pub(super) fn resolve_raises(&mut self) {
+        for raise in self.raises.drain(..) {
+            let Some(effect) = self.writes.get_mut(raise.table, &raise.key) else {
+                continue;
+            };
+            let Effect::Raise(value) = effect else {
+                continue;
+            };
+            if raise.base.as_ref().is_some_and(|base| base[..] >= **value) {
+                self.writes.remove(raise.table, &raise.key);
+            } else {
+                *effect = Effect::Put(std::mem::take(value));
+            }
+        }
+    }
+
+    /// Returns the written tables, without those of a catalog change.
+    pub(super) fn tables(&self) -> impl Iterator<Item = TableId> {
+        let written = self.writes.tables().map(|(table, _)| table);
+        written.chain(self.appends.iter().map(|append| append.table))
+    }
+
+    /// Returns whether the draft changes replicated state.
+    pub(super) fn is_replicated(&self) -> bool {
+        let is_replicated = |table: TableId| table.scope() == Scope::Replicated;
+        let listed = self
+            .catalog
+            .iter()
+            .flat_map(|change| change.writes.tables());
+        match self.kind {
+            Kind::Transaction => {
+                // Most append a record, which is found sooner than the first table that is written.
+                self.appends
+                    .iter()
+                    .any(|append| is_replicated(append.table))
+                    || self.writes.tables().any(|(table, _)| is_replicated(table))
+                    || listed.into_iter().any(|(table, _)| is_replicated(table))
+            }
+            Kind::Followed(_) => true,
+            Kind::Derived | Kind::Swept => false,
+        }
+    }
+
+    /// Assigns the draft's progress after `before`, and numbers its appended rows.
+    pub(super) fn place(&mut self, before: Progress, is_replicated: bool) -> Progress {
+        let index = before.index.plus(u64::from(is_replicated));
+        let mut sequence = match self.kind {
+            Kind::Followed(sequence) => sequence.max(before.sequence),
+            _ => before.sequence.max(self.sequence_min),
+        };
+        for mut append in self.appends.drain(..) {
+            let number = match append.table.scope() {
+                Scope::Replicated => {
+                    sequence = sequence.plus(u64::from(append.is_first));
+                    sequence.as_u64()
+                }
+                Scope::Node => index.as_u64(),
+            };
+            append.key[..NUMBER_BYTES].copy_from_slice(&number.to_be_bytes());
+            let value = Effect::Put(append.value.into());
+            self.writes.set(append.table, append.key, value);
+        }
+        Progress {
+            records: before.records + 1,
+            index,
+            sequence,
+        }
+    }
+
+    pub(super) fn bytes(&self) -> usize {
+        let appended = self.appends.iter();
+        self.writes.bytes()
+            + appended
+                .map(|append| append.key.len() + append.value.len())
+                .sum::<usize>()
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.writes.is_empty() && self.appends.is_empty() && self.catalog.is_none()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ids::LogIndex;
+
+    const TABLE: TableId = TableId::new(20);
+
+    fn writes(key: &[u8], effect: Effect) -> Writes {
+        let mut writes = Writes::default();
+        writes.set(TABLE, key.to_vec(), effect);
+        writes
+    }
+
+    fn draft(writes: Writes) -> Draft {
+        Draft::internal(Kind::Transaction, writes, None)
+    }
+
+    #[test]
+    fn only_a_write_to_a_guarded_key_is_a_conflict() {
+        let mut draft = draft(Writes::default());
+        draft.guards.add(TABLE, b"k");
+        assert!(draft.meet(&writes(b"other", Effect::Delete)));
+        let mut elsewhere = Writes::default();
+        elsewhere.set(TableId::new(21), b"k".to_vec(), Effect::Delete);
+        assert!(draft.meet(&elsewhere));
+        assert!(!draft.meet(&writes(b"k", Effect::Delete)));
+    }
+
+    #[test]
+    fn a_raise_is_resolved_against_the_newest_value() {
+        let resolved = |base: Option<u8>, newer: Option<Effect>| {
+            let mut draft = draft(writes(b"k", Effect::Raise(vec![5].into())));
+            draft.raises.push(Raise {
+                table: TABLE,
+                key: b"k".to_vec(),
+                base: base.map(|byte| vec![byte]),
+            });
+            if let Some(effect) = newer {
+                assert!(draft.meet(&writes(b"k", effect)));
+            }
+            draft.resolve_raises();
+            draft.writes.get(TABLE, b"k").cloned()
+        };
+        assert_eq!(resolved(None, None), Some(Effect::Put(vec![5].into())));
+        assert_eq!(resolved(Some(4), None), Some(Effect::Put(vec![5].into())));
+        assert_eq!(resolved(Some(6), None), None);
+        assert_eq!(resolved(Some(4), Some(Effect::Put(vec![7].into()))), None);
+        assert_eq!(
+            resolved(Some(6), Some(Effect::Delete)),
+            Some(Effect::Put(vec![5].into()))
+        );
+    }
+
+    #[test]
+    fn appended_entries_of_replicated_tables_are_counted_and_others_take_the_index() {
+        const NODE_TABLE: TableId = TableId::new(TableId::NODE_FIRST.as_u32() + 20);
+        let mut draft = draft(Writes::default());
+        for (table, suffix, is_first) in [
+            (TABLE, "a", true),
+            (NODE_TABLE, "b", true),
+            (TABLE, "c", true),
+            (TABLE, "d", false),
+        ] {
+            draft.appends.push(Append {
+                table,
+                key: [&[0; NUMBER_BYTES], suffix.as_bytes()].concat(),
+                value: Vec::new(),
+                is_first,
+            });
+        }
+        let before = Progress {
+            records: 9,
+            index: LogIndex::from(6),
+            sequence: Sequence::from(4),
+        };
+        let after = draft.place(before, draft.is_replicated());
+        assert_eq!(after.records, 10);
+        assert_eq!((after.index.as_u64(), after.sequence.as_u64()), (7, 6));
+        let has = |table, number, suffix| {
+            let key = [&[0, 0, 0, 0, 0, 0, 0, number], suffix as &[u8]].concat();
+            draft.writes.get(table, &key).is_some()
+        };
+        assert!(has(TABLE, 5, b"a") && has(NODE_TABLE, 7, b"b") && has(TABLE, 6, b"c"));
+        assert!(has(TABLE, 6, b"d"), "a part of the entry before");
+    }
+}

@@ -1,0 +1,507 @@
+//! The commit pipeline of a database: serial admission, group commit, and publication of MVCC versions.
+//!
+//! A write set is *admitted* under the admission lock, which fixes its order and makes it visible to plans. Its thread
+//! inserts it into the memtable, still invisible to snapshots, and waits for the WAL. Once it and all earlier ones are
+//! durable, the first thread to notice *publishes* it to readers.
+//!
+//! *Freezing* the active memtable cuts the commit queue: later write sets go to a new memtable. Once all before the cut
+//! are committed, the memtables rotate, and a checkpoint writes the old one to the file. So no write set is ever split.
+//!
+//! Invariants:
+//! 1. The published state is that after `committed`, and `tail` is reached from there.
+//! 2. Every published write set is in the memtables, or in the file.
+//! 3. `filling` is the active memtable unless a cut is pending. Then nothing is frozen, the cut is after `committed`,
+//!    and earlier write sets go to the active memtable.
+//! 4. A failed commit or checkpoint poisons the pipeline, unless the disk was full. Then the commit and all later ones
+//!    are rolled back, and the checkpoint is retried.
+
+mod admission;
+mod commit;
+mod state;
+
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, Weak};
+
+pub(crate) use self::admission::Admission;
+use self::state::State;
+pub(crate) use self::state::Stop;
+use crate::catalog::Catalog;
+use crate::encryption::MasterKeys;
+use crate::error::Error;
+use crate::ids::{LogIndex, Stream};
+use crate::mvcc::{Published, Stored};
+use crate::sync::lock;
+use crate::txn::{Group, Node, commit_queue};
+use crate::wal::Log;
+
+/// The size limits of a pipeline, in bytes.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Limits {
+    pub(crate) transaction: usize,
+    pub(crate) memtable: usize,
+}
+
+impl Limits {
+    /// Returns the size at which a memtable is frozen, which leaves room for its successor.
+    pub(crate) fn freeze_bytes(self) -> usize {
+        self.memtable / 2
+    }
+}
+
+pub(crate) struct Pipeline {
+    database: String,
+    pub(crate) limits: Limits,
+    /// The WAL and this database's stream. `None` for a store in memory.
+    log: Option<(Arc<Log>, Stream)>,
+    /// The quorum that decides commits in a replicated database. Set under both locks below.
+    group: OnceLock<Group>,
+    /// The keys, if WAL records are encrypted.
+    keys: OnceLock<MasterKeys>,
+    /// Notified on a freeze, checkpoint, failure or stop.
+    changed: Condvar,
+    /// Whether a memtable was frozen and no checkpoint was started yet.
+    checkpoint_due: AtomicBool,
+    /// Whether the last checkpoint failed and needs a retry. Changes under the `state` lock, so that no wake-up is
+    /// lost.
+    is_stalled: AtomicBool,
+    /// The position of the last node that was published.
+    committed: AtomicU64,
+    /// Called after that has changed.
+    on_commit: OnceLock<Box<dyn Fn() + Send + Sync>>,
+    /// The number of rollbacks. Changes under the `state` lock.
+    undos: AtomicU64,
+    /// Held while a write set is admitted. Taken before `state`, never the other way around.
+    section: Mutex<()>,
+    state: Mutex<State>,
+}
+
+/// The state that a plan reads: the published version and all queued write sets.
+pub(crate) struct Head {
+    pub(crate) published: Arc<Published>,
+    /// The admitted write sets that `published` does not show, newest first.
+    pub(crate) queued: Vec<Arc<Node>>,
+    /// The last node admitted.
+    pub(crate) tail: Arc<Node>,
+}
+
+impl Head {
+    pub(crate) fn catalog(&self) -> &Catalog {
+        &self.tail.catalog
+    }
+}
+
+impl Pipeline {
+    /// Starts from a recovered version.
+    pub(crate) fn new(
+        published: Arc<Published>,
+        limits: Limits,
+        log: Option<(Arc<Log>, Stream)>,
+        group: Option<Group>,
+    ) -> Self {
+        let catalog = Arc::clone(&published.catalog);
+        let origin = Arc::new(Node::new(published.version, published.progress, catalog));
+        Self {
+            database: published.identity().database.clone(),
+            limits,
+            log,
+            group: group.map(OnceLock::from).unwrap_or_default(),
+            keys: OnceLock::new(),
+            changed: Condvar::new(),
+            checkpoint_due: AtomicBool::new(false),
+            is_stalled: AtomicBool::new(false),
+            committed: AtomicU64::new(origin.position),
+            on_commit: OnceLock::new(),
+            undos: AtomicU64::new(0),
+            section: Mutex::new(()),
+            state: Mutex::new(State {
+                filling: Arc::clone(&published.active),
+                published,
+                committed: Arc::clone(&origin),
+                tail: origin,
+                entered: Weak::new(),
+                cut: None,
+                has_rotated: false,
+                poison: None,
+                stop: None,
+                is_suspended: false,
+                was_used: true,
+            }),
+        }
+    }
+
+    /// Returns the WAL and this database's stream.
+    pub(crate) fn log(&self) -> Option<&(Arc<Log>, Stream)> {
+        self.log.as_ref()
+    }
+
+    /// Returns the quorum of a replicated database.
+    pub(crate) fn group(&self) -> Option<&Group> {
+        self.group.get()
+    }
+
+    /// Switches to replicated commits. Commits all queued writes, calls `flush` to checkpoint them, then calls `begin`.
+    /// Admission is blocked throughout.
+    pub(crate) fn begin_group(
+        &self,
+        flush: impl FnOnce() -> Result<(), Error>,
+        begin: impl FnOnce(&Published) -> Result<(), Error>,
+    ) -> Result<(), Error> {
+        let _section = self.section();
+        self.sync()?;
+        self.publish();
+        flush()?;
+        let mut state = lock(&self.state);
+        self.check(&state)?;
+        begin(&state.published)?;
+        let first = state.tail.extend_blank(0);
+        state.tail = Arc::clone(&first);
+        self.committed.store(first.position, Ordering::Release);
+        state.committed = first;
+        let _ = self.group.set(Group::new(state.published.progress.index));
+        state.check();
+        Ok(())
+    }
+
+    /// The index of the last write set that was admitted.
+    pub(crate) fn last_index(&self) -> LogIndex {
+        lock(&self.state).tail.progress.index
+    }
+
+    /// Encrypts all future WAL records.
+    pub(crate) fn encrypt(&self, keys: &MasterKeys) {
+        // Wait for a record that is encoded but not yet enqueued.
+        let _section = self.section();
+        let _ = self.keys.set(keys.clone());
+    }
+
+    pub(crate) fn on_commit(&self, tell: Box<dyn Fn() + Send + Sync>) {
+        let _ = self.on_commit.set(tell);
+    }
+
+    /// The position of the last node that was published.
+    pub(crate) fn commits(&self) -> u64 {
+        self.committed.load(Ordering::Acquire)
+    }
+
+    /// Returns the number of rollbacks.
+    pub(crate) fn undos(&self) -> u64 {
+        self.undos.load(Ordering::Acquire)
+    }
+
+    /// Returns the published version, or `None` while suspended. Works after a failed commit. `is_use` sets the
+    /// reference bit.
+    pub(crate) fn published(&self, is_use: bool) -> Result<Option<Arc<Published>>, Error> {
+        let mut state = lock(&self.state);
+        self.check_stop(&state)?;
+        state.was_used |= is_use;
+        Ok((!state.is_suspended).then(|| Arc::clone(&state.published)))
+    }
+
+    /// Returns the total size of the memtables.
+    pub(crate) fn memtable_bytes(&self) -> u64 {
+        let state = lock(&self.state);
+        let published = &state.published;
+        let is_cut = !Arc::ptr_eq(&state.filling, &published.active);
+        let filling = if is_cut { state.filling.bytes() } else { 0 };
+        (published.memtable_bytes() + filling) as u64
+    }
+
+    /// Returns the state for a new plan, or `None` while suspended.
+    pub(crate) fn head(&self) -> Result<Option<Head>, Error> {
+        let mut state = lock(&self.state);
+        self.check(&state)?;
+        state.was_used = true;
+        if state.is_suspended {
+            return Ok(None);
+        }
+        let mut published = Arc::clone(&state.published);
+        let entered = state.last_in_active();
+        let is_ahead = entered.position > state.committed.position;
+        let tail = Arc::clone(&state.tail);
+        drop(state);
+        if is_ahead {
+            // One memtable lookup replaces a lookup in each of these write sets. A rollback may remove them under the
+            // plan, but it rolls back `tail` too, which discards the plan's result.
+            Arc::make_mut(&mut published).version = entered.position;
+        }
+        let mut queued = commit_queue::between(&entered, &tail);
+        queued.reverse();
+        Ok(Some(Head {
+            published,
+            queued,
+            tail,
+        }))
+    }
+
+    /// Whether the database was used since this was last called.
+    pub(crate) fn take_used(&self) -> bool {
+        std::mem::take(&mut lock(&self.state).was_used)
+    }
+
+    pub(crate) fn is_suspended(&self) -> bool {
+        lock(&self.state).is_suspended
+    }
+
+    /// Whether a snapshot, a plan or a commit is under way, or nothing can be written any more.
+    pub(crate) fn is_in_use(&self) -> bool {
+        lock(&self.state).is_in_use()
+    }
+
+    /// Whether the published state is held, or an earlier one of the same file.
+    pub(crate) fn is_read(&self) -> bool {
+        let published = &lock(&self.state).published;
+        Arc::strong_count(published) > 1
+            || Arc::strong_count(&published.stored) > 1
+            || Arc::strong_count(&published.stored.engine) > 1
+    }
+
+    /// Releases the file's tree, unless the database is in use or has a non-empty memtable.
+    pub(crate) fn suspend(&self) -> Option<Arc<Stored>> {
+        let mut state = lock(&self.state);
+        if state.is_in_use() || !state.published.is_all_stored() || state.cut.is_some() {
+            return None;
+        }
+        state.is_suspended = true;
+        state.release_last_writes();
+        let stored = &mut Arc::make_mut(&mut state.published).stored;
+        Some(std::mem::replace(stored, Arc::new(stored.without_rows())))
+    }
+
+    /// Resumes a suspended database with its reopened file.
+    pub(crate) fn resume(&self, stored: Stored) {
+        let mut state = lock(&self.state);
+        Arc::make_mut(&mut state.published).stored = Arc::new(stored);
+        state.is_suspended = false;
+    }
+
+    /// The published state, also when the pipeline is stopped.
+    pub(crate) fn last_published(&self) -> Arc<Published> {
+        Arc::clone(&lock(&self.state).published)
+    }
+
+    /// Whether the database was deleted.
+    pub(crate) fn is_deleted(&self) -> bool {
+        lock(&self.state).stop == Some(Stop::Deleted)
+    }
+
+    /// Refuses when a commit or a checkpoint has failed.
+    pub(crate) fn check_poison(&self) -> Result<(), Error> {
+        match &lock(&self.state).poison {
+            Some(cause) => Err(self.poisoned(cause)),
+            None => Ok(()),
+        }
+    }
+
+    /// Refuses when a commit has failed or the database is gone.
+    pub(crate) fn check_usable(&self) -> Result<(), Error> {
+        self.check(&lock(&self.state))
+    }
+
+    /// Freezes the active memtable, unless it is empty or one is frozen, and waits for the queued commits. Returns
+    /// whether one is frozen now. Fails if the queued commits were abandoned.
+    pub(crate) fn freeze(&self) -> Result<bool, Error> {
+        let cut = {
+            let mut state = lock(&self.state);
+            state.freeze();
+            state.cut.clone()
+        };
+        // Other failures are reported to the thread that commits.
+        if let Some(cut) = cut
+            && let Err(Error::Undecided { database }) = self.wait_for(&cut)
+        {
+            return Err(Error::NotLeading { database });
+        }
+        Ok(lock(&self.state).published.frozen.is_some())
+    }
+
+    /// Freezes the active memtable once the queued write sets are committed.
+    pub(crate) fn freeze_soon(&self) {
+        let mut state = lock(&self.state);
+        state.freeze();
+        self.send_checkpoint(&mut state);
+    }
+
+    fn freeze_if_large(&self, state: &mut State) {
+        if state.filling.is_large(self.limits.freeze_bytes()) {
+            state.freeze();
+        }
+        self.send_checkpoint(state);
+    }
+
+    /// Marks a checkpoint as due if the memtables have rotated.
+    fn send_checkpoint(&self, state: &mut State) {
+        if std::mem::take(&mut state.has_rotated) {
+            self.checkpoint_due.store(true, Ordering::Release);
+            self.changed.notify_all();
+        }
+    }
+
+    /// Whether a checkpoint is to be started.
+    pub(crate) fn take_checkpoint_due(&self) -> bool {
+        self.checkpoint_due.swap(false, Ordering::AcqRel)
+    }
+
+    /// The frozen memtable does not count, because waiting can only limit the new one.
+    fn is_full_state(&self, state: &State) -> bool {
+        let is_writing = state.published.frozen.is_some() || state.cut.is_some();
+        state.poison.is_none()
+            && state.stop.is_none()
+            && is_writing
+            && state.filling.bytes() > self.limits.freeze_bytes()
+    }
+
+    /// Returns whether a write needs the file opened or marked first, or back-pressure is near.
+    pub(crate) fn would_block(&self) -> bool {
+        let state = lock(&self.state);
+        let is_checkpointing = state.published.frozen.is_some() || state.cut.is_some();
+        state.is_suspended || !state.published.stored.engine.is_marked()
+// The margin covers what other threads write before the caller does.
+|| (is_checkpointing && state.filling.bytes() > self.limits.freeze_bytes() / 8 * 7)
+    }
+
+    /// Whether memtables take so much memory that writers must wait.
+    pub(crate) fn is_full(&self) -> bool {
+        let mut state = lock(&self.state);
+        let is_full = self.is_full_state(&state);
+        if is_full {
+            self.freeze_if_large(&mut state);
+        }
+        is_full
+    }
+
+    /// Records a failed checkpoint, which the next write retries.
+    pub(crate) fn stall(&self) {
+        let _state = lock(&self.state);
+        self.is_stalled.store(true, Ordering::Release);
+        self.checkpoint_due.store(true, Ordering::Release);
+        self.changed.notify_all();
+    }
+
+    /// Whether the last checkpoint has failed, so that there is nothing to wait for.
+    pub(crate) fn is_stalled(&self) -> bool {
+        self.is_stalled.load(Ordering::Acquire)
+    }
+
+    /// Waits for a checkpoint or another state change, if the memtables are full.
+    pub(crate) fn wait_for_room(&self) {
+        let state = lock(&self.state);
+        // A cut waits for commits, not for a checkpoint.
+        if self.is_full_state(&state) && state.cut.is_none() && !self.is_stalled() {
+            drop(self.changed.wait(state));
+        }
+    }
+
+    /// Waits until the frozen memtable is written, if there is one and that can be done.
+    pub(crate) fn wait_for_checkpoint(&self, timeout: std::time::Duration) {
+        let state = lock(&self.state);
+        if state.published.frozen.is_some() && !self.is_stalled() {
+            drop(self.changed.wait_timeout(state, timeout));
+        }
+    }
+
+    /// Replaces the frozen memtable by the file version that contains it.
+    pub(crate) fn checkpointed(&self, stored: Stored) {
+        self.replace_stored(stored, true);
+    }
+
+    /// Replaces the file version, and keeps the memtables.
+    pub(crate) fn exchange(&self, stored: Stored) {
+        self.replace_stored(stored, false);
+    }
+
+    fn replace_stored(&self, stored: Stored, ends_frozen: bool) {
+        let before = {
+            let mut state = lock(&self.state);
+            let mut after = Published::clone(&state.published);
+            after.stored = Arc::new(stored);
+            if ends_frozen {
+                after.frozen = None;
+                self.is_stalled.store(false, Ordering::Release);
+            }
+            let before = std::mem::replace(&mut state.published, Arc::new(after));
+            self.freeze_if_large(&mut state);
+            state.check();
+            self.changed.notify_all();
+            before
+        };
+        // Free the old version outside the lock.
+        drop(before);
+    }
+
+    /// Refuses all further writes, because the state on disk is unknown.
+    pub(crate) fn poison(&self, cause: Error) -> Error {
+        let cause = Arc::new(cause);
+        let mut state = lock(&self.state);
+        state.poison.get_or_insert_with(|| Arc::clone(&cause));
+        self.changed.notify_all();
+        self.poisoned(&cause)
+    }
+
+    /// Blocks admission until the guard is dropped.
+    pub(crate) fn section(&self) -> MutexGuard<'_, ()> {
+        lock(&self.section)
+    }
+
+    /// Refuses when a commit has failed or the database is gone.
+    fn check(&self, state: &State) -> Result<(), Error> {
+        self.check_stop(state)?;
+        match &state.poison {
+            Some(cause) => Err(self.poisoned(cause)),
+            None => Ok(()),
+        }
+    }
+
+    fn check_stop(&self, state: &State) -> Result<(), Error> {
+        match state.stop {
+            None => Ok(()),
+            Some(Stop::Closed) => Err(Error::Closed),
+            Some(Stop::Deleted) => Err(Error::DatabaseDeleted(self.database.clone())),
+        }
+    }
+
+    fn poisoned(&self, cause: &Arc<Error>) -> Error {
+        Error::Poisoned {
+            database: self.database.clone(),
+            cause: Arc::clone(cause),
+        }
+    }
+
+    fn commit_failed(&self, cause: &Arc<Error>) -> Error {
+        Error::CommitFailed {
+            database: self.database.clone(),
+            cause: Arc::clone(cause),
+        }
+    }
+
+    /// Refuses new writes, and waits for the admitted ones.
+    pub(crate) fn stop(&self, stop: Stop) -> Result<(), Error> {
+        let tail = {
+            let _section = self.section();
+            let mut state = lock(&self.state);
+            state.stop.get_or_insert(stop);
+            self.changed.notify_all();
+            Arc::clone(&state.tail)
+        };
+        if let Some(group) = self.group() {
+            // The Raft group may still commit the queued writes.
+            group.follow();
+            group.expect_lead(false);
+            let cause = Arc::new(Error::Undecided {
+                database: self.database.clone(),
+            });
+            self.undo(group.committed(), &cause);
+        }
+        // A failed commit is reported to its own caller.
+        match self.wait_for(&tail) {
+            Err(Error::CommitFailed { .. } | Error::Undecided { .. } | Error::Displaced { .. }) => {
+                Ok(())
+            }
+            waited => waited,
+        }
+    }
+
+    /// Returns the index of the last checkpointed entry.
+    pub(crate) fn stored_index(&self) -> LogIndex {
+        self.last_published().stored.progress.index
+    }
+}

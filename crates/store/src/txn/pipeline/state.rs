@@ -1,0 +1,163 @@
+//! The locked state of the commit pipeline: the ends of the commit queue, the published version and memtable rotation.
+//!
+//! The [parent module](super) lists the invariants.
+
+use std::sync::{Arc, Weak};
+
+use crate::error::Error;
+use crate::memtable::Memtable;
+use crate::mvcc::{Frozen, Published};
+use crate::txn::Node;
+
+/// Up to this length, a write set may stay in memory until the next one.
+const KEPT_BYTES_MAX: usize = 4_096;
+
+pub(super) struct State {
+    pub(super) published: Arc<Published>,
+    /// The last node in the published state.
+    pub(super) committed: Arc<Node>,
+    /// The last node admitted.
+    pub(super) tail: Arc<Node>,
+    /// The last result of `last_in_active`, where the next search starts.
+    pub(super) entered: Weak<Node>,
+    /// The memtable for the next write set.
+    pub(super) filling: Arc<Memtable>,
+    /// The last entry for the active memtable, while a freeze is pending.
+    pub(super) cut: Option<Arc<Node>>,
+    /// Whether a memtable was frozen and `checkpoint_due` does not say so yet.
+    pub(super) has_rotated: bool,
+    pub(super) poison: Option<Arc<Error>>,
+    pub(super) stop: Option<Stop>,
+    /// Whether the file is closed because the database was not in use.
+    pub(super) is_suspended: bool,
+    /// The reference bit for the file cache's CLOCK eviction.
+    pub(super) was_used: bool,
+}
+
+/// The reason for an orderly stop of the pipeline.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Stop {
+    Closed,
+    Deleted,
+}
+
+impl State {
+    /// Returns the last publishable entry, and the next one if it only lacks its memtable insert.
+    pub(super) fn due(&self, durable: u64) -> (Option<Arc<Node>>, Option<Arc<Node>>) {
+        let mut last: Option<&Arc<Node>> = None;
+        let mut at = &self.committed;
+        while let Some(next) = at.next()
+            && next.awaited <= durable
+        {
+            if !next.is_entered() {
+                return (last.cloned(), Some(Arc::clone(next)));
+            }
+            last = Some(next);
+            at = next;
+        }
+        (last.cloned(), None)
+    }
+
+    /// Publishes everything up to `last`. Returns the replaced entry and version.
+    pub(super) fn advance_to(&mut self, last: Arc<Node>) -> (Arc<Node>, Arc<Published>) {
+        let mut after = Published::clone(&self.published);
+        after.version = last.position;
+        after.progress = last.progress;
+        after.catalog = Arc::clone(&last.catalog);
+        let before = std::mem::replace(&mut self.published, Arc::new(after));
+        let node = std::mem::replace(&mut self.committed, last);
+        self.rotate();
+        if self.committed.writes.bytes() > KEPT_BYTES_MAX {
+            self.release_last_writes();
+        }
+        (node, before)
+    }
+
+    /// Frees the last write set by committing an empty one, if the queue is empty. Otherwise it would stay in memory
+    /// until the next transaction.
+    pub(super) fn release_last_writes(&mut self) {
+        if self.committed.next().is_none() && !self.committed.writes.is_empty() {
+            let blank = self.tail.extend_blank(self.tail.awaited);
+            self.tail = Arc::clone(&blank);
+            self.committed = blank;
+        }
+    }
+
+    /// Starts to freeze the active memtable, unless it is empty or one is frozen. Later writes go to a new memtable.
+    pub(super) fn freeze(&mut self) {
+        if self.published.frozen.is_some() || self.cut.is_some() || self.filling.is_empty() {
+            return;
+        }
+        self.filling = Arc::new(self.filling.successor());
+        self.cut = Some(Arc::clone(&self.tail));
+        self.rotate();
+    }
+
+    /// Freezes the active memtable when everything that goes into it is committed.
+    pub(super) fn rotate(&mut self) {
+        let committed = self.committed.position;
+        let Some(cut) = self.cut.take_if(|cut| cut.position <= committed) else {
+            return;
+        };
+        let after = Arc::make_mut(&mut self.published);
+        after.frozen = Some(Frozen {
+            memtable: std::mem::replace(&mut after.active, Arc::clone(&self.filling)),
+            progress: cut.progress,
+        });
+
+        self.has_rotated = true;
+    }
+
+    /// Returns the last write set up to which all queued ones are in the active memtable. Amortized O(1).
+    pub(super) fn last_in_active(&mut self) -> Arc<Node> {
+        let known = self
+            .entered
+            .upgrade()
+            .filter(|known| known.position > self.committed.position);
+        let end = self.cut.as_ref().unwrap_or(&self.tail).position;
+        let mut last = known.as_ref().unwrap_or(&self.committed);
+        while let Some(next) = last
+            .next()
+            .filter(|next| next.position <= end && next.is_entered())
+        {
+            self.entered = Arc::downgrade(next);
+            last = next;
+        }
+        Arc::clone(last)
+    }
+
+    pub(super) fn is_in_use(&self) -> bool {
+        self.is_suspended
+            || self.stop.is_some()
+            || self.poison.is_some()
+            || self.committed.position != self.tail.position
+            || Arc::strong_count(&self.published) > 1
+            || Arc::strong_count(&self.published.stored) > 1
+    }
+
+    /// Tests, in debug builds, the invariants that can be tested at any moment.
+    pub(super) fn check(&self) {
+        if !cfg!(debug_assertions) {
+            return;
+        }
+        assert_eq!(
+            self.published.progress, self.committed.progress,
+            "1: published and committed differ"
+        );
+        assert!(
+            self.committed.position <= self.tail.position,
+            "1: committed beyond the tail"
+        );
+        assert!(self.committed.is_entered(), "2: committed and not entered");
+        match &self.cut {
+            None => assert!(
+                Arc::ptr_eq(&self.filling, &self.published.active),
+                "3: another memtable without a cut"
+            ),
+            Some(cut) => assert!(
+                self.published.frozen.is_none() && self.committed.position < cut.position,
+                "3: a cut that is not pending"
+            ),
+        }
+    }
+}

@@ -1,0 +1,417 @@
+//! The plan of a write transaction: buffered writes and a read set.
+//!
+//! A plan reads its own writes first, then the queued write sets, then the published version. Its writes are private
+//! until admission.
+
+use std::ops::Bound;
+
+use super::draft::{Append, NUMBER_BYTES, Raise};
+use super::{CatalogChange, Draft, Head, Kind};
+use crate::catalog::{Catalog, NEXT_TABLE_KEY};
+use crate::error::Error;
+use crate::ids::{LogIndex, Scope, Sequence, TableId};
+use crate::mvcc::{Entries, Layer, Merge, Read, Resolution, missing};
+use crate::raft_log::Entry;
+use crate::rows::{Direction, check_size};
+use crate::value::{Value, Written};
+use crate::write_set::{Effect, TableWrites, Writes};
+
+/// One write transaction being planned; see [`Database::transact`](crate::Database::transact).
+///
+/// Reads see the plan's own writes, except for appended entries, whose keys are not known yet.
+pub struct Plan<'a> {
+    head: &'a Head,
+    draft: Draft,
+    absence: Absence,
+    /// The error of the first invalid write.
+    refused: Option<Error>,
+}
+
+impl<'a> Plan<'a> {
+    pub(crate) fn new(head: &'a Head, kind: Kind) -> Self {
+        Self {
+            head,
+            draft: Draft::internal(kind, Writes::default(), None),
+            absence: Absence::default(),
+            refused: None,
+        }
+    }
+
+    /// The last write set to replicated tables that this plan sees.
+    pub fn index(&self) -> LogIndex {
+        self.head.tail.progress.index
+    }
+
+    fn catalog(&self) -> &Catalog {
+        match &self.draft.catalog {
+            Some(change) => &change.after,
+            None => self.head.catalog(),
+        }
+    }
+
+    /// Returns the table of this name.
+    pub fn find_table(&self, name: &str, scope: Scope) -> Option<TableId> {
+        self.catalog().find(name, scope)
+    }
+
+    /// Whether the table is there.
+    pub fn has_table(&self, table: TableId) -> bool {
+        self.catalog().contains(table)
+    }
+
+    /// Returns all tables: the replicated ones, sorted by name, then those of this node.
+    pub fn tables(&self) -> impl Iterator<Item = (&str, TableId)> {
+        self.catalog().names()
+    }
+
+    /// Returns the table of this name, which is created with this transaction if there is none.
+    /// Derived writes can create tables of the node.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::KeyTooLarge`], [`Error::TooManyTables`].
+    pub fn table(&mut self, name: &str, scope: Scope) -> Result<TableId, Error> {
+        if let Some(table) = self.find_table(name, scope) {
+            return Ok(table);
+        }
+        check_size(TableId::CATALOG, name.len(), 0)?;
+        let change = self.change_catalog();
+        let created = change.after.create(name, scope, &mut change.writes);
+        let table = created.ok_or_else(|| Error::TooManyTables {
+            database: self.head.published.identity().database.clone(),
+        })?;
+        self.check_scope(table);
+        Ok(table)
+    }
+
+    /// Drops a table with this transaction. A background sweep frees its space, and resumes after a crash.
+    ///
+    /// Earlier snapshots can still read it. Later reads and writes fail with [`Error::TableMissing`].
+    ///
+    /// # Errors
+    ///
+    /// [`Error::TableMissing`].
+    pub fn drop_table(&mut self, table: TableId) -> Result<(), Error> {
+        self.check_table(table)?;
+        self.check_scope(table);
+        let change = self.change_catalog();
+        change.after.drop_table(table, &mut change.writes);
+        Ok(())
+    }
+
+    fn change_catalog(&mut self) -> &mut CatalogChange {
+        let before = &self.head.tail.catalog;
+        self.draft
+            .catalog
+            .get_or_insert_with(|| Box::new(CatalogChange::begin(before)))
+    }
+
+    /// Refuses derived writes that create or drop a replicated table.
+    fn check_scope(&mut self, table: TableId) {
+        if self.draft.kind == Kind::Derived && table.scope() == Scope::Replicated {
+            self.refused
+                .get_or_insert(Error::ReplicatedInDerived { table });
+        }
+    }
+
+    /// Adds the writes of another leader's Raft entry.
+    pub(crate) fn follow(&mut self, entry: &Entry) -> Result<(), Error> {
+        let corrupted = || {
+            let identity = self.head.published.identity();
+            identity.corrupted(format!("entry {} cannot be read", entry.id.index))
+        };
+        let writes = entry.writes().ok_or_else(corrupted)?;
+        for (table, rows) in writes.into_tables() {
+            for (key, effect) in rows {
+                if table == TableId::CATALOG {
+                    let name = str::from_utf8(&key).map_err(|_| corrupted())?;
+                    let id = effect.value().map(TableId::from_bytes);
+                    let id = id.map(|id| id.ok_or_else(corrupted)).transpose()?;
+                    let change = self.change_catalog();
+                    if !change.after.follow(name, id, &mut change.writes) {
+                        return Err(corrupted());
+                    }
+                } else if table != TableId::META || key != NEXT_TABLE_KEY {
+                    self.draft.writes.set(table, key, effect);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Reads a value and [guards](Self::guard) its key.
+    ///
+    /// For bulk inserts, use ascending keys: the plan then skips most lookups.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`Read::get`].
+    pub fn get_guarded(&mut self, table: TableId, key: &[u8]) -> Result<Option<Value>, Error> {
+        self.guard(table, key);
+        let is_beyond = self.draft.writes.table(table).is_some_and(|writes| {
+            writes.len() >= ABSENCE_SERVED_MIN && last_key(writes) < Some(key)
+        });
+        if is_beyond && self.absence.covers(table, key) {
+            return Ok(None);
+        }
+        let value = self.get(table, key)?;
+        if is_beyond && value.is_none() && self.absence.is_worth_finding() {
+            self.absence = self.absence_after(table, key);
+        }
+        Ok(value)
+    }
+
+    /// Finds the empty key range after `key`.
+    fn absence_after(&self, table: TableId, key: &[u8]) -> Absence {
+        let range = (Bound::Excluded(key), Bound::Unbounded);
+        let next = self.range(table, range, Direction::Ascending);
+        let end = match next.map(|mut entries| entries.next()) {
+            Ok(Some(Ok((next, _)))) => Some(next),
+            Ok(None) => None,
+            // The next read returns the error.
+            Ok(Some(Err(_))) | Err(_) => Some(key.to_vec()),
+        };
+        Absence {
+            found: Some((table, key.to_vec(), end)),
+            served: 0,
+        }
+    }
+
+    /// Adds `key` to the read set. If a concurrent transaction writes it, this one is planned again.
+    ///
+    /// Guard every key that a write depends on.
+    pub fn guard(&mut self, table: TableId, key: &[u8]) {
+        self.draft.guards.add(table, key);
+    }
+
+    /// Inserts or replaces the value under `key`.
+    pub fn put(&mut self, table: TableId, key: Vec<u8>, value: Vec<u8>) {
+        if self.accepts(table, key.len(), value.len()) {
+            self.draft.writes.set(table, key, Effect::Put(value.into()));
+        }
+    }
+
+    /// Removes `key`, if it exists.
+    pub fn delete(&mut self, table: TableId, key: Vec<u8>) {
+        if self.accepts(table, key.len(), 0) {
+            self.draft.writes.set(table, key, Effect::Delete);
+        }
+    }
+
+    /// Stores `value` under a key that begins with a number, 8 bytes big-endian, followed by `suffix`.
+    ///
+    /// In a replicated table, the number is the next [sequence](crate::Sequence), one for each entry.
+    /// In a table of the node, it is the [index](LogIndex) of this transaction, which has to change
+    /// something replicated, too. The number is assigned when the transaction is admitted, so reads
+    /// of this plan do not see the entry.
+    pub fn append(&mut self, table: TableId, suffix: &[u8], value: Vec<u8>) {
+        self.push_append(table, suffix, value, true);
+    }
+
+    /// Stores `value` under the same number as the entry that was [appended](Self::append) last: with another
+    /// suffix, or in another table of the same scope.
+    pub fn append_part(&mut self, table: TableId, suffix: &[u8], value: Vec<u8>) {
+        debug_assert!(
+            self.draft
+                .appends
+                .last()
+                .is_some_and(|last| last.table.scope() == table.scope())
+        );
+        self.push_append(table, suffix, value, false);
+    }
+
+    fn push_append(&mut self, table: TableId, suffix: &[u8], value: Vec<u8>, is_first: bool) {
+        let is_possible = match self.draft.kind {
+            Kind::Transaction => true,
+            Kind::Followed(_) => table.scope() == Scope::Node,
+            Kind::Derived | Kind::Swept => false,
+        };
+        if !is_possible {
+            self.refused.get_or_insert(Error::AppendInDerived { table });
+            return;
+        }
+        if self.accepts(table, NUMBER_BYTES + suffix.len(), value.len()) {
+            let mut key = Vec::with_capacity(NUMBER_BYTES + suffix.len());
+            key.extend_from_slice(&[0; NUMBER_BYTES]);
+            key.extend_from_slice(suffix);
+            self.draft.appends.push(Append {
+                table,
+                key,
+                value,
+                is_first,
+            });
+        }
+    }
+
+    /// Advances the [sequence](crate::Sequence) to at least `sequence`, before the entries of this plan are numbered. The plan must
+    /// write something replicated, too.
+    pub fn skip_sequence_to(&mut self, sequence: Sequence) {
+        self.draft.sequence_min = self.draft.sequence_min.max(sequence);
+    }
+
+    /// Reads a value, and caches it as the base of a later [max merge](Self::raise).
+    ///
+    /// # Errors
+    ///
+    /// Those of [`Read::get`].
+    pub fn get_to_raise(&mut self, table: TableId, key: &[u8]) -> Result<Option<Value>, Error> {
+        let value = self.get(table, key)?;
+        if self.draft.writes.get(table, key).is_none() {
+            self.draft.raises.push(Raise {
+                table,
+                key: key.to_vec(),
+                base: value.as_deref().map(<[u8]>::to_vec),
+            });
+        }
+        Ok(value)
+    }
+
+    /// Stores the byte-wise maximum of `value` and the key's value at admission. Concurrent max merges do not conflict.
+    pub fn raise(&mut self, table: TableId, key: Vec<u8>, value: Vec<u8>) {
+        if !self.accepts(table, key.len(), value.len()) {
+            return;
+        }
+        let value = Written::from(value);
+        let effect = match self.draft.writes.get(table, &key) {
+            Some(Effect::Put(own) | Effect::Raise(own)) if **own >= *value => return,
+            Some(Effect::Put(_) | Effect::Delete) => Effect::Put(value),
+            Some(Effect::Raise(_)) => Effect::Raise(value),
+            None => match self.find_base(table, &key) {
+                Ok(()) => Effect::Raise(value),
+                Err(error) => {
+                    self.refused.get_or_insert(error);
+                    return;
+                }
+            },
+        };
+        self.draft.writes.set(table, key, effect);
+    }
+
+    /// Reads the base value of a max merge, unless it is cached.
+    fn find_base(&mut self, table: TableId, key: &[u8]) -> Result<(), Error> {
+        let mut raises = self.draft.raises.iter();
+        if !raises.any(|raise| raise.table == table && raise.key == key) {
+            let base = self.get_below(table, key)?.map(Value::into_vec);
+            let key = key.to_vec();
+            self.draft.raises.push(Raise { table, key, base });
+        }
+        Ok(())
+    }
+
+    /// Whether nothing has been written so far.
+    pub fn is_empty(&self) -> bool {
+        self.draft.is_empty() && self.refused.is_none()
+    }
+
+    fn accepts(&mut self, table: TableId, key_bytes: usize, value_bytes: usize) -> bool {
+        let Err(error) = check_size(table, key_bytes, value_bytes) else {
+            return true;
+        };
+        self.refused.get_or_insert(error);
+        false
+    }
+
+    fn check_table(&self, table: TableId) -> Result<(), Error> {
+        if self.catalog().contains(table) {
+            Ok(())
+        } else {
+            Err(missing(self.head.published.identity(), table))
+        }
+    }
+
+    /// Reads `key` without this plan's own writes.
+    fn get_below(&self, table: TableId, key: &[u8]) -> Result<Option<Value>, Error> {
+        let mut value = Resolution::Open(None);
+        for node in &self.head.queued {
+            if let Some(effect) = node.writes.get(table, key) {
+                value = value.under(effect);
+            }
+        }
+        if let Resolution::Decided(_) = value {
+            return Ok(value.finish(None));
+        }
+        Ok(value.finish(self.head.published.row(table, key)?))
+    }
+
+    /// Ends planning.
+    pub(crate) fn into_draft(mut self) -> Result<Draft, Error> {
+        if let Some(error) = self.refused.take() {
+            return Err(error);
+        }
+        self.draft.guards.close();
+        Ok(self.draft)
+    }
+}
+
+fn last_key(writes: &TableWrites) -> Option<&[u8]> {
+    writes.last_key_value().map(|(key, _)| key.as_slice())
+}
+
+/// The number of ascending writes before a plan searches for an empty range, and of hits before it searches again. A
+/// search costs more than a lookup.
+const ABSENCE_SERVED_MIN: usize = 8;
+
+/// A cached empty key range below the plan's writes: the table, the key before the range, and the next existing key.
+#[derive(Default)]
+struct Absence {
+    found: Option<(TableId, Vec<u8>, Option<Vec<u8>>)>,
+    /// The number of cache hits.
+    served: usize,
+}
+
+impl Absence {
+    fn covers(&mut self, table: TableId, key: &[u8]) -> bool {
+        let covers = self.found.as_ref().is_some_and(|(of, after, end)| {
+            *of == table
+                && after.as_slice() < key
+                && end.as_ref().is_none_or(|end| key < end.as_slice())
+        });
+        self.served += usize::from(covers);
+        covers
+    }
+
+    fn is_worth_finding(&self) -> bool {
+        self.found.is_none() || self.served >= ABSENCE_SERVED_MIN
+    }
+}
+
+impl Read for Plan<'_> {
+    fn get(&self, table: TableId, key: &[u8]) -> Result<Option<Value>, Error> {
+        self.check_table(table)?;
+        match self.draft.writes.get(table, key) {
+            None => self.get_below(table, key),
+            Some(Effect::Put(value)) => Ok(Some(Value::copied(value))),
+            Some(Effect::Delete) => Ok(None),
+            Some(Effect::Raise(least)) => {
+                let below = self.get_below(table, key)?;
+                Ok(Resolution::Open(Some(least)).finish(below))
+            }
+        }
+    }
+
+    fn range<'r>(
+        &'r self,
+        table: TableId,
+        range: (Bound<&[u8]>, Bound<&[u8]>),
+        direction: Direction,
+    ) -> Result<Entries<'r>, Error> {
+        self.check_table(table)?;
+        let stored = self.head.published.stored_range(table, range, direction)?;
+        let queued = self.head.queued.iter().map(|node| &node.writes);
+        let layers = std::iter::once(&self.draft.writes)
+            .chain(queued)
+            .filter_map(|writes| writes.table(table))
+            .map(|writes| Layer::of_writes(writes, range));
+        let layers = layers.chain(self.head.published.layers(table, range, direction));
+        Ok(Entries::new(Merge::new(layers, stored, direction)))
+    }
+}
+
+impl std::fmt::Debug for Plan<'_> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Plan")
+            .field("kind", &self.draft.kind)
+            .field("bytes", &self.draft.writes.bytes())
+            .finish_non_exhaustive()
+    }
+}

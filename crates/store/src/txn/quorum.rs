@@ -1,0 +1,223 @@
+//! The quorum tracker of a replicated database: leadership, the commit index, and the waiters for it.
+//!
+//! It takes the WAL's role in the commit pipeline.
+//!
+//! Invariants:
+//! 1. A write set is proposed in the order of admission, and only while this node leads.
+//! 2. A proposal is rolled back only when another entry displaces it, or the database closes.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Condvar, Mutex, PoisonError};
+use std::task::Waker;
+use std::time::Instant;
+
+use super::Node;
+use crate::ids::{LogIndex, Progress};
+use crate::raft_log::{Content, Entry, EntryId, Proposal, WriteSet};
+use crate::sync::lock;
+
+/// A callback that passes proposals to the consensus protocol. It must be quick, and not use the database.
+type Propose = Box<dyn Fn(Proposal) + Send + Sync>;
+
+#[derive(Default)]
+pub(crate) struct Group {
+    /// The commit index.
+    committed: AtomicU64,
+    /// The index up to which this node's proposals were abandoned.
+    abandoned: AtomicU64,
+    /// The number of applied write sets from other leaders.
+    of_others: AtomicU64,
+    lead: Mutex<Lead>,
+    /// Notified on a commit, a rollback or a change of leadership.
+    changed: Condvar,
+    /// The tasks that await a proposal.
+    waiting: Mutex<Vec<(Arc<Node>, Waker)>>,
+}
+
+/// This node's leadership state.
+#[derive(Default)]
+struct Lead {
+    /// Whether write sets are admitted.
+    is_leading: bool,
+    /// Whether this node expects to become the leader.
+    is_awaited: bool,
+    /// The term of the latest leadership.
+    term: u64,
+    /// The number of times that this node became the leader.
+    count: u64,
+    /// Whether the current leadership has made a proposal.
+    has_proposed: bool,
+    /// The index of the last proposal, unless it was undone.
+    proposed: u64,
+    propose: Option<Propose>,
+}
+
+impl Group {
+    pub(crate) fn new(committed: LogIndex) -> Self {
+        Self {
+            committed: AtomicU64::new(committed.as_u64()),
+            ..Self::default()
+        }
+    }
+
+    pub(crate) fn committed(&self) -> u64 {
+        self.committed.load(Ordering::Acquire)
+    }
+
+    pub(crate) fn on_propose(&self, propose: Propose) {
+        lock(&self.lead).propose = Some(propose);
+    }
+
+    pub(crate) fn lead(&self, term: u64) {
+        let mut lead = lock(&self.lead);
+        lead.term = term;
+        lead.count += 1;
+        lead.has_proposed = false;
+        lead.is_leading = true;
+        drop(lead);
+        self.tell();
+    }
+
+    /// Sets whether transactions should wait for this node to become the leader.
+    pub(crate) fn expect_lead(&self, is_awaited: bool) {
+        let was_awaited = std::mem::replace(&mut lock(&self.lead).is_awaited, is_awaited);
+        if was_awaited && !is_awaited {
+            self.tell();
+        }
+    }
+
+    /// Waits until this node leads, unless another does. Returns whether it leads.
+    pub(crate) fn wait_for_lead(&self, until: Instant) -> bool {
+        let mut waiting = lock(&self.waiting);
+        loop {
+            let (is_leading, is_awaited) = {
+                let lead = lock(&self.lead);
+                (lead.is_leading, lead.is_awaited)
+            };
+            let left = until.saturating_duration_since(Instant::now());
+            if is_leading || !is_awaited || left.is_zero() {
+                return is_leading;
+            }
+            let told = self.changed.wait_timeout(waiting, left);
+            waiting = told.unwrap_or_else(PoisonError::into_inner).0;
+        }
+    }
+
+    pub(crate) fn follow(&self) {
+        lock(&self.lead).is_leading = false;
+    }
+
+    /// Stops admission, and wakes the waiters of all proposals.
+    pub(crate) fn abandon(&self) {
+        let mut lead = lock(&self.lead);
+        lead.is_leading = false;
+        let is_new = self.abandoned.swap(lead.proposed, Ordering::AcqRel) != lead.proposed;
+        drop(lead);
+        if is_new {
+            self.tell();
+        }
+    }
+
+    /// Records that all proposals were rolled back. Other entries will reuse their indexes.
+    pub(crate) fn note_undone(&self) {
+        let mut lead = lock(&self.lead);
+        lead.proposed = 0;
+        self.abandoned.store(0, Ordering::Release);
+    }
+
+    pub(crate) fn is_leading(&self) -> bool {
+        lock(&self.lead).is_leading
+    }
+
+    /// Returns the term of the queued proposals.
+    pub(crate) fn term(&self) -> u64 {
+        lock(&self.lead).term
+    }
+
+    /// Proposes the replicated part of a write set. Returns false unless this node leads.
+    pub(crate) fn propose(&self, progress: Progress, writes: Vec<u8>) -> bool {
+        let mut lead = lock(&self.lead);
+        if !lead.is_leading {
+            return false;
+        }
+        let Some(propose) = &lead.propose else {
+            return false;
+        };
+        let id = EntryId {
+            term: lead.term,
+            index: progress.index,
+        };
+        let set = WriteSet {
+            sequence: progress.sequence,
+            writes: writes.into(),
+        };
+        let content = Content::Writes(set);
+        propose(Proposal {
+            entry: Entry { id, content },
+            lead: lead.count,
+            is_first: !lead.has_proposed,
+        });
+        lead.proposed = progress.index.as_u64();
+        lead.has_proposed = true;
+        true
+    }
+
+    /// Counts a write set from another leader.
+    pub(crate) fn note_other(&self) {
+        self.of_others.fetch_add(1, Ordering::Release);
+    }
+
+    pub(crate) fn of_others(&self) -> u64 {
+        self.of_others.load(Ordering::Acquire)
+    }
+
+    /// Advances the commit index. Waiters see it after [`notify`](Self::notify).
+    pub(crate) fn commit(&self, index: LogIndex) {
+        self.committed.store(index.as_u64(), Ordering::Release);
+    }
+
+    /// Wakes all waiting threads, and the tasks whose commits are ready.
+    pub(crate) fn tell(&self) {
+        let ready: Vec<_> = lock(&self.waiting)
+            .extract_if(.., |(node, _)| self.is_ready(node))
+            .collect();
+        self.changed.notify_all();
+        for (_, waker) in ready {
+            waker.wake();
+        }
+    }
+
+    /// Registers a task to wake when `node` becomes ready. The caller must check readiness afterwards.
+    pub(crate) fn register(&self, node: &Arc<Node>, waker: &Waker) {
+        let mut waiting = lock(&self.waiting);
+        if !self.is_ready(node) {
+            waiting.push((Arc::clone(node), waker.clone()));
+        }
+    }
+
+    /// Returns whether a transaction would wait for this node to become the leader.
+    pub(crate) fn is_lead_expected(&self) -> bool {
+        let lead = lock(&self.lead);
+        lead.is_awaited && !lead.is_leading
+    }
+
+    /// Returns whether `entry` is committed or rolled back.
+    fn has_decided(&self, node: &Node) -> bool {
+        node.awaited <= self.committed() || node.undone.get().is_some()
+    }
+
+    /// Whether [`wait`](Self::wait) returns at once.
+    pub(crate) fn is_ready(&self, node: &Node) -> bool {
+        node.awaited <= self.abandoned.load(Ordering::Acquire) || self.has_decided(node)
+    }
+
+    /// Waits until `entry` is committed or rolled back. Returns false if it was abandoned first.
+    pub(crate) fn wait(&self, node: &Node) -> bool {
+        let mut waiting = lock(&self.waiting);
+        while !self.is_ready(node) {
+            let told = self.changed.wait(waiting);
+            waiting = told.unwrap_or_else(PoisonError::into_inner);
+        }
+        self.has_decided(node)
+    }
+}

@@ -1,0 +1,373 @@
+//! WAL recovery: reads and validates all segments.
+//!
+//! Recovery follows the back links between segments, and ignores files outside that chain. A group is valid if all its
+//! frames are intact. An invalid last group is a torn write and ends the WAL. Anywhere else it is corruption.
+
+use std::collections::{BTreeMap, HashMap};
+use std::io;
+use std::sync::Arc;
+
+use super::frame::{AROUND_BYTES, FRAGMENT_BYTES_MAX, FRAME_BYTES, Frame};
+use super::record::{self, Record};
+use super::segment::{
+    DecodedHeader, FORMAT, Format, HEADER_BYTES, Header, Position, id_of, path_of,
+};
+use crate::error::Error;
+use crate::fs::{Backing, Folder, LOG_FOLDER, OpenMode};
+use crate::ids::{Moment, Stream};
+
+/// The size of the read buffer.
+const WINDOW_BYTES: usize = 1 << 20;
+const BLOCK_BYTES: usize = 4096;
+
+/// The number of the last record of each stream in one segment.
+pub(super) type Marks = BTreeMap<Stream, u64>;
+
+/// The result of WAL recovery.
+#[derive(Debug, Default)]
+pub(super) struct Recovered {
+    pub(super) streams: HashMap<Stream, Found>,
+    /// All segment files, including empty ones.
+    pub(super) segments: BTreeMap<u64, Marks>,
+    /// The position after the last valid group.
+    pub(super) end: Position,
+    /// Whether there were later segments, which are missing.
+    pub(super) lacks_end: bool,
+}
+
+/// The records of one stream that recovery found.
+#[derive(Debug, Default)]
+pub(super) struct Found {
+    pub(crate) records: Arc<Vec<Record>>,
+    /// The name of the database that wrote them.
+    pub(super) announced: Option<Announced>,
+    /// The highest record number that is known to have been written.
+    pub(super) expected: u64,
+}
+
+impl Found {
+    pub(super) fn name(&self) -> Option<&str> {
+        Some(&self.announced.as_ref()?.name)
+    }
+}
+
+/// The database name of a stream, and the time of its announcement.
+#[derive(Debug)]
+pub(super) struct Announced {
+    pub(super) name: String,
+    pub(super) at: Moment,
+}
+
+/// A segment with a readable header.
+struct Segment {
+    header: Header,
+    reader: Reader,
+}
+
+pub(super) fn recover(folder: &Arc<dyn Folder>) -> Result<Recovered, Error> {
+    let names = folder.names(LOG_FOLDER)?;
+    let mut recovered = Recovered::default();
+    let mut readable = BTreeMap::new();
+    for id in names.iter().filter_map(|name| id_of(name)) {
+        recovered.segments.insert(id, Marks::new());
+        if let Some(segment) = open(folder, id)? {
+            readable.insert(id, segment);
+        }
+    }
+    let mut path = Vec::new();
+    let mut next = readable.last_key_value().map(|(id, _)| *id);
+    while let Some(segment) = next.and_then(|id| readable.remove(&id)) {
+        let before = segment.header.before.segment;
+        // Corrupt links must not form a cycle.
+        next = (before < segment.header.id).then_some(before);
+        path.push(segment);
+    }
+    path.reverse();
+    let (Some(first), Some(last)) = (path.first(), path.last()) else {
+        return Ok(recovered);
+    };
+    recovered.lacks_end = last.header.next.is_some();
+    let begin = Position {
+        segment: first.header.id,
+        offset: HEADER_BYTES as u64,
+        ..first.header.before
+    };
+    let mut replay = Replay {
+        folder,
+        at: begin,
+        fragment: None,
+        content: Vec::new(),
+        touched: Vec::new(),
+        recovered: &mut recovered,
+    };
+    replay.recovered.end = begin;
+    let limits: Vec<Option<Position>> = path
+        .iter()
+        .skip(1)
+        .map(|next| Some(next.header.before))
+        .chain([None])
+        .collect();
+    for (segment, limit) in path.iter_mut().zip(limits) {
+        replay.read_segment(segment, limit)?;
+    }
+    recovered
+        .streams
+        .retain(|_, stream| stream.expected > 0 || !stream.records.is_empty());
+    Ok(recovered)
+}
+
+/// Opens a segment. Returns `None` if a crash interrupted its creation.
+fn open(folder: &Arc<dyn Folder>, id: u64) -> Result<Option<Segment>, Error> {
+    let path = path_of(id);
+    let io = |source| folder.error("read", &path, source);
+    let file = folder.open(&path, OpenMode::Read).map_err(io)?;
+    let mut reader = Reader::new(file).map_err(io)?;
+    let mut header = [0; HEADER_BYTES];
+    let start = reader.bytes(0, HEADER_BYTES).map_err(io)?;
+    if let Some(start) = start {
+        header.copy_from_slice(start);
+    }
+    match Header::decode(id, &header) {
+        DecodedHeader::Header(header) => {
+            if !header.allows(reader.length) {
+                return Err(corrupted(folder, id, "it does not have its length"));
+            }
+            Ok(Some(Segment { header, reader }))
+        }
+        DecodedHeader::Newer(found) => Err(Error::NewerFormat {
+            path: folder.locate(&path),
+            found,
+            supported: FORMAT,
+        }),
+        DecodedHeader::Unreadable => {
+            // A header is written as a whole, and durable before the first frame is written.
+            let is_followed = !reader.is_blank_from(HEADER_BYTES as u64).map_err(io)?;
+            let was_cut = (1..HEADER_BYTES as u64).contains(&reader.length);
+            if was_cut || is_followed || !Header::is_begun(&header) {
+                return Err(corrupted(folder, id, "its header is unreadable"));
+            }
+            Ok(None)
+        }
+    }
+}
+
+fn corrupted(folder: &Arc<dyn Folder>, id: u64, detail: &str) -> Error {
+    Error::CorruptedLog {
+        path: folder.locate(&path_of(id)),
+        detail: detail.to_owned(),
+    }
+}
+
+struct Replay<'a> {
+    folder: &'a Arc<dyn Folder>,
+    at: Position,
+    /// The fragment that comes next; `None` until the first group begins.
+    fragment: Option<u32>,
+    /// The current group's bytes so far.
+    content: Vec<u8>,
+    /// The segments the group is in.
+    touched: Vec<u64>,
+    recovered: &'a mut Recovered,
+}
+
+impl Replay<'_> {
+    /// Reads a segment up to where the next one says that it ends.
+    fn read_segment(
+        &mut self,
+        segment: &mut Segment,
+        limit: Option<Position>,
+    ) -> Result<(), Error> {
+        let id = segment.header.id;
+        self.at.segment = id;
+        self.at.offset = HEADER_BYTES as u64;
+        loop {
+            if limit.is_some_and(|limit| self.at.offset >= limit.offset) {
+                break;
+            }
+            if !self.read_frame(segment)? {
+                if limit.is_none() && self.goes_on(segment)? {
+                    return Err(corrupted(self.folder, id, "a group in it is damaged"));
+                }
+                break;
+            }
+        }
+        match limit {
+            Some(limit) if limit != self.at => {
+                Err(corrupted(self.folder, id, "it does not end where it did"))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Reads one frame. Returns whether it is intact and in sequence.
+    fn read_frame(&mut self, segment: &mut Segment) -> Result<bool, Error> {
+        let id = segment.header.id;
+        let offset = self.at.offset;
+        let seed = segment.header.seed();
+        let io = |source| self.folder.error("read", &path_of(id), source);
+        let fixed = segment.reader.bytes(offset, FRAME_BYTES).map_err(io)?;
+        let Some(frame) = fixed.and_then(|fixed| Frame::read(offset, fixed)) else {
+            return Ok(false);
+        };
+        let is_expected = frame.group == self.at.group
+            && frame.before == self.at.chain
+            && self.fragment.is_none_or(|next| next == frame.fragment);
+        let length = frame.total_bytes();
+        let whole = segment.reader.bytes(offset, length).map_err(io)?;
+        let Some(whole) = whole.filter(|whole| is_expected && frame.is_whole(seed, whole)) else {
+            return Ok(false);
+        };
+        // The beginning of a group may be in a segment that was removed, because all of the group
+        // is checkpointed.
+        let is_counted = self.fragment.is_some() || frame.fragment == 0;
+        if is_counted {
+            let content = &whole[FRAME_BYTES..FRAME_BYTES + frame.length];
+            self.content.extend_from_slice(content);
+            if !self.touched.contains(&id) {
+                self.touched.push(id);
+            }
+        }
+        self.at.offset += length as u64;
+        self.at.chain = frame.checksum;
+        if frame.is_last {
+            self.at.group += 1;
+            self.fragment = Some(0);
+            self.finish_group(frame.group, segment.header.format)?;
+        } else if is_counted {
+            self.fragment = Some(frame.fragment + 1);
+        }
+        Ok(true)
+    }
+
+    fn finish_group(&mut self, group: u64, format: Format) -> Result<(), Error> {
+        let content = std::mem::take(&mut self.content);
+        let touched = std::mem::take(&mut self.touched);
+        let mut rest = content.as_slice();
+        while !rest.is_empty() {
+            let Some(record) = record::take(format, &mut rest) else {
+                return Err(corrupted(
+                    self.folder,
+                    self.at.segment,
+                    "a record is unreadable",
+                ));
+            };
+            let announced = record.announced();
+            let last = match &announced {
+                Some((_, last)) => *last,
+                None => record.progress.records,
+            };
+            for id in touched.iter().filter(|_| last > 0) {
+                let marks = self.recovered.segments.entry(*id).or_default();
+                marks.insert(record.stream, last);
+            }
+            let stream = self.recovered.streams.entry(record.stream).or_default();
+            if let Some((name, last)) = announced {
+                let segment = self.at.segment;
+                let at = Moment { segment, group };
+                stream.announced = Some(Announced { name, at });
+                if last > 0 {
+                    stream.expected = last;
+                }
+            } else {
+                Arc::make_mut(&mut stream.records).push(record);
+            }
+        }
+        self.recovered.end = self.at;
+        Ok(())
+    }
+
+    /// Returns whether a later group follows the unreadable one. That proves corruption, because a group is durable
+    /// before the next is written.
+    fn goes_on(&self, segment: &mut Segment) -> Result<bool, Error> {
+        let seed = segment.header.seed();
+        let id = segment.header.id;
+        let io = |source| self.folder.error("read", &path_of(id), source);
+        let reader = &mut segment.reader;
+        let mut offset = self.at.offset;
+        while offset < reader.length {
+            let block = BLOCK_BYTES.min(usize::try_from(reader.length - offset).unwrap_or(0));
+            let is_blank = match reader.bytes(offset, block).map_err(io)? {
+                Some(bytes) => bytes == &[0; BLOCK_BYTES][..block],
+                None => true,
+            };
+            if !is_blank {
+                // A frame may start with zeros in the previous block.
+                let first = offset
+                    .saturating_sub(FRAME_BYTES as u64)
+                    .max(self.at.offset);
+                for at in first..offset + block as u64 {
+                    let fixed = reader.bytes(at, FRAME_BYTES).map_err(io)?;
+                    let Some(frame) = fixed.and_then(|fixed| Frame::read(at, fixed)) else {
+                        continue;
+                    };
+                    if frame.group <= self.at.group {
+                        continue;
+                    }
+                    let whole = reader.bytes(at, frame.total_bytes()).map_err(io)?;
+                    if whole.is_some_and(|whole| frame.is_whole(seed, whole)) {
+                        return Ok(true);
+                    }
+                }
+            }
+            offset += block as u64;
+        }
+        Ok(false)
+    }
+}
+
+/// A buffered reader with random access.
+struct Reader {
+    file: Arc<dyn Backing>,
+    length: u64,
+    start: u64,
+    window: Vec<u8>,
+}
+
+impl Reader {
+    fn new(file: Arc<dyn Backing>) -> io::Result<Self> {
+        Ok(Self {
+            length: file.length()?,
+            file,
+            start: 0,
+            window: Vec::new(),
+        })
+    }
+
+    /// Whether there are only zeros from `offset` on.
+    fn is_blank_from(&mut self, mut offset: u64) -> io::Result<bool> {
+        while offset < self.length {
+            let left = usize::try_from(self.length - offset).unwrap_or(BLOCK_BYTES);
+            let block = left.min(BLOCK_BYTES);
+            let bytes = self.bytes(offset, block)?.unwrap_or_default();
+            if bytes != &[0; BLOCK_BYTES][..bytes.len()] {
+                return Ok(false);
+            }
+            offset += block as u64;
+        }
+        Ok(true)
+    }
+
+    /// Returns `count` bytes at `offset`, or `None` if the file is too short.
+    fn bytes(&mut self, offset: u64, count: usize) -> io::Result<Option<&[u8]>> {
+        debug_assert!(count <= AROUND_BYTES + FRAGMENT_BYTES_MAX);
+        if offset
+            .checked_add(count as u64)
+            .is_none_or(|end| end > self.length)
+        {
+            return Ok(None);
+        }
+        let held = self.start..=self.start + self.window.len() as u64;
+        if !held.contains(&offset) || !held.contains(&(offset + count as u64)) {
+            let left = usize::try_from(self.length - offset).unwrap_or(usize::MAX);
+            self.window.clear();
+            self.window.resize(count.max(WINDOW_BYTES).min(left), 0);
+            self.start = offset;
+            if let Err(error) = self.file.read(offset, &mut self.window) {
+                self.window.clear();
+                return Err(error);
+            }
+        }
+        let from = usize::try_from(offset - self.start).unwrap_or(usize::MAX);
+        Ok(self.window.get(from..from + count))
+    }
+}

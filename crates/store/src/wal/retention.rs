@@ -1,0 +1,277 @@
+//! WAL retention: tracks the segments that each database still needs.
+//!
+//! Invariants:
+//! 1. A segment is purged only when all its records are checkpointed or belong to deleted databases.
+//! 2. Segments are purged oldest first, and never the current one.
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Weak;
+
+use super::Client;
+use super::replay::Marks;
+use crate::ids::Stream;
+
+/// The number of full segments that a database may retain before the WAL requests a checkpoint.
+const SEGMENTS_MAX: usize = 3;
+
+#[derive(Default)]
+pub(super) struct Retention {
+    segments: BTreeMap<u64, Marks>,
+    streams: HashMap<Stream, Progress>,
+    /// Whether all databases with recovered records were opened.
+    all_known: bool,
+}
+
+/// The previous mark of a stream in a segment.
+pub(super) struct Replaced {
+    segment: u64,
+    stream: Stream,
+    before: Option<u64>,
+}
+
+struct Progress {
+    name: String,
+    /// The last checkpointed record.
+    applied: u64,
+    /// `None` for a deleted database.
+    database: Option<Weak<dyn Client>>,
+}
+
+impl Retention {
+    pub(super) fn new(segments: BTreeMap<u64, Marks>) -> Self {
+        Self {
+            segments,
+            ..Self::default()
+        }
+    }
+
+    /// Registers an open database.
+    pub(super) fn register(
+        &mut self,
+        stream: Stream,
+        name: &str,
+        applied: u64,
+        database: Option<Weak<dyn Client>>,
+    ) {
+        let progress = Progress {
+            name: name.to_owned(),
+            applied,
+            database,
+        };
+        self.streams.insert(stream, progress);
+    }
+
+    /// The name of an open database.
+    pub(super) fn name(&self, stream: Stream) -> Option<String> {
+        let progress = self.streams.get(&stream)?;
+        (!progress.name.is_empty()).then(|| progress.name.clone())
+    }
+
+    /// The number of the last record of a stream that is in the log, 0 if there is none.
+    pub(super) fn last_record(&self, stream: Stream) -> u64 {
+        let marks = self.segments.values();
+        let found = marks.filter_map(|marks| marks.get(&stream));
+        found.copied().max().unwrap_or(0)
+    }
+
+    /// Returns the streams with records that are not checkpointed.
+    pub(super) fn pending(&self) -> Vec<Stream> {
+        let is_pending = |(stream, progress): &(&Stream, &Progress)| {
+            progress.applied < self.last_record(**stream)
+        };
+        let pending = self.streams.iter().filter(is_pending);
+        pending.map(|(stream, _)| *stream).collect()
+    }
+
+    /// The database of a stream, as long as it is open.
+    pub(super) fn database(&self, stream: Stream) -> Option<Weak<dyn Client>> {
+        self.streams.get(&stream)?.database.clone()
+    }
+
+    pub(super) fn advance(&mut self, stream: Stream, applied: u64) {
+        if let Some(progress) = self.streams.get_mut(&stream) {
+            progress.applied = progress.applied.max(applied);
+        }
+    }
+
+    /// Marks all records of a stream as obsolete.
+    pub(super) fn forget(&mut self, stream: Stream) {
+        self.register(stream, "", u64::MAX, None);
+    }
+
+    /// Declares that unregistered streams belong to deleted databases.
+    pub(super) fn know_all(&mut self) {
+        self.all_known = true;
+    }
+
+    pub(super) fn begin(&mut self, id: u64) {
+        self.segments.entry(id).or_default();
+    }
+
+    /// Forgets a segment that a failed write created and removed.
+    pub(super) fn end(&mut self, id: u64) {
+        self.segments.remove(&id);
+    }
+
+    /// Marks the records about to be written, and adds the previous marks to `replaced`.
+    pub(super) fn mark(
+        &mut self,
+        id: u64,
+        marks: impl Iterator<Item = (Stream, u64)>,
+        replaced: &mut Vec<Replaced>,
+    ) {
+        let segment = self.segments.entry(id).or_default();
+        for (stream, index) in marks {
+            let before = segment.get(&stream).copied();
+            segment.insert(stream, before.map_or(index, |before| before.max(index)));
+            replaced.push(Replaced {
+                segment: id,
+                stream,
+                before,
+            });
+        }
+    }
+
+    /// Restores the marks after a failed write, newest first.
+    pub(super) fn unmark(&mut self, replaced: Vec<Replaced>) {
+        for mark in replaced.into_iter().rev() {
+            let Some(segment) = self.segments.get_mut(&mark.segment) else {
+                continue;
+            };
+            match mark.before {
+                Some(index) => segment.insert(mark.stream, index),
+                None => segment.remove(&mark.stream),
+            };
+        }
+    }
+
+    /// Returns the numbers of all segments.
+    pub(super) fn segments(&self) -> Vec<u64> {
+        self.segments.keys().copied().collect()
+    }
+
+    pub(super) fn first(&self) -> u64 {
+        self.segments.first_key_value().map_or(0, |(id, _)| *id)
+    }
+
+    pub(super) fn last(&self) -> u64 {
+        self.segments.last_key_value().map_or(0, |(id, _)| *id)
+    }
+
+    fn is_needed(&self, marks: &Marks) -> bool {
+        marks
+            .iter()
+            .any(|(stream, index)| match self.streams.get(stream) {
+                Some(progress) => progress.applied < *index,
+                None => !self.all_known,
+            })
+    }
+
+    /// Whether some segment, also the one being written, is needed.
+    pub(super) fn is_any_needed(&self) -> bool {
+        self.segments.values().any(|marks| self.is_needed(marks))
+    }
+
+    /// Forgets and returns the obsolete segments, except the current one.
+    pub(super) fn give_up(&mut self) -> Vec<u64> {
+        let mut given_up = Vec::new();
+        while self.segments.len() > 1
+            && let Some((&id, marks)) = self.segments.first_key_value()
+            && !self.is_needed(marks)
+        {
+            self.segments.remove(&id);
+            given_up.push(id);
+        }
+        debug_assert!(
+            !self.segments.is_empty() || given_up.is_empty(),
+            "2: the segment being written is given up"
+        );
+        given_up
+    }
+
+    /// Returns the stream's last record in segments that are overdue for removal, or 0.
+    pub(super) fn overdue(&self, stream: Stream) -> u64 {
+        let old = self.segments.values().rev().skip(SEGMENTS_MAX);
+        let found = old.filter_map(|marks| marks.get(&stream));
+        found.copied().max().unwrap_or(0)
+    }
+
+    /// Returns the databases that retain too many segments and should checkpoint.
+    pub(super) fn laggards(&self) -> Vec<Weak<dyn Client>> {
+        // Empty segments other than the last are left over from a full disk.
+        let last = self.last();
+        let is_used = |(id, marks): &(&u64, &Marks)| **id == last || !marks.is_empty();
+        let mut used = self.segments.iter().filter(is_used);
+        let Some((_, marks)) = used.next() else {
+            return Vec::new();
+        };
+        if used.count() < SEGMENTS_MAX {
+            return Vec::new();
+        }
+        marks
+            .iter()
+            .filter_map(|(stream, index)| {
+                let progress = self.streams.get(stream)?;
+                let database = progress.database.clone()?;
+                (progress.applied < *index).then_some(database)
+            })
+            .collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use super::*;
+    use crate::error::Error;
+
+    struct Deaf;
+
+    impl Client for Deaf {
+        fn request_checkpoint(&self) {}
+
+        fn undo(&self, _: u64, _: &Arc<Error>) {}
+    }
+
+    #[test]
+    fn segments_go_in_order_when_everybody_is_past_them() {
+        let mut retention = Retention::default();
+        let (a, b) = (Stream(1), Stream(2));
+        let database: Weak<dyn Client> = Weak::<Deaf>::new();
+        retention.register(a, "a", 0, Some(database.clone()));
+        retention.register(b, "b", 0, Some(database));
+        for (id, marks) in [
+            (1, [(a, 5), (b, 1)]),
+            (2, [(a, 9), (b, 1)]),
+            (3, [(a, 10), (b, 2)]),
+        ] {
+            retention.begin(id);
+            retention.mark(id, marks.into_iter(), &mut Vec::new());
+        }
+        retention.advance(a, 9);
+        assert!(retention.give_up().is_empty());
+        assert_eq!(retention.laggards().len(), 0);
+        retention.begin(4);
+        assert_eq!(retention.laggards().len(), 1);
+        retention.advance(b, 1);
+        assert_eq!(retention.give_up(), [1, 2]);
+        retention.forget(b);
+        assert!(retention.give_up().is_empty());
+        retention.advance(a, 10);
+        assert_eq!(retention.give_up(), [3]);
+        assert!(!retention.is_any_needed());
+        assert!(retention.give_up().is_empty());
+        assert_eq!(retention.last(), 4);
+    }
+
+    #[test]
+    fn records_of_unknown_streams_are_kept_until_all_databases_are_known() {
+        let marks = Marks::from([(Stream(7), 1)]);
+        let mut retention = Retention::new(BTreeMap::from([(1, marks), (2, Marks::new())]));
+        assert!(retention.give_up().is_empty());
+        assert!(retention.is_any_needed());
+        retention.know_all();
+        assert_eq!(retention.give_up(), [1]);
+    }
+}

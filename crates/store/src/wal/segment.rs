@@ -1,0 +1,264 @@
+//! WAL segment files: their names and headers.
+//!
+//! The header has [`HEADER_BYTES`]. It names the previous segment and its end, so that an unacknowledged tail never
+//! reappears. Its salt seeds every checksum, so that stale blocks of another file are never accepted.
+//!
+//! Once the next segment has a durable group, the header also links to it. This lets recovery detect lost trailing
+//! segments.
+
+use std::hash::{BuildHasher, Hasher, RandomState};
+use std::ops::Range;
+
+use crate::fs::LOG_FOLDER;
+
+pub(super) const HEADER_BYTES: usize = 96;
+/// A segment grows in multiples of this size.
+pub(super) const STEP_BYTES: u64 = 1 << 20;
+const MAGIC: &[u8; 8] = b"BonsaiLg";
+
+/// The record format of a segment.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Format {
+    One = 1,
+    Two = 2,
+}
+
+/// The format of the log this crate writes.
+pub(super) const FORMAT: u32 = Format::Two as u32;
+
+const CHECKED_BYTES: usize = HEADER_BYTES - 4;
+/// The forward link. It is written later and has its own checksum; the header's checksum treats it as zeros.
+pub(super) const NEXT: Range<usize> = 76..88;
+
+/// A position between two frames.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Position {
+    /// The segment, 0 when there was none yet.
+    pub(super) segment: u64,
+    pub(super) offset: u64,
+    /// The number of the group that follows, or is being continued.
+    pub(super) group: u64,
+    /// The checksum of the frame before.
+    pub(super) chain: u32,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Header {
+    pub(super) id: u64,
+    pub(super) format: Format,
+    pub(super) salt: [u8; 16],
+    /// The end of the previous segment.
+    pub(super) before: Position,
+    /// The greatest length of the file.
+    pub(super) length: u64,
+    /// The next segment that has a group, if linked.
+    pub(super) next: Option<u64>,
+}
+
+/// The result of decoding a header.
+#[derive(Debug)]
+pub(super) enum DecodedHeader {
+    Header(Header),
+    Newer(u32),
+    Unreadable,
+}
+
+impl Header {
+    pub(super) fn new(id: u64, before: Position, length: u64) -> Self {
+        let mut salt = [0; 16];
+        for half in salt.chunks_mut(8) {
+            // The standard library's one source of unpredictable numbers.
+            let mut hasher = RandomState::new().build_hasher();
+            hasher.write_u64(id);
+            half.copy_from_slice(&hasher.finish().to_le_bytes());
+        }
+        Self {
+            id,
+            format: Format::Two,
+            salt,
+            before,
+            length,
+            next: None,
+        }
+    }
+
+    /// Encodes the forward link at [`NEXT`].
+    pub(super) fn encode_next(next: u64) -> [u8; NEXT.end - NEXT.start] {
+        let mut bytes = [0; NEXT.end - NEXT.start];
+        bytes[..8].copy_from_slice(&next.to_le_bytes());
+        let checksum = crc32fast::hash(&bytes[..8]);
+        bytes[8..].copy_from_slice(&checksum.to_le_bytes());
+        bytes
+    }
+
+    /// Whether a file with this header can be of this length: it grows by steps, and is cut to its
+    /// header when nothing in it is needed.
+    pub(super) fn allows(&self, length: u64) -> bool {
+        length == self.length
+            || length == HEADER_BYTES as u64
+            || (0 < length && length < self.length && length.is_multiple_of(STEP_BYTES))
+    }
+
+    /// Returns the seed of this segment's frame checksums.
+    pub(super) fn seed(&self) -> u32 {
+        let mut hasher = crc32fast::Hasher::new();
+        hasher.update(&self.salt);
+        hasher.update(&self.id.to_le_bytes());
+        hasher.finalize()
+    }
+
+    pub(super) fn encode(&self) -> [u8; HEADER_BYTES] {
+        let mut bytes = [0; HEADER_BYTES];
+        bytes[..8].copy_from_slice(MAGIC);
+        bytes[8..12].copy_from_slice(&(self.format as u32).to_le_bytes());
+        // 12: flags, none so far; 13 to 15: zero.
+        bytes[16..24].copy_from_slice(&self.id.to_le_bytes());
+        bytes[24..40].copy_from_slice(&self.salt);
+        bytes[40..48].copy_from_slice(&self.before.segment.to_le_bytes());
+        bytes[48..56].copy_from_slice(&self.before.offset.to_le_bytes());
+        bytes[56..64].copy_from_slice(&self.before.group.to_le_bytes());
+        bytes[64..68].copy_from_slice(&self.before.chain.to_le_bytes());
+        bytes[68..76].copy_from_slice(&self.length.to_le_bytes());
+        // 76 to 87: the next segment, none so far; 88 to 91: zero.
+        let checksum = crc32fast::hash(&bytes[..CHECKED_BYTES]);
+        bytes[CHECKED_BYTES..].copy_from_slice(&checksum.to_le_bytes());
+        bytes
+    }
+
+    /// Returns whether the bytes may be a torn header: a prefix followed by zeros.
+    pub(super) fn is_begun(bytes: &[u8; HEADER_BYTES]) -> bool {
+        let (checked, checksum) = bytes.split_at(CHECKED_BYTES);
+        let expected = crc32fast::hash(checked).to_le_bytes();
+        let written = checksum.iter().rposition(|byte| *byte != 0);
+        written.is_none_or(|last| checksum[..=last] == expected[..=last])
+    }
+
+    /// Reads a header, which must be that of segment `id`.
+    pub(super) fn decode(id: u64, bytes: &[u8; HEADER_BYTES]) -> DecodedHeader {
+        let mut bytes = *bytes;
+        let noted = bytes[NEXT].to_vec();
+        bytes[NEXT].fill(0);
+        let number = |at: usize| u64::from_le_bytes(std::array::from_fn(|i| bytes[at + i]));
+        let short = |at: usize| u32::from_le_bytes(std::array::from_fn(|i| bytes[at + i]));
+        let is_whole = short(CHECKED_BYTES) == crc32fast::hash(&bytes[..CHECKED_BYTES]);
+        if &bytes[..8] != MAGIC || !is_whole || number(16) != id {
+            return DecodedHeader::Unreadable;
+        }
+        let format = match (short(8), bytes[12]) {
+            (1, 0) => Format::One,
+            (2, 0) => Format::Two,
+            (found, _) => return DecodedHeader::Newer(found.max(FORMAT + 1)),
+        };
+        let mut salt = [0; 16];
+        salt.copy_from_slice(&bytes[24..40]);
+        DecodedHeader::Header(Self {
+            id,
+            format,
+            salt,
+            before: Position {
+                segment: number(40),
+                offset: number(48),
+                group: number(56),
+                chain: short(64),
+            },
+            length: number(68),
+            next: noted
+                .first_chunk()
+                .map(|next| u64::from_le_bytes(*next))
+                .filter(|next| noted == Self::encode_next(*next)),
+        })
+    }
+}
+
+/// The path of a segment below the folder of the store.
+pub(super) fn path_of(id: u64) -> String {
+    format!("{LOG_FOLDER}/{id:016x}.log")
+}
+
+/// The number in the name of a segment.
+pub(super) fn id_of(name: &str) -> Option<u64> {
+    let digits = name.strip_suffix(".log")?;
+    let id = u64::from_str_radix(digits, 16).ok()?;
+    (digits.len() == 16 && format!("{id:016x}") == digits).then_some(id)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_header_reads_back_and_no_changed_bit_does() {
+        let before = Position {
+            segment: 6,
+            offset: 1_000,
+            group: 77,
+            chain: 0xdead_beef,
+        };
+        let header = Header::new(7, before, 4_096);
+        let bytes = header.encode();
+        assert!(
+            matches!(Header::decode(7, &bytes), DecodedHeader::Header(found) if found == header)
+        );
+        assert!(matches!(
+            Header::decode(8, &bytes),
+            DecodedHeader::Unreadable
+        ));
+        for bit in (0..bytes.len() * 8).filter(|bit| !NEXT.contains(&(bit / 8))) {
+            let mut flipped = bytes;
+            flipped[bit / 8] ^= 1 << (bit % 8);
+            assert!(matches!(
+                Header::decode(7, &flipped),
+                DecodedHeader::Unreadable
+            ));
+        }
+        assert_ne!(Header::new(7, before, 4_096).salt, header.salt);
+    }
+
+    #[test]
+    fn the_next_segment_is_noted_later() {
+        let header = Header::new(7, Position::default(), 4_096);
+        let next_of = |bytes: &[u8; HEADER_BYTES]| match Header::decode(7, bytes) {
+            DecodedHeader::Header(header) => header.next,
+            _ => panic!("unreadable"),
+        };
+        let mut bytes = header.encode();
+        assert_eq!(next_of(&bytes), None);
+        bytes[NEXT].copy_from_slice(&Header::encode_next(9));
+        assert_eq!(next_of(&bytes), Some(9));
+        for byte in NEXT {
+            let mut torn = bytes;
+            torn[byte] ^= 1;
+            assert_eq!(next_of(&torn), None);
+        }
+    }
+
+    #[test]
+    fn the_beginning_of_a_header_is_told_from_a_damaged_one() {
+        let bytes = Header::new(7, Position::default(), 4_096).encode();
+        for written in 0..HEADER_BYTES {
+            let mut begun = bytes;
+            begun[written..].fill(0);
+            assert!(Header::is_begun(&begun), "{written} bytes");
+        }
+        for bit in 0..CHECKED_BYTES * 8 {
+            let mut flipped = bytes;
+            flipped[bit / 8] ^= 1 << (bit % 8);
+            assert!(!Header::is_begun(&flipped), "bit {bit}");
+        }
+    }
+
+    #[test]
+    fn names_are_exact() {
+        assert_eq!(id_of("000000000000002a.log"), Some(42));
+        for name in [
+            "2a.log",
+            "000000000000002A.log",
+            "000000000000002a",
+            ".log",
+            "+00000000000002a.log",
+        ] {
+            assert_eq!(id_of(name), None, "{name}");
+        }
+        assert_eq!(path_of(42), "_log/000000000000002a.log");
+    }
+}

@@ -1,0 +1,519 @@
+//! The segment writer: appends groups as frames, syncs them, and rotates full segments.
+//!
+//! ```text
+//! 0        96                          end       filled   extent          segment_bytes
+//! | header | groups, all of them durable | zeros  | hole   | not there yet |
+//! ```
+//!
+//! The writer pre-fills zeros ahead of small groups. Writing into a hole makes the file system allocate a block and
+//! sync its metadata, which adds about 50 % to the latency.
+//!
+//! Invariants:
+//! 1. Everything up to `end` is durable. Later bytes are invalid, and the next segment's header records that.
+//! 2. The current segment is that of `end`, and no greater number was ever used.
+//! 3. Header ≤ offset of `end` ≤ filled ≤ extent ≤ length of a segment, and the extent is the
+//!    length of the file.
+//! 4. A segment announces a stream before its first record, unless that record's group began in an earlier segment. The
+//!    first group of a segment also announces all streams that need earlier segments, so that recovery detects their
+//!    loss.
+//! 5. When a group is durable, the header of each segment before the last names the next one.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::sync::{Arc, Mutex};
+use std::time::Instant;
+
+use super::Failure;
+use super::frame::{AROUND_BYTES, FRAGMENT_BYTES, Frame};
+use super::queue::Part;
+use super::record;
+use super::retention::{Replaced, Retention};
+use super::segment::{HEADER_BYTES, Header, NEXT, Position, STEP_BYTES, path_of};
+use crate::error::SYNC;
+use crate::fs::{Backing, Folder, LOG_FOLDER, OpenMode};
+use crate::histogram::Histogram;
+use crate::ids::{Moment, Stream};
+use crate::sync::lock;
+
+/// The minimum room for a frame, so that no segment ends in many tiny ones.
+const FRAGMENT_BYTES_MIN: u64 = 64;
+/// From this length on a file grows by larger steps.
+const LARGE_BYTES: u64 = 8 << 20;
+const LARGE_STEP_BYTES: u64 = 4 << 20;
+/// Groups of this size amortize block allocation, and need no pre-filling.
+const LARGE_GROUP_BYTES: usize = 64 << 10;
+/// Limits for one pre-fill, which otherwise doubles the filled length.
+const FILL_BYTES_MIN: u64 = 16 << 10;
+const FILL_BYTES_MAX: u64 = 256 << 10;
+/// Written piece by piece: the page cache syncs small changes of large pieces more slowly.
+const ZEROS: [u8; 16 << 10] = [0; 16 << 10];
+/// The buffer capacity retained between groups.
+const BUFFER_BYTES_MAX: usize = 1 << 20;
+
+pub(super) struct Writer {
+    folder: Arc<dyn Folder>,
+    segment_bytes: u64,
+    end: Position,
+    current: Option<Current>,
+    /// The highest segment number ever used.
+    last_id: u64,
+    /// Pairs of a segment and its successor, whose forward link is not written yet.
+    unnoted: Vec<(u64, u64)>,
+    /// The streams announced in the current segment.
+    announced: BTreeSet<Stream>,
+    /// Whether a full disk left a partial, unsynced write.
+    is_torn: bool,
+    is_closed: bool,
+    buffer: Vec<u8>,
+    /// Sync latencies.
+    pub(super) syncs: Arc<Histogram>,
+}
+
+struct Current {
+    file: Arc<dyn Backing>,
+    seed: u32,
+    filled: u64,
+    extent: u64,
+}
+
+/// The undo information of one group write.
+#[derive(Default)]
+struct Attempt {
+    /// The retention marks that it overwrote.
+    marks: Vec<Replaced>,
+    /// The end of the WAL at each rotation.
+    begun: Vec<Position>,
+}
+
+impl Writer {
+    pub(super) fn new(
+        folder: &Arc<dyn Folder>,
+        segment_bytes: u64,
+        end: Position,
+        last_id: u64,
+    ) -> Self {
+        Self {
+            folder: Arc::clone(folder),
+            segment_bytes,
+            end,
+            current: None,
+            last_id,
+            unnoted: Vec::new(),
+            announced: BTreeSet::new(),
+            is_torn: false,
+            is_closed: false,
+            buffer: Vec::new(),
+            syncs: Arc::default(),
+        }
+    }
+
+    /// Starts an empty segment.
+    pub(super) fn begin(&mut self, retention: &Mutex<Retention>) -> Result<(), Failure> {
+        if self.is_closed {
+            return Err(Failure::closed());
+        }
+        self.begin_segment(retention, &mut Attempt::default())
+    }
+
+    /// Writes one group and syncs it. Returns whether it rotated the segment.
+    ///
+    /// On a full disk it restores the previous state.
+    pub(super) fn write_group(
+        &mut self,
+        group: &[Part],
+        retention: &Mutex<Retention>,
+    ) -> Result<bool, Failure> {
+        if self.is_closed {
+            // Another process may have opened the folder since.
+            return Err(Failure::closed());
+        }
+        let (start, mut attempt) = (self.end, Attempt::default());
+        let written = self.try_group(group, retention, &mut attempt);
+        self.buffer.clear();
+        self.buffer.shrink_to(BUFFER_BYTES_MAX);
+        match written {
+            Ok(()) => {
+                self.is_torn = false;
+                self.check();
+                Ok(!attempt.begun.is_empty())
+            }
+            Err(failure) => {
+                if !failure.is_final {
+                    self.undo(start, attempt, retention);
+                }
+                Err(failure)
+            }
+        }
+    }
+
+    /// Returns a time that is at or after all written groups, and before all that follow the next one.
+    pub(super) fn now(&self) -> Moment {
+        let Position { segment, group, .. } = self.end;
+        // Without a current segment, the next group begins a new one.
+        let group = self.current.as_ref().map_or(u64::MAX, |_| group);
+        Moment { segment, group }
+    }
+
+    /// Stops writing. Returns false if a partial write remains.
+    pub(super) fn close(&mut self) -> bool {
+        self.current = None;
+        self.is_closed = true;
+        !self.is_torn
+    }
+
+    fn try_group(
+        &mut self,
+        group: &[Part],
+        retention: &Mutex<Retention>,
+        attempt: &mut Attempt,
+    ) -> Result<(), Failure> {
+        if self.is_full() {
+            self.begin_segment(retention, attempt)?;
+        }
+        let announcements = self.announcements(group, retention);
+        let mut content = Content::new(&announcements, group);
+        let mut fragment = 0;
+        while content.length > 0 {
+            if self.is_full() {
+                self.begin_segment(retention, attempt)?;
+            }
+            let marks = group.iter().map(|part| (part.stream, part.record));
+            lock(retention).mark(self.end.segment, marks, &mut attempt.marks);
+            self.write_frames(&mut content, &mut fragment)?;
+        }
+        self.end.group += 1;
+        self.note_segments()
+    }
+
+    /// Links each new segment from its predecessor's header, durably.
+    fn note_segments(&mut self) -> Result<(), Failure> {
+        for (before, id) in std::mem::take(&mut self.unnoted) {
+            let path = path_of(before);
+            let file = match self.folder.open(&path, OpenMode::Write) {
+                // It was fully checkpointed and removed.
+                Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
+                file => file.map_err(|source| self.failed_at(&path, "open", source))?,
+            };
+            let written = file.write(NEXT.start as u64, &Header::encode_next(id));
+            written.map_err(|source| self.failed_at(&path, "write", source))?;
+            let synced = file.sync();
+            synced.map_err(|source| self.failed_at(&path, SYNC, source))?;
+        }
+        Ok(())
+    }
+
+    /// Whether the next frame needs another segment.
+    fn is_full(&self) -> bool {
+        let used = self.end.offset + (AROUND_BYTES as u64) + FRAGMENT_BYTES_MIN;
+        self.current.is_none() || used > self.segment_bytes
+    }
+
+    /// Encodes the stream announcements that this segment still lacks.
+    fn announcements(&mut self, group: &[Part], retention: &Mutex<Retention>) -> Vec<u8> {
+        let mut announcements = Vec::new();
+        let mut pending = Vec::new();
+        if self.announced.is_empty() {
+            pending = lock(retention).pending();
+        }
+        let due = group.iter().map(|part| part.stream);
+        for stream in pending.into_iter().chain(due) {
+            if !self.announced.insert(stream) {
+                continue;
+            }
+            let retention = lock(retention);
+            if let Some(name) = retention.name(stream) {
+                let last = retention.last_record(stream);
+                record::announce(stream, &name, last, &mut announcements);
+            }
+        }
+        announcements
+    }
+
+    /// Writes what fits into the current segment, and syncs it once.
+    fn write_frames(
+        &mut self,
+        content: &mut Content<'_>,
+        fragment: &mut u32,
+    ) -> Result<(), Failure> {
+        let frames = content.length.div_ceil(FRAGMENT_BYTES) as u64;
+        let end = self.end.offset + content.length as u64 + frames * (AROUND_BYTES as u64);
+        self.extend(end.min(self.segment_bytes))?;
+        while content.length > 0 && !self.is_full() {
+            let offset = self.end.offset;
+            self.buffer.clear();
+            while content.length > 0 && !self.is_full() && self.buffer.len() < FRAGMENT_BYTES {
+                self.push_frame(content, *fragment);
+                *fragment += 1;
+            }
+            self.fill()?;
+            let written = self.current().file.write(offset, &self.buffer);
+            written.map_err(|source| self.failed("write", source))?;
+        }
+        let begun = Instant::now();
+        let synced = self.current().file.sync();
+        self.syncs.record(begun.elapsed());
+        synced.map_err(|source| self.failed(SYNC, source))
+    }
+
+    /// Appends the next frame to the buffer.
+    fn push_frame(&mut self, content: &mut Content<'_>, fragment: u32) {
+        let used = self.end.offset + (AROUND_BYTES as u64);
+        let room = usize::try_from(self.segment_bytes - used).unwrap_or(usize::MAX);
+        let length = content.length.min(room).min(FRAGMENT_BYTES);
+        let frame = Frame {
+            length,
+            offset: self.end.offset,
+            group: self.end.group,
+            fragment,
+            before: self.end.chain,
+            is_last: length == content.length,
+            checksum: 0,
+        };
+        let seed = self.current().seed;
+        self.end.chain = frame.write(seed, &mut self.buffer, |buffer| {
+            content.move_to(buffer, length);
+        });
+        self.end.offset += (AROUND_BYTES + length) as u64;
+    }
+
+    fn current(&self) -> &Current {
+        let Some(current) = &self.current else {
+            unreachable!("a segment was begun if there was none");
+        };
+        current
+    }
+
+    /// Extends the current segment durably to cover `end`, so that a crash leaves only a valid length.
+    fn extend(&mut self, end: u64) -> Result<(), Failure> {
+        let segment_bytes = self.segment_bytes;
+        let Some(current) = &self.current else {
+            return Ok(());
+        };
+        if end <= current.extent {
+            return Ok(());
+        }
+        let step = if end < LARGE_BYTES {
+            STEP_BYTES
+        } else {
+            LARGE_STEP_BYTES
+        };
+        let extent = end.next_multiple_of(step).min(segment_bytes);
+        let resized = current.file.resize(extent);
+        resized.map_err(|source| self.failed("extend", source))?;
+        let synced = current.file.sync();
+        synced.map_err(|source| self.failed(SYNC, source))?;
+        if let Some(current) = &mut self.current {
+            current.extent = extent;
+        }
+        Ok(())
+    }
+
+    /// Pre-fills zeros for the next groups, unless this one is large. They need no sync, because a hole reads the same.
+    fn fill(&mut self) -> Result<(), Failure> {
+        let end = self.end.offset;
+        let is_large = self.buffer.len() >= LARGE_GROUP_BYTES;
+        let Some(current) = &mut self.current else {
+            return Ok(());
+        };
+        if end <= current.filled {
+            return Ok(());
+        }
+        let start = current.filled;
+        current.filled = end;
+        if !is_large {
+            let ahead = end.clamp(FILL_BYTES_MIN, FILL_BYTES_MAX);
+            current.filled = (end + ahead).min(current.extent);
+            if let Err(source) = write_zeros(&*current.file, start, current.filled) {
+                current.filled = end;
+                let failure = self.failed("extend", source);
+                // The group itself may still fit.
+                if failure.is_final {
+                    return Err(failure);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Creates the next segment durably.
+    fn begin_segment(
+        &mut self,
+        retention: &Mutex<Retention>,
+        attempt: &mut Attempt,
+    ) -> Result<(), Failure> {
+        let id = self.last_id + 1;
+        let path = path_of(id);
+        let created = self.folder.create_folder(LOG_FOLDER);
+        created.map_err(|source| self.failed_at(&path, "create", source))?;
+        let header = Header::new(id, self.end, self.segment_bytes);
+        let file = self.folder.open(&path, OpenMode::Create);
+        let file = file.map_err(|source| self.failed_at(&path, "create", source))?;
+        let extent = self.segment_bytes.min(STEP_BYTES);
+        let resized = file.resize(extent).map_err(|source| ("extend", source));
+        let made = resized.and_then(|()| {
+            let written = file.write(0, &header.encode());
+            written.map_err(|source| ("write", source))
+        });
+        if let Err((action, source)) = made {
+            // Recovery ignores a file without a header.
+            let _ = self.folder.remove(&path);
+            return Err(self.failed_at(&path, action, source));
+        }
+        let synced = file.sync().and_then(|()| self.folder.sync(LOG_FOLDER));
+        synced.map_err(|source| self.failed_at(&path, SYNC, source))?;
+        lock(retention).begin(id);
+        attempt.begun.push(self.end);
+        if self.end.segment > 0 {
+            self.unnoted.push((self.end.segment, id));
+        }
+        self.last_id = id;
+        self.current = Some(Current {
+            file,
+            seed: header.seed(),
+            filled: HEADER_BYTES as u64,
+            extent,
+        });
+        self.announced.clear();
+        self.end.segment = id;
+        self.end.offset = HEADER_BYTES as u64;
+        Ok(())
+    }
+
+    /// Rewinds to the start of a failed group. Its partial frames are harmless, because they form no complete group.
+    fn undo(&mut self, start: Position, attempt: Attempt, retention: &Mutex<Retention>) {
+        let kept = self.current.take();
+        self.is_torn = true;
+        self.announced.clear();
+        self.end = start;
+        let mut retention = lock(retention);
+        retention.unmark(attempt.marks);
+        match attempt.begun.as_slice() {
+            [] => self.current = kept,
+            // The only new segment starts with this group, so it can be reused.
+            [began_at] if *began_at == start && kept.is_some() => {
+                self.current = kept;
+                self.end.segment = self.last_id;
+                self.end.offset = HEADER_BYTES as u64;
+            }
+            begun => {
+                // Remove the newest first, since each links to its predecessor. Truncating is unsafe: a crash could
+                // reorder it with pending writes.
+                for id in (0..begun.len() as u64).map(|nth| self.last_id - nth) {
+                    if self.folder.remove(&path_of(id)).is_err() {
+                        break;
+                    }
+                    self.unnoted.retain(|(_, begun)| *begun != id);
+                    retention.end(id);
+                }
+            }
+        }
+        self.check();
+    }
+
+    /// Wraps an I/O error of the current segment.
+    fn failed(&self, action: &'static str, source: io::Error) -> Failure {
+        self.failed_at(&path_of(self.end.segment), action, source)
+    }
+
+    fn failed_at(&self, path: &str, action: &'static str, source: io::Error) -> Failure {
+        let error = self.folder.error(action, path, source);
+        Failure {
+            // Every failed sync is fatal: its effect on earlier writes is unknown.
+            is_final: !error.is_disk_full(),
+            is_tried: true,
+            cause: Arc::new(error),
+        }
+    }
+
+    /// Checks the invariants that need no I/O, in debug builds.
+    fn check(&self) {
+        if !cfg!(debug_assertions) {
+            return;
+        }
+        let Some(current) = &self.current else {
+            return;
+        };
+        assert_eq!(self.end.segment, self.last_id, "2: an older segment");
+        let (header, offset) = (HEADER_BYTES as u64, self.end.offset);
+        assert!(header <= offset && offset <= current.filled, "3: {offset}");
+        assert!(current.filled <= current.extent, "3: filled too far");
+        assert!(current.extent <= self.segment_bytes, "3: too long");
+    }
+}
+
+/// The unwritten rest of a group's bytes.
+struct Content<'a> {
+    /// The rest of the current piece.
+    piece: &'a [u8],
+    pieces: std::vec::IntoIter<&'a [u8]>,
+    length: usize,
+}
+
+impl<'a> Content<'a> {
+    fn new(announcements: &'a [u8], group: &'a [Part]) -> Self {
+        let mut length = announcements.len();
+        let mut pieces = Vec::with_capacity(group.len());
+        for part in group {
+            length += part.content.len();
+            part.content.append_to(&mut pieces);
+        }
+        Self {
+            piece: announcements,
+            pieces: pieces.into_iter(),
+            length,
+        }
+    }
+
+    /// Moves the first bytes to `buffer`.
+    fn move_to(&mut self, buffer: &mut Vec<u8>, mut count: usize) {
+        self.length -= count;
+        while count > self.piece.len()
+            && let Some(next) = self.pieces.next()
+        {
+            buffer.extend_from_slice(self.piece);
+            count -= self.piece.len();
+            self.piece = next;
+        }
+        let (now, later) = self.piece.split_at(count);
+        buffer.extend_from_slice(now);
+        self.piece = later;
+    }
+}
+
+fn write_zeros(file: &dyn Backing, start: u64, end: u64) -> io::Result<()> {
+    let mut at = start;
+    while at < end {
+        // Align the writes to multiples of the piece size.
+        let piece = (at + 1).next_multiple_of(ZEROS.len() as u64).min(end);
+        let count = usize::try_from(piece - at).unwrap_or(ZEROS.len());
+        file.write(at, &ZEROS[..count])?;
+        at = piece;
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::record::Encoded;
+    use super::*;
+    use crate::fs::MemoryFolder;
+
+    #[test]
+    fn a_closed_log_is_not_written_beside_the_next_one() {
+        let folder = Arc::new(MemoryFolder::new()) as Arc<dyn Folder>;
+        let retention = Mutex::default();
+        let mut writer = Writer::new(&folder, 4_096, Position::default(), 0);
+        let group = [Part {
+            number: 1,
+            stream: Stream(1),
+            record: 1,
+            content: Encoded::from(b"content".to_vec()),
+            is_awaited: true,
+        }];
+        assert!(writer.write_group(&group, &retention).is_ok());
+        writer.close();
+        let refused = writer.write_group(&group, &retention).unwrap_err();
+        assert!(refused.is_final);
+        assert!(!folder.exists(&path_of(2)).unwrap());
+    }
+}

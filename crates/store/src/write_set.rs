@@ -1,0 +1,144 @@
+//! The write set of a transaction: its effects by table and key.
+//!
+//! Invariants:
+//! 1. No table is present without at least one write.
+//! 2. After admission every effect is a put or a delete: max merges are resolved, and appended keys are numbered.
+//! 3. `bytes` is the sum of the lengths of all keys and values.
+
+use std::collections::BTreeMap;
+
+use crate::ids::TableId;
+use crate::value::Written;
+
+/// The write to one key.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Effect {
+    Put(Written),
+    Delete,
+    /// Keeps the greater of the stored value and this one.
+    Raise(Written),
+}
+
+impl Effect {
+    /// The value that is put, if any is.
+    pub(crate) fn value(&self) -> Option<&[u8]> {
+        match self {
+            Self::Put(value) | Self::Raise(value) => Some(value),
+            Self::Delete => None,
+        }
+    }
+
+    fn length(&self) -> usize {
+        self.value().map_or(0, <[u8]>::len)
+    }
+}
+
+/// The effects of one transaction on one table, in key order.
+pub(crate) type TableWrites = BTreeMap<Vec<u8>, Effect>;
+
+#[derive(Debug, Default)]
+pub(crate) struct Writes {
+    tables: BTreeMap<TableId, TableWrites>,
+    bytes: usize,
+}
+
+impl Writes {
+    pub(crate) fn set(&mut self, table: TableId, key: Vec<u8>, effect: Effect) {
+        let key_bytes = key.len();
+        let effect_bytes = effect.length();
+        let replaced = self.tables.entry(table).or_default().insert(key, effect);
+        match replaced {
+            Some(old) => self.bytes -= old.length(),
+            None => self.bytes += key_bytes,
+        }
+        self.bytes += effect_bytes;
+    }
+
+    /// Puts a copy of a key and a value.
+    pub(crate) fn put(&mut self, table: TableId, key: &[u8], value: &[u8]) {
+        self.set(table, key.to_vec(), Effect::Put(value.to_vec().into()));
+    }
+
+    /// Adds writes to tables that this set does not touch.
+    pub(crate) fn append(&mut self, other: Self) {
+        self.bytes += other.bytes;
+        self.tables.extend(other.tables);
+    }
+
+    pub(crate) fn remove(&mut self, table: TableId, key: &[u8]) {
+        let Some(writes) = self.tables.get_mut(&table) else {
+            return;
+        };
+        if let Some(old) = writes.remove(key) {
+            self.bytes -= key.len() + old.length();
+        }
+        if writes.is_empty() {
+            self.tables.remove(&table);
+        }
+    }
+
+    pub(crate) fn get(&self, table: TableId, key: &[u8]) -> Option<&Effect> {
+        self.tables.get(&table)?.get(key)
+    }
+
+    /// The effect on a key, to be turned into another one with the same value.
+    pub(crate) fn get_mut(&mut self, table: TableId, key: &[u8]) -> Option<&mut Effect> {
+        self.tables.get_mut(&table)?.get_mut(key)
+    }
+
+    pub(crate) fn table(&self, table: TableId) -> Option<&TableWrites> {
+        self.tables.get(&table)
+    }
+
+    pub(crate) fn tables(&self) -> impl Iterator<Item = (TableId, &TableWrites)> {
+        self.tables.iter().map(|(table, writes)| (*table, writes))
+    }
+
+    pub(crate) fn into_tables(self) -> impl Iterator<Item = (TableId, TableWrites)> {
+        self.tables.into_iter()
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.tables.is_empty()
+    }
+
+    pub(crate) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    /// Tests the invariants of an admitted set.
+    #[cfg(any(test, debug_assertions))]
+    pub(crate) fn check(&self) {
+        let mut bytes = 0;
+        for writes in self.tables.values() {
+            assert!(!writes.is_empty(), "1: a table without writes");
+            for (key, effect) in writes {
+                assert!(!matches!(effect, Effect::Raise(_)), "2: unresolved raise");
+                bytes += key.len() + effect.length();
+            }
+        }
+        assert_eq!(bytes, self.bytes, "3: bytes miscounted");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn bytes_follow_replacing_and_removing() {
+        let table = TableId::new(20);
+        let mut writes = Writes::default();
+        writes.set(table, b"key".to_vec(), Effect::Put(vec![0; 10].into()));
+        writes.set(table, b"key".to_vec(), Effect::Put(vec![0; 4].into()));
+        writes.set(table, b"other".to_vec(), Effect::Delete);
+        assert_eq!(writes.bytes(), 3 + 4 + 5);
+        writes.check();
+        writes.remove(table, b"key");
+        writes.remove(table, b"missing");
+        assert_eq!(writes.bytes(), 5);
+        writes.remove(table, b"other");
+        assert!(writes.is_empty());
+        writes.check();
+    }
+}
