@@ -100,7 +100,7 @@ impl Catalog {
         self.dropped.contains(&table)
     }
 
-    /// The table as it appears in messages.
+    /// Returns the table as it appears in messages.
     pub(crate) fn describe(&self, table: TableId) -> String {
         match self.names().find(|(_, id)| *id == table) {
             Some((name, id)) => format!("{name:?} ({id})"),

@@ -38,7 +38,7 @@ impl Database {
         self.inner.process.check()
     }
 
-    /// The name of the database.
+    /// Returns the name of the database.
     pub fn name(&self) -> &str {
         &self.inner.name
     }
@@ -129,7 +129,7 @@ impl Database {
     ///
     /// # Errors
     ///
-    /// What `plan` returns, or [`Error::CommitFailed`], [`Error::Poisoned`], [`Error::ReadOnly`],
+    /// The error of `plan`, or [`Error::CommitFailed`], [`Error::Poisoned`], [`Error::ReadOnly`],
     /// [`Error::TableMissing`], [`Error::TransactionTooLarge`], [`Error::KeyTooLarge`],
     /// [`Error::ValueTooLarge`], [`Error::NestedWrite`], [`Error::Closed`] or
     /// [`Error::DatabaseDeleted`].

@@ -59,7 +59,7 @@ pub enum Error {
         databases.join(", ")
     )]
     MissingLog {
-        /// The folder of the log.
+        /// The folder of the WAL.
         path: PathBuf,
         /// The databases that were not closed.
         databases: Vec<String>,
@@ -191,7 +191,7 @@ pub enum Error {
         /// The database.
         database: String,
     },
-    /// This node lost its quorum, or closed the database, before the group had decided on the transaction. It may still be committed.
+    /// This node lost its quorum, or closed the database, before the Raft group had decided on the transaction. It may still be committed.
     #[error(
         "this node stopped leading database `{database}` before the transaction was decided, and it may \
          still be committed: check whether it was"
@@ -265,7 +265,7 @@ pub enum Error {
         /// The table.
         table: TableId,
     },
-    /// Imports are not replicated, so a replicated database takes them only into tables of the node.
+    /// Imports are not replicated, so a replicated database takes them only into node-local tables.
     #[error("rows cannot be imported into table {table}, which is replicated: use transactions")]
     ReplicatedInImport {
         /// The table.
@@ -290,7 +290,7 @@ pub enum Error {
 pub struct Between {
     /// The last key before them.
     pub after: Option<Vec<u8>>,
-    /// The first key behind them.
+    /// The first key after them.
     pub before: Option<Vec<u8>>,
 }
 
@@ -306,7 +306,7 @@ impl Display for Between {
 }
 
 impl Error {
-    /// Whether the reason, however deep, is a full disk or an exceeded quota.
+    /// Returns whether the reason, however deep, is a full disk or an exceeded quota.
     ///
     /// Nothing is lost: free some space and retry. Only [`Error::Poisoned`] needs a reopening. A failed sync never
     /// counts, because its effect is unknown.
@@ -337,7 +337,7 @@ fn remedy(cause: &Error) -> &'static str {
     }
 }
 
-/// Whether a call failed because the disk is full, or a quota exceeded.
+/// Returns whether a call failed because the disk is full, or a quota exceeded.
 pub(crate) fn is_full(source: &io::Error) -> bool {
     matches!(
         source.kind(),
@@ -345,7 +345,7 @@ pub(crate) fn is_full(source: &io::Error) -> bool {
     )
 }
 
-/// A key as it appears in messages: hexadecimal, at most its first 24 bytes.
+/// Returns a key as it appears in messages: hexadecimal, at most its first 24 bytes.
 pub(crate) fn shown(key: &[u8]) -> String {
     const SHOWN_MAX: usize = 24;
     let mut text = String::with_capacity(2 * SHOWN_MAX + 24);

@@ -80,7 +80,7 @@ impl Lock {
         }
     }
 
-    /// The file that is locked.
+    /// Returns the file that is locked.
     pub fn path(&self) -> &Path {
         &self.path
     }

@@ -14,7 +14,7 @@ pub(crate) const FORMAT_KEY: &[u8] = b"format";
 /// bytes, big-endian.
 pub(crate) const APPLIED_KEY: &[u8] = b"applied";
 
-/// Row of the meta table with the stream in the log, and the number and the index of the last record
+/// Row of the meta table with the stream in the WAL, and the number and the index of the last record
 /// of it in this file: 8 bytes each, big-endian.
 pub(crate) const LOG_KEY: &[u8] = b"log";
 

@@ -15,7 +15,7 @@ pub struct Options {
     pub memory_bytes: usize,
     /// The maximum number of open database files, unless more are in use at once. Others reopen on demand. Defaults to
     /// 256.
-    /// 256. The others are opened again when they are asked something.
+    /// 256. Others reopen on demand.
     pub open_databases_max: usize,
     /// The maximum size of a group commit, across all databases. Defaults to 1 MiB.
     ///
@@ -39,7 +39,7 @@ pub struct Options {
     /// Each reverts to an earlier consistent state, except that later imports remain.
     pub accept_missing_log: bool,
     /// Whether the caller has a list of the databases, and calls [`Store::release_log`](crate::Store::release_log) after opening.
-    /// Defaults to false: what the log has of a database without a file is dropped, as that of a deleted one.
+    /// Defaults to false: what the WAL has of a database without a file is dropped, as that of a deleted one.
     pub has_list: bool,
     /// A lock to keep until everything else is released.
     pub lock: Option<Lock>,

@@ -12,7 +12,7 @@ impl Process {
         Self(forkguard::new())
     }
 
-    /// Whether the caller is a child of that process. Costs one atomic load.
+    /// Returns whether the caller is a child of that process. Costs one atomic load.
     #[inline]
     pub(crate) fn is_forked(&self) -> bool {
         self.0.clone().detected_fork()

@@ -80,7 +80,7 @@ fn load(
         && let Some(created) = created_at(&unread, stream)?
         && log.has_successor(name, stream, created)
     {
-        // The log would take the writes of the later database for those of a deleted one, and drop them.
+        // The WAL would take the writes of the later database for those of a deleted one, and drop them.
         return Err(engine.identity.missing_log());
     }
     let is_current = loaded.format == FORMAT && is_named;
@@ -88,7 +88,7 @@ fn load(
         && !read_only
         && (engine.is_marked() || !is_current)
     {
-        // A file that is marked as open needs a log, also after the next crash.
+        // A file that is dirty needs a WAL, also after the next crash.
         log.begin().map_err(|cause| Error::CommitFailed {
             database: name.clone(),
             cause,

@@ -106,13 +106,13 @@ impl Shared {
         self.log.as_deref()
     }
 
-    /// The database of this name, if it is open and no thread opens or deletes it.
+    /// Returns the database of this name, if it is open and no thread opens or deletes it.
     pub(crate) fn opened(&self, name: &str) -> Option<Arc<Inner>> {
         let slot = lock(&self.databases).get(name).cloned()?;
         slot.try_lock().ok()?.clone()
     }
 
-    /// The databases that are open.
+    /// Returns the databases that are open.
     pub(crate) fn open_databases(&self) -> Vec<Arc<Inner>> {
         let slots = lock(&self.databases).values().cloned().collect::<Vec<_>>();
         slots.iter().filter_map(|slot| lock(slot).clone()).collect()

@@ -36,7 +36,7 @@ impl Store {
     ///
     /// # Errors
     ///
-    /// [`Error::Io`] when the folder cannot be created or the log cannot be read,
+    /// [`Error::Io`] when the folder cannot be created or the WAL cannot be read,
     /// [`Error::MissingLog`], [`Error::NewerFormat`] or [`Error::Corrupted`].
     pub fn open(folder: Arc<dyn Folder>, options: Options) -> Result<Self, Error> {
         let shared = Arc::new(Shared::open(folder, options)?);
@@ -293,7 +293,7 @@ impl Store {
         Ok(None)
     }
 
-    /// Deletes a database. Handles that are open answer with [`Error::DatabaseDeleted`] from here on.
+    /// Deletes a database. Handles that are open fail with [`Error::DatabaseDeleted`] from now on.
     /// Files in its folder that this crate has not made stay there.
     ///
     /// # Errors
@@ -376,7 +376,7 @@ impl Store {
         Ok(())
     }
 
-    /// Whether the caller is a child of `fork`, in which everything fails with [`Error::Forked`].
+    /// Returns whether the caller is a child of `fork`, in which everything fails with [`Error::Forked`].
     pub fn is_forked(&self) -> bool {
         self.shared.process.is_forked()
     }

@@ -27,7 +27,7 @@ pub fn split(bytes: &mut &[u8]) -> Option<u64> {
     }
 }
 
-/// Does what [`split`] does, for a length.
+/// Like [`split`], for a length.
 #[inline]
 pub fn split_length(bytes: &mut &[u8]) -> Option<usize> {
     split(bytes)?.try_into().ok()

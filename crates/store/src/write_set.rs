@@ -20,7 +20,7 @@ pub(crate) enum Effect {
 }
 
 impl Effect {
-    /// The value that is put, if any is.
+    /// Returns the value that is put, if any is.
     pub(crate) fn value(&self) -> Option<&[u8]> {
         match self {
             Self::Put(value) | Self::Raise(value) => Some(value),
@@ -81,7 +81,7 @@ impl Writes {
         self.tables.get(&table)?.get(key)
     }
 
-    /// The effect on a key, to be turned into another one with the same value.
+    /// Returns the effect on a key, to be turned into another one with the same value.
     pub(crate) fn get_mut(&mut self, table: TableId, key: &[u8]) -> Option<&mut Effect> {
         self.tables.get_mut(&table)?.get_mut(key)
     }
@@ -106,7 +106,7 @@ impl Writes {
         self.bytes
     }
 
-    /// Tests the invariants of an admitted set.
+    /// Checks the invariants of an admitted set.
     #[cfg(any(test, debug_assertions))]
     pub(crate) fn check(&self) {
         let mut bytes = 0;

@@ -1,4 +1,4 @@
-//! Files that are not what this crate wrote: an error or no harm, never a panic, never wrong data.
+//! Tests of corrupt files: they cause an error or no harm, never a panic or wrong data.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -53,7 +53,7 @@ fn import(database: &Database, table: TableId, numbers: Range<u32>) -> Result<()
     database.import(&mut rows).map(drop)
 }
 
-/// Reads in all ways. Returns whether something is missing that no error told of.
+/// Reads in all ways. Returns whether data is missing without an error.
 fn lacks_rows(snapshot: &Snapshot, table: TableId, content: &Content) -> Result<bool, Error> {
     let mut lacks = false;
     for (key, expected) in content {
@@ -269,7 +269,7 @@ fn a_damaged_value_is_named_and_the_others_are_read() {
     let problems = database.verify().unwrap().problems;
     assert_eq!(problems.len(), 1, "{problems:?}");
     assert!(problems[0].detail.contains("key 62"), "{problems:?}");
-    // What is damaged cannot be copied, and says so; the file stays as it is.
+    // Compaction reports the damage, and leaves the file unchanged.
     let error = database.compact().unwrap_err();
     assert_eq!(error.to_string(), expected);
     // Writing it anew heals it.

@@ -1,4 +1,4 @@
-//! A page that is damaged does not hide what is behind it. In an encrypted database it is never used in part, and reading ended there, each time.
+//! Tests of scans past a damaged page. In an encrypted database such a page is never used in part.
 
 use std::collections::BTreeSet;
 use std::ops::{Bound, ControlFlow};
@@ -50,7 +50,7 @@ fn damaged(folder: &FaultyFolder, pages: &[usize]) -> FaultyFolder {
     folder
 }
 
-/// What is read of a range.
+/// The result of scanning a range.
 #[derive(Debug, Default)]
 struct Found {
     keys: BTreeSet<Vec<u8>>,
@@ -182,7 +182,7 @@ fn several_damaged_pages_are_all_named_by_verify() {
     let found = Found::read(&snapshot, table, ALL, Direction::Ascending, &content).unwrap();
     assert_eq!(found.gaps.len(), 4);
     assert!(found.missing(&content) < 80);
-    // What does not ask for it ends there, and a single value in the page is an error.
+    // An ordinary scan ends there, and a lookup in the page fails.
     let rows = snapshot.range(table, ALL, Direction::Ascending).unwrap();
     assert!(rows.last().unwrap().is_err());
     let lost = content.keys().find(|key| !found.keys.contains(*key));
@@ -219,7 +219,7 @@ fn older_snapshots_know_their_own_pages_while_others_are_written() {
     assert!(checked > effort(1, 3), "{checked} pages were in use");
 }
 
-/// What was written since the damage is in memory, and is read.
+/// Writes after the damage are in the memtable, and stay readable.
 #[test]
 fn rows_in_memory_are_read_also_where_the_page_is_damaged() {
     let (original, mut content) = original();

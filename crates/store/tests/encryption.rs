@@ -1,4 +1,4 @@
-//! What is encrypted cannot be read without its key, whatever happens to the files.
+//! Tests of encryption at rest: no file reveals plaintext, and wrong keys are refused.
 #![cfg(feature = "encryption")]
 
 use std::path::Path;
@@ -101,7 +101,7 @@ fn a_wrong_or_missing_key_is_told_and_changes_nothing() {
     open(folder.path(), options(&[1], false)).unwrap();
 }
 
-/// The log has what was written last after a crash, and its records need their key as the file does.
+/// The WAL has what was written last after a crash, and its records need their key as the file does.
 #[test]
 fn records_in_the_log_need_their_key() {
     let folder = Arc::new(FaultyFolder::new(0));

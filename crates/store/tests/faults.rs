@@ -1,5 +1,4 @@
-//! A disk that refuses, once or for good: nothing acknowledged is lost, nothing panics, and
-//! reopening recovers.
+//! Tests of transient and permanent I/O errors: no acknowledged write is lost, and nothing panics.
 
 use std::sync::Arc;
 
@@ -9,7 +8,7 @@ use bonsaidb_testkit::seeds::fault_points;
 
 use crate::support::{content, get, is_failed_commit, open_in, put, small, try_put, with_seeds};
 
-/// How many rows are imported together.
+/// The number of rows per import.
 const IMPORTED: u8 = 100;
 
 fn value(number: u32) -> Vec<u8> {
@@ -106,7 +105,7 @@ fn every_single_call_may_fail() {
         check(&Arc::new(folder.fork()), acknowledged);
         check(&Arc::new(folder.restart(call)), acknowledged);
     }
-    // When all is in the files, closing cuts the log, which is not needed for anything.
+    // When all is in the files, closing cuts the WAL, which is not needed for anything.
     let log = "_log/0000000000000001.log".to_owned();
     let cuts = ["open", "measure", "resize"].map(|action| (action, log.clone()));
     // Sweeping goes on beside the rest, so a run may have a call more or less than another one.

@@ -1,5 +1,4 @@
-//! The folders of databases: which names they may have, what is in them besides, and what a deletion
-//! leaves that was cut short.
+//! Tests of database folders: valid names, foreign files, interrupted deletions and lost WAL segments.
 
 use std::sync::Arc;
 
@@ -30,7 +29,7 @@ fn deleting_a_database_leaves_files_of_others() {
     assert_eq!(store.databases().unwrap(), ["test"]);
 }
 
-/// The file that is locked once kept the log from ever being given up, where it had something of a
+/// The file that is locked once kept the WAL from ever being given up, where it had something of a
 /// deleted database after a crash.
 #[test]
 fn a_file_beside_the_databases_is_none_of_them() {
@@ -42,7 +41,7 @@ fn a_file_beside_the_databases_is_none_of_them() {
     assert!(!store.database_exists("lock").unwrap());
 }
 
-/// A copy shares its place in the log with the original, and what was written to one would be found in
+/// A copy shares its place in the WAL with the original, and what was written to one would be found in
 /// both.
 #[test]
 fn a_folder_that_was_renamed_or_copied_is_told_by_name() {
@@ -68,7 +67,7 @@ fn a_folder_that_was_renamed_or_copied_is_told_by_name() {
     }
 }
 
-/// Checkpoints went on into the file that had no name any more, and the log let go of what they had.
+/// Checkpoints went on into the file that had no name any more, and the WAL let go of what they had.
 #[cfg(unix)]
 #[test]
 fn a_file_that_is_removed_while_in_use_is_named_and_its_log_is_kept() {
@@ -196,14 +195,14 @@ fn without_log(folder: &FaultyFolder) -> Arc<FaultyFolder> {
     Arc::new(copy)
 }
 
-/// Without its log a folder once opened short of everything that was acknowledged since the last
+/// Without its WAL a folder once opened short of everything that was acknowledged since the last
 /// checkpoint.
 #[test]
 fn a_folder_that_was_not_closed_needs_its_log() {
     let folder = Arc::new(FaultyFolder::new(0));
     let (store, database) = open_in(&folder).unwrap();
     store.database("other").unwrap();
-    // Also before anything is written: the log is there first.
+    // Also before anything is written: the WAL is there first.
     let table = database.table("things").unwrap();
     put(&database, table, b"a", b"1");
     store.close().unwrap();
@@ -278,7 +277,7 @@ fn a_database_that_could_not_be_written_when_it_was_closed_needs_its_log() {
     assert_eq!(get(&database, table, b"a").as_deref(), Some(&b"1"[..]));
 }
 
-/// Deletes the first file of the log, with everything that it has of `test`, after others have filled more.
+/// Deletes the first file of the WAL, with everything that it has of `test`, after others have filled more.
 fn without_first_segment() -> (Arc<FaultyFolder>, TableId) {
     let folder = Arc::new(FaultyFolder::new(0));
     let (store, database) = open_with(&folder, small().log_segment_bytes(1_200)).unwrap();
@@ -286,7 +285,7 @@ fn without_first_segment() -> (Arc<FaultyFolder>, TableId) {
     put(&database, table, b"a", b"1");
     let busy = store.database("busy").unwrap();
     let busy_table = busy.table("things").unwrap();
-    // Not so many that the first file is given up.
+    // Few enough that the first segment is retained.
     for number in 0..2 {
         put(&busy, busy_table, b"a", &[number; 900]);
     }
@@ -297,7 +296,7 @@ fn without_first_segment() -> (Arc<FaultyFolder>, TableId) {
     (found, table)
 }
 
-/// What is left of the log has nothing of the database, which once opened as if it never had.
+/// The remaining segments have no record of the database. It once opened as if nothing were lost.
 #[test]
 fn a_missing_file_of_the_log_is_noticed_by_those_who_need_it() {
     let (found, table) = without_first_segment();

@@ -1,5 +1,4 @@
-//! A disk that is full: what was refused did not happen, and writing goes on as soon as there is room,
-//! without reopening.
+//! Tests of WAL writes on a full disk: rejected commits roll back, and writing resumes without reopening.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -42,7 +41,7 @@ fn a_full_disk_is_said_to_be_one_and_writing_goes_on_when_there_is_room() {
     drop(store);
 }
 
-/// The files of the log that a refused transaction had begun were cut while parts of it were still
+/// The files of the WAL that a refused transaction had begun were cut while parts of it were still
 /// pending. A power loss that kept those and not the cut, or did both the other way around, left a
 /// file with a length that opening took for damage, or one that did not end where the next said it
 /// did. So did closing after a refusal.
@@ -83,7 +82,7 @@ struct One {
     database: Database,
     logged: Content,
     derived: Content,
-    /// What must be there after a crash.
+    /// The state that must survive a crash.
     settled: Content,
 }
 
@@ -210,7 +209,7 @@ fn a_transaction_behind_much_that_nobody_waits_for_is_refused_and_not_tried_for_
     derived(b"b").unwrap();
     with_room(&folder, Some(0));
     is_refused(&try_put(&database, table, b"c", b"").unwrap_err());
-    // What others have read stays.
+    // Visible writes are not rolled back.
     assert_eq!(content(&database, own).len(), 2);
     with_room(&folder, None);
     put(&database, table, b"d", b"");
@@ -221,7 +220,7 @@ fn a_transaction_behind_much_that_nobody_waits_for_is_refused_and_not_tried_for_
     assert_eq!(content(&database, table).len(), 1);
 }
 
-/// Transactions that are queued behind one that is refused rest on it, so they are refused too.
+/// Transactions queued after a rejected one may depend on it, so they are rolled back too.
 #[test]
 fn threads_that_share_a_group_are_refused_together_and_try_again() {
     with_seeds(3, |seed| {

@@ -1,5 +1,4 @@
-//! A disk without room for the files of databases, while the log has some: readers and writers go on, and
-//! the files follow when there is room, without reopening.
+//! Tests of checkpoints on a full disk while the WAL still has room.
 
 use std::sync::Arc;
 use std::thread;
@@ -69,7 +68,7 @@ fn a_checkpoint_that_finds_the_disk_full_is_done_when_there_is_room() {
             Some(&[1; 500][..])
         );
         drop(before);
-        // It stays marked as open, for want of room.
+        // It stays dirty, for want of room.
         fill(&folder, Some(DATA));
         store.close().unwrap();
         fill(&folder, None);
@@ -103,7 +102,7 @@ fn writes_are_refused_when_memory_is_used_up_and_taken_when_there_is_room() {
         put(&database, table, &number.to_be_bytes(), &[7; 1_000]);
     }
     assert_eq!(content(&database, table).len(), 500);
-    // Closing needs no room: the log has what the file lacks.
+    // Closing needs no room: the WAL has what the file lacks.
     fill(&folder, Some(DATA));
     store.close().unwrap();
     let (_store, database) = open_with(&folder, options()).unwrap();
@@ -191,7 +190,7 @@ fn compaction_without_room_leaves_the_old_file_in_use() {
     assert!(database.verify().unwrap().is_sound());
 }
 
-/// The disk was full, and the log kept files that only a checkpoint would have set free. That waited for more
+/// The disk was full, and the WAL kept files that only a checkpoint would have set free. That waited for more
 /// to be written, which there was no room for.
 #[test]
 fn a_full_log_has_its_databases_written_and_lets_go_of_files() {

@@ -74,7 +74,7 @@ fn gated() -> (Arc<GateFolder>, Store, Database, TableId) {
     (folder, store, database, table)
 }
 
-/// Returns one task whose sync is held back, and 99 that are queued behind it.
+/// Returns one task whose sync is held back, and 99 that are queued after it.
 fn hold(folder: &GateFolder, database: &Database, table: TableId) -> Vec<Task<Pending<(), Error>>> {
     folder.close();
     let spawn = |key| {

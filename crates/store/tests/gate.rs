@@ -32,12 +32,12 @@ struct State {
 }
 
 impl GateFolder {
-    /// Holds back every sync from here on.
+    /// Holds back every sync from now on.
     pub fn close(&self) {
         self.gate.state.lock().unwrap().is_closed = true;
     }
 
-    /// Holds back every sync of files whose paths end like this from here on.
+    /// Holds back every sync of files whose paths end like this from now on.
     pub fn close_for(&self, end: &str) {
         let mut state = self.gate.state.lock().unwrap();
         state.is_closed = true;
@@ -85,7 +85,7 @@ impl GateFolder {
         }
     }
 
-    /// How many syncs were called.
+    /// Returns the number of syncs so far.
     pub fn syncs(&self) -> u64 {
         self.gate.state.lock().unwrap().syncs
     }

@@ -1,4 +1,4 @@
-//! How transactions share syncs, and what may be seen of those that are on their way.
+//! Tests of group commit, and of the visibility of queued writes.
 
 use std::collections::VecDeque;
 use std::ops::Bound;

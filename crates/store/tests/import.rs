@@ -1,5 +1,4 @@
-//! Rows that are imported: there for every later reader, as one; under whatever is written
-//! later; and only where there is nothing else.
+//! Tests of bulk imports: atomicity, durability, and ordering with other writes.
 
 use std::sync::Arc;
 
@@ -103,7 +102,7 @@ fn what_cannot_be_stored_or_has_no_table_is_refused() {
     assert!(matches!(error, Err(Error::Closed)), "{error:?}");
 }
 
-/// What is replayed from the log after a crash is written over what the file has. A write from
+/// What is replayed from the WAL after a crash is written over what the file has. A write from
 /// before the import must not be.
 #[test]
 fn writes_from_before_do_not_come_over_imported_rows() {
@@ -123,7 +122,7 @@ fn writes_from_before_do_not_come_over_imported_rows() {
     assert_eq!(get(&database, table, b"l"), None);
 }
 
-/// Imports of keys between, before and behind each other, and other writes over them.
+/// Imports of keys between, before and after each other, and other writes over them.
 #[test]
 fn imported_rows_behave_like_any_other() {
     with_seeds(3, |seed| {

@@ -1,4 +1,4 @@
-//! Opening, closing, locking and deleting.
+//! Tests of opening, closing, locking and deleting.
 
 use std::sync::Arc;
 use std::thread;

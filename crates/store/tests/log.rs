@@ -1,4 +1,4 @@
-//! The log: what is replayed, what is not, what is removed, and when writers wait.
+//! Tests of the WAL: replay, corruption, retention and back-pressure.
 
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -29,7 +29,7 @@ fn log_files(folder: &FaultyFolder) -> Vec<String> {
     files.filter(|name| name.starts_with("_log/")).collect()
 }
 
-/// Writes `count` values, nothing of which gets to the file, and leaves it all behind.
+/// Writes `count` values, nothing of which gets to the file, and leaves it all after.
 fn crashed(folder: &Arc<FaultyFolder>, options: Options, count: u32) -> Arc<FaultyFolder> {
     let (_store, database) = open_with(folder, options).unwrap();
     let table = database.table("things").unwrap();
@@ -94,7 +94,7 @@ fn closing_leaves_nothing_to_replay() {
         let files = log_files(&folder);
         assert_eq!(files.len(), 1, "{files:?}");
         assert_eq!(folder.content(&files[0]).unwrap().len(), 96);
-        // What is in the file alone is everything.
+        // The file alone has all the data.
         let without = Arc::new(folder.fork());
         without.remove(&files[0]).unwrap();
         let (_store, database) = open_in(&without).unwrap();
@@ -171,7 +171,7 @@ fn damage_in_the_log_is_an_error_or_harmless() {
         let file = &files[random.below(files.len())];
         let mut bytes = folder.content(file).unwrap();
         let used: Vec<usize> = (0..bytes.len()).filter(|at| bytes[*at] != 0).collect();
-        // How many groups at the end can be damaged in a way that leaves no trace.
+        // The number of trailing groups whose damage is undetectable.
         let untraced = match random.below(8) {
             0 => {
                 bytes.truncate(1 + random.below(bytes.len() - 1));
@@ -227,7 +227,7 @@ fn damage_in_the_log_is_an_error_or_harmless() {
     assert!(tries == 1 || errors > tries / 2, "{outcomes:?}");
 }
 
-/// What lies behind the end of the log looks like the log: it is of another file, or of this one.
+/// Stale frames after the end of the WAL, from this segment or another, must be ignored.
 #[test]
 fn nothing_stale_is_taken_for_a_continuation() {
     let options = || small().log_segment_bytes(1 << 16);
@@ -336,7 +336,7 @@ fn a_deleted_database_does_not_come_back() {
     }
 }
 
-/// The log has writes under its name that are not its own, but they are older than its file.
+/// The WAL has writes under its name that are not its own, but they are older than its file.
 #[test]
 fn a_database_that_was_created_again_opens_after_a_crash_before_its_first_write() {
     let folder = Arc::new(FaultyFolder::new(0));
@@ -348,7 +348,7 @@ fn a_database_that_was_created_again_opens_after_a_crash_before_its_first_write(
     assert_eq!(crate::support::count_tables(&database), 0);
 }
 
-/// Closing cuts the log without a sync, so a loss of power can bring back the writes of the deleted one.
+/// Closing cuts the WAL without a sync, so a loss of power can bring back the writes of the deleted one.
 #[test]
 fn a_database_that_was_created_again_after_closing_opens_after_a_crash() {
     let folder = Arc::new(FaultyFolder::new(0));

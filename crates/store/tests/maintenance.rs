@@ -1,4 +1,4 @@
-//! Dropping tables and compacting, beside everything else.
+//! Tests of table drops and compaction under concurrent use.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

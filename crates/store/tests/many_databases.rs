@@ -1,4 +1,4 @@
-//! More databases than files may be open.
+//! Tests of the file cache, with more databases than open files.
 
 use std::sync::Arc;
 use std::thread;

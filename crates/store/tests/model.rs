@@ -71,7 +71,7 @@ fn compare(read: &impl Read, model: &Model, random: &mut Random) {
     }
 }
 
-/// How many transactions and changes of the list of tables there were, and entries appended.
+/// The numbers of transactions, catalog changes and appended entries.
 #[derive(Default)]
 struct Counts {
     index: u64,

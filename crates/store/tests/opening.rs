@@ -1,4 +1,4 @@
-//! What opening, closing and creating databases costs, and what a crash meanwhile leaves.
+//! Tests of the I/O cost and crash safety of opening, closing and creating databases.
 
 use std::sync::Arc;
 
@@ -22,7 +22,7 @@ fn put_and_close(folder: &Arc<FaultyFolder>, value: &[u8]) -> TableId {
     table
 }
 
-/// A file was once marked as open whenever it was, and closed with a commit: five syncs for nothing.
+/// A file was once dirty whenever it was, and closed with a commit: five syncs for nothing.
 #[test]
 fn a_database_that_is_only_read_is_not_written() {
     let folder = Arc::new(FaultyFolder::new(0));

@@ -22,7 +22,7 @@ use bonsaidb_testkit::seeds::fault_points;
 
 use crate::support::{ALL, Content, content, entries, get, open_in, open_with, tiny, with_seeds};
 
-/// What one thread did, and how much of it is certain.
+/// One thread's operations, with a model of the acknowledged state.
 struct Workload {
     random: Random,
     /// Decides how memtables and segments are limited at each opening.
@@ -30,9 +30,9 @@ struct Workload {
     /// The content after each transaction, the first one empty.
     states: Vec<Content>,
     acknowledged: usize,
-    /// What was derived and must be there.
+    /// The last flushed derived value.
     settled: Option<Vec<u8>>,
-    /// How many imports have returned.
+    /// The number of acknowledged imports.
     imported: usize,
 }
 
@@ -41,7 +41,7 @@ fn index_of(transaction: usize) -> LogIndex {
     LogIndex::from(transaction as u64 + 1)
 }
 
-/// How many rows each import has.
+/// The number of rows per import.
 const IMPORTED_ROWS: usize = 40;
 
 impl Workload {
@@ -207,7 +207,7 @@ impl Workload {
         self.check_imported(&database);
         crate::support::put(&database, table, b"after", b"crash");
         store.close().unwrap();
-        // Whatever was opened is whole in its files now.
+        // Closing has checkpointed everything.
         let found_again = Arc::new(folder.restart(1));
         let (_store, database) = open_with(&found_again, tiny(&mut self.limits.clone())).unwrap();
         let after = get(&database, table, b"after");
@@ -306,7 +306,7 @@ fn every_sync_of_a_workload_may_be_the_last() {
     });
 }
 
-/// If syncs did nothing, would these tests notice? Also if it were those of the log alone, or those
+/// If syncs did nothing, would these tests notice? Also if it were those of the WAL alone, or those
 /// of the files of databases?
 #[test]
 fn a_disk_that_swallows_syncs_is_found_out() {

@@ -1,4 +1,4 @@
-//! A store opened read-only: everything can be read, nothing is written.
+//! Tests of read-only stores, which must not write a byte.
 
 use std::collections::BTreeMap;
 use std::fs;

@@ -1,4 +1,4 @@
-//! Three stores that replicate a database, in one thread.
+//! A deterministic simulation of three replicas of a database, in one thread.
 //!
 //! Strategy: the test is the network and the protocol. It hands entries on when it likes, refuses proposals, puts other entries between
 //! them, takes the lead away, and turns the power off. A transaction reads a number, adds one, and leaves a mark, so whatever rests on a
@@ -27,7 +27,7 @@ use crate::support::{ALL, entries, open_with, tiny, with_seeds};
 
 const NODES: usize = 3;
 const MAJORITY: usize = 2;
-/// How many transactions wait for the group of a node.
+/// The maximum number of pending transactions per node.
 const WAITING_MAX: usize = 20;
 const COUNT: &[u8] = b"count";
 
@@ -60,7 +60,7 @@ struct Cluster {
     next_mark: u64,
     acknowledged: BTreeSet<u64>,
     refused: BTreeSet<u64>,
-    /// How often a node has taken in a copy.
+    /// The number of installed snapshots.
     copies: usize,
 }
 
@@ -74,7 +74,7 @@ fn transact(plan: &mut Plan<'_>, mark: u64) -> Result<(), Error> {
     note(plan, mark)
 }
 
-/// What each node writes for itself.
+/// Writes the node-local rows for a mark.
 fn note(plan: &mut Plan<'_>, mark: u64) -> Result<(), Error> {
     let noted = plan.table("noted", Scope::Node)?;
     plan.append(noted, b"", mark.to_be_bytes().to_vec());
@@ -160,7 +160,7 @@ impl Up {
         self.check();
         copy(from, &self.store).unwrap();
         let installed = Self::of(self.store);
-        // What the node has for itself is made again.
+        // Rebuild the node-local table.
         let marks = marks(&installed.database, "marks");
         let made = installed.database.derive(|plan| {
             let noted = plan.table("noted", Scope::Node)?;
@@ -338,7 +338,7 @@ impl Cluster {
         }
     }
 
-    /// A node lacks what the leader has given up.
+    /// Sends a snapshot to a node that needs purged entries.
     fn copy(&mut self, leader: usize, to: usize) {
         self.collect(to);
         let mut follower = self.nodes[to].up.take().unwrap();
@@ -390,7 +390,7 @@ impl Cluster {
         };
         let (theirs, ours) = (from.replica.entries(), up.replica.entries());
         if !has(ours, theirs.given_up()) {
-            return 0; // What it has there may be of another leader, and a copy takes its place.
+            return 0; // Its entries may be from another leader, and a snapshot replaces them.
         }
         let last = theirs.last().index.as_u64().min(synced);
         let first = theirs.given_up().index.max(ours.given_up().index).as_u64();
@@ -506,7 +506,7 @@ impl Cluster {
         (node.folder, node.up, node.synced) = (folder, Some(up), last);
     }
 
-    /// A node gives up entries, whether others have them or not.
+    /// Purges a node's entries, even if others still need them.
     fn give_up(&mut self, node: usize) {
         if let Some(up) = self.up(node) {
             let applied = up.replica.applied().unwrap().index;
@@ -598,7 +598,7 @@ fn replicas_are_equal_and_have_what_was_acknowledged() {
     assert!(is_replay || (acknowledged > 100 && copies > 0));
 }
 
-/// A node alone, with as many transactions as told.
+/// Returns a single-node group with the given number of transactions.
 fn alone(folder: &Arc<FaultyFolder>, transactions: u64) -> Up {
     let up = Up::open(folder, &mut Random::new(1));
     let entries = up.replica.entries();
@@ -788,7 +788,8 @@ fn imports_go_only_into_tables_of_the_node() {
     assert_eq!(import("noted", Scope::Node).unwrap(), None);
 }
 
-/// The oldest segment began with entries that were replaced later. Replay took all earlier indexes for given up, and lost their entries.
+/// The oldest segment began with entries that were replaced later. Replay treated all earlier indexes as purged, and
+/// lost their entries.
 #[test]
 fn entries_that_replaced_others_survive_the_removal_of_segments() {
     let options = || crate::support::small().log_segment_bytes(1_024);

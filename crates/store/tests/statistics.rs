@@ -1,4 +1,4 @@
-//! What a store counts, and what it says of a disk that is full.
+//! Tests of the store's counters and health report.
 
 use std::sync::Arc;
 

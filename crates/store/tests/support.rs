@@ -67,7 +67,7 @@ pub fn find_table(database: &Database, name: &str) -> Option<TableId> {
     tables.find_map(|(found, table)| (found == name).then_some(table))
 }
 
-/// A table of the node, which derived writes go to.
+/// A node-local table, which derived writes go to.
 pub fn node_table(database: &Database, name: &str) -> Result<TableId, Error> {
     database.derive(|plan| plan.table(name, Scope::Node))
 }

@@ -1,4 +1,4 @@
-//! What one transaction does, and what several at once do to each other.
+//! Tests of atomicity, isolation and conflict handling.
 
 use std::ops::Bound;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -129,7 +129,7 @@ fn what_is_there_is_found_by_whoever_stores_many_in_order() {
             let found = plan.get_guarded(table, &key(number))?;
             assert_eq!(found.is_some(), old.contains(&number), "{number}");
             plan.put(table, key(number), b"new".to_vec());
-            // Whatever is known of one table is not so in another, or of what was just stored.
+            // A cached empty range applies neither to another table nor to the plan's own writes.
             assert_eq!(plan.get_guarded(other, &key(number))?, None);
             plan.put(other, key(number), Vec::new());
             assert!(plan.get_guarded(other, &key(number))?.is_some());

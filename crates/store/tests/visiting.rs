@@ -1,4 +1,4 @@
-//! Looking at entries where they lie: the same ones that the iterator returns.
+//! Tests of zero-copy visitors, which must yield the same entries as the iterator.
 
 use std::ops::{Bound, ControlFlow};
 use std::sync::Arc;

@@ -2,7 +2,7 @@
 //!
 //! Invariants:
 //! 1. The pending keys of a level sort after those of all higher levels.
-//! 2. Pages are filled. Only the last two in front of an unchanged subtree share their rows, unless a table ends there: it is appended to.
+//! 2. Pages are filled. Only the last two before an unchanged subtree share their rows, unless a table ends there: it is appended to.
 
 use std::ops::Range;
 
@@ -97,7 +97,7 @@ impl<'w, 'a> Builder<'w, 'a> {
         self.push_child(height, (root, upper.to_vec()))
     }
 
-    /// Whether a subtree of this height would end a page that is nearly empty.
+    /// Returns whether a subtree of this height would end a page that is nearly empty.
     pub fn is_underfull(&self, height: usize) -> bool {
         let bytes_min = if self.checksums.last() == Some(&None) {
             BLOCK_BYTES
@@ -156,7 +156,7 @@ impl<'w, 'a> Builder<'w, 'a> {
         Ok(())
     }
 
-    /// Makes a leaf of the first rows in `range`, and returns their number.
+    /// Creates a leaf of the first rows in `range`, and returns their number.
     fn fill_leaf(&mut self, range: Range<usize>) -> usize {
         self.page.clear();
         let (rows, start) = (&self.rows, range.start);

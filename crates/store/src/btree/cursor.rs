@@ -97,7 +97,7 @@ impl Span {
         self.end().is_none_or(|end| is_less(key, end))
     }
 
-    /// Whether it reaches a key that is greater than `fence`.
+    /// Returns whether it reaches a key that is greater than `fence`.
     pub fn reaches_past(&self, fence: &[u8]) -> bool {
         self.end()
             .is_none_or(|end| is_less(fence, end.strip_suffix(&[0]).unwrap_or(end)))
@@ -130,7 +130,7 @@ impl Span {
     }
 }
 
-/// Does what [`partition`] does, and tries both ends first: most ranges end at once, or not on this page.
+/// Like [`partition`], and tries both ends first: most ranges end at once, or not on this page.
 fn end_of(range: Range<usize>, is_inside: impl Fn(usize) -> bool) -> usize {
     if range.is_empty() || !is_inside(range.start) {
         range.start
@@ -142,7 +142,7 @@ fn end_of(range: Range<usize>, is_inside: impl Fn(usize) -> bool) -> usize {
 }
 
 impl<'t> Cursor<'t> {
-    /// Returns a cursor in front of the first row.
+    /// Returns a cursor before the first row.
     pub fn new(tree: &'t Tree, range: KeyRange<'_>, direction: Direction) -> Self {
         Self {
             tree,
@@ -157,7 +157,7 @@ impl<'t> Cursor<'t> {
         }
     }
 
-    /// Moves to the next row, and returns whether there is one. After an error, it goes on behind the page that failed.
+    /// Moves to the next row, and returns whether there is one. After an error, it goes on after the page that failed.
     #[inline]
     pub fn advance(&mut self) -> Result<bool, Error> {
         if let Some(root) = self.root.take() {
@@ -269,7 +269,7 @@ impl<'t> Cursor<'t> {
         });
     }
 
-    /// The key of the current row.
+    /// Returns the key of the current row.
     #[inline]
     pub fn key(&self) -> &[u8] {
         match self.path.last() {
@@ -282,7 +282,7 @@ impl<'t> Cursor<'t> {
         }
     }
 
-    /// The value of the current row, or `None` if it is damaged.
+    /// Returns the value of the current row, or `None` if it is damaged.
     #[inline]
     pub fn value(&self) -> Option<&[u8]> {
         let Level { node, current, .. } = self.path.last()?;
@@ -293,7 +293,7 @@ impl<'t> Cursor<'t> {
         }
     }
 
-    /// The bounds of the page that has failed: its keys are after the first, up to and including the second.
+    /// Returns the bounds of the page that has failed: its keys are after the first, up to and including the second.
     pub fn fences(&self) -> Fences<'_> {
         self.path
             .iter()

@@ -59,7 +59,7 @@ impl FreeList {
         Ok(free)
     }
 
-    /// The first block after all that are used.
+    /// Returns the first block after all that are used.
     pub fn end(&self) -> u64 {
         self.0.last_key_value().map_or(1, |(start, _)| *start)
     }

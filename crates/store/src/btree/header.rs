@@ -20,7 +20,7 @@ pub(super) const SLOT_BYTES: usize = 128;
 const OWN_SLOT: u8 = 0x80;
 const REDB_SLOT: u8 = 3;
 
-/// Whether the file of a database begins like this.
+/// Returns whether the file of a database begins like this.
 pub(crate) fn has_header(start: &[u8]) -> bool {
     [MAGIC, REDB_MAGIC]
         .iter()
@@ -118,12 +118,12 @@ impl Header {
         file.read(0, &mut header.0).map(|()| header)
     }
 
-    /// Whether the magic and the flags are possible.
+    /// Returns whether the magic and the flags are possible.
     pub fn is_sound(&self) -> bool {
         has_header(&self.0) && self.0[FLAGS] & !(OPEN | SECOND_SLOT) == ALWAYS_SET
     }
 
-    /// Whether the WAL may have more than the file.
+    /// Returns whether the WAL may have more than the file.
     pub const fn is_open(&self) -> bool {
         self.0[FLAGS] & OPEN != 0
     }

@@ -57,7 +57,7 @@ impl Identity {
 
     /// Returns the error for a gap between the file and the WAL.
     pub(crate) fn missing_log(&self) -> Error {
-        // The file is in the folder of the database, beside that of the log.
+        // The file is in the folder of the database, beside that of the WAL.
         let folder = self.path.ancestors().nth(2).unwrap_or(&self.path);
         Error::MissingLog {
             path: folder.join(LOG_FOLDER),
@@ -75,7 +75,7 @@ impl Identity {
         }
     }
 
-    /// Refuses when the file has been closed under a snapshot.
+    /// Fails if the file has been closed under a snapshot.
     pub(crate) fn check_open(&self) -> Result<(), Error> {
         if self.is_open() {
             Ok(())

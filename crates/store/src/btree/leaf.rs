@@ -117,7 +117,7 @@ impl<'p> Leaf<'p> {
         page[1] = 0;
     }
 
-    /// The fields are all keys, and then all values.
+    /// Returns the fields are all keys, and then all values.
     #[inline]
     pub fn field_start(self, field: usize) -> usize {
         let ends = HEADER_BYTES + self.prefix.len();
@@ -139,7 +139,7 @@ impl<'p> Leaf<'p> {
             .get(self.field_start(field)..self.field_start(field + 1))
     }
 
-    /// A key without the prefix.
+    /// Returns a key without the prefix.
     #[inline]
     pub fn suffix(self, row: usize) -> &'p [u8] {
         self.field(row).unwrap_or_default()
@@ -174,7 +174,7 @@ impl<'p> Leaf<'p> {
         (self.page[1] == VERIFIED && self.page.get(place.clone()).is_some()).then_some(place)
     }
 
-    /// The checksum and the value of the row with this key.
+    /// Returns the checksum and the value of the row with this key.
     #[inline]
     pub fn value(self, row: usize, key: &[u8]) -> (RowChecksum, &'p [u8]) {
         let stored = self.stored_value(row);
@@ -188,7 +188,7 @@ impl<'p> Leaf<'p> {
         )
     }
 
-    /// The value, or `None` if it is damaged.
+    /// Returns the value, or `None` if it is damaged.
     #[inline]
     pub fn checked_value(self, row: usize, key: &[u8]) -> Option<&'p [u8]> {
         let (checksum, value) = self.value(row, key);
@@ -204,7 +204,7 @@ impl<'p> Leaf<'p> {
         })
     }
 
-    /// Whether any row matches its checksum, which shows that the prefix is intact.
+    /// Returns whether any row matches its checksum, which shows that the prefix is intact.
     pub fn has_intact_row(self) -> bool {
         self.rows()
             .flatten()

@@ -54,7 +54,7 @@ use crate::rows::{Direction, DuplicateKey, KeyRange, Row, split_row_key, to_row_
 use crate::sync::lock;
 use crate::write_set::Writes;
 
-/// Whether a file was closed with everything in it, so that nothing of it is in the WAL alone.
+/// Returns whether a file was closed with everything in it, so that nothing of it is in the WAL alone.
 pub(crate) fn was_closed(file: &dyn Backing) -> io::Result<bool> {
     Ok(!Header::read(file)?.is_open())
 }
@@ -134,7 +134,7 @@ impl Engine {
         lock(&self.writer).is_ending = true;
     }
 
-    /// The tree of the last commit.
+    /// Returns the tree of the last commit.
     pub(crate) fn tree(&self) -> Result<Arc<Tree>, Error> {
         self.identity.check_open()?;
         Ok(Arc::clone(&lock(&self.writer).tree))
@@ -145,7 +145,7 @@ impl Engine {
         self.tree()?.get(&to_row_key(TableId::META, LOG_KEY))
     }
 
-    /// The bytes of all pages of the last commit.
+    /// Returns the bytes of all pages of the last commit.
     pub(crate) fn used_bytes(&self) -> Result<u64, Error> {
         lock(&self.writer).used_bytes()
     }

@@ -92,7 +92,7 @@ impl<'p> PackedLeaf<'p> {
         count
     }
 
-    /// Whether the page matches its own checksum.
+    /// Returns whether the page matches its own checksum.
     pub fn is_intact(self) -> bool {
         let parts = self.page.split_at_checked(HEADER_BYTES);
         parts.is_some_and(|(header, rest)| {
@@ -109,7 +109,7 @@ impl<'p> PackedLeaf<'p> {
         self.page.get(u16_at(self.page, at)..).unwrap_or_default()
     }
 
-    /// Whether the first key of a group is at most `key`.
+    /// Returns whether the first key of a group is at most `key`.
     pub fn begins_by(self, group: usize, key: &[u8]) -> bool {
         let mut lengths = Lengths::default();
         let (own, _) = split_row(&mut self.group(group), &mut lengths).unwrap_or_default();

@@ -157,7 +157,7 @@ pub(super) fn read_page(
     Ok(page)
 }
 
-/// Whether the rows of a damaged leaf are in order, and one does not match its own checksum. The others can be used then, and a reader
+/// Returns whether the rows of a damaged leaf are in order, and one does not match its own checksum. The others can be used then, and a reader
 /// of that one gets an error.
 fn has_damaged_row(page: &[u8]) -> bool {
     let leaf = Leaf::new(page);

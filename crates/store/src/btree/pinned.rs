@@ -57,7 +57,7 @@ impl Pinned {
         }
     }
 
-    /// Does what [`Branch::find`] does.
+    /// Like [`Branch::find`].
     #[inline]
     pub fn find(&self, key: &[u8]) -> usize {
         if common_prefix(key, &self.prefix) < self.prefix.len() {

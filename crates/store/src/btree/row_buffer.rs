@@ -34,13 +34,13 @@ impl RowBuffer {
         &self.bytes[start..end]
     }
 
-    /// The length of a row's key and value.
+    /// Returns the length of a row's key and value.
     pub fn row_bytes(&self, row: usize) -> usize {
         let [start, _, end] = self.places[row];
         end - start
     }
 
-    /// The length of all rows from this one on.
+    /// Returns the length of all rows from this one on.
     pub fn bytes_from(&self, row: usize) -> usize {
         self.places
             .get(row)

@@ -23,7 +23,7 @@ use crate::ids::TableId;
 use crate::metadata::LOG_KEY;
 use crate::rows::{open_row_value, split_row_key};
 
-/// Set in the numbers of tables of the node.
+/// Set in the numbers of node-local tables.
 const NODE_BIT: u32 = 1 << 31;
 /// More tables than a database ever has.
 const TABLES_MAX: u32 = 1 << 20;
@@ -38,7 +38,7 @@ pub(crate) enum Found<'p> {
     Row(&'p [u8], &'p [u8], bool),
     /// A row that does not match its checksum: its key, which may be damaged as well.
     Damaged(&'p [u8]),
-    /// Rows may be missing behind the first of these keys, up to the second.
+    /// Rows may be missing after the first of these keys, up to the second.
     Lost(Option<&'p [u8]>, Option<&'p [u8]>),
 }
 
@@ -94,7 +94,7 @@ struct Lost {
     levels: usize,
 }
 
-/// Whether a key is in one of the lost ranges, which are in order.
+/// Returns whether a key is in one of the lost ranges, which are in order.
 fn is_lost(lost: &[Lost], key: &[u8]) -> bool {
     let before = |lost: &Lost| lost.end.as_deref().is_some_and(|end| end < key);
     let lost = lost.get(lost.partition_point(before));

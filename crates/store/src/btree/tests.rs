@@ -32,7 +32,7 @@ fn open(file: &Arc<dyn Backing>) -> Engine {
     .unwrap()
 }
 
-/// The keys of later tables are long, so that trees get high.
+/// Returns the keys of later tables are long, so that trees get high.
 fn key(table: u32, number: u32) -> Vec<u8> {
     let padding = [0, 0, 300, 5_000][(table - PLAIN) as usize];
     [

@@ -35,7 +35,7 @@ pub(super) struct Writer {
     /// Whether the disk may have another header.
     is_header_stale: bool,
     has_failed_sync: bool,
-    /// Whether the next commit marks the file as closed.
+    /// Whether the next commit clears the dirty flag.
     pub is_ending: bool,
     /// The blocks that the last commit does not use. They are read when they are first needed.
     free: Option<FreeList>,
@@ -85,7 +85,7 @@ impl Writer {
         self.header.is_open()
     }
 
-    /// Marks the file as open or closed, durably.
+    /// Sets or clears the dirty flag, durably.
     pub fn mark(&mut self, backing: &dyn Backing, is_open: bool) -> Result<(), Error> {
         let header = self.header.with_open(is_open);
         if header != self.header || self.is_header_stale {
@@ -202,7 +202,7 @@ impl Writer {
         Ok(offset_of(self.free()?.used_blocks()))
     }
 
-    /// Marks the file as closed, and cuts off its free end if it was written.
+    /// Clears the dirty flag, and cuts off its free end if it was written.
     pub fn close(&mut self, backing: &dyn Backing) -> Result<(), Error> {
         self.mark(backing, false)?;
         if self.free.is_some() && self.tree.commit.free_list.is_some() {

@@ -1,4 +1,4 @@
-//! An encrypted file: a [header](super::header) with its key, and everything else behind that, encrypted by blocks of 16 bytes.
+//! An encrypted file: a [header](super::header) with its key, and everything else after that, encrypted by blocks of 16 bytes.
 
 use std::fmt::{self, Debug};
 use std::io;
@@ -28,7 +28,7 @@ impl Debug for EncryptedFile {
 }
 
 impl MasterKeys {
-    /// Makes an empty file an encrypted one, with a key of its own.
+    /// Creates an empty file an encrypted one, with a key of its own.
     pub(crate) fn create_file(&self, file: Arc<dyn Backing>) -> io::Result<Arc<dyn Backing>> {
         let header = Header::create(self, &*file)?;
         Ok(Arc::new(EncryptedFile::new(file, &header)))

@@ -3,7 +3,7 @@
 //! ```text
 //! master keys      given by the program, by numbers; the greatest is used for what is new
 //!   |-- data keys  one for each file of a database, encrypted in its header     (header.rs, file.rs, xts.rs)
-//!   `-- records    of databases that are encrypted, in the log                  (../log/record.rs)
+//!   `-- records    of databases that are encrypted, in the WAL                  (../wal/record.rs)
 //! ```
 //!
 //! Rotating the master key rewrites only the headers. Compaction rotates a file's data key.
@@ -48,12 +48,12 @@ const HEADERS_AT: [u64; 2] = [0, 60 << 10];
 /// The ciphertext overhead: key number, nonce and tag.
 pub(crate) const AROUND_BYTES: usize = 4 + 24 + 16;
 
-/// Whether a file is encrypted.
+/// Returns whether a file is encrypted.
 pub(crate) fn is_encrypted(file: &dyn Backing) -> io::Result<bool> {
     Ok(format_of(file)?.is_some())
 }
 
-/// The format of the header of an encrypted file.
+/// Returns the format of the header of an encrypted file.
 fn format_of(file: &dyn Backing) -> io::Result<Option<u32>> {
     let mut is_read = Ok(());
     for place in HEADERS_AT {

@@ -19,7 +19,7 @@ impl Files {
         Ok(!self.exists(DATA_FILE)? && self.exists(NEW_FILE)? && self.exists(DAMAGED_FILE)?)
     }
 
-    /// The name that the next damaged file gets, and that of the last one.
+    /// Returns the name that the next damaged file gets, and that of the last one.
     fn damaged_names(&self) -> Result<(String, Option<String>), Error> {
         let (mut name, mut last) = (DAMAGED_FILE.to_owned(), None);
         let mut number = 1;
@@ -50,7 +50,7 @@ impl Files {
             self.is_encrypted.store(true, Ordering::Release);
             return Ok(file);
         }
-        // If the disk cannot read the beginning, the rest may be whole.
+        // If the disk cannot read the beginning, the rest may be intact.
         match encryption::is_encrypted(&*file) {
             Ok(true) => self.decrypted(&path, file),
             _ => Ok(file),

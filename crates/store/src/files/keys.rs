@@ -71,7 +71,7 @@ impl Files {
         decrypted.map_err(|reason| self.encrypted(format!("a record of it in the log: {reason}")))
     }
 
-    /// Whether the file of the database is encrypted.
+    /// Returns whether the file of the database is encrypted.
     pub(crate) fn is_encrypted(&self) -> bool {
         self.is_encrypted.load(Ordering::Acquire)
     }

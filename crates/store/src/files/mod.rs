@@ -150,7 +150,7 @@ impl Files {
         self.rename(NEW_FILE, DATA_FILE)
     }
 
-    /// Makes an empty database in a folder in memory, where no crash can leave half of it.
+    /// Creates an empty database in a folder in memory, where no crash can leave half of it.
     pub(crate) fn create_in_memory(&self, first_rows: &Writes) -> Result<(), Error> {
         let engine = self.create_file(DATA_FILE, false)?;
         engine.write(first_rows)?;
@@ -234,7 +234,7 @@ impl Files {
         Ok(())
     }
 
-    /// Whether a deletion was begun and not finished.
+    /// Returns whether a deletion was begun and not finished.
     pub(crate) fn is_being_deleted(&self) -> Result<bool, Error> {
         self.exists(DELETED_FILE)
     }

@@ -197,7 +197,7 @@ impl Backing for DiskFile {
     }
 }
 
-/// Where reading and writing at a position is not to be had, one thread at a time seeks.
+/// A file without positioned I/O: one thread at a time seeks.
 #[cfg(not(unix))]
 #[derive(Debug)]
 struct DiskFile(std::sync::Mutex<File>);

@@ -25,7 +25,7 @@ struct Names {
 }
 
 impl MemoryFolder {
-    /// Makes an empty folder.
+    /// Creates an empty folder.
     pub fn new() -> Self {
         Self::default()
     }

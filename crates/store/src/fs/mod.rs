@@ -41,14 +41,14 @@ pub trait Folder: Debug + Send + Sync + 'static {
     ///
     /// # Errors
     ///
-    /// What the medium reports; `NotFound` when the file is missing and not to be created.
+    /// Any I/O error; `NotFound` when the file is missing and not to be created.
     fn open(&self, path: &str, mode: OpenMode) -> io::Result<Arc<dyn Backing>>;
 
     /// Returns whether a file or folder has this name.
     ///
     /// # Errors
     ///
-    /// What the medium reports.
+    /// Any I/O error.
     fn exists(&self, path: &str) -> io::Result<bool>;
 
     /// Returns the names of the files and folders in a folder, in no particular order. The empty
@@ -56,42 +56,42 @@ pub trait Folder: Debug + Send + Sync + 'static {
     ///
     /// # Errors
     ///
-    /// What the medium reports.
+    /// Any I/O error.
     fn list(&self, path: &str) -> io::Result<Vec<String>>;
 
     /// Creates a folder, and those it is in, unless it exists. The name is durable on return.
     ///
     /// # Errors
     ///
-    /// What the medium reports.
+    /// Any I/O error.
     fn create_folder(&self, path: &str) -> io::Result<()>;
 
     /// Removes a file. Handles that are open go on working.
     ///
     /// # Errors
     ///
-    /// What the medium reports; `NotFound` when there is no such file.
+    /// Any I/O error; `NotFound` when there is no such file.
     fn remove(&self, path: &str) -> io::Result<()>;
 
     /// Removes an empty folder.
     ///
     /// # Errors
     ///
-    /// What the medium reports.
+    /// Any I/O error.
     fn remove_folder(&self, path: &str) -> io::Result<()>;
 
     /// Renames a file, atomically replacing the target. Open handles keep referring to the same files.
     ///
     /// # Errors
     ///
-    /// What the medium reports.
+    /// Any I/O error.
     fn rename(&self, from: &str, to: &str) -> io::Result<()>;
 
     /// Makes the names within a folder durable.
     ///
     /// # Errors
     ///
-    /// What the medium reports.
+    /// Any I/O error.
     fn sync(&self, path: &str) -> io::Result<()>;
 
     /// Returns whether synced data outlives the process. If not, the store uses no WAL.
@@ -103,12 +103,12 @@ pub trait Folder: Debug + Send + Sync + 'static {
     ///
     /// # Errors
     ///
-    /// What the medium reports.
+    /// Any I/O error.
     fn free_bytes(&self) -> io::Result<Option<u64>> {
         Ok(None)
     }
 
-    /// The path to show in messages.
+    /// Returns the path to show in messages.
     fn locate(&self, path: &str) -> PathBuf;
 }
 
@@ -118,14 +118,14 @@ pub trait Backing: Debug + Send + Sync + 'static {
     ///
     /// # Errors
     ///
-    /// What the medium reports.
+    /// Any I/O error.
     fn length(&self) -> io::Result<u64>;
 
     /// Returns the length without holes, where those are known.
     ///
     /// # Errors
     ///
-    /// What the medium reports.
+    /// Any I/O error.
     fn allocated_bytes(&self) -> io::Result<u64> {
         self.length()
     }
@@ -134,7 +134,7 @@ pub trait Backing: Debug + Send + Sync + 'static {
     ///
     /// # Errors
     ///
-    /// What the medium reports; `UnexpectedEof` when the file ends before the buffer is full.
+    /// Any I/O error; `UnexpectedEof` when the file ends before the buffer is full.
     fn read(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()>;
 
     /// Hints that a range of bytes will be read soon. It may reach beyond the end.
@@ -144,14 +144,14 @@ pub trait Backing: Debug + Send + Sync + 'static {
     ///
     /// # Errors
     ///
-    /// What the medium reports. Part of the bytes may have been written then.
+    /// Any I/O error. Part of the bytes may have been written then.
     fn write(&self, offset: u64, bytes: &[u8]) -> io::Result<()>;
 
     /// Cuts the file, or extends it with zeros.
     ///
     /// # Errors
     ///
-    /// What the medium reports.
+    /// Any I/O error.
     fn resize(&self, length: u64) -> io::Result<()>;
 
     /// Makes everything written so far, and the length, durable.
@@ -161,7 +161,7 @@ pub trait Backing: Debug + Send + Sync + 'static {
     /// Any I/O error. The durable state is then unknown, even after a later success.
     fn sync(&self) -> io::Result<()>;
 
-    /// Whether the file is known to have no name any more.
+    /// Returns whether the file is known to have no name any more.
     fn is_unlinked(&self) -> bool {
         false
     }
@@ -177,7 +177,7 @@ impl dyn Folder {
     ///
     /// # Errors
     ///
-    /// What the medium reports.
+    /// Any I/O error.
     pub fn read_file(&self, path: &str) -> io::Result<Option<Vec<u8>>> {
         let file = match self.open(path, OpenMode::Read) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
@@ -192,7 +192,7 @@ impl dyn Folder {
     ///
     /// # Errors
     ///
-    /// What the medium reports.
+    /// Any I/O error.
     pub fn replace_file(&self, path: &str, bytes: &[u8]) -> io::Result<()> {
         let new = format!("{path}.new");
         let file = self.open(&new, OpenMode::Create)?;
@@ -237,12 +237,12 @@ impl dyn Folder {
     }
 }
 
-/// The folder part of a path, empty when there is none.
+/// Returns the folder part of a path, empty when there is none.
 pub(crate) fn parent(path: &str) -> &str {
     path.rsplit_once('/').map_or("", |(parent, _)| parent)
 }
 
-/// Folder of the log, below the folder of the store.
+/// Folder of the WAL, below the folder of the store.
 pub(crate) const LOG_FOLDER: &str = "_log";
 
 /// The file of a database.

@@ -5,7 +5,7 @@
 //!
 //! Invariants:
 //! 1. No result is returned that depends on a write which is not durable yet.
-//! 2. A panic in the caller's closure propagates and leaves no state behind.
+//! 2. A panic in the caller's closure propagates and leaves no state after.
 
 use std::cell::RefCell;
 use std::sync::Arc;
@@ -76,7 +76,7 @@ impl Inner {
         Ok(submitted.map(|index| Ok((last?, index?))))
     }
 
-    /// The non-generic part of `submit`. `plan` returns whether it succeeded.
+    /// Returns the non-generic part of `submit`. `plan` returns whether it succeeded.
     fn plan_until_admitted(
         self: &Arc<Self>,
         kind: Kind,

@@ -51,7 +51,7 @@ pub(crate) fn compact(
     exchanged
 }
 
-/// The caller holds `file_lock`.
+/// Returns the caller holds `file_lock`.
 fn fill_and_exchange(
     inner: &Inner,
     is_encrypted: bool,

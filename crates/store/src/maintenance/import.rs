@@ -87,7 +87,7 @@ impl Import {
         }
     }
 
-    /// The memory that the rows take.
+    /// Returns the memory that the rows take.
     pub fn bytes(&self) -> usize {
         let places = self.tables.values().map(|places| size_of_val(&places[..]));
         self.bytes.len() + places.sum::<usize>()
@@ -151,7 +151,7 @@ impl Import {
         })
     }
 
-    /// The rows, which are sorted.
+    /// Returns the rows, which are sorted.
     pub(crate) fn rows(&self) -> impl Iterator<Item = Row<'_>> {
         let places = self.tables.values().flatten();
         places.map(|place| self.row(place))
@@ -180,7 +180,7 @@ fn reserve_mapped<T>(buffer: &mut Vec<T>) -> &mut Vec<T> {
     buffer
 }
 
-/// The first bytes of a key as a number that sorts as they do.
+/// Returns the first bytes of a key as a number that sorts as they do.
 fn prefix(key: &[u8]) -> u64 {
     if let Some(first) = key.first_chunk() {
         return u64::from_be_bytes(*first);

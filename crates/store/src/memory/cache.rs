@@ -62,7 +62,7 @@ const fn shard_of((file, page): CacheKey) -> usize {
 }
 
 impl PageCache {
-    /// Returns a page, of which the start and the bytes in front of `offset` are read next.
+    /// Returns a page, of which the start and the bytes before `offset` are read next.
     #[inline]
     pub fn get(&self, key: CacheKey, checksum: &[u8; 16], offset: usize) -> Option<Arc<[u8]>> {
         let shard = read(&self.0[shard_of(key)]);
@@ -78,7 +78,7 @@ impl PageCache {
         Some(Arc::clone(page))
     }
 
-    /// Does what [`get`](Self::get) does for several pages at once. A page counts as missing while its shard is being written.
+    /// Like [`get`](Self::get) for several pages at once. A page counts as missing while its shard is being written.
     pub fn get_many<'c>(
         &self,
         wanted: impl Iterator<Item = (CacheKey, &'c [u8; 16])> + Clone,

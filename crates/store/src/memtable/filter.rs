@@ -16,7 +16,7 @@ pub(crate) struct Filter {
 }
 
 impl Filter {
-    /// Makes a filter that takes about `bytes` of memory.
+    /// Creates a filter that takes about `bytes` of memory.
     pub(crate) fn new(bytes: usize) -> Self {
         let count = (bytes / 8).max(1).next_power_of_two();
         Self {
@@ -30,7 +30,7 @@ impl Filter {
         word.store(word.load(Ordering::Relaxed) | bits, Ordering::Relaxed);
     }
 
-    /// Whether a row may have been added.
+    /// Returns whether a row may have been added.
     pub(crate) fn may_hold(&self, row_key: &[u8]) -> bool {
         let (word, bits) = self.place(row_key);
         word.load(Ordering::Relaxed) & bits == bits

@@ -69,7 +69,7 @@ impl MemoryRow {
         self.0.bytes()
     }
 
-    /// The value, or `None` for a tombstone.
+    /// Returns the value, or `None` for a tombstone.
     #[inline]
     pub(crate) fn value(&self) -> Option<&[u8]> {
         self.1.value()
@@ -102,7 +102,7 @@ fn row_bytes(key: &Key, version: &Version) -> usize {
 }
 
 impl Memtable {
-    /// Makes an empty one that is expected to take up to `bytes_max`.
+    /// Creates an empty one that is expected to take up to `bytes_max`.
     pub(crate) fn new(bytes_max: usize, memory: &Arc<MemoryBudget>) -> Self {
         let [bytes, tombstones, passed] = Default::default();
         Self {
@@ -116,7 +116,7 @@ impl Memtable {
         }
     }
 
-    /// Makes an empty one of the same kind.
+    /// Creates an empty one of the same kind.
     pub(crate) fn successor(&self) -> Self {
         Self::new(self.bytes_max, self.reservation.budget())
     }
@@ -254,7 +254,7 @@ impl Memtable {
         self.tombstones.load(Relaxed)
     }
 
-    /// Whether it should be written to the file: it is full, or its tombstones have cost readers more than that will.
+    /// Returns whether it should be written to the file: it is full, or its tombstones have cost readers more than that will.
     pub(crate) fn is_large(&self, bytes_max: usize) -> bool {
         let (fixed, bytes_each) = CHECKPOINT_TOMBSTONES;
         self.bytes() >= bytes_max || self.passed.load(Relaxed) > fixed + self.bytes() / bytes_each
@@ -264,7 +264,7 @@ impl Memtable {
         self.bytes() == 0
     }
 
-    /// The newest row with this key up to `version`.
+    /// Returns the newest row with this key up to `version`.
     pub(crate) fn find(&self, row_key: &[u8], version: u64) -> Option<MemoryRow> {
         if self
             .filter

@@ -12,7 +12,7 @@ use crate::rows::{Direction, KeyRange};
 use crate::sync::read;
 
 impl Memtable {
-    /// The newest of each row up to `version`, within a range of keys.
+    /// Returns the newest of each row up to `version`, within a range of keys.
     pub(crate) fn range(
         &self,
         version: u64,
@@ -38,7 +38,7 @@ type ValuePlace = (usize, std::ops::Range<u32>);
 /// Rows of a memtable in the order of their keys, as of one version. They are read in growing batches.
 pub(crate) struct MemoryRange<'a> {
     memtable: &'a Memtable,
-    /// The keys behind the batch.
+    /// The keys after the batch.
     rest: Option<(Bound<Key>, Bound<Key>)>,
     version: u64,
     direction: Direction,
@@ -122,7 +122,7 @@ impl MemoryRange<'_> {
         Some(self.batch.front()?.0.bytes())
     }
 
-    /// The value of the current row, or `None` for a tombstone.
+    /// Returns the value of the current row, or `None` for a tombstone.
     #[inline]
     pub(crate) fn value(&self) -> Option<&[u8]> {
         let (buffer, place) = self.batch.front()?.1.as_ref()?;

@@ -103,7 +103,7 @@ impl<'a> StoredRange<'a> {
         Ok(())
     }
 
-    /// The key of the current row, and whether that is a [`Lost`].
+    /// Returns the key of the current row, and whether that is a [`Lost`].
     #[inline]
     pub(crate) fn place(&self) -> Option<(&[u8], bool)> {
         if let Some(lost) = &self.lost {
@@ -116,7 +116,7 @@ impl<'a> StoredRange<'a> {
         ))
     }
 
-    /// The current row, or `None` at the end.
+    /// Returns the current row, or `None` at the end.
     #[inline]
     pub(crate) fn row(&self) -> Option<ScanItem<'_>> {
         if let Some(lost) = &self.lost {

@@ -182,7 +182,7 @@ impl<'a> Merge<'a> {
         }
     }
 
-    /// The newest of the layers whose key comes first.
+    /// Returns the newest of the layers whose key comes first.
     fn first_layer(&self) -> Option<usize> {
         let mut first: Option<(usize, &[u8])> = None;
         for (index, layer) in self.layers.iter().enumerate() {

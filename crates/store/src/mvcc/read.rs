@@ -36,7 +36,7 @@ pub trait Read {
         Ok(value.map(|value| look(&value)).is_some())
     }
 
-    /// Whether all that is read here is committed. A plan also sees writes that may still fail.
+    /// Returns whether all that is read here is committed. A plan also sees writes that may still fail.
     fn is_committed(&self) -> bool {
         false
     }

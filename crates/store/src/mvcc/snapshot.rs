@@ -28,12 +28,12 @@ impl Snapshot {
         }
     }
 
-    /// The last write set to replicated tables that this snapshot contains, 0 when there was none yet.
+    /// Returns the last write set to replicated tables that this snapshot contains, 0 when there was none yet.
     pub fn index(&self) -> LogIndex {
         self.published.progress.index
     }
 
-    /// The sequence of the last entry that was appended to a replicated table, 0 when there was none yet.
+    /// Returns the sequence of the last entry that was appended to a replicated table, 0 when there was none yet.
     pub fn sequence(&self) -> Sequence {
         self.published.progress.sequence
     }

@@ -74,7 +74,7 @@ impl Published {
         &self.stored.engine.identity
     }
 
-    /// The memtables, newest first.
+    /// Returns the memtables, newest first.
     fn memtables(&self) -> impl Iterator<Item = &Memtable> {
         let frozen = self.frozen.as_ref().map(|frozen| &*frozen.memtable);
         std::iter::once(&*self.active)
@@ -114,7 +114,7 @@ impl Published {
         }
     }
 
-    /// Whether a memtable has a row or a tombstone with this key.
+    /// Returns whether a memtable has a row or a tombstone with this key.
     pub(crate) fn is_in_memtables(&self, table: TableId, key: &[u8]) -> bool {
         self.memtables().any(|memtable| {
             with_row_key(table, key, |key| memtable.find(key, self.version)).is_some()
@@ -174,7 +174,7 @@ impl Published {
         Ok(Merge::new(layers.into_iter(), stored, direction))
     }
 
-    /// The rows of one table in memory, newest first.
+    /// Returns the rows of one table in memory, newest first.
     pub(crate) fn layers(
         &self,
         table: TableId,
@@ -193,7 +193,7 @@ impl Published {
         layers.unwrap_or_default()
     }
 
-    /// Whether nothing is in memory, so that reading the file is enough.
+    /// Returns whether nothing is in memory, so that reading the file is enough.
     pub(crate) fn is_all_stored(&self) -> bool {
         self.memtables().next().is_none()
     }
@@ -234,7 +234,7 @@ impl Published {
         ))
     }
 
-    /// Reads every row there is behind `after`, in ascending order. Keys are returned with their table's number.
+    /// Reads every row there is after `after`, in ascending order. Keys are returned with their table's number.
     pub(crate) fn all_rows(&self, after: Option<&[u8]>) -> Result<Merge<'_>, Error> {
         let start = after.map_or(Bound::Unbounded, Bound::Excluded);
         let all = (start, Bound::Unbounded);
@@ -246,7 +246,7 @@ impl Published {
         Ok(Merge::new(layers, stored, Direction::Ascending))
     }
 
-    /// The first keys of a table, whatever their values are.
+    /// Returns the first keys of a table, whatever their values are.
     pub(crate) fn row_keys(&self, table: TableId, count: usize) -> Result<Vec<Vec<u8>>, Error> {
         let mut rows = self.merged(
             table,

@@ -53,7 +53,7 @@ impl Kept {
         }
         for record in records.iter().filter(|record| record.kind != GROUP_STATE) {
             let index = record.progress.index;
-            // An entry behind a gap was replaced later. Otherwise the log would have kept those before it.
+            // An entry after a gap was replaced later. Otherwise the WAL would have kept those before it.
             let is_behind_gap = index > kept.last().index.plus(1);
             if index <= kept.given_up.index {
                 kept.entries.clear();
@@ -78,7 +78,7 @@ impl Kept {
         self.last_record
     }
 
-    /// The number of the last record that is not needed any more.
+    /// Returns the number of the last record that is not needed any more.
     pub(super) fn unneeded(&self) -> u64 {
         let first = self.entries.get(self.count_up_to(self.released.index));
         let first = first.map_or(u64::MAX, |(record, _)| *record);
@@ -121,7 +121,7 @@ impl Kept {
         self.entries.push_back((record, entry));
     }
 
-    /// Forgets entries behind `index`.
+    /// Forgets entries after `index`.
     pub(super) fn truncate(&mut self, index: LogIndex) {
         while let Some((_, last)) = self.entries.back()
             && last.id.index > index
@@ -151,7 +151,7 @@ impl Kept {
             .min(self.entries.len())
     }
 
-    /// The last entry with this index or an earlier one, in this record or an earlier one.
+    /// Returns the last entry with this index or an earlier one, in this record or an earlier one.
     pub(super) fn last_up_to(&self, index: LogIndex, record: u64) -> EntryId {
         let count = self
             .entries

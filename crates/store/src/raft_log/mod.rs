@@ -298,7 +298,7 @@ impl Client for RaftLog {
     /// [`Replica::trim_log`](super::Replica::trim_log) does it, because it takes a sync.
     fn request_checkpoint(&self) {}
 
-    /// The log refuses no entries (invariant 6).
+    /// The WAL refuses no entries (invariant 6).
     fn undo(&self, _: u64, _: &Arc<Error>) {}
 }
 

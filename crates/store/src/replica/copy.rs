@@ -82,7 +82,7 @@ impl Copy {
     ///
     /// # Errors
     ///
-    /// Those of reading.
+    /// Read errors.
     pub fn members(&self) -> Result<Option<Members>, Error> {
         read_members(&self.published)
     }

@@ -74,7 +74,7 @@ impl Replica {
     ///
     /// # Errors
     ///
-    /// Those of reading.
+    /// Read errors.
     pub fn applied(&self) -> Result<EntryId, Error> {
         last_entry(&*self.inner.file.published()?)
     }
@@ -84,7 +84,7 @@ impl Replica {
     ///
     /// # Errors
     ///
-    /// Those of reading.
+    /// Read errors.
     pub fn copy(&self) -> Result<Copy, Error> {
         let published = self.inner.file.published()?;
         let last = last_entry(&published)?;
@@ -95,7 +95,7 @@ impl Replica {
     ///
     /// # Errors
     ///
-    /// Those of reading.
+    /// Read errors.
     pub fn members(&self) -> Result<Option<Members>, Error> {
         read_members(&*self.inner.file.published()?)
     }
@@ -113,7 +113,7 @@ impl Replica {
         self.inner.pipeline.is_read() || self.inner.files.open_count() > 1
     }
 
-    /// Whether transactions are admitted.
+    /// Returns whether transactions are admitted.
     pub fn is_leading(&self) -> bool {
         self.group().is_leading()
     }
@@ -152,7 +152,7 @@ impl Replica {
     ///
     /// # Errors
     ///
-    /// Those of writing.
+    /// Write errors.
     pub fn resume(&self) -> Result<(), Error> {
         self.inner.pipeline.check_usable()?;
         self.entries.sync()?;
@@ -193,7 +193,7 @@ impl Replica {
     ///
     /// # Errors
     ///
-    /// Those of writing, also when the disk is full.
+    /// Write errors, also when the disk is full.
     pub fn complete_file(&self) -> Result<(), Error> {
         self.follow();
         let database = self.inner.name.clone();

@@ -21,7 +21,7 @@ pub(super) struct Part<'a> {
 }
 
 impl<'a> Part<'a> {
-    /// Returns `None` unless the rows are whole, ascend, and lie in the range.
+    /// Returns `None` unless the rows are intact, ascend, and lie in the range.
     pub fn decode(mut rows: &'a [u8]) -> Option<Self> {
         let (after, through) = take_pair(&mut rows)?;
         let (mut rest, mut last) = (rows, after);

@@ -65,7 +65,7 @@ impl Salvaged {
 /// A key in a table.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Place {
-    /// The name of the table; empty if it is lost, or the table is one of this crate.
+    /// The name of the table; empty if it is lost, or the table is a system table.
     pub table: String,
     /// The key.
     pub key: Vec<u8>,
@@ -97,7 +97,7 @@ pub type IsNewer<'a> = &'a dyn Fn(&[u8], &[u8]) -> bool;
 /// Rebuilds a database file from its readable rows. The store must be closed. An encrypted file needs one intact copy
 /// of its data key.
 ///
-/// A folder that was not closed has to be opened afterwards with its log, as after any crash.
+/// A folder that was not closed has to be opened afterwards with its WAL, as after any crash.
 ///
 /// # Errors
 ///

@@ -46,17 +46,17 @@ impl OwnRows {
         self.0.get(&to_row_key(TableId::META, key))
     }
 
-    /// The format of the file. Without one, nothing is known of its tables.
+    /// Returns the format of the file. Without one, nothing is known of its tables.
     pub(super) fn format(&self) -> Option<u32> {
         number(&self.meta(FORMAT_KEY)?.1)
     }
 
-    /// The database that the file belongs to.
+    /// Returns the database that the file belongs to.
     pub(super) fn database(&self) -> Option<&str> {
         std::str::from_utf8(&self.meta(NAME_KEY)?.1).ok()
     }
 
-    /// Whether a table was made after the file was written, so that the log alone has its name. Imports write rows of such tables.
+    /// Returns whether a table was made after the file was written, so that the WAL alone has its name. Imports write rows of such tables.
     pub(super) fn is_later(&self, id: TableId) -> bool {
         let (meta, first) = (id.scope().meta_table(), id.scope().first_table());
         let next = self.0.get(&to_row_key(meta, NEXT_TABLE_KEY));
@@ -92,14 +92,14 @@ impl OwnRows {
         })
     }
 
-    /// The tables that were dropped, of which there may be rows.
+    /// Returns the tables that were dropped, of which there may be rows.
     pub(super) fn dropped(&self) -> BTreeSet<TableId> {
         let rows = self.rows().filter(|(table, ..)| *table == TableId::DROPPED);
         let dropped = rows.filter_map(|(_, key, _)| number(key).map(TableId::new));
         dropped.collect()
     }
 
-    /// The names of all tables that were not dropped.
+    /// Returns the names of all tables that were not dropped.
     pub(super) fn names(&self) -> BTreeMap<TableId, String> {
         let dropped = self.dropped();
         let rows = self.rows().filter(|(table, ..)| is_catalog(*table));

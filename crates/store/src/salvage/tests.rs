@@ -1,4 +1,4 @@
-//! Every kind of page of a file is damaged, in several ways, and what comes back is counted.
+//! Salvage tests: damage each kind of page in several ways, and count the recovered rows.
 
 use std::collections::BTreeSet;
 use std::ops::Bound;
@@ -25,7 +25,7 @@ const MARK: Mark<'_> = Mark {
 /// The entries of all tables by their names.
 type Entries = BTreeMap<(String, Vec<u8>), Vec<u8>>;
 
-/// A file with all that there can be, of which parts were replaced and deleted several times.
+/// Returns a file with all that there can be, of which parts were replaced and deleted several times.
 fn filled() -> (Vec<u8>, Entries) {
     let folder: Arc<dyn Folder> = Arc::new(MemoryFolder::new());
     for round in 0..6 {
@@ -58,7 +58,7 @@ fn fill(plan: &mut Plan<'_>, round: u64) -> Result<(), Error> {
         }
     }
     for key in 0..8_u8 {
-        // What is behind them in their pages is what was there before.
+        // What is after them in their pages is what was there before.
         let value = vec![u8::try_from(round).unwrap(); 5_000 + 9_000 * usize::from(key)];
         plan.put(long, vec![key], value);
     }
@@ -149,7 +149,7 @@ fn places(bytes: &[u8]) -> Vec<PagePlace> {
     places
 }
 
-/// Whether it is told that an entry is lost.
+/// Returns whether the report covers a lost entry.
 fn is_told(salvaged: &Salvaged, (table, key): &(String, Vec<u8>)) -> bool {
     let place = Place {
         table: table.clone(),
@@ -237,7 +237,7 @@ fn what_is_whole_comes_back_as_it_was() {
     assert!(salvaged.damaged.is_empty() && salvaged.gaps.is_empty());
 }
 
-/// Where it is lost what was deleted, that may come back, and it is said so.
+/// If the record of deletions is lost, deleted rows may reappear, and the report says so.
 #[test]
 fn several_pages_may_be_damaged_at_once() {
     let (bytes, expected) = filled();
@@ -266,7 +266,7 @@ fn a_file_of_which_nothing_is_left_stays_as_it_is() {
     assert_eq!(read(&folder), bytes);
 }
 
-/// A page that the disk did not write is whole, and yet not as it should be.
+/// A page that the disk did not write is intact, and yet not as it should be.
 #[test]
 fn what_a_page_had_before_is_uncertain() {
     let (bytes, expected) = filled();
@@ -283,7 +283,7 @@ fn what_a_page_had_before_is_uncertain() {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(effort(16, 256)))]
 
-    /// Whatever is in a file, nothing comes back that was never written, and what comes back is a database.
+    /// Salvage of arbitrary bytes yields a valid database, and no row that was never written.
     #[test]
     fn random_damage_ends_in_a_sound_database_or_an_error(
         damages in prop::collection::vec((any::<Index>(), 1..9_000_usize, any::<Option<u8>>()), 1..6),

@@ -4,10 +4,9 @@
 //! against. Reference counting frees the entries that no plan can reach.
 //!
 //! Invariants:
-//! 1. The position of a node is one more than that of the node before.
-//! 2. A node is never changed once it is linked, except that its successor is set, once.
-//! 3. A node has one record more than the node before unless it has no writes, and then nothing else
-//!    differs either.
+//! 1. Positions are consecutive.
+//! 2. A linked entry is immutable, except that its successor is set once.
+//! 3. An entry with writes adds one WAL record. An entry without writes changes nothing.
 //! 4. A rollback covers all later entries too. The queue then restarts from a new origin.
 //! 5. An entry's writes are inserted into one memtable, once, unless it is rolled back first.
 //! 6. Commit points never decrease.

@@ -8,7 +8,7 @@ use crate::catalog::Catalog;
 use crate::ids::{Progress, Scope, Sequence, TableId};
 use crate::write_set::{Effect, Writes};
 
-/// The number in front of an appended key.
+/// The number before an appended key.
 pub(crate) const NUMBER_BYTES: usize = 8;
 
 /// The origin of a write set, which decides its durability and replication.
@@ -82,7 +82,7 @@ impl CatalogChange {
 }
 
 impl Draft {
-    /// A draft with writes that no other one can conflict with.
+    /// Returns a draft with writes that no other one can conflict with.
     pub(crate) fn internal(kind: Kind, writes: Writes, catalog: Option<CatalogChange>) -> Self {
         Self {
             kind,

@@ -37,7 +37,7 @@ impl<'a> Plan<'a> {
         }
     }
 
-    /// The last write set to replicated tables that this plan sees.
+    /// Returns the last write set to replicated tables that this plan sees.
     pub fn index(&self) -> LogIndex {
         self.head.tail.progress.index
     }
@@ -54,7 +54,7 @@ impl<'a> Plan<'a> {
         self.catalog().find(name, scope)
     }
 
-    /// Whether the table is there.
+    /// Returns whether the table is there.
     pub fn has_table(&self, table: TableId) -> bool {
         self.catalog().contains(table)
     }
@@ -65,7 +65,7 @@ impl<'a> Plan<'a> {
     }
 
     /// Returns the table of this name, which is created with this transaction if there is none.
-    /// Derived writes can create tables of the node.
+    /// Derived writes can create node-local tables.
     ///
     /// # Errors
     ///
@@ -201,7 +201,7 @@ impl<'a> Plan<'a> {
     /// Stores `value` under a key that begins with a number, 8 bytes big-endian, followed by `suffix`.
     ///
     /// In a replicated table, the number is the next [sequence](crate::Sequence), one for each entry.
-    /// In a table of the node, it is the [index](LogIndex) of this transaction, which has to change
+    /// In a node-local table, it is the [index](LogIndex) of this transaction, which has to change
     /// something replicated, too. The number is assigned when the transaction is admitted, so reads
     /// of this plan do not see the entry.
     pub fn append(&mut self, table: TableId, suffix: &[u8], value: Vec<u8>) {
@@ -298,7 +298,7 @@ impl<'a> Plan<'a> {
         Ok(())
     }
 
-    /// Whether nothing has been written so far.
+    /// Returns whether nothing has been written so far.
     pub fn is_empty(&self) -> bool {
         self.draft.is_empty() && self.refused.is_none()
     }

@@ -206,7 +206,7 @@ impl Group {
         node.awaited <= self.committed() || node.undone.get().is_some()
     }
 
-    /// Whether [`wait`](Self::wait) returns at once.
+    /// Returns whether [`wait`](Self::wait) returns at once.
     pub(crate) fn is_ready(&self, node: &Node) -> bool {
         node.awaited <= self.abandoned.load(Ordering::Acquire) || self.has_decided(node)
     }

@@ -62,7 +62,7 @@ pub(crate) struct Log {
     pub(crate) syncs: Arc<Histogram>,
     /// Whether the disk had no room for the last group.
     is_refusing: AtomicBool,
-    /// Whether the last segments were missing when the log was opened.
+    /// Whether the last segments were missing when the WAL was opened.
     pub(crate) lacks_end: bool,
     /// The recovered records of databases that are not open yet.
     found: Mutex<HashMap<Stream, Found>>,
@@ -186,7 +186,7 @@ impl Log {
         lock(&self.writer).now()
     }
 
-    /// Whether another stream than `own` wrote under `name` after the file of `own` was `created`.
+    /// Returns whether another stream than `own` wrote under `name` after the file of `own` was `created`.
     pub(crate) fn has_successor(&self, name: &str, own: Stream, created: Moment) -> bool {
         let is_later = |announced: &Announced| announced.name == name && announced.at > created;
         lock(&self.found).iter().any(|(stream, found)| {

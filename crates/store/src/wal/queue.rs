@@ -88,7 +88,7 @@ impl Queue {
         is_awaited.then_some(self.handed_in)
     }
 
-    /// Whether a group can be taken.
+    /// Returns whether a group can be taken.
     pub(super) fn may_write(&self) -> bool {
         !self.is_writing && self.failure.is_none() && !self.parts.is_empty()
     }
@@ -215,7 +215,7 @@ impl Queue {
         waiters
     }
 
-    /// Tests the invariants in debug builds.
+    /// Checks the invariants in debug builds.
     fn check(&self) {
         if !cfg!(debug_assertions) {
             return;

@@ -313,7 +313,7 @@ impl Record {
         (self.kind == ANNOUNCEMENT).then(|| (name(), self.progress.records))
     }
 
-    /// Whether it is a write set, and not a record of a replicated database's entries.
+    /// Returns whether it is a write set, and not a record of a replicated database's entries.
     pub(super) fn is_write_set(&self) -> bool {
         self.kind == WRITES
     }
@@ -447,7 +447,7 @@ mod tests {
             let numbers: [u64; 7] = take_numbers(&mut buffer.as_slice()).unwrap();
             (numbers[5], numbers[6])
         };
-        // The write to the table of the node: its number, two lengths and the key.
+        // The write to the node-local table: its number, two lengths and the key.
         let (shared, all) = replicated(false);
         assert_eq!(all - shared, 4 + 1 + 3 + 1);
         assert_eq!(replicated(true), (0, all));

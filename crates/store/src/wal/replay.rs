@@ -333,7 +333,7 @@ impl Reader {
         })
     }
 
-    /// Whether there are only zeros from `offset` on.
+    /// Returns whether there are only zeros from `offset` on.
     fn is_blank_from(&mut self, mut offset: u64) -> io::Result<bool> {
         while offset < self.length {
             let left = usize::try_from(self.length - offset).unwrap_or(BLOCK_BYTES);

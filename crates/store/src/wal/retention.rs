@@ -61,13 +61,13 @@ impl Retention {
         self.streams.insert(stream, progress);
     }
 
-    /// The name of an open database.
+    /// Returns the name of an open database.
     pub(super) fn name(&self, stream: Stream) -> Option<String> {
         let progress = self.streams.get(&stream)?;
         (!progress.name.is_empty()).then(|| progress.name.clone())
     }
 
-    /// The number of the last record of a stream that is in the log, 0 if there is none.
+    /// Returns the number of the last record of a stream that is in the WAL, 0 if there is none.
     pub(super) fn last_record(&self, stream: Stream) -> u64 {
         let marks = self.segments.values();
         let found = marks.filter_map(|marks| marks.get(&stream));
@@ -83,7 +83,7 @@ impl Retention {
         pending.map(|(stream, _)| *stream).collect()
     }
 
-    /// The database of a stream, as long as it is open.
+    /// Returns the database of a stream, as long as it is open.
     pub(super) fn database(&self, stream: Stream) -> Option<Weak<dyn Client>> {
         self.streams.get(&stream)?.database.clone()
     }
@@ -167,7 +167,7 @@ impl Retention {
             })
     }
 
-    /// Whether some segment, also the one being written, is needed.
+    /// Returns whether some segment, also the one being written, is needed.
     pub(super) fn is_any_needed(&self) -> bool {
         self.segments.values().any(|marks| self.is_needed(marks))
     }

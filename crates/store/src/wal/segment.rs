@@ -23,7 +23,7 @@ pub(super) enum Format {
     Two = 2,
 }
 
-/// The format of the log this crate writes.
+/// The format of the WAL this crate writes.
 pub(super) const FORMAT: u32 = Format::Two as u32;
 
 const CHECKED_BYTES: usize = HEADER_BYTES - 4;
@@ -91,7 +91,7 @@ impl Header {
         bytes
     }
 
-    /// Whether a file with this header can be of this length: it grows by steps, and is cut to its
+    /// Returns whether a file with this header can be of this length: it grows by steps, and is cut to its
     /// header when nothing in it is needed.
     pub(super) fn allows(&self, length: u64) -> bool {
         length == self.length
@@ -170,12 +170,12 @@ impl Header {
     }
 }
 
-/// The path of a segment below the folder of the store.
+/// Returns the path of a segment below the folder of the store.
 pub(super) fn path_of(id: u64) -> String {
     format!("{LOG_FOLDER}/{id:016x}.log")
 }
 
-/// The number in the name of a segment.
+/// Returns the number in the name of a segment.
 pub(super) fn id_of(name: &str) -> Option<u64> {
     let digits = name.strip_suffix(".log")?;
     let id = u64::from_str_radix(digits, 16).ok()?;

@@ -202,7 +202,7 @@ impl Writer {
         Ok(())
     }
 
-    /// Whether the next frame needs another segment.
+    /// Returns whether the next frame needs another segment.
     fn is_full(&self) -> bool {
         let used = self.end.offset + (AROUND_BYTES as u64) + FRAGMENT_BYTES_MIN;
         self.current.is_none() || used > self.segment_bytes

@@ -1,4 +1,4 @@
-//! Copies that are interrupted, and what a replica says of its size and its readers.
+//! Tests of interrupted Raft snapshots, and of a replica's size and reader tracking.
 
 use std::sync::Arc;
 

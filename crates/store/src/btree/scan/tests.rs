@@ -1,4 +1,4 @@
-//! A file made on purpose, of pages that match their checksums.
+//! A test of the salvage scan on a crafted file whose pages have valid checksums.
 
 use super::*;
 use crate::btree::page::{checksum, offset_of};

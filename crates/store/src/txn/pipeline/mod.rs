@@ -64,7 +64,7 @@ pub(crate) struct Pipeline {
     /// Whether the last checkpoint failed and needs a retry. Changes under the `state` lock, so that no wake-up is
     /// lost.
     is_stalled: AtomicBool,
-    /// The position of the last node that was published.
+    /// The position of the last entry that was published.
     committed: AtomicU64,
     /// Called after that has changed.
     on_commit: OnceLock<Box<dyn Fn() + Send + Sync>>,
@@ -80,7 +80,7 @@ pub(crate) struct Head {
     pub(crate) published: Arc<Published>,
     /// The admitted write sets that `published` does not show, newest first.
     pub(crate) queued: Vec<Arc<Node>>,
-    /// The last node admitted.
+    /// The last entry admitted.
     pub(crate) tail: Arc<Node>,
 }
 
@@ -162,7 +162,7 @@ impl Pipeline {
         Ok(())
     }
 
-    /// The index of the last write set that was admitted.
+    /// Returns the index of the last write set that was admitted.
     pub(crate) fn last_index(&self) -> LogIndex {
         lock(&self.state).tail.progress.index
     }
@@ -178,7 +178,7 @@ impl Pipeline {
         let _ = self.on_commit.set(tell);
     }
 
-    /// The position of the last node that was published.
+    /// Returns the position of the last entry that was published.
     pub(crate) fn commits(&self) -> u64 {
         self.committed.load(Ordering::Acquire)
     }
@@ -233,7 +233,7 @@ impl Pipeline {
         }))
     }
 
-    /// Whether the database was used since this was last called.
+    /// Returns whether the database was used since this was last called.
     pub(crate) fn take_used(&self) -> bool {
         std::mem::take(&mut lock(&self.state).was_used)
     }
@@ -242,12 +242,12 @@ impl Pipeline {
         lock(&self.state).is_suspended
     }
 
-    /// Whether a snapshot, a plan or a commit is under way, or nothing can be written any more.
+    /// Returns whether a snapshot, a plan or a commit is under way, or nothing can be written any more.
     pub(crate) fn is_in_use(&self) -> bool {
         lock(&self.state).is_in_use()
     }
 
-    /// Whether the published state is held, or an earlier one of the same file.
+    /// Returns whether the published state is held, or an earlier one of the same file.
     pub(crate) fn is_read(&self) -> bool {
         let published = &lock(&self.state).published;
         Arc::strong_count(published) > 1
@@ -274,17 +274,17 @@ impl Pipeline {
         state.is_suspended = false;
     }
 
-    /// The published state, also when the pipeline is stopped.
+    /// Returns the published state, also when the pipeline is stopped.
     pub(crate) fn last_published(&self) -> Arc<Published> {
         Arc::clone(&lock(&self.state).published)
     }
 
-    /// Whether the database was deleted.
+    /// Returns whether the database was deleted.
     pub(crate) fn is_deleted(&self) -> bool {
         lock(&self.state).stop == Some(Stop::Deleted)
     }
 
-    /// Refuses when a commit or a checkpoint has failed.
+    /// Fails if a commit or a checkpoint has failed.
     pub(crate) fn check_poison(&self) -> Result<(), Error> {
         match &lock(&self.state).poison {
             Some(cause) => Err(self.poisoned(cause)),
@@ -292,7 +292,7 @@ impl Pipeline {
         }
     }
 
-    /// Refuses when a commit has failed or the database is gone.
+    /// Fails if a commit has failed or the database is gone.
     pub(crate) fn check_usable(&self) -> Result<(), Error> {
         self.check(&lock(&self.state))
     }
@@ -336,12 +336,12 @@ impl Pipeline {
         }
     }
 
-    /// Whether a checkpoint is to be started.
+    /// Returns whether a checkpoint is to be started.
     pub(crate) fn take_checkpoint_due(&self) -> bool {
         self.checkpoint_due.swap(false, Ordering::AcqRel)
     }
 
-    /// The frozen memtable does not count, because waiting can only limit the new one.
+    /// Returns the frozen memtable does not count, because waiting can only limit the new one.
     fn is_full_state(&self, state: &State) -> bool {
         let is_writing = state.published.frozen.is_some() || state.cut.is_some();
         state.poison.is_none()
@@ -350,7 +350,7 @@ impl Pipeline {
             && state.filling.bytes() > self.limits.freeze_bytes()
     }
 
-    /// Returns whether a write needs the file opened or marked first, or back-pressure is near.
+    /// Returns whether a write needs the file opened or marked dirty first, or back-pressure is near.
     pub(crate) fn would_block(&self) -> bool {
         let state = lock(&self.state);
         let is_checkpointing = state.published.frozen.is_some() || state.cut.is_some();
@@ -359,7 +359,7 @@ impl Pipeline {
 || (is_checkpointing && state.filling.bytes() > self.limits.freeze_bytes() / 8 * 7)
     }
 
-    /// Whether memtables take so much memory that writers must wait.
+    /// Returns whether memtables take so much memory that writers must wait.
     pub(crate) fn is_full(&self) -> bool {
         let mut state = lock(&self.state);
         let is_full = self.is_full_state(&state);
@@ -377,7 +377,7 @@ impl Pipeline {
         self.changed.notify_all();
     }
 
-    /// Whether the last checkpoint has failed, so that there is nothing to wait for.
+    /// Returns whether the last checkpoint has failed, so that there is nothing to wait for.
     pub(crate) fn is_stalled(&self) -> bool {
         self.is_stalled.load(Ordering::Acquire)
     }
@@ -442,7 +442,7 @@ impl Pipeline {
         lock(&self.section)
     }
 
-    /// Refuses when a commit has failed or the database is gone.
+    /// Fails if a commit has failed or the database is gone.
     fn check(&self, state: &State) -> Result<(), Error> {
         self.check_stop(state)?;
         match &state.poison {

@@ -14,9 +14,9 @@ const KEPT_BYTES_MAX: usize = 4_096;
 
 pub(super) struct State {
     pub(super) published: Arc<Published>,
-    /// The last node in the published state.
+    /// The last entry in the published state.
     pub(super) committed: Arc<Node>,
-    /// The last node admitted.
+    /// The last entry admitted.
     pub(super) tail: Arc<Node>,
     /// The last result of `last_in_active`, where the next search starts.
     pub(super) entered: Weak<Node>,
