@@ -222,7 +222,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_true_is_refused_on_loading() {
+    fn an_inconsistent_catalog_is_refused() {
         let load = |names: &[(&str, u32)], dropped: &[u32], next| {
             let names = names.iter();
             let names = names.map(|(name, id)| ((*name).to_owned(), TableId::new(*id)));

@@ -15,18 +15,18 @@ use std::sync::{Arc, Mutex, OnceLock, Weak};
 use std::thread;
 use std::time::Duration;
 
-use crate::btree::{Engine, PackedTables, Tree};
+use crate::btree::{BTreeFile, PackedTables, Tree};
 use crate::error::Error;
-use crate::files::Files;
+use crate::files::DatabaseFiles;
 use crate::ids::Stream;
 use crate::memtable::Memtable;
 use crate::metadata::progress_rows;
-use crate::mvcc::{Frozen, Published, Stored};
+use crate::mvcc::{FileVersion, FrozenMemtable, Version};
 use crate::options::Options;
 use crate::raft_log::RaftLog;
 use crate::sync::lock;
 use crate::txn::{Admission, Draft, Head, Pipeline, Stop};
-use crate::wal::Client;
+use crate::wal::WalClient;
 use crate::worker::Worker;
 
 /// The number of pauses for which the thread waits for readers to release a checkpointed memtable.
@@ -37,12 +37,12 @@ const RELEASE_PAUSE: Duration = Duration::from_millis(1);
 pub(crate) struct Checkpointer {
     this: Weak<Self>,
     pub(crate) pipeline: Arc<Pipeline>,
-    pub(crate) files: Arc<Files>,
+    pub(crate) files: Arc<DatabaseFiles>,
     pub(crate) stream: Stream,
     /// The Raft log of a replicated database, which each checkpoint syncs first.
-    pub(crate) entries: OnceLock<Arc<RaftLog>>,
+    pub(crate) raft_log: OnceLock<Arc<RaftLog>>,
     /// Held while the file is written, replaced, opened or closed.
-    pub(crate) maintenance: Mutex<()>,
+    pub(crate) file_lock: Mutex<()>,
     pub(crate) on_checkpoint: OnceLock<Box<dyn Fn() + Send + Sync>>,
     pub(crate) read_only: bool,
     pub(crate) manual_checkpoints: bool,
@@ -53,7 +53,7 @@ pub(crate) struct Checkpointer {
 impl Checkpointer {
     pub(crate) fn new(
         pipeline: Pipeline,
-        files: Files,
+        files: DatabaseFiles,
         stream: Stream,
         options: &Options,
     ) -> Arc<Self> {
@@ -62,8 +62,8 @@ impl Checkpointer {
             pipeline: Arc::new(pipeline),
             files: Arc::new(files),
             stream,
-            entries: OnceLock::new(),
-            maintenance: Mutex::new(()),
+            raft_log: OnceLock::new(),
+            file_lock: Mutex::new(()),
             on_checkpoint: OnceLock::new(),
             read_only: options.read_only,
             manual_checkpoints: options.manual_checkpoints,
@@ -92,26 +92,26 @@ impl Checkpointer {
     }
 
     /// Creates the WAL and sets the file's dirty flag, before the first write. Reading needs neither.
-    pub(crate) fn begin_writing(&self, published: &Published) -> Result<(), Error> {
-        let engine = &published.stored.engine;
-        if engine.is_marked() {
+    pub(crate) fn begin_writing(&self, published: &Version) -> Result<(), Error> {
+        let btree = &published.stored.btree;
+        if btree.is_dirty() {
             return Ok(());
         }
-        self.mark(engine).or_else(|error| {
+        self.mark_dirty(btree).or_else(|error| {
             self.pipeline.check_usable()?; // If the database was closed, report that.
             Err(self.writing_failed(error))
         })
     }
 
-    fn mark(&self, engine: &Engine) -> Result<(), Error> {
+    fn mark_dirty(&self, btree: &BTreeFile) -> Result<(), Error> {
         // Create the WAL first: recovery takes a dirty file without one for data loss.
-        if let Some((log, _)) = self.pipeline.log() {
-            log.begin().map_err(|cause| Error::CommitFailed {
+        if let Some((wal, _)) = self.pipeline.wal() {
+            wal.create().map_err(|cause| Error::CommitFailed {
                 database: self.files.database.clone(),
                 cause,
             })?;
         }
-        engine.mark()
+        btree.mark_dirty()
     }
 
     /// Admits a draft, and prepares the file if this is the first write.
@@ -153,7 +153,7 @@ impl Checkpointer {
 
     /// Checkpoints and returns the frozen memtable, if there is one.
     pub(crate) fn step(&self) -> Result<Option<Arc<Memtable>>, Error> {
-        let _maintenance = lock(&self.maintenance);
+        let _file_lock = lock(&self.file_lock);
         self.step_with(|_| Ok(()))
     }
 
@@ -162,10 +162,10 @@ impl Checkpointer {
         self.flush_with(|_| ())
     }
 
-    fn flush_with(&self, before_last: impl FnOnce(&Engine)) -> Result<(), Error> {
+    fn flush_with(&self, before_last: impl FnOnce(&BTreeFile)) -> Result<(), Error> {
         while self.step_with(|_| Ok(()))?.is_some() {}
         if self.pipeline.freeze()? {
-            before_last(&self.pipeline.last_published().stored.engine);
+            before_last(&self.pipeline.last_published().stored.btree);
             self.step_with(|_| Ok(()))?;
         }
         Ok(())
@@ -174,7 +174,7 @@ impl Checkpointer {
     /// Checkpoints the frozen memtable. The caller holds `file_lock`. `also` runs after the write, before its publication.
     pub(crate) fn step_with(
         &self,
-        also: impl FnOnce(&Frozen) -> Result<(), Error>,
+        also: impl FnOnce(&FrozenMemtable) -> Result<(), Error>,
     ) -> Result<Option<Arc<Memtable>>, Error> {
         let published = self.pipeline.last_published();
         let Some(frozen) = &published.frozen else {
@@ -184,30 +184,30 @@ impl Checkpointer {
             return Ok(None);
         }
         self.pipeline.check_poison()?;
-        let engine = &published.stored.engine;
-        let written = self.write(engine, frozen);
+        let btree = &published.stored.btree;
+        let written = self.write(btree, frozen);
         let written = written.and_then(|rows| self.files.check_present().map(|()| rows));
         let written = written.map_err(|error| self.writing_failed(error));
         let written = written.and_then(|rows| also(frozen).map(|()| rows));
         let rows = written.inspect_err(|_| self.pipeline.stall())?;
-        let stored = Stored::new(rows, Arc::clone(engine), frozen.progress);
+        let stored = FileVersion::new(rows, Arc::clone(btree), frozen.progress);
         self.pipeline.checkpointed(stored);
-        if let Some((log, stream)) = self.pipeline.log() {
-            log.advance(*stream, frozen.progress.records);
+        if let Some((wal, stream)) = self.pipeline.wal() {
+            wal.advance(*stream, frozen.progress.records);
         }
         // The next one may have been frozen meanwhile.
         self.start_due_checkpoint();
         Ok(Some(Arc::clone(&frozen.memtable)))
     }
 
-    fn write(&self, engine: &Engine, frozen: &Frozen) -> Result<Arc<Tree>, Error> {
-        if let Some(entries) = self.entries.get() {
+    fn write(&self, btree: &BTreeFile, frozen: &FrozenMemtable) -> Result<Arc<Tree>, Error> {
+        if let Some(raft_log) = self.raft_log.get() {
             // A Raft entry can be applied before it is durable locally. Without this sync, a crash could leave a different
             // entry at its index.
-            entries.sync()?;
+            raft_log.sync()?;
         }
         let progress = progress_rows(self.stream, frozen.progress);
-        engine.write_memtable(
+        btree.write_memtable(
             &frozen.memtable,
             &|_| true,
             &progress,
@@ -216,10 +216,10 @@ impl Checkpointer {
     }
 
     /// Publishes a tree that was committed without a checkpoint. The caller holds `file_lock`.
-    pub(crate) fn publish_tree(&self, tree: Arc<Tree>, engine: &Arc<Engine>) {
+    pub(crate) fn publish_tree(&self, tree: Arc<Tree>, btree: &Arc<BTreeFile>) {
         let progress = self.pipeline.last_published().stored.progress;
         self.pipeline
-            .exchange(Stored::new(tree, Arc::clone(engine), progress));
+            .exchange(FileVersion::new(tree, Arc::clone(btree), progress));
         self.start_due_checkpoint();
     }
 
@@ -227,19 +227,19 @@ impl Checkpointer {
     pub(crate) fn close(&self, stop: Stop, stopped: Result<(), Error>) -> Result<(), Error> {
         let flushed = self.pipeline.check_poison().and_then(|()| {
             if stop == Stop::Closed && !self.read_only {
-                let _maintenance = lock(&self.maintenance);
-                self.flush_with(Engine::end_with_next_commit)
+                let _file_lock = lock(&self.file_lock);
+                self.flush_with(BTreeFile::end_with_next_commit)
             } else {
                 Ok(())
             }
         });
         self.worker.join();
-        let _maintenance = lock(&self.maintenance);
+        let _file_lock = lock(&self.file_lock);
         let is_complete = stop == Stop::Closed && stopped.is_ok() && flushed.is_ok();
         let closed = self.files.close(stop == Stop::Deleted, is_complete);
         let flushed = flushed.or_else(|error| match error {
             // The disk was full, and the WAL still has the data.
-            Error::CommitFailed { .. } if self.pipeline.log().is_some() => Ok(()),
+            Error::CommitFailed { .. } if self.pipeline.wal().is_some() => Ok(()),
             error => Err(error),
         });
         stopped.and(flushed).and(closed)
@@ -257,14 +257,14 @@ fn release(written: Arc<Memtable>) {
     }
 }
 
-impl Client for Checkpointer {
+impl WalClient for Checkpointer {
     fn request_checkpoint(&self) {
         self.pipeline.freeze_soon();
         self.start_due_checkpoint();
     }
 
-    fn undo(&self, durable: u64, cause: &Arc<Error>) {
-        self.pipeline.undo(durable, cause);
+    fn roll_back(&self, durable: u64, cause: &Arc<Error>) {
+        self.pipeline.roll_back(durable, cause);
         // Removing old segments may free enough space for the next write.
         self.request_checkpoint();
     }

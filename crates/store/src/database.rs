@@ -5,21 +5,21 @@ use std::sync::Arc;
 
 use crate::error::Error;
 use crate::ids::{LogIndex, Scope, TableId};
-use crate::instance::{Inner, Pending};
+use crate::instance::{Instance, Pending};
 use crate::maintenance::import::Import;
 use crate::maintenance::verify::Verification;
 use crate::maintenance::{compact, import, rekey, space, verify};
 use crate::mvcc::Snapshot;
-use crate::registry::Shared;
+use crate::registry::Registry;
 use crate::rows::DuplicateKey;
-use crate::txn::{Group, Kind, Plan};
+use crate::txn::{Kind, Plan, Quorum};
 
 /// A handle on one database of a [`Store`](crate::Store). Cloning it is cheap, and clones are
 /// handles on the same database.
 #[derive(Clone)]
 pub struct Database {
-    pub(crate) inner: Arc<Inner>,
-    pub(crate) store: Arc<Shared>,
+    pub(crate) inner: Arc<Instance>,
+    pub(crate) store: Arc<Registry>,
 }
 
 impl Database {
@@ -66,27 +66,30 @@ impl Database {
 
     /// Returns whether a Raft group decides this database's commits.
     pub fn is_replicated(&self) -> bool {
-        self.inner.pipeline.group().is_some()
+        self.inner.pipeline.quorum().is_some()
     }
 
     /// Returns the number of write sets from other leaders applied since opening. A change invalidates the caller's
     /// caches.
     pub fn writes_of_others(&self) -> u64 {
-        self.inner.pipeline.group().map_or(0, Group::of_others)
+        self.inner
+            .pipeline
+            .quorum()
+            .map_or(0, Quorum::foreign_writes)
     }
 
     /// Returns whether this node accepts transactions. In a [replicated](crate::Store::replicate) database, only the
     /// leader does.
     pub fn takes_writes(&self) -> bool {
-        let group = self.inner.pipeline.group();
-        !self.inner.checkpointer.read_only && group.is_none_or(Group::is_leading)
+        let quorum = self.inner.pipeline.quorum();
+        !self.inner.checkpointer.read_only && quorum.is_none_or(Quorum::is_leading)
     }
 
     /// Returns whether an [installed snapshot](crate::Store::install) has replaced the file, so that the database must
     /// be reopened.
     pub fn is_replaced(&self) -> bool {
         let pipeline = &self.inner.pipeline;
-        pipeline.group().is_some() && matches!(pipeline.check_usable(), Err(Error::Closed))
+        pipeline.quorum().is_some() && matches!(pipeline.check_usable(), Err(Error::Closed))
     }
 
     /// Returns a number that changes with every published commit. Costs one atomic load.
@@ -96,14 +99,14 @@ impl Database {
 
     /// Sets a callback to run after commits are published. It must be quick, and not use the database. Only the first
     /// call has an effect.
-    pub fn on_commit(&self, tell: impl Fn() + Send + Sync + 'static) {
-        self.inner.pipeline.on_commit(Box::new(tell));
+    pub fn on_commit(&self, notify: impl Fn() + Send + Sync + 'static) {
+        self.inner.pipeline.on_commit(Box::new(notify));
     }
 
     /// Sets a callback to run before an idle file is suspended. It should drop cached snapshots, which keep the file
     /// open. Only the first call has an effect.
-    pub fn on_idle(&self, let_go: impl Fn() + Send + Sync + 'static) {
-        let _ = self.inner.file.on_idle.set(Box::new(let_go));
+    pub fn on_idle(&self, release: impl Fn() + Send + Sync + 'static) {
+        let _ = self.inner.file.on_idle.set(Box::new(release));
     }
 
     /// Sets a callback to run after each background checkpoint. It should drop cached snapshots, which pin memtables
@@ -137,7 +140,7 @@ impl Database {
         &self,
         mut plan: impl FnMut(&mut Plan<'_>) -> Result<T, E>,
     ) -> Result<(T, Option<LogIndex>), E> {
-        self.inner.carry_out(Kind::Transaction, &mut plan)
+        self.inner.run(Kind::Transaction, &mut plan)
     }
 
     /// Like [`transact`](Self::transact), but returns as soon as the transaction is queued. One thread can submit many
@@ -163,7 +166,7 @@ impl Database {
         let pipeline = &self.inner.pipeline;
         self.inner.leases.is_held()
             || pipeline.would_block()
-            || pipeline.group().is_some_and(Group::is_lead_expected)
+            || pipeline.quorum().is_some_and(Quorum::is_lead_expected)
             || self.memory().reserved_bytes(crate::Usage::Memtables)
                 > pipeline.limits.memtable / 16 * 15
     }
@@ -182,7 +185,7 @@ impl Database {
         &self,
         mut plan: impl FnMut(&mut Plan<'_>) -> Result<T, E>,
     ) -> Result<T, E> {
-        let (value, _) = self.inner.carry_out(Kind::Derived, &mut plan)?;
+        let (value, _) = self.inner.run(Kind::Derived, &mut plan)?;
         Ok(value)
     }
 

@@ -296,7 +296,7 @@ pub struct Between {
 
 impl Display for Between {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match [&self.after, &self.before].map(|key| key.as_deref().map(shown)) {
+        match [&self.after, &self.before].map(|key| key.as_deref().map(display_key)) {
             [Some(after), Some(before)] => write!(f, " between keys {after} and {before}"),
             [Some(after), None] => write!(f, " behind key {after}"),
             [None, Some(before)] => write!(f, " before key {before}"),
@@ -346,7 +346,7 @@ pub(crate) fn is_full(source: &io::Error) -> bool {
 }
 
 /// Returns a key as it appears in messages: hexadecimal, at most its first 24 bytes.
-pub(crate) fn shown(key: &[u8]) -> String {
+pub(crate) fn display_key(key: &[u8]) -> String {
     const SHOWN_MAX: usize = 24;
     let mut text = String::with_capacity(2 * SHOWN_MAX + 24);
     for byte in key.iter().take(SHOWN_MAX) {

@@ -15,21 +15,21 @@ use std::time::Duration;
 use crate::checkpoint::Checkpointer;
 use crate::error::Error;
 use crate::memory::{MemoryBudget, Usage};
-use crate::mvcc::{Published, Stored};
+use crate::mvcc::{FileVersion, Version};
 use crate::process::Process;
 use crate::sync::lock;
 use crate::txn::{Head, Pipeline};
-use crate::wal::Client;
+use crate::wal::WalClient;
 
 /// The databases of a store whose files are open.
-pub(crate) struct OpenDatabases {
+pub(crate) struct FileCache {
     count_max: usize,
     pub(crate) memory: Arc<MemoryBudget>,
     /// The next eviction candidate comes first.
     clock: Mutex<VecDeque<Weak<CachedFile>>>,
 }
 
-impl OpenDatabases {
+impl FileCache {
     pub(crate) fn new(count_max: usize, memory_bytes: usize) -> Self {
         Self {
             count_max: count_max.max(1),
@@ -78,11 +78,11 @@ pub(crate) struct CachedFile {
     pub(crate) pipeline: Arc<Pipeline>,
     pub(crate) checkpointer: Arc<Checkpointer>,
     pub(crate) on_idle: OnceLock<Box<dyn Fn() + Send + Sync>>,
-    cache: Arc<OpenDatabases>,
+    cache: Arc<FileCache>,
 }
 
 impl CachedFile {
-    pub(crate) fn new(checkpointer: &Arc<Checkpointer>, cache: &Arc<OpenDatabases>) -> Arc<Self> {
+    pub(crate) fn new(checkpointer: &Arc<Checkpointer>, cache: &Arc<FileCache>) -> Arc<Self> {
         Arc::new_cyclic(|this| Self {
             this: Weak::clone(this),
             process: Process::current(),
@@ -94,7 +94,7 @@ impl CachedFile {
     }
 
     /// Returns the published version. Resumes a suspended database.
-    pub(crate) fn published(&self) -> Result<Arc<Published>, Error> {
+    pub(crate) fn published(&self) -> Result<Arc<Version>, Error> {
         self.process.check()?;
         loop {
             if let Some(published) = self.pipeline.published(true)? {
@@ -115,28 +115,28 @@ impl CachedFile {
     }
 
     /// Takes the checkpointer's `file_lock`, with the file open.
-    pub(crate) fn maintain(&self) -> Result<MutexGuard<'_, ()>, Error> {
+    pub(crate) fn lock_file(&self) -> Result<MutexGuard<'_, ()>, Error> {
         loop {
             self.published()?;
-            let maintenance = lock(&self.checkpointer.maintenance);
+            let file_lock = lock(&self.checkpointer.file_lock);
             if !self.pipeline.is_suspended() {
-                return Ok(maintenance);
+                return Ok(file_lock);
             }
         }
     }
 
     /// Opens the file again.
     fn resume(&self) -> Result<(), Error> {
-        let maintenance = lock(&self.checkpointer.maintenance);
+        let file_lock = lock(&self.checkpointer.file_lock);
         // Another thread may have done so meanwhile, or have closed the database for good.
         if self.pipeline.published(true)?.is_some() {
             return Ok(());
         }
-        let engine = self.checkpointer.files.open(self.checkpointer.read_only)?;
+        let btree = self.checkpointer.files.open(self.checkpointer.read_only)?;
         let progress = self.pipeline.last_published().progress;
-        let stored = Stored::new(engine.tree()?, engine, progress);
+        let stored = FileVersion::new(btree.tree()?, btree, progress);
         self.pipeline.resume(stored);
-        drop(maintenance);
+        drop(file_lock);
         self.cache.add(&self.this);
         Ok(())
     }
@@ -144,22 +144,22 @@ impl CachedFile {
     /// Closes the file unless the database is in use. Returns whether it did.
     fn suspend(&self) -> bool {
         self.release_snapshots();
-        let Ok(_maintenance) = self.checkpointer.maintenance.try_lock() else {
+        let Ok(_file_lock) = self.checkpointer.file_lock.try_lock() else {
             return false;
         };
         if self.pipeline.is_in_use() || self.checkpointer.flush_locked().is_err() {
             return false;
         }
         // A snapshot from before the checkpoint holds an older tree of the same file.
-        if Arc::strong_count(&self.pipeline.last_published().stored.engine) > 1 {
+        if Arc::strong_count(&self.pipeline.last_published().stored.btree) > 1 {
             return false;
         }
         let Some(stored) = self.pipeline.suspend() else {
             return false;
         };
-        let engine = Arc::clone(&stored.engine);
+        let btree = Arc::clone(&stored.btree);
         drop(stored);
-        if let Err(error) = engine.close(false, true) {
+        if let Err(error) = btree.close(false, true) {
             // The commits are safe. Writers will see the error.
             self.pipeline.poison(error);
         }
@@ -172,7 +172,7 @@ impl CachedFile {
     }
 
     /// Applies back-pressure: waits for a checkpoint while the memtables are over their limit. Fails on a full disk.
-    pub(crate) fn make_room(&self) -> Result<(), Error> {
+    pub(crate) fn apply_back_pressure(&self) -> Result<(), Error> {
         while self.pipeline.is_full() {
             // The freeze may need pending transactions of this thread to commit.
             self.pipeline.freeze()?;

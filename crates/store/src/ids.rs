@@ -148,7 +148,7 @@ impl Stream {
 
 /// A logical time in the WAL. Group numbers alone are ambiguous: they are reused after a segment is truncated.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Moment {
+pub(crate) struct WalTime {
     pub(crate) segment: u64,
     pub(crate) group: u64,
 }

@@ -107,7 +107,7 @@ impl Journal {
     ///
     /// [`Error::Io`], for example on a full disk. The record does not count then.
     pub fn append(&mut self, committed: u64, fill: impl FnOnce(&mut Vec<u8>)) -> Result<(), Error> {
-        if self.database.store.log.is_none() {
+        if self.database.store.wal.is_none() {
             return Ok(());
         }
         let number = self.last + 1;
@@ -177,10 +177,10 @@ impl Journal {
             file.end = start;
             return Ok(());
         }
-        let shared = &self.database.store;
-        lock(&shared.journals.databases).insert(name.to_owned());
+        let registry = &self.database.store;
+        lock(&registry.journals.databases).insert(name.to_owned());
         let header = [&name.len().to_le_bytes()[..1], name.as_bytes()].concat();
-        let created = shared
+        let created = registry
             .folder
             .open(&journal_path(name, self.active), OpenMode::Create)
             .and_then(|backing| backing.write(0, &header).map(|()| backing));

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
 use crate::error::Error;
-use crate::fs::{Folder, LOG_FOLDER};
+use crate::fs::{Folder, WAL_FOLDER};
 use crate::sync::lock;
 
 /// The journal files in the WAL's folder.
@@ -18,9 +18,9 @@ pub(crate) struct JournalFiles {
 impl JournalFiles {
     /// Finds the journals that an earlier run has left.
     pub(crate) fn find(folder: &Arc<dyn Folder>, read_only: bool) -> Result<Self, Error> {
-        let (files, mut names) = (folder.names(LOG_FOLDER)?, BTreeSet::new());
+        let (files, mut names) = (folder.names(WAL_FOLDER)?, BTreeSet::new());
         for file in files.iter().filter(|file| file.starts_with("keys-")) {
-            let path = format!("{LOG_FOLDER}/{file}");
+            let path = format!("{WAL_FOLDER}/{file}");
             let failed = |source| folder.error("read", &path, source);
             if let Some([length, rest @ ..]) = folder.read_file(&path).map_err(failed)?.as_deref()
                 && let Some(Ok(name)) = rest.get(..usize::from(*length)).map(str::from_utf8)
@@ -40,7 +40,7 @@ impl JournalFiles {
     pub(crate) fn remove(&self, name: &str) -> Result<(), Error> {
         if !self.read_only && lock(&self.databases).contains(name) {
             (0..2).try_for_each(|side| self.folder.remove_if_exists(&journal_path(name, side)))?;
-            self.folder.sync_names(LOG_FOLDER)?;
+            self.folder.sync_names(WAL_FOLDER)?;
             lock(&self.databases).remove(name);
         }
         Ok(())
@@ -49,7 +49,7 @@ impl JournalFiles {
 
 pub(crate) fn journal_path(database: &str, side: usize) -> String {
     format!(
-        "{LOG_FOLDER}/keys-{:032x}-{side}.journal",
+        "{WAL_FOLDER}/keys-{:032x}-{side}.journal",
         twox_hash::XxHash3_128::oneshot(database.as_bytes())
     )
 }

@@ -10,7 +10,7 @@ use crate::error::Error;
 use crate::process::Process;
 
 /// The pause between attempts.
-const POLL: Duration = Duration::from_millis(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// A lock on a file, released when dropped.
 #[derive(Debug)]
@@ -73,7 +73,7 @@ impl Lock {
                     if left.is_zero() {
                         return Err(Error::InUse { path: path.into() });
                     }
-                    thread::sleep(POLL.min(left));
+                    thread::sleep(POLL_INTERVAL.min(left));
                 }
                 Err(TryLockError::Error(source)) => return Err(failed("lock", source)),
             }

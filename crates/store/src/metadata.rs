@@ -1,6 +1,6 @@
 //! The metadata rows of a database file: its format, name and WAL position.
 
-use crate::ids::{Moment, Progress, Stream, TableId};
+use crate::ids::{Progress, Stream, TableId, WalTime};
 use crate::write_set::Writes;
 
 /// The file format that this crate writes. Format 1 has no WAL position. In format 2 every write set had an index. Up
@@ -16,7 +16,7 @@ pub(crate) const APPLIED_KEY: &[u8] = b"applied";
 
 /// Row of the meta table with the stream in the WAL, and the number and the index of the last record
 /// of it in this file: 8 bytes each, big-endian.
-pub(crate) const LOG_KEY: &[u8] = b"log";
+pub(crate) const WAL_POSITION_KEY: &[u8] = b"log";
 
 /// Row of the meta table with the name of the database. Files of earlier versions may have none.
 pub(crate) const NAME_KEY: &[u8] = b"name";
@@ -27,7 +27,7 @@ pub(crate) const CREATED_KEY: &[u8] = b"created";
 
 /// Row of the node-local meta table of a replicated database: the stream of its Raft log, 8 bytes big-endian, then the
 /// initial hard state, which WAL records supersede.
-pub(crate) const ENTRIES_KEY: &[u8] = b"entries";
+pub(crate) const RAFT_LOG_KEY: &[u8] = b"entries";
 
 /// Row of the meta table with the term of the last entry: 8 bytes, big-endian.
 pub(crate) const TERM_KEY: &[u8] = b"term";
@@ -37,7 +37,7 @@ pub(crate) const TERM_KEY: &[u8] = b"term";
 pub(crate) const MEMBERS_KEY: &[u8] = b"members";
 
 /// Returns the rows of a new database.
-pub(crate) fn first_rows(name: &str, now: Moment) -> Writes {
+pub(crate) fn first_rows(name: &str, now: WalTime) -> Writes {
     let stream = Stream::pick();
     let mut writes = progress_rows(stream, Progress::default());
     writes.put(TableId::META, NAME_KEY, name.as_bytes());
@@ -52,11 +52,11 @@ pub(crate) fn first_rows(name: &str, now: Moment) -> Writes {
 pub(crate) fn progress_rows(stream: Stream, progress: Progress) -> Writes {
     let mut writes = Writes::default();
     writes.put(TableId::META, FORMAT_KEY, &FORMAT.to_be_bytes());
-    let place = [stream.0, progress.records, progress.index.as_u64()];
+    let position = [stream.0, progress.records, progress.index.as_u64()];
     writes.put(
         TableId::META,
-        LOG_KEY,
-        &place.map(u64::to_be_bytes).concat(),
+        WAL_POSITION_KEY,
+        &position.map(u64::to_be_bytes).concat(),
     );
     let sequence = progress.sequence.as_u64();
     writes.put(TableId::META, APPLIED_KEY, &sequence.to_be_bytes());
@@ -64,14 +64,14 @@ pub(crate) fn progress_rows(stream: Stream, progress: Progress) -> Writes {
 }
 
 /// Decodes a WAL position: the stream, and the number and index of the last checkpointed record.
-pub(crate) fn read_place(place: &[u8]) -> Option<[u64; 3]> {
-    let (numbers, []) = place.as_chunks::<8>() else {
+pub(crate) fn decode_wal_position(position: &[u8]) -> Option<[u64; 3]> {
+    let (numbers, []) = position.as_chunks::<8>() else {
         return None;
     };
-    let place = match *numbers {
+    let position = match *numbers {
         [stream, index] => [stream, index, index],
         [stream, records, index] => [stream, records, index],
         _ => return None,
     };
-    Some(place.map(u64::from_be_bytes))
+    Some(position.map(u64::from_be_bytes))
 }

@@ -97,7 +97,7 @@ impl Options {
     }
 
     /// Returns options for opening the same folder read-only, while the caller holds the lock.
-    pub(crate) fn to_look(&self) -> Self {
+    pub(crate) fn to_read_only(&self) -> Self {
         Self {
             read_only: true,
             memory_bytes: self.memory_bytes,

@@ -4,47 +4,47 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 use std::sync::Arc;
 
-use crate::btree::Engine;
+use crate::btree::BTreeFile;
 use crate::catalog::{Catalog, NEXT_TABLE_KEY, Tables};
 use crate::error::Error;
-use crate::files::Files;
-use crate::ids::{LogIndex, Moment, Progress, Scope, Sequence, Stream, TableId};
+use crate::files::DatabaseFiles;
+use crate::ids::{LogIndex, Progress, Scope, Sequence, Stream, TableId, WalTime};
 use crate::memtable::Memtable;
 use crate::metadata::{
-    APPLIED_KEY, CREATED_KEY, ENTRIES_KEY, FORMAT, FORMAT_KEY, LOG_KEY, NAME_KEY, progress_rows,
-    read_place,
+    APPLIED_KEY, CREATED_KEY, FORMAT, FORMAT_KEY, NAME_KEY, RAFT_LOG_KEY, WAL_POSITION_KEY,
+    decode_wal_position, progress_rows,
 };
-use crate::mvcc::{Published, Stored};
+use crate::mvcc::{FileVersion, Version};
 use crate::options::Options;
-use crate::raft_log::{Kept, last_entry};
+use crate::raft_log::{RaftLogCache, last_entry};
 use crate::rows::Direction;
-use crate::wal::{Log, Record, for_each_write};
+use crate::wal::{Record, Wal, for_each_write};
 use crate::write_set::Writes;
 
 /// A recovered database.
-pub(crate) struct Opened {
-    pub(crate) published: Published,
+pub(crate) struct RecoveredDatabase {
+    pub(crate) published: Version,
     pub(crate) stream: Stream,
     /// The stream and content of the Raft log, if the database is replicated.
-    pub(crate) entries: Option<(Stream, Kept)>,
+    pub(crate) raft_log: Option<(Stream, RaftLogCache)>,
 }
 
 /// Opens and recovers a database. Fails if the WAL has lost any of its records, unless the options accept that.
 pub(crate) fn recover(
-    files: &Files,
-    log: Option<&Log>,
+    files: &DatabaseFiles,
+    wal: Option<&Wal>,
     options: &Options,
     memtable_bytes: usize,
-) -> Result<Opened, Error> {
-    let engine = files.open(options.read_only)?;
+) -> Result<RecoveredDatabase, Error> {
+    let btree = files.open(options.read_only)?;
     if !options.read_only {
         files.remove_leftovers()?;
     }
-    let load = |log| load(&engine, files, log, memtable_bytes, options.read_only);
-    match load(log) {
+    let load = |wal| load(&btree, files, wal, memtable_bytes, options.read_only);
+    match load(wal) {
         Err(Error::MissingLog { .. }) if options.accept_missing_log => {
             if !options.read_only {
-                leave_log(&engine)?;
+                detach_from_wal(&btree)?;
             }
             load(None)
         }
@@ -54,109 +54,109 @@ pub(crate) fn recover(
 
 /// Builds the first version of an open file, and replays the WAL on top of it.
 fn load(
-    engine: &Arc<Engine>,
-    files: &Files,
-    log: Option<&Log>,
+    btree: &Arc<BTreeFile>,
+    files: &DatabaseFiles,
+    wal: Option<&Wal>,
     memtable_bytes: usize,
     read_only: bool,
-) -> Result<Opened, Error> {
-    let unread = Published {
-        stored: Arc::new(Stored::new(
-            engine.tree()?,
-            Arc::clone(engine),
+) -> Result<RecoveredDatabase, Error> {
+    let unread = Version {
+        stored: Arc::new(FileVersion::new(
+            btree.tree()?,
+            Arc::clone(btree),
             Progress::default(),
         )),
         frozen: None,
         active: Arc::new(Memtable::new(memtable_bytes, &files.memory)),
-        version: 0,
+        position: 0,
         progress: Progress::default(),
         catalog: Arc::default(),
     };
-    let loaded = Loaded::from_rows(&unread)?;
-    let name = &engine.identity.database;
+    let loaded = StoredMetadata::from_rows(&unread)?;
+    let name = &btree.identity.database;
     let is_named = check_name(&unread, name)?;
     let stream = loaded.stream.unwrap_or_else(Stream::pick);
-    if let Some(log) = log
+    if let Some(wal) = wal
         && let Some(created) = created_at(&unread, stream)?
-        && log.has_successor(name, stream, created)
+        && wal.has_successor(name, stream, created)
     {
         // The WAL would take the writes of the later database for those of a deleted one, and drop them.
-        return Err(engine.identity.missing_log());
+        return Err(btree.identity.missing_wal());
     }
     let is_current = loaded.format == FORMAT && is_named;
-    if let Some(log) = log
+    if let Some(wal) = wal
         && !read_only
-        && (engine.is_marked() || !is_current)
+        && (btree.is_dirty() || !is_current)
     {
         // A file that is dirty needs a WAL, also after the next crash.
-        log.begin().map_err(|cause| Error::CommitFailed {
+        wal.create().map_err(|cause| Error::CommitFailed {
             database: name.clone(),
             cause,
         })?;
     }
-    let records = log.and_then(|log| log.found(stream));
-    if !read_only && is_current && (engine.is_marked() || records.is_some()) {
-        engine.sync_header()?;
+    let records = wal.and_then(|wal| wal.recovered(stream));
+    if !read_only && is_current && (btree.is_dirty() || records.is_some()) {
+        btree.sync_header()?;
     }
     let rows = if read_only || is_current {
-        engine.tree()?
+        btree.tree()?
     } else {
         // Upgrade the metadata of an older file.
         let mut writes = progress_rows(stream, loaded.progress);
         writes.put(TableId::META, NAME_KEY, name.as_bytes());
-        engine.write(&writes)?
+        btree.write(&writes)?
     };
-    let stored = Stored::new(rows, Arc::clone(engine), loaded.progress);
-    let mut published = Published {
+    let stored = FileVersion::new(rows, Arc::clone(btree), loaded.progress);
+    let mut published = Version {
         stored: Arc::new(stored),
         progress: loaded.progress,
         catalog: Arc::new(loaded.catalog),
         ..unread
     };
-    let mut entries = None;
-    if let (Some((stream, group)), Some(log)) = (loaded.entries, log) {
-        let records = log.found(stream).unwrap_or_default();
-        let kept = Kept::read(group, &records, files)?;
-        if log.lacks_records(stream, kept.last_record()) {
-            return Err(published.identity().missing_log());
+    let mut raft_log = None;
+    if let (Some((stream, hard_state)), Some(wal)) = (loaded.raft_log, wal) {
+        let records = wal.recovered(stream).unwrap_or_default();
+        let cache = RaftLogCache::read(hard_state, &records, files)?;
+        if wal.lacks_records(stream, cache.last_record()) {
+            return Err(published.identity().missing_wal());
         }
-        entries = Some((stream, kept));
+        raft_log = Some((stream, cache));
     }
     if let Some(records) = records {
-        let kept = entries.as_ref().map(|(_, kept)| kept);
-        replay(&mut published, files, &records, kept)?;
-        let replayed = Loaded::from_rows(&published)?;
+        let cache = raft_log.as_ref().map(|(_, cache)| cache);
+        replay(&mut published, files, &records, cache)?;
+        let replayed = StoredMetadata::from_rows(&published)?;
         published.catalog = Arc::new(replayed.catalog);
     }
-    if let Some((_, kept)) = &mut entries {
-        kept.go_on_behind(last_entry(&published)?);
+    if let Some((_, cache)) = &mut raft_log {
+        cache.advance_start(last_entry(&published)?);
     }
-    if log.is_some_and(|log| log.lacks_records(stream, published.progress.records)) {
-        return Err(engine.identity.missing_log());
+    if wal.is_some_and(|wal| wal.lacks_records(stream, published.progress.records)) {
+        return Err(btree.identity.missing_wal());
     }
-    Ok(Opened {
+    Ok(RecoveredDatabase {
         published,
         stream,
-        entries,
+        raft_log,
     })
 }
 
 /// Detaches a file from its WAL records by giving it a new stream.
-pub(crate) fn leave_log(engine: &Engine) -> Result<(), Error> {
-    let Some(mut place) = engine.wal_position()? else {
+pub(crate) fn detach_from_wal(btree: &BTreeFile) -> Result<(), Error> {
+    let Some(mut position) = btree.wal_position()? else {
         return Ok(());
     };
-    if let Some(stream) = place.first_chunk_mut() {
+    if let Some(stream) = position.first_chunk_mut() {
         *stream = Stream::pick().0.to_be_bytes();
     }
     let mut writes = Writes::default();
-    writes.put(TableId::META, LOG_KEY, &place);
-    engine.write(&writes).map(drop)
+    writes.put(TableId::META, WAL_POSITION_KEY, &position);
+    btree.write(&writes).map(drop)
 }
 
 /// Refuses a file that belongs to a database of another name: its folder was renamed or copied, or has
 /// several names. Returns whether the file has a name.
-fn check_name(published: &Published, name: &str) -> Result<bool, Error> {
+fn check_name(published: &Version, name: &str) -> Result<bool, Error> {
     match published.row(TableId::META, NAME_KEY)? {
         Some(found) if *found != *name.as_bytes() => Err(Error::OtherDatabase {
             path: published.identity().path.clone(),
@@ -167,21 +167,21 @@ fn check_name(published: &Published, name: &str) -> Result<bool, Error> {
 }
 
 /// Returns the creation time of the file with this stream, if known.
-fn created_at(published: &Published, stream: Stream) -> Result<Option<Moment>, Error> {
+fn created_at(published: &Version, stream: Stream) -> Result<Option<WalTime>, Error> {
     let row = published.row(TableId::NODE_META, CREATED_KEY)?;
     Ok(row.and_then(|row| {
         let numbers = <[[u8; 8]; 3]>::try_from(row.as_chunks().0).ok()?;
         let [first, segment, group] = numbers.map(u64::from_be_bytes);
-        (first == stream.0).then_some(Moment { segment, group })
+        (first == stream.0).then_some(WalTime { segment, group })
     }))
 }
 
 /// Replays the records after the last checkpoint into the memtable.
 fn replay(
-    published: &mut Published,
-    files: &Files,
+    published: &mut Version,
+    files: &DatabaseFiles,
     records: &[Record],
-    entries: Option<&Kept>,
+    raft_log: Option<&RaftLogCache>,
 ) -> Result<(), Error> {
     let active = published.active.successor();
     for record in records {
@@ -191,28 +191,28 @@ fn replay(
         }
         let corrupted = |detail: &str| Err(published.identity().corrupted(detail));
         if after.records != before.records + 1 {
-            return Err(published.identity().missing_log());
+            return Err(published.identity().missing_wal());
         }
-        let mut version = published.version + 1;
-        if let Some(entries) = entries {
-            let Some(entries) = entries.all(before.index, after.index) else {
-                return Err(published.identity().missing_log());
+        let mut position = published.position + 1;
+        if let Some(raft_log) = raft_log {
+            let Some(raft_log) = raft_log.all(before.index, after.index) else {
+                return Err(published.identity().missing_wal());
             };
-            for entry in entries {
+            for entry in raft_log {
                 let Some(writes) = entry.writes() else {
                     return corrupted("an entry of it in the log is unreadable");
                 };
-                active.add(&writes, version);
-                version += 1;
+                active.add(&writes, position);
+                position += 1;
             }
         }
         let (writes, mut rows) = (files.open_record(record)?, Vec::new());
         let added = for_each_write(&writes, |table, key, value| rows.push((table, key, value)));
-        active.add_logged(rows.into_iter(), version);
+        active.add_logged(rows.into_iter(), position);
         if added.is_none() || after.index < before.index || after.sequence < before.sequence {
             return corrupted("a record of it in the log is unreadable");
         }
-        published.version = version;
+        published.position = position;
         published.progress = after;
     }
     published.active = Arc::new(active);
@@ -220,19 +220,19 @@ fn replay(
 }
 
 /// The decoded system rows of a database.
-pub(crate) struct Loaded {
+pub(crate) struct StoredMetadata {
     format: u32,
     pub(crate) progress: Progress,
     /// `None` in format 1.
     pub(crate) stream: Option<Stream>,
     /// The stream of the Raft log and the initial hard state, if the database is replicated.
-    pub(crate) entries: Option<(Stream, Vec<u8>)>,
+    pub(crate) raft_log: Option<(Stream, Vec<u8>)>,
     pub(crate) catalog: Catalog,
 }
 
-impl Loaded {
+impl StoredMetadata {
     /// Reads and validates the system rows.
-    pub(crate) fn from_rows(published: &Published) -> Result<Self, Error> {
+    pub(crate) fn from_rows(published: &Version) -> Result<Self, Error> {
         let identity = published.identity();
         let corrupted = |detail: &str| identity.corrupted(detail);
         let number = |bytes: &[u8]| <[u8; 4]>::try_from(bytes).map(u32::from_be_bytes);
@@ -252,20 +252,20 @@ impl Loaded {
             Some(bytes) => long(&bytes).map_err(|_| corrupted("its sequence is unreadable"))?,
             None => 0,
         };
-        let place = meta(LOG_KEY)?.map(|place| read_place(&place));
-        let (stream, records, index) = match place {
+        let position = meta(WAL_POSITION_KEY)?.map(|position| decode_wal_position(&position));
+        let (stream, records, index) = match position {
             Some(Some([stream, records, index])) => (Some(Stream(stream)), records, index),
             Some(None) => return Err(corrupted("its place in the log is unreadable")),
             None if format == 1 => (None, 0, 0),
             None => return Err(corrupted("it has no place in the log")),
         };
-        let entries = published.row(TableId::NODE_META, ENTRIES_KEY)?;
+        let raft_log = published.row(TableId::NODE_META, RAFT_LOG_KEY)?;
         let unplaced = || corrupted("the place of its entries is unreadable");
-        let entries = entries.map(|row| {
-            let (stream, group) = row.split_first_chunk().ok_or_else(unplaced)?;
-            Ok((Stream(u64::from_be_bytes(*stream)), group.to_vec()))
+        let raft_log = raft_log.map(|row| {
+            let (stream, hard_state) = row.split_first_chunk().ok_or_else(unplaced)?;
+            Ok((Stream(u64::from_be_bytes(*stream)), hard_state.to_vec()))
         });
-        let entries = entries.transpose()?;
+        let raft_log = raft_log.transpose()?;
         let unreadable = || corrupted("its tables are unreadable");
         let table = |bytes: &[u8]| TableId::from_bytes(bytes).ok_or_else(unreadable);
         let all = (Bound::Unbounded, Bound::Unbounded);
@@ -296,7 +296,7 @@ impl Loaded {
                 sequence: Sequence::from(sequence),
             },
             stream,
-            entries,
+            raft_log,
             catalog,
         })
     }

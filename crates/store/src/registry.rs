@@ -1,7 +1,7 @@
 //! The registry of a store's open databases, with the resources that they share.
 //!
 //! Invariants:
-//! 1. There is at most one open [`Inner`] for each name.
+//! 1. There is at most one open [`Instance`] for each name.
 //! 2. The lock is released after every file is closed.
 
 use std::collections::BTreeMap;
@@ -9,11 +9,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
 use crate::error::Error;
-use crate::file_cache::OpenDatabases;
-use crate::files::Files;
-use crate::fs::{Folder, LOG_FOLDER};
+use crate::file_cache::FileCache;
+use crate::files::DatabaseFiles;
+use crate::fs::{Folder, WAL_FOLDER};
 use crate::histogram::Histogram;
-use crate::instance::{Inner, WalWriter};
+use crate::instance::{Instance, WalWriter};
 use crate::journal_files::JournalFiles;
 use crate::lock::Lock;
 use crate::options::Options;
@@ -21,15 +21,15 @@ use crate::process::Process;
 use crate::statistics::Counters;
 use crate::sync::lock;
 use crate::txn::Stop;
-use crate::wal::Log;
+use crate::wal::Wal;
 
-pub(crate) struct Shared {
+pub(crate) struct Registry {
     pub(crate) folder: Arc<dyn Folder>,
     pub(crate) options: Options,
     /// `None` for a store in memory.
-    pub(crate) log: Option<Arc<Log>>,
+    pub(crate) wal: Option<Arc<Wal>>,
     databases: Mutex<BTreeMap<String, Arc<Slot>>>,
-    pub(crate) open: Arc<OpenDatabases>,
+    pub(crate) open: Arc<FileCache>,
     /// Commit latencies.
     pub(crate) commits: Arc<Histogram>,
     wal_writer: Arc<WalWriter>,
@@ -41,18 +41,18 @@ pub(crate) struct Shared {
 }
 
 /// The registry slot of one database, locked while it is opened or deleted.
-pub(crate) type Slot = Mutex<Option<Arc<Inner>>>;
+pub(crate) type Slot = Mutex<Option<Arc<Instance>>>;
 
-impl std::fmt::Debug for Shared {
+impl std::fmt::Debug for Registry {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Shared")
+        f.debug_struct("Registry")
             .field("folder", &self.folder)
             .field("options", &self.options)
             .finish_non_exhaustive()
     }
 }
 
-impl Shared {
+impl Registry {
     /// Creates the folder if necessary, and opens its WAL.
     pub(crate) fn open(folder: Arc<dyn Folder>, mut options: Options) -> Result<Self, Error> {
         if !options.read_only {
@@ -60,14 +60,14 @@ impl Shared {
                 .create_folder("")
                 .map_err(|source| folder.error("create", "", source))?;
         }
-        let log = if folder.is_durable() {
-            let log = Log::open(&folder, options.log_segment_bytes, options.group_bytes_max)?;
-            Some(Arc::new(log))
+        let wal = if folder.is_durable() {
+            let wal = Wal::open(&folder, options.log_segment_bytes, options.group_bytes_max)?;
+            Some(Arc::new(wal))
         } else {
             None
         };
         let lock = Mutex::new(options.lock.take());
-        let open = Arc::new(OpenDatabases::new(
+        let open = Arc::new(FileCache::new(
             options.open_databases_max,
             options.memory_bytes,
         ));
@@ -76,7 +76,7 @@ impl Shared {
             process: Process::current(),
             folder,
             options,
-            log,
+            wal,
             databases: Mutex::new(BTreeMap::new()),
             open,
             commits: Arc::default(),
@@ -102,25 +102,25 @@ impl Shared {
         Ok(names)
     }
 
-    pub(crate) fn log(&self) -> Option<&Log> {
-        self.log.as_deref()
+    pub(crate) fn wal(&self) -> Option<&Wal> {
+        self.wal.as_deref()
     }
 
     /// Returns the database of this name, if it is open and no thread opens or deletes it.
-    pub(crate) fn opened(&self, name: &str) -> Option<Arc<Inner>> {
+    pub(crate) fn opened(&self, name: &str) -> Option<Arc<Instance>> {
         let slot = lock(&self.databases).get(name).cloned()?;
         slot.try_lock().ok()?.clone()
     }
 
     /// Returns the databases that are open.
-    pub(crate) fn open_databases(&self) -> Vec<Arc<Inner>> {
+    pub(crate) fn open_databases(&self) -> Vec<Arc<Instance>> {
         let slots = lock(&self.databases).values().cloned().collect::<Vec<_>>();
         slots.iter().filter_map(|slot| lock(slot).clone()).collect()
     }
 
-    pub(crate) fn files(&self, name: &str) -> Files {
+    pub(crate) fn files(&self, name: &str) -> DatabaseFiles {
         let (folder, memory) = (Arc::clone(&self.folder), Arc::clone(&self.open.memory));
-        Files::new(folder, name, memory, self.options.master_keys.clone())
+        DatabaseFiles::new(folder, name, memory, self.options.master_keys.clone())
     }
 
     pub(crate) fn slot(&self, name: &str) -> Result<Arc<Slot>, Error> {
@@ -130,10 +130,10 @@ impl Shared {
         Ok(Arc::clone(databases.entry(name.to_owned()).or_default()))
     }
 
-    pub(crate) fn open_database(&self, name: &str) -> Result<Arc<Inner>, Error> {
-        Inner::open(
+    pub(crate) fn open_database(&self, name: &str) -> Result<Arc<Instance>, Error> {
+        Instance::open(
             self.files(name),
-            self.log.as_ref(),
+            self.wal.as_ref(),
             &self.options,
             &self.open,
             &self.wal_writer,
@@ -158,8 +158,8 @@ impl Shared {
                 result = result.and(inner.close(Stop::Closed));
             }
         }
-        if let Some(log) = self.log.as_ref().filter(|_| !self.options.read_only) {
-            log.close();
+        if let Some(wal) = self.wal.as_ref().filter(|_| !self.options.read_only) {
+            wal.close();
         }
         self.wal_writer.stop();
         held.take();
@@ -167,7 +167,7 @@ impl Shared {
     }
 }
 
-impl Drop for Shared {
+impl Drop for Registry {
     fn drop(&mut self) {
         if let (Err(Error::Forked), Ok(databases)) = (self.close(), self.databases.get_mut()) {
             // Dropping them would write to the files of the parent.
@@ -184,7 +184,7 @@ pub(crate) fn check_name(name: &str) -> Result<(), Error> {
         && name.len() <= 255
         && !name.starts_with('.')
         && !name.ends_with(' ')
-        && name != LOG_FOLDER
+        && name != WAL_FOLDER
         && name.chars().all(is_plain);
     if is_name {
         Ok(())

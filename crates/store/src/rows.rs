@@ -81,7 +81,7 @@ pub(crate) fn with_row_range<T>(
     range: KeyRange<'_>,
     f: impl FnOnce(KeyRange<'_>) -> T,
 ) -> Option<T> {
-    if is_void(range) {
+    if is_empty_range(range) {
         return None;
     }
     let start = match range.0 {
@@ -107,7 +107,7 @@ fn with_row_bound<T>(table: TableId, bound: Bound<&[u8]>, f: impl FnOnce(Bound<&
 }
 
 /// Returns whether a range is empty or inverted. `BTreeMap::range` would panic on the latter.
-pub(crate) fn is_void(range: KeyRange<'_>) -> bool {
+pub(crate) fn is_empty_range(range: KeyRange<'_>) -> bool {
     match range {
         (Bound::Included(start), Bound::Included(end)) => start > end,
         (Bound::Included(start) | Bound::Excluded(start), Bound::Excluded(end))
@@ -213,12 +213,12 @@ mod tests {
     #[test]
     fn ranges_without_room_for_a_key_are_known() {
         let (a, b) = (&b"a"[..], &b"b"[..]);
-        assert!(is_void((Bound::Included(b), Bound::Included(a))));
-        assert!(is_void((Bound::Excluded(a), Bound::Excluded(a))));
-        assert!(is_void((Bound::Included(a), Bound::Excluded(a))));
-        assert!(is_void((Bound::Excluded(a), Bound::Included(a))));
-        assert!(is_void((Bound::Unbounded, Bound::Excluded(&[]))));
-        assert!(!is_void((Bound::Included(a), Bound::Included(a))));
-        assert!(!is_void((Bound::Unbounded, Bound::Unbounded)));
+        assert!(is_empty_range((Bound::Included(b), Bound::Included(a))));
+        assert!(is_empty_range((Bound::Excluded(a), Bound::Excluded(a))));
+        assert!(is_empty_range((Bound::Included(a), Bound::Excluded(a))));
+        assert!(is_empty_range((Bound::Excluded(a), Bound::Included(a))));
+        assert!(is_empty_range((Bound::Unbounded, Bound::Excluded(&[]))));
+        assert!(!is_empty_range((Bound::Included(a), Bound::Included(a))));
+        assert!(!is_empty_range((Bound::Unbounded, Bound::Unbounded)));
     }
 }

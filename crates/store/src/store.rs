@@ -5,19 +5,19 @@ use std::sync::atomic::Ordering;
 
 use crate::database::Database;
 use crate::error::Error;
-use crate::files::Files;
-use crate::fs::{DATA_FILE, Folder, LOG_FOLDER, MemoryFolder, OpenMode};
+use crate::files::DatabaseFiles;
+use crate::fs::{DATA_FILE, Folder, MemoryFolder, OpenMode, WAL_FOLDER};
 use crate::histogram::Durations;
 use crate::maintenance::rekey;
 use crate::memory::MemoryBudget;
 use crate::metadata::first_rows;
 use crate::options::Options;
-use crate::recovery::leave_log;
-use crate::registry::{Shared, check_name};
+use crate::recovery::detach_from_wal;
+use crate::registry::{Registry, check_name};
 use crate::statistics::{DatabaseStatistics, Health, Statistics, Writing};
 use crate::sync::lock;
 use crate::txn::Stop;
-use crate::wal::Log;
+use crate::wal::Wal;
 
 /// Databases in one folder. Cloning a store is cheap, and clones are the same store.
 ///
@@ -25,7 +25,7 @@ use crate::wal::Log;
 /// errors cannot be reported, so prefer [`close`](Self::close).
 #[derive(Clone, Debug)]
 pub struct Store {
-    pub(crate) shared: Arc<Shared>,
+    pub(crate) registry: Arc<Registry>,
 }
 
 impl Store {
@@ -39,24 +39,24 @@ impl Store {
     /// [`Error::Io`] when the folder cannot be created or the WAL cannot be read,
     /// [`Error::MissingLog`], [`Error::NewerFormat`] or [`Error::Corrupted`].
     pub fn open(folder: Arc<dyn Folder>, options: Options) -> Result<Self, Error> {
-        let shared = Arc::new(Shared::open(folder, options)?);
-        let store = Self { shared };
-        store.check_log_is_there()?;
+        let registry = Arc::new(Registry::open(folder, options)?);
+        let store = Self { registry };
+        store.check_wal_exists()?;
         store.recover()?;
         Ok(store)
     }
 
     /// Fails if the WAL or its tail is lost while a dirty file needs it, unless the options accept the loss.
-    fn check_log_is_there(&self) -> Result<(), Error> {
-        let Some(log) = &self.shared.log else {
+    fn check_wal_exists(&self) -> Result<(), Error> {
+        let Some(wal) = &self.registry.wal else {
             return Ok(());
         };
-        if self.has_log() {
+        if self.has_wal() {
             return Ok(());
         }
         let mut databases = Vec::new();
         for name in self.databases()? {
-            match self.shared.files(&name).needs_log() {
+            match self.registry.files(&name).needs_wal() {
                 Ok(true) => databases.push(name),
                 // The file may need the WAL, and be readable later or with other keys.
                 Err(error @ (Error::Io { .. } | Error::Encrypted { .. })) => return Err(error),
@@ -67,41 +67,44 @@ impl Store {
         if databases.is_empty() {
             return Ok(());
         }
-        if self.shared.options.accept_missing_log {
-            if log.is_begun() {
-                let is_writing = !self.shared.options.read_only;
-                let accepted = is_writing.then(|| log.begin_anew()).transpose();
+        if self.registry.options.accept_missing_log {
+            if wal.exists() {
+                let is_writing = !self.registry.options.read_only;
+                let accepted = is_writing.then(|| wal.rotate()).transpose();
                 return accepted.map(drop).map_err(|cause| Error::CommitFailed {
                     database: databases.join(", "),
                     cause,
                 });
             }
-            for name in databases.iter().filter(|_| !self.shared.options.read_only) {
-                let engine = self.shared.files(name).open(false)?;
-                leave_log(&engine)?;
-                engine.close(false, true)?;
+            for name in databases
+                .iter()
+                .filter(|_| !self.registry.options.read_only)
+            {
+                let btree = self.registry.files(name).open(false)?;
+                detach_from_wal(&btree)?;
+                btree.close(false, true)?;
             }
             return Ok(());
         }
         Err(Error::MissingLog {
-            path: self.shared.folder.locate(LOG_FOLDER),
+            path: self.registry.folder.locate(WAL_FOLDER),
             databases,
         })
     }
 
     /// Returns whether the WAL exists and has its last segment.
-    pub(crate) fn has_log(&self) -> bool {
-        let log = self.shared.log.as_ref();
-        log.is_some_and(|log| log.is_begun() && !log.lacks_end)
+    pub(crate) fn has_wal(&self) -> bool {
+        let wal = self.registry.wal.as_ref();
+        wal.is_some_and(|wal| wal.exists() && !wal.lacks_end)
     }
 
     /// Opens the databases that have WAL records, so that an unused one cannot retain segments for ever. A database
     /// that fails to open reports that on its first use.
     fn recover(&self) -> Result<(), Error> {
-        if let Some(log) = self.open_logged()?
-            && !self.shared.options.has_list
+        if let Some(wal) = self.open_logged()?
+            && !self.registry.options.has_list
         {
-            log.all_are_open(&[]);
+            wal.all_are_open(&[]);
         }
         Ok(())
     }
@@ -118,59 +121,59 @@ impl Store {
         mut is_lost: impl FnMut(&str) -> Result<bool, E>,
     ) -> Result<Vec<String>, E> {
         let mut lost = Vec::new();
-        if let Some(log) = self.open_logged()? {
-            for name in log.found_names() {
+        if let Some(wal) = self.open_logged()? {
+            for name in wal.recovered_names() {
                 if check_name(&name).is_ok() && !self.database_exists(&name)? && is_lost(&name)? {
                     lost.push(name);
                 }
             }
             lost.sort_unstable();
             lost.dedup();
-            log.all_are_open(&lost);
+            wal.all_are_open(&lost);
         }
         Ok(lost)
     }
 
     /// Discards the WAL records of a database that has no file and is no longer on the caller's list.
     pub fn give_up_lost(&self, name: &str) {
-        if let Some(log) = self.shared.log() {
-            log.forget_found(|found| found == Some(name));
+        if let Some(wal) = self.registry.wal() {
+            wal.forget_recovered(|found| found == Some(name));
         }
         // A leftover journal is harmless: the next database of this name has another salt.
-        let _ = self.shared.journals.remove(name);
+        let _ = self.registry.journals.remove(name);
     }
 
     /// Opens the databases that have WAL records. Returns the WAL if all are open and it still has orphaned records.
-    fn open_logged(&self) -> Result<Option<&Log>, Error> {
-        let Some(log) = self.shared.log() else {
+    fn open_logged(&self) -> Result<Option<&Wal>, Error> {
+        let Some(wal) = self.registry.wal() else {
             return Ok(None);
         };
-        if self.shared.options.read_only || !log.has_found() {
+        if self.registry.options.read_only || !wal.has_recovered() {
             return Ok(None);
         }
-        for name in log.found_names() {
+        for name in wal.recovered_names() {
             if check_name(&name).is_ok() && self.database_exists(&name)? {
                 let _ = self.database(&name);
             }
         }
-        if !log.has_found() {
+        if !wal.has_recovered() {
             return Ok(None);
         }
         // The remaining records belong to deleted, lost or renamed databases.
         let mut all_are_open = true;
-        for name in self.shared.folder_names()? {
+        for name in self.registry.folder_names()? {
             all_are_open &= match self.database_exists(&name) {
                 Ok(true) => self.database(&name).is_ok(),
                 // An unfinished deletion or salvage may still need the WAL.
                 Ok(false) => {
-                    let files = self.shared.files(&name);
+                    let files = self.registry.files(&name);
                     matches!(files.is_being_deleted(), Ok(false))
                         && matches!(files.is_being_salvaged(), Ok(false))
                 }
                 Err(_) => false,
             };
         }
-        Ok(all_are_open.then_some(log))
+        Ok(all_are_open.then_some(wal))
     }
 
     /// Opens or creates a database. This is cheap if it is already open. After a crash it replays the WAL.
@@ -195,22 +198,22 @@ impl Store {
         is_encrypted: bool,
         fill: impl FnOnce(&Database) -> Result<(), E>,
     ) -> Result<Database, E> {
-        let slot = self.shared.slot(name)?;
+        let slot = self.registry.slot(name)?;
         let mut slot = lock(&slot);
         // Close waits for this slot, so either it sees what is opened here or this sees it.
-        self.shared.check_open()?;
+        self.registry.check_open()?;
         let inner = if let Some(inner) = &*slot {
             inner
         } else {
-            if !self.shared.options.read_only && !self.database_exists(name)? {
-                let is_encrypted = is_encrypted || self.shared.options.encrypts_all;
-                create(&self.shared, name, is_encrypted, fill)?;
+            if !self.registry.options.read_only && !self.database_exists(name)? {
+                let is_encrypted = is_encrypted || self.registry.options.encrypts_all;
+                create(&self.registry, name, is_encrypted, fill)?;
             }
-            slot.insert(self.shared.open_database(name)?)
+            slot.insert(self.registry.open_database(name)?)
         };
         Ok(Database {
             inner: Arc::clone(inner),
-            store: Arc::clone(&self.shared),
+            store: Arc::clone(&self.registry),
         })
     }
 
@@ -220,9 +223,9 @@ impl Store {
     ///
     /// [`Error::Closed`], [`Error::InvalidName`] or [`Error::Io`].
     pub fn database_exists(&self, name: &str) -> Result<bool, Error> {
-        self.shared.check_open()?;
+        self.registry.check_open()?;
         check_name(name)?;
-        self.shared.folder.has(&format!("{name}/{DATA_FILE}"))
+        self.registry.folder.has(&format!("{name}/{DATA_FILE}"))
     }
 
     /// Returns whether a database has a file that is not encrypted. Reads its first bytes, without opening the database.
@@ -233,7 +236,7 @@ impl Store {
     #[cfg(feature = "encryption")]
     pub fn is_plain_database(&self, name: &str) -> Result<bool, Error> {
         Ok(self.database_exists(name)?
-            && !crate::encryption::has_encrypted_file(&*self.shared.folder, name)?)
+            && !crate::encryption::has_encrypted_file(&*self.registry.folder, name)?)
     }
 
     /// Returns the names of all databases, sorted. Takes a look at every folder.
@@ -242,9 +245,9 @@ impl Store {
     ///
     /// [`Error::Closed`] or [`Error::Io`].
     pub fn databases(&self) -> Result<Vec<String>, Error> {
-        self.shared.check_open()?;
+        self.registry.check_open()?;
         let mut databases = Vec::new();
-        for name in self.shared.folder_names()? {
+        for name in self.registry.folder_names()? {
             if self.database_exists(&name)? {
                 databases.push(name);
             }
@@ -260,19 +263,19 @@ impl Store {
     ///
     /// [`Error::Closed`], [`Error::ReadOnly`], [`Error::Encrypted`] or [`Error::Io`]. The call is idempotent: retry it.
     pub fn renew_keys(&self) -> Result<(), Error> {
-        self.shared.check_open()?;
-        if self.shared.options.read_only {
+        self.registry.check_open()?;
+        if self.registry.options.read_only {
             return Err(Error::ReadOnly);
         }
-        if let Some(log) = &self.shared.log {
-            for name in log.found_names() {
+        if let Some(wal) = &self.registry.wal {
+            for name in wal.recovered_names() {
                 // Its WAL records need the old key until they are replayed.
                 if self.database_exists(&name)? {
                     self.database(&name)?;
                 }
             }
         }
-        rekey::renew_keys(&self.shared)
+        rekey::renew_keys(&self.registry)
     }
 
     /// Returns the database whose name differs from `name` only in case. On a case-insensitive file system they would
@@ -282,9 +285,9 @@ impl Store {
     ///
     /// [`Error::Closed`] or [`Error::Io`].
     pub fn namesake(&self, name: &str) -> Result<Option<String>, Error> {
-        self.shared.check_open()?;
+        self.registry.check_open()?;
         let lower = name.to_lowercase();
-        for other in self.shared.folder_names()? {
+        for other in self.registry.folder_names()? {
             let is_alike = other != name && other.to_lowercase() == lower;
             if is_alike && self.database_exists(&other)? {
                 return Ok(Some(other));
@@ -318,18 +321,18 @@ impl Store {
         name: &str,
         forget: impl FnOnce() -> Result<(), E>,
     ) -> Result<(), E> {
-        let slot = self.shared.slot(name)?;
+        let slot = self.registry.slot(name)?;
         let mut slot = lock(&slot);
-        self.shared.check_open()?;
-        if self.shared.options.read_only {
+        self.registry.check_open()?;
+        if self.registry.options.read_only {
             return Err(Error::ReadOnly.into());
         }
         if !self.database_exists(name)? {
             return Err(Error::DatabaseNotFound(name.to_owned()).into());
         }
-        let log = self.shared.log.as_ref();
-        let is_undecided = || log.is_some_and(|log| log.has_failed());
-        let closed = self.shared.files(name);
+        let wal = self.registry.wal.as_ref();
+        let is_undecided = || wal.is_some_and(|wal| wal.has_failed());
+        let closed = self.registry.files(name);
         let files = slot.as_ref().map_or(&closed, |inner| &inner.files);
         files.delete(forget, is_undecided)?;
         if let Some(inner) = slot.take() {
@@ -353,13 +356,13 @@ impl Store {
         &self,
         mut is_listed: impl FnMut(&str) -> Result<bool, E>,
     ) -> Result<(), E> {
-        self.shared.check_open()?;
-        if self.shared.options.read_only {
+        self.registry.check_open()?;
+        if self.registry.options.read_only {
             return Err(Error::ReadOnly.into());
         }
         let mut was_any = false;
-        for name in self.shared.folder_names()? {
-            let files = self.shared.files(&name);
+        for name in self.registry.folder_names()? {
+            let files = self.registry.files(&name);
             if !files.is_being_deleted()? {
                 continue;
             }
@@ -378,12 +381,12 @@ impl Store {
 
     /// Returns whether the caller is a child of `fork`, in which everything fails with [`Error::Forked`].
     pub fn is_forked(&self) -> bool {
-        self.shared.process.is_forked()
+        self.registry.process.is_forked()
     }
 
     /// Returns the names of the databases that have a [`Journal`](crate::Journal) on the disk.
     pub fn journaled(&self) -> Vec<String> {
-        lock(&self.shared.journals.databases)
+        lock(&self.registry.journals.databases)
             .iter()
             .cloned()
             .collect()
@@ -391,7 +394,7 @@ impl Store {
 
     /// Returns the folder that the store is in.
     pub fn folder(&self) -> &dyn Folder {
-        &*self.shared.folder
+        &*self.registry.folder
     }
 
     /// Commits the pending writes and closes all files. Afterwards the store, its databases and their snapshots fail
@@ -401,7 +404,7 @@ impl Store {
     ///
     /// The first error met. Everything is closed all the same.
     pub fn close(&self) -> Result<(), Error> {
-        self.shared.close()
+        self.registry.close()
     }
 
     /// Returns the store's health, without reading any file.
@@ -410,16 +413,16 @@ impl Store {
     ///
     /// [`Error::Closed`].
     pub fn health(&self) -> Result<Health, Error> {
-        let shared = &self.shared;
-        shared.check_open()?;
-        let writing = shared.log().map_or(Writing::Possible, Log::writing);
+        let registry = &self.registry;
+        registry.check_open()?;
+        let writing = registry.wal().map_or(Writing::Possible, Wal::writing);
         Ok(Health {
-            writing: if shared.options.read_only {
+            writing: if registry.options.read_only {
                 Writing::ReadOnly
             } else {
                 writing
             },
-            disk_free_bytes: shared.folder.free_bytes().ok().flatten(),
+            disk_free_bytes: registry.folder.free_bytes().ok().flatten(),
         })
     }
 
@@ -429,15 +432,15 @@ impl Store {
     ///
     /// [`Error::Closed`], or [`Error::Io`] if the folder cannot be listed.
     pub fn statistics(&self) -> Result<Statistics, Error> {
-        let shared = &self.shared;
+        let registry = &self.registry;
         let databases = self.databases()?.into_iter();
         let databases = databases.map(|name| self.database_statistics(name));
-        let log = shared.log();
+        let wal = registry.wal();
         Ok(Statistics {
             health: self.health()?,
-            commits: shared.commits.read(),
-            log_syncs: log.map_or_else(Durations::default, |log| log.syncs.read()),
-            log_bytes: log.map_or(0, Log::bytes),
+            commits: registry.commits.read(),
+            log_syncs: wal.map_or_else(Durations::default, |wal| wal.syncs.read()),
+            log_bytes: wal.map_or(0, Wal::bytes),
             databases: databases.collect(),
         })
     }
@@ -445,11 +448,11 @@ impl Store {
     fn database_statistics(&self, name: String) -> DatabaseStatistics {
         let mut statistics = DatabaseStatistics {
             // A concurrently deleted database has no file.
-            file_bytes: self.shared.files(&name).bytes().unwrap_or_default(),
+            file_bytes: self.registry.files(&name).bytes().unwrap_or_default(),
             name,
             ..DatabaseStatistics::default()
         };
-        if let Some(inner) = self.shared.opened(&statistics.name) {
+        if let Some(inner) = self.registry.opened(&statistics.name) {
             statistics.commits = inner.counters.commits.load(Ordering::Relaxed);
             statistics.conflicts = inner.counters.conflicts.load(Ordering::Relaxed);
             statistics.memtable_bytes = inner.pipeline.memtable_bytes();
@@ -462,7 +465,7 @@ impl Store {
 /// Creates a database file with the content that `fill` writes. Builds it in memory first, so that creation is atomic
 /// and syncs the file once.
 fn create<E: From<Error>>(
-    shared: &Shared,
+    registry: &Registry,
     name: &str,
     is_encrypted: bool,
     fill: impl FnOnce(&Database) -> Result<(), E>,
@@ -470,13 +473,13 @@ fn create<E: From<Error>>(
     let folder: Arc<dyn Folder> = Arc::new(MemoryFolder::new());
     let options = Options::default();
     let memory = MemoryBudget::new(options.memory_bytes);
-    let rows = first_rows(name, shared.log().map(Log::now).unwrap_or_default());
-    Files::new(Arc::clone(&folder), name, memory, None).create_in_memory(&rows)?;
+    let rows = first_rows(name, registry.wal().map(Wal::now).unwrap_or_default());
+    DatabaseFiles::new(Arc::clone(&folder), name, memory, None).create_in_memory(&rows)?;
     let store = Store::open(Arc::clone(&folder), options)?;
     fill(&store.database(name)?)?;
     store.close()?;
     let path = format!("{name}/{DATA_FILE}");
     let made = folder.open(&path, OpenMode::Read);
     let made = made.map_err(|source| folder.error("open", &path, source))?;
-    Ok(shared.files(name).create(&*made, is_encrypted)?)
+    Ok(registry.files(name).create(&*made, is_encrypted)?)
 }

@@ -54,7 +54,7 @@ impl Sweeper {
     /// Removes all rows of a dropped table from the file, in one commit.
     fn clear(&self, table: TableId) -> Result<(), Error> {
         let checkpointer = &self.file.checkpointer;
-        let _maintenance = self.file.maintain()?;
+        let _file_lock = self.file.lock_file()?;
         self.file.pipeline.check_usable()?;
         checkpointer.begin_writing(&self.file.pipeline.last_published())?;
         // Then the file knows that the table is dropped, and no row of it is in the WAL alone.
@@ -62,7 +62,7 @@ impl Sweeper {
         let before = Arc::clone(&self.file.pipeline.last_published().stored);
         let clear = |rows: KeyRange<'_>| {
             before
-                .engine
+                .btree
                 .replace([rows], [], &checkpointer.packed_tables())
         };
         if let Some(cleared) = with_row_range(table, (Bound::Unbounded, Bound::Unbounded), clear) {
@@ -71,14 +71,14 @@ impl Sweeper {
                 Error::Corrupted { .. } => error,
                 error => checkpointer.writing_failed(error),
             })?;
-            checkpointer.publish_tree(tree, &before.engine);
+            checkpointer.publish_tree(tree, &before.btree);
         }
         Ok(())
     }
 
     /// Removes the rows of one dropped table. Returns whether there may be more to do.
     fn step(&self) -> Result<bool, Error> {
-        self.file.make_room()?;
+        self.file.apply_back_pressure()?;
         let mut published = self.file.published()?;
         let Some(table) = published.catalog.first_dropped() else {
             return Ok(false);
@@ -105,10 +105,10 @@ impl Sweeper {
         }
         let mut change = CatalogChange::begin(&head.tail.catalog);
         change.after.swept(table, &mut change.writes);
-        let draft = Draft::internal(Kind::Swept, writes, Some(change));
+        let draft = Draft::internal(Kind::Internal, writes, Some(change));
         // After a conflict or a displacement, the next step retries.
-        if let Admission::Admitted(node) = self.file.checkpointer.admit(draft, &head)? {
-            let finished = self.file.pipeline.wait_for(&node);
+        if let Admission::Admitted(entry) = self.file.checkpointer.admit(draft, &head)? {
+            let finished = self.file.pipeline.wait_for(&entry);
             self.file.checkpointer.start_due_checkpoint();
             if !matches!(finished, Err(Error::Displaced { .. })) {
                 finished?;

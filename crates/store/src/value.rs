@@ -52,39 +52,39 @@ const SHARED_BYTES_MIN: usize = 4_096;
 
 /// A written value. The write set, the WAL record and the memtable share one buffer if it is long.
 #[derive(Clone, PartialEq, Eq)]
-pub(crate) enum Written {
-    Own(Vec<u8>),
+pub(crate) enum WriteValue {
+    Owned(Vec<u8>),
     Shared(Arc<Vec<u8>>),
 }
 
-impl Default for Written {
+impl Default for WriteValue {
     fn default() -> Self {
-        Self::Own(Vec::new())
+        Self::Owned(Vec::new())
     }
 }
 
-impl From<Vec<u8>> for Written {
+impl From<Vec<u8>> for WriteValue {
     fn from(bytes: Vec<u8>) -> Self {
         if bytes.len() < SHARED_BYTES_MIN {
-            Self::Own(bytes)
+            Self::Owned(bytes)
         } else {
             Self::Shared(Arc::new(bytes))
         }
     }
 }
 
-impl Deref for Written {
+impl Deref for WriteValue {
     type Target = [u8];
 
     fn deref(&self) -> &[u8] {
         match self {
-            Self::Own(bytes) => bytes,
+            Self::Owned(bytes) => bytes,
             Self::Shared(bytes) => bytes,
         }
     }
 }
 
-impl fmt::Debug for Written {
+impl fmt::Debug for WriteValue {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Written({} bytes)", self.len())
     }

@@ -74,7 +74,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_comes_up_while_the_thread_works_is_done_after_that() {
+    fn a_request_during_a_run_causes_another_run() {
         let worker = Worker::new("test");
         let (done, told) = mpsc::channel();
         let (release, held) = mpsc::channel::<()>();

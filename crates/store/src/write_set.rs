@@ -8,22 +8,22 @@
 use std::collections::BTreeMap;
 
 use crate::ids::TableId;
-use crate::value::Written;
+use crate::value::WriteValue;
 
 /// The write to one key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Effect {
-    Put(Written),
+    Put(WriteValue),
     Delete,
     /// Keeps the greater of the stored value and this one.
-    Raise(Written),
+    MaxMerge(WriteValue),
 }
 
 impl Effect {
     /// Returns the value that is put, if any is.
     pub(crate) fn value(&self) -> Option<&[u8]> {
         match self {
-            Self::Put(value) | Self::Raise(value) => Some(value),
+            Self::Put(value) | Self::MaxMerge(value) => Some(value),
             Self::Delete => None,
         }
     }
@@ -113,7 +113,10 @@ impl Writes {
         for writes in self.tables.values() {
             assert!(!writes.is_empty(), "1: a table without writes");
             for (key, effect) in writes {
-                assert!(!matches!(effect, Effect::Raise(_)), "2: unresolved raise");
+                assert!(
+                    !matches!(effect, Effect::MaxMerge(_)),
+                    "2: unresolved raise"
+                );
                 bytes += key.len() + effect.length();
             }
         }

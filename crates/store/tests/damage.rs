@@ -302,7 +302,7 @@ fn a_file_of_a_newer_format_is_refused_by_name() {
 }
 
 #[test]
-fn what_a_crash_left_of_creating_or_compacting_is_removed() {
+fn temporary_files_are_removed_after_a_crash() {
     use bonsaidb_store::Folder;
     let folder = Arc::new(MemoryFolder::new());
     let mut stores = Vec::new();

@@ -52,13 +52,13 @@ fn damaged(folder: &FaultyFolder, pages: &[usize]) -> FaultyFolder {
 
 /// The result of scanning a range.
 #[derive(Debug, Default)]
-struct Found {
+struct ScanResult {
     keys: BTreeSet<Vec<u8>>,
     /// The keys that damaged pages are reported under, and those beside what they had.
     gaps: Vec<(Vec<u8>, Between)>,
 }
 
-impl Found {
+impl ScanResult {
     fn read(
         snapshot: &Snapshot,
         table: TableId,
@@ -113,7 +113,8 @@ fn each_page_hides_its_own_rows_alone() {
             continue;
         };
         let snapshot = database.snapshot().unwrap();
-        let read = |range, direction| Found::read(&snapshot, table, range, direction, &content);
+        let read =
+            |range, direction| ScanResult::read(&snapshot, table, range, direction, &content);
         let found = read(ALL, Direction::Ascending).unwrap();
         let lost = found.missing(&content);
         missing += lost;
@@ -162,7 +163,7 @@ fn several_damaged_pages_are_all_named_by_verify() {
         let (_store, database) = open(&damaged(&original, &[*page])).ok()?;
         let table = database.table("things").ok()?;
         let snapshot = database.snapshot().ok()?;
-        let found = Found::read(&snapshot, table, ALL, Direction::Ascending, &content).ok()?;
+        let found = ScanResult::read(&snapshot, table, ALL, Direction::Ascending, &content).ok()?;
         (1..20).contains(&found.missing(&content)).then_some(())
     };
     let pages = (20..pages)
@@ -179,7 +180,7 @@ fn several_damaged_pages_are_all_named_by_verify() {
     }
     let snapshot = database.snapshot().unwrap();
     let table = database.table("things").unwrap();
-    let found = Found::read(&snapshot, table, ALL, Direction::Ascending, &content).unwrap();
+    let found = ScanResult::read(&snapshot, table, ALL, Direction::Ascending, &content).unwrap();
     assert_eq!(found.gaps.len(), 4);
     assert!(found.missing(&content) < 80);
     // An ordinary scan ends there, and a lookup in the page fails.
@@ -209,9 +210,10 @@ fn older_snapshots_know_their_own_pages_while_others_are_written() {
         for number in 0..200 {
             put(&database, other, &key(number), &[7; 500]);
         }
-        let found = Found::read(&snapshot, table, ALL, Direction::Ascending, &content).unwrap();
+        let found =
+            ScanResult::read(&snapshot, table, ALL, Direction::Ascending, &content).unwrap();
         let now = database.snapshot().unwrap();
-        let found_now = Found::read(&now, table, ALL, Direction::Ascending, &content).unwrap();
+        let found_now = ScanResult::read(&now, table, ALL, Direction::Ascending, &content).unwrap();
         assert_eq!(found.missing(&content), found_now.missing(&content));
         assert_eq!(found.keys, found_now.keys);
         checked += usize::from(!found.gaps.is_empty());
@@ -232,7 +234,8 @@ fn rows_in_memory_are_read_also_where_the_page_is_damaged() {
             continue;
         };
         let snapshot = database.snapshot().unwrap();
-        let found = Found::read(&snapshot, table, ALL, Direction::Ascending, &content).unwrap();
+        let found =
+            ScanResult::read(&snapshot, table, ALL, Direction::Ascending, &content).unwrap();
         let lost = content.keys().filter(|key| !found.keys.contains(*key));
         let lost = lost.cloned().collect::<Vec<_>>();
         if lost.len() > 20 {
@@ -244,7 +247,7 @@ fn rows_in_memory_are_read_also_where_the_page_is_damaged() {
         }
         let snapshot = database.snapshot().unwrap();
         for direction in [Direction::Ascending, Direction::Descending] {
-            let found = Found::read(&snapshot, table, ALL, direction, &content).unwrap();
+            let found = ScanResult::read(&snapshot, table, ALL, direction, &content).unwrap();
             assert_eq!(found.keys.len(), content.len());
             assert_eq!(found.gaps.is_empty(), lost.is_empty());
         }

@@ -79,7 +79,7 @@ fn a_database_can_be_encrypted_later() {
 }
 
 #[test]
-fn a_wrong_or_missing_key_is_told_and_changes_nothing() {
+fn a_wrong_or_missing_key_fails_and_changes_nothing() {
     let folder = tempfile::tempdir().unwrap();
     let (store, database) = open(folder.path(), options(&[1], true)).unwrap();
     write_markers(&database, 0);

@@ -44,7 +44,7 @@ fn a_file_beside_the_databases_is_none_of_them() {
 /// A copy shares its place in the WAL with the original, and what was written to one would be found in
 /// both.
 #[test]
-fn a_folder_that_was_renamed_or_copied_is_told_by_name() {
+fn a_renamed_or_copied_folder_is_detected() {
     let folder = Arc::new(FaultyFolder::new(0));
     let table = {
         let (store, database) = open_in(&folder).unwrap();
@@ -298,7 +298,7 @@ fn without_first_segment() -> (Arc<FaultyFolder>, TableId) {
 
 /// The remaining segments have no record of the database. It once opened as if nothing were lost.
 #[test]
-fn a_missing_file_of_the_log_is_noticed_by_those_who_need_it() {
+fn a_missing_segment_fails_the_databases_that_need_it() {
     let (found, table) = without_first_segment();
     for _ in 0..3 {
         let error = open_in(&found).map(drop).unwrap_err();

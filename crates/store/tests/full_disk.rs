@@ -18,7 +18,7 @@ fn with_room(folder: &FaultyFolder, room_bytes: Option<usize>) {
 }
 
 #[test]
-fn a_full_disk_is_said_to_be_one_and_writing_goes_on_when_there_is_room() {
+fn a_full_disk_is_reported_and_writing_resumes() {
     let folder = Arc::new(FaultyFolder::new(0));
     let (store, database) = open_in(&folder).unwrap();
     let table = database.table("things").unwrap();
@@ -158,7 +158,7 @@ fn is_refused(error: &Error) {
 }
 
 #[test]
-fn what_was_refused_did_not_happen_and_what_was_not_did() {
+fn exactly_the_acknowledged_writes_survive() {
     with_seeds(8, |seed| {
         let mut random = Random::new(seed);
         let folder = Arc::new(FaultyFolder::new(seed));

@@ -143,8 +143,8 @@ fn a_full_disk_fails_futures_until_there_is_room() {
         ..Faults::default()
     });
     let pending = (0..250).map(|key| submit(&database, table, key).unwrap());
-    let tasks = Vec::from_iter(pending).into_iter().map(Task::spawn);
-    for task in Vec::from_iter(tasks) {
+    let tasks = pending.collect::<Vec<_>>().into_iter().map(Task::spawn);
+    for task in tasks.collect::<Vec<_>>() {
         assert!(task.join().unwrap_err().is_disk_full());
     }
     folder.set_faults(Faults::default());
@@ -198,12 +198,14 @@ fn increment(database: &Database, table: TableId, is_async: bool) -> Vec<u8> {
         let burst = (0..8).filter_map(submit);
         if is_async {
             results.extend(
-                Vec::from_iter(burst.map(Task::spawn))
+                burst
+                    .map(Task::spawn)
+                    .collect::<Vec<_>>()
                     .into_iter()
                     .map(Task::join),
             );
         } else {
-            results.extend(Vec::from_iter(burst).into_iter().map(Pending::wait));
+            results.extend(burst.collect::<Vec<_>>().into_iter().map(Pending::wait));
         }
     }
     results.into_iter().flatten().map(|(n, _)| n).collect()

@@ -71,7 +71,7 @@ fn nothing_is_imported_when_a_key_is_taken() {
 }
 
 #[test]
-fn what_cannot_be_stored_or_has_no_table_is_refused() {
+fn oversized_rows_and_missing_tables_are_refused() {
     let (store, database, table) = open();
     let long = vec![0; bonsaidb_store::KEY_BYTES_MAX + 1];
     let mut import = rows(table, [(&b"a"[..], &b"1"[..]), (&long, b"")]);

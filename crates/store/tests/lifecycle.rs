@@ -60,7 +60,7 @@ fn on_a_real_disk_what_was_written_is_there_after_reopening() {
 }
 
 #[test]
-fn after_close_everything_answers_that_it_is_closed() {
+fn all_operations_fail_after_close() {
     let (store, database, table) = open();
     put(&database, table, b"a", b"1");
     let snapshot = database.snapshot().unwrap();
@@ -85,7 +85,7 @@ fn after_close_everything_answers_that_it_is_closed() {
 }
 
 #[test]
-fn closing_waits_for_what_is_on_its_way() {
+fn closing_waits_for_pending_commits() {
     let folder = Arc::new(crate::gate::GateFolder::default());
     let store = Store::open(Arc::clone(&folder) as Arc<dyn Folder>, small()).unwrap();
     let database = store.database("test").unwrap();

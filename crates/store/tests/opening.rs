@@ -84,7 +84,7 @@ fn fill(database: &Database) -> Result<(), Error> {
 
 /// A crash once left a database with some of its tables.
 #[test]
-fn a_new_database_has_all_it_is_created_with_or_is_not_there() {
+fn creating_a_database_is_atomic() {
     let (mut there, mut absent) = (0, 0);
     for call in 1.. {
         let folder = Arc::new(FaultyFolder::new(call));

@@ -137,7 +137,7 @@ fn every_way_of_writing_is_refused() {
 }
 
 #[test]
-fn what_a_crash_left_is_read_without_writing() {
+fn crash_recovery_works_read_only() {
     for seed in fault_points(0..60, 4) {
         let folder = Arc::new(FaultyFolder::new(seed));
         let mut acknowledged = 0;

@@ -12,7 +12,7 @@
 //! 3. Every transaction that was acknowledged is there, on all nodes, and none that was refused.
 //! 4. All nodes have the same marks.
 
-mod copies;
+mod snapshots;
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex};
@@ -120,7 +120,7 @@ fn marks(database: &Database, name: &str) -> Vec<u64> {
 }
 
 fn copy(from: &Replica, to: &Store) -> Result<(), Error> {
-    to.install(copies::transfer(from, to, usize::MAX)?.0)
+    to.install(snapshots::transfer(from, to, usize::MAX)?.0)
 }
 
 impl Up {
@@ -682,7 +682,7 @@ fn a_copy_is_taken_in_as_a_whole_or_not_at_all_and_votes_stay() {
         found[usize::from(marks == 30)] += 1;
         // Whatever the crash has left is resumed or replaced.
         copy(&source.replica, &up.store).unwrap();
-        copies::assert_equal(&source, &Up::of(up.store));
+        snapshots::assert_equal(&source, &Up::of(up.store));
         if is_over {
             break;
         }

@@ -65,7 +65,7 @@ fn names_are_durable_only_after_their_folder_is_synced() {
 }
 
 #[test]
-fn what_a_failed_sync_left_pending_is_not_written_by_the_next() {
+fn a_failed_sync_drops_its_pending_writes() {
     let lost = (0..20).any(|seed| {
         let folder = FaultyFolder::new(seed);
         let file = folder.open("f", OpenMode::Create).unwrap();

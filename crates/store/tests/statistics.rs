@@ -31,7 +31,7 @@ fn transactions_count_when_they_are_durable() {
 }
 
 #[test]
-fn what_is_planned_again_is_a_conflict() {
+fn a_retry_counts_as_a_conflict() {
     let (store, database) = open_in(&Arc::new(FaultyFolder::new(0))).unwrap();
     let table = database.table("things").unwrap();
     let mut is_first = true;
@@ -50,7 +50,7 @@ fn what_is_planned_again_is_a_conflict() {
 }
 
 #[test]
-fn a_full_disk_is_said_until_something_could_be_written() {
+fn a_full_disk_is_reported_until_a_write_succeeds() {
     let disk = FaultyFolder::new(0);
     let (store, database) = open_in(&Arc::new(disk.clone())).unwrap();
     let table = database.table("things").unwrap();

@@ -100,7 +100,7 @@ fn a_plan_that_fails_or_writes_nothing_commits_nothing() {
 }
 
 #[test]
-fn what_is_there_is_found_by_whoever_stores_many_in_order() {
+fn ascending_inserts_still_find_existing_keys() {
     let (_store, database, table) = open();
     let other = database.table("others").unwrap();
     let key = |number: u16| number.to_be_bytes().to_vec();
@@ -339,7 +339,7 @@ fn derived_writes_take_no_index_and_change_nothing_replicated() {
 }
 
 #[test]
-fn what_is_too_large_is_an_error_and_changes_nothing() {
+fn oversized_writes_fail_and_change_nothing() {
     let store = Store::open(
         Arc::new(MemoryFolder::new()),
         Options::default().transaction_bytes_max(10_000),

@@ -94,7 +94,7 @@ fn check(reader: &impl Read, table: TableId, content: &Content, random: &mut Ran
 }
 
 #[test]
-fn what_is_visited_is_what_is_there_wherever_it_was_broken_off() {
+fn a_visit_resumes_after_any_break() {
     with_seeds(10, |seed| {
         let mut random = Random::new(seed);
         let (_store, database, table, mut content) = layered(&mut random);
@@ -112,7 +112,7 @@ fn what_is_visited_is_what_is_there_wherever_it_was_broken_off() {
 }
 
 #[test]
-fn a_visit_ends_with_the_error_of_who_looks() {
+fn a_visit_ends_with_the_error_of_the_visitor() {
     let (_store, database, table) = open();
     for key in [b"a", b"b", b"c"] {
         put(&database, table, key, b"value");

@@ -239,7 +239,7 @@ impl<'t> Cursor<'t> {
             }
             PACKED => {
                 self.group.bytes.reserve(1_000);
-                self.group.places.reserve(GROUP_ROWS);
+                self.group.spans.reserve(GROUP_ROWS);
                 let leaf = PackedLeaf::new(&page);
                 let first = leaf.find_group(span.start());
                 let end = end_of(first + 1..leaf.groups(), |group| {

@@ -12,7 +12,7 @@ const MAGIC: [u8; 9] = *b"BonsaiDb\n";
 const REDB_MAGIC: [u8; 9] = *b"redb\x1a\n\xa9\r\n";
 const FLAGS: usize = 9;
 const SECOND_SLOT: u8 = 1;
-const OPEN: u8 = 2;
+const DIRTY: u8 = 2;
 const ALWAYS_SET: u8 = 4;
 const SLOTS: usize = 64;
 pub(super) const SLOT_BYTES: usize = 128;
@@ -109,7 +109,7 @@ impl Header {
             .with_spare(&Commit::default())
             .flipped()
             .with_spare(&Commit::default());
-        header.0[FLAGS] |= OPEN;
+        header.0[FLAGS] |= DIRTY;
         header
     }
 
@@ -120,16 +120,16 @@ impl Header {
 
     /// Returns whether the magic and the flags are possible.
     pub fn is_sound(&self) -> bool {
-        has_header(&self.0) && self.0[FLAGS] & !(OPEN | SECOND_SLOT) == ALWAYS_SET
+        has_header(&self.0) && self.0[FLAGS] & !(DIRTY | SECOND_SLOT) == ALWAYS_SET
     }
 
     /// Returns whether the WAL may have more than the file.
-    pub const fn is_open(&self) -> bool {
-        self.0[FLAGS] & OPEN != 0
+    pub const fn is_dirty(&self) -> bool {
+        self.0[FLAGS] & DIRTY != 0
     }
 
-    pub const fn with_open(mut self, is_open: bool) -> Self {
-        self.0[FLAGS] = self.0[FLAGS] & !OPEN | if is_open { OPEN } else { 0 };
+    pub const fn with_dirty(mut self, is_dirty: bool) -> Self {
+        self.0[FLAGS] = self.0[FLAGS] & !DIRTY | if is_dirty { DIRTY } else { 0 };
         self
     }
 

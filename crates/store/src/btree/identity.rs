@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
 
 use crate::error::{Error, is_full};
-use crate::fs::LOG_FOLDER;
+use crate::fs::WAL_FOLDER;
 
 const OPEN: u8 = 0;
 const CLOSED: u8 = 1;
@@ -14,13 +14,13 @@ const DELETED: u8 = 2;
 
 /// Names one open database file.
 #[derive(Debug)]
-pub(crate) struct Identity {
+pub(crate) struct FileIdentity {
     pub(crate) database: String,
     pub(crate) path: PathBuf,
     status: AtomicU8,
 }
 
-impl Identity {
+impl FileIdentity {
     pub(crate) fn new(database: String, path: PathBuf) -> Self {
         Self {
             database,
@@ -56,18 +56,18 @@ impl Identity {
     }
 
     /// Returns the error for a gap between the file and the WAL.
-    pub(crate) fn missing_log(&self) -> Error {
+    pub(crate) fn missing_wal(&self) -> Error {
         // The file is in the folder of the database, beside that of the WAL.
         let folder = self.path.ancestors().nth(2).unwrap_or(&self.path);
         Error::MissingLog {
-            path: folder.join(LOG_FOLDER),
+            path: folder.join(WAL_FOLDER),
             databases: vec![self.database.clone()],
         }
     }
 
     /// Returns the error for using a closed file.
     #[cold]
-    pub(crate) fn gone(&self) -> Error {
+    pub(crate) fn closed_error(&self) -> Error {
         if self.status.load(Ordering::Acquire) == DELETED {
             Error::DatabaseDeleted(self.database.clone())
         } else {
@@ -80,7 +80,7 @@ impl Identity {
         if self.is_open() {
             Ok(())
         } else {
-            Err(self.gone())
+            Err(self.closed_error())
         }
     }
 

@@ -169,9 +169,9 @@ impl<'p> Leaf<'p> {
     /// Returns the range of a value that needs no check, without reading it.
     #[inline]
     pub fn verified_value(self, row: usize) -> Option<std::ops::Range<usize>> {
-        let place =
+        let span =
             self.field_start(self.len + row).checked_add(4)?..self.field_start(self.len + row + 1);
-        (self.page[1] == VERIFIED && self.page.get(place.clone()).is_some()).then_some(place)
+        (self.page[1] == VERIFIED && self.page.get(span.clone()).is_some()).then_some(span)
     }
 
     /// Returns the checksum and the value of the row with this key.

@@ -39,7 +39,7 @@ use self::cursor::Span;
 use self::free_list::FreeList;
 use self::header::Header;
 pub(crate) use self::header::has_header;
-pub(crate) use self::identity::Identity;
+pub(crate) use self::identity::FileIdentity;
 use self::page_file::PageFile;
 pub(crate) use self::tree::Tree;
 use self::update::{Abort, Batch, Edit};
@@ -49,14 +49,14 @@ use crate::fs::Backing;
 use crate::ids::TableId;
 use crate::memory::MemoryBudget;
 use crate::memtable::Memtable;
-use crate::metadata::LOG_KEY;
+use crate::metadata::WAL_POSITION_KEY;
 use crate::rows::{Direction, DuplicateKey, KeyRange, Row, split_row_key, to_row_key};
 use crate::sync::lock;
 use crate::write_set::Writes;
 
 /// Returns whether a file was closed with everything in it, so that nothing of it is in the WAL alone.
 pub(crate) fn was_closed(file: &dyn Backing) -> io::Result<bool> {
-    Ok(!Header::read(file)?.is_open())
+    Ok(!Header::read(file)?.is_dirty())
 }
 
 /// The tables whose rows go into [packed] leaves. Readers need not know them.
@@ -76,19 +76,19 @@ impl PackedTables {
 }
 
 /// One open file.
-pub(crate) struct Engine {
-    pub(crate) identity: Arc<Identity>,
+pub(crate) struct BTreeFile {
+    pub(crate) identity: Arc<FileIdentity>,
     file: Arc<PageFile>,
     writer: Mutex<Writer>,
     /// A copy of the dirty flag, which transactions read without the writer's lock.
-    is_marked: AtomicBool,
+    is_dirty: AtomicBool,
     read_only: bool,
 }
 
-impl Engine {
+impl BTreeFile {
     /// Opens a file, which may be empty. It writes nothing, also after a crash.
     pub(crate) fn open(
-        identity: Identity,
+        identity: FileIdentity,
         file: Arc<dyn Backing>,
         memory: &Arc<MemoryBudget>,
         read_only: bool,
@@ -103,23 +103,23 @@ impl Engine {
         Ok(Self {
             identity,
             file,
-            is_marked: AtomicBool::new(writer.is_marked()),
+            is_dirty: AtomicBool::new(writer.is_dirty()),
             writer: Mutex::new(writer),
             read_only,
         })
     }
 
     /// Returns the dirty flag.
-    pub(crate) fn is_marked(&self) -> bool {
-        self.is_marked.load(Ordering::Acquire)
+    pub(crate) fn is_dirty(&self) -> bool {
+        self.is_dirty.load(Ordering::Acquire)
     }
 
     /// Sets the dirty flag durably. From then on the WAL may be ahead of the file.
-    pub(crate) fn mark(&self) -> Result<(), Error> {
-        if !self.is_marked() {
+    pub(crate) fn mark_dirty(&self) -> Result<(), Error> {
+        if !self.is_dirty() {
             let mut writer = lock(&self.writer);
-            writer.mark(&*self.file.backing()?, true)?;
-            self.is_marked.store(true, Ordering::Release);
+            writer.mark_dirty(&*self.file.backing()?, true)?;
+            self.is_dirty.store(true, Ordering::Release);
         }
         Ok(())
     }
@@ -142,7 +142,8 @@ impl Engine {
 
     /// Returns the row with the file's WAL position. Files of format 1 have none.
     pub(crate) fn wal_position(&self) -> Result<Option<Vec<u8>>, Error> {
-        self.tree()?.get(&to_row_key(TableId::META, LOG_KEY))
+        self.tree()?
+            .get(&to_row_key(TableId::META, WAL_POSITION_KEY))
     }
 
     /// Returns the bytes of all pages of the last commit.
@@ -237,7 +238,7 @@ impl Engine {
     }
 
     fn commit(&self, batch: Batch<'_, '_>) -> Result<ControlFlow<DuplicateKey, Arc<Tree>>, Error> {
-        self.mark()?;
+        self.mark_dirty()?;
         let mut writer = lock(&self.writer);
         match writer.commit(batch) {
             Ok(()) => Ok(ControlFlow::Continue(Arc::clone(&writer.tree))),

@@ -20,8 +20,8 @@ impl PinnedValue {
         let (row, true) = leaf.search(key) else {
             return None;
         };
-        let place = leaf.verified_value(row)?;
-        Some(Self(page, place))
+        let span = leaf.verified_value(row)?;
+        Some(Self(page, span))
     }
 
     #[inline]
@@ -80,7 +80,7 @@ fn descend_unpinned(
     table: TableId,
     keys: &[&[u8]],
     pages: &[Option<Page>],
-    places: &mut [PageRef],
+    spans: &mut [PageRef],
 ) -> bool {
     let branches = pages.iter().enumerate().filter_map(|(index, page)| {
         Some((
@@ -93,7 +93,7 @@ fn descend_unpinned(
         children[index] = with_row_key(table, keys[index], |key| branch.find(key));
     }
     for (index, branch) in branches.clone() {
-        places[index] = branch.child(children[index]);
+        spans[index] = branch.child(children[index]);
     }
     branches.count() > 0
 }

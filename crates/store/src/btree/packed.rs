@@ -178,23 +178,23 @@ fn patch(buffer: &mut [u8], start: usize, bytes: &[u8]) -> Option<usize> {
     match (buffer.get_mut(start..end)?, bytes) {
         (_, []) => {}
         // Two overlapping copies of a fixed length take no call.
-        (place, _) if bytes.len() < 4 => {
+        (span, _) if bytes.len() < 4 => {
             for at in [0, bytes.len() / 2, bytes.len() - 1] {
-                place[at] = bytes[at];
+                span[at] = bytes[at];
             }
         }
-        (place, _) if bytes.len() <= 8 => copy_ends::<4>(bytes, place),
-        (place, _) if bytes.len() <= 16 => copy_ends::<8>(bytes, place),
-        (place, _) => place.copy_from_slice(bytes),
+        (span, _) if bytes.len() <= 8 => copy_ends::<4>(bytes, span),
+        (span, _) if bytes.len() <= 16 => copy_ends::<8>(bytes, span),
+        (span, _) => span.copy_from_slice(bytes),
     }
     Some(end)
 }
 
 #[inline]
-fn copy_ends<const N: usize>(bytes: &[u8], place: &mut [u8]) {
+fn copy_ends<const N: usize>(bytes: &[u8], span: &mut [u8]) {
     let last = bytes.len() - N;
-    place[..N].copy_from_slice(&bytes[..N]);
-    place[last..last + N].copy_from_slice(&bytes[last..]);
+    span[..N].copy_from_slice(&bytes[..N]);
+    span[last..last + N].copy_from_slice(&bytes[last..]);
 }
 
 /// Reads the numbers of a row, and returns the own bytes of its key and value.

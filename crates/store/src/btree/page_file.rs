@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
-use super::Identity;
+use super::FileIdentity;
 use super::leaf::Leaf;
 use super::page::{PageRef, offset_of};
 use super::read_ahead::RandomReadAhead;
@@ -21,7 +21,7 @@ const UNCHECKED_BYTES: u64 = 1 << 20;
 pub(super) type Page = Arc<[u8]>;
 
 pub(super) struct PageFile {
-    pub identity: Arc<Identity>,
+    pub identity: Arc<FileIdentity>,
     /// `None` after closing: a remaining snapshot does not keep the file open.
     backing: Mutex<Option<Arc<dyn Backing>>>,
     pub memory: Arc<MemoryBudget>,
@@ -32,7 +32,7 @@ pub(super) struct PageFile {
 
 impl PageFile {
     pub fn new(
-        identity: Arc<Identity>,
+        identity: Arc<FileIdentity>,
         backing: Arc<dyn Backing>,
         memory: Arc<MemoryBudget>,
     ) -> Self {
@@ -49,7 +49,7 @@ impl PageFile {
     pub fn backing(&self) -> Result<Arc<dyn Backing>, Error> {
         lock(&self.backing)
             .clone()
-            .ok_or_else(|| self.identity.gone())
+            .ok_or_else(|| self.identity.closed_error())
     }
 
     pub fn close(&self) -> Option<Arc<dyn Backing>> {
@@ -124,7 +124,7 @@ impl PageFile {
     pub fn damaged(&self, at: PageRef) -> Error {
         // Closing cuts off the pages that only older snapshots have.
         if !self.identity.is_open() {
-            return self.identity.gone();
+            return self.identity.closed_error();
         }
         self.identity.corrupted(format!(
             "the page at byte {} does not match its checksum",

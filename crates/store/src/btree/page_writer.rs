@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::Identity;
+use super::FileIdentity;
 use super::free_list::FreeList;
 use super::page::{BLOCK_BYTES, PageRef, checksum, offset_of, used_bytes};
 use crate::error::Error;
@@ -12,7 +12,7 @@ const BUFFER_BYTES: usize = 128 << 10;
 
 pub(super) struct PageWriter<'a> {
     file: &'a dyn Backing,
-    identity: &'a Identity,
+    identity: &'a FileIdentity,
     /// The blocks that the new tree does not use.
     pub free: FreeList,
     /// Those of them that no earlier tree needs.
@@ -27,7 +27,7 @@ pub(super) struct PageWriter<'a> {
 impl<'a> PageWriter<'a> {
     pub const fn new(
         file: &'a dyn Backing,
-        identity: &'a Identity,
+        identity: &'a FileIdentity,
         free: FreeList,
         writable: FreeList,
     ) -> Self {

@@ -5,7 +5,7 @@
 pub(super) struct RowBuffer {
     pub bytes: Vec<u8>,
     /// For each row: where its key starts, where its value starts, and where that ends.
-    pub places: Vec<[usize; 3]>,
+    pub spans: Vec<[usize; 3]>,
 }
 
 impl RowBuffer {
@@ -14,35 +14,35 @@ impl RowBuffer {
         let start = self.bytes.len();
         self.bytes.extend_from_slice(key);
         self.bytes.extend_from_slice(value);
-        self.places
+        self.spans
             .push([start, start + key.len(), self.bytes.len()]);
     }
 
     pub const fn len(&self) -> usize {
-        self.places.len()
+        self.spans.len()
     }
 
     #[inline]
     pub fn key(&self, row: usize) -> &[u8] {
-        let [start, end, _] = self.places[row];
+        let [start, end, _] = self.spans[row];
         &self.bytes[start..end]
     }
 
     #[inline]
     pub fn value(&self, row: usize) -> &[u8] {
-        let [_, start, end] = self.places[row];
+        let [_, start, end] = self.spans[row];
         &self.bytes[start..end]
     }
 
     /// Returns the length of a row's key and value.
     pub fn row_bytes(&self, row: usize) -> usize {
-        let [start, _, end] = self.places[row];
+        let [start, _, end] = self.spans[row];
         end - start
     }
 
     /// Returns the length of all rows from this one on.
     pub fn bytes_from(&self, row: usize) -> usize {
-        self.places
+        self.spans
             .get(row)
             .map_or(0, |[start, ..]| self.bytes.len() - start)
     }
@@ -50,14 +50,14 @@ impl RowBuffer {
     pub fn remove_first(&mut self, count: usize) {
         let removed = self.bytes.len() - self.bytes_from(count);
         self.bytes.drain(..removed);
-        self.places.drain(..count);
-        for offset in self.places.as_flattened_mut() {
+        self.spans.drain(..count);
+        for offset in self.spans.as_flattened_mut() {
             *offset -= removed;
         }
     }
 
     pub fn clear(&mut self) {
         self.bytes.clear();
-        self.places.clear();
+        self.spans.clear();
     }
 }

@@ -20,7 +20,7 @@ use super::page_file::{Page, read_page};
 use super::row_buffer::RowBuffer;
 use crate::fs::Backing;
 use crate::ids::TableId;
-use crate::metadata::LOG_KEY;
+use crate::metadata::WAL_POSITION_KEY;
 use crate::rows::{open_row_value, split_row_key};
 
 /// Set in the numbers of node-local tables.
@@ -33,7 +33,7 @@ const LOST_BYTES_MAX: usize = 32 << 20;
 
 /// One result of the scan.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Found<'p> {
+pub(crate) enum Finding<'p> {
     /// An intact row: its key, its value, and whether it is certainly the latest version.
     Row(&'p [u8], &'p [u8], bool),
     /// A row that does not match its checksum: its key, which may be damaged as well.
@@ -42,7 +42,7 @@ pub(crate) enum Found<'p> {
     Lost(Option<&'p [u8]>, Option<&'p [u8]>),
 }
 
-type Take<'t, E> = dyn FnMut(Found<'_>) -> Result<(), E> + 't;
+type Take<'t, E> = dyn FnMut(Finding<'_>) -> Result<(), E> + 't;
 
 /// A file whose rows are read.
 pub(crate) struct Scan<'f> {
@@ -56,10 +56,10 @@ pub(crate) struct Scan<'f> {
 }
 
 /// A bit for each block that was looked at.
-struct Seen(Vec<u64>);
+struct VisitedBlocks(Vec<u64>);
 
 #[allow(clippy::cast_possible_truncation)] // The file has fewer blocks than memory has bits.
-impl Seen {
+impl VisitedBlocks {
     fn new(blocks: u64) -> Self {
         Self(vec![0; blocks.div_ceil(64) as usize])
     }
@@ -78,16 +78,16 @@ impl Seen {
 }
 
 /// The state of the tree walk.
-struct Followed {
-    seen: Seen,
+struct TreeWalk {
+    seen: VisitedBlocks,
     /// The remaining depth limit at the leaves.
     leaves_at: Option<usize>,
-    lost: Vec<Lost>,
+    lost: Vec<LostRange>,
     lost_bytes: usize,
 }
 
 /// A run of adjacent unreadable pages.
-struct Lost {
+struct LostRange {
     start: Option<Vec<u8>>,
     end: Option<Vec<u8>>,
     /// The remaining depth limit at the highest of them.
@@ -95,25 +95,25 @@ struct Lost {
 }
 
 /// Returns whether a key is in one of the lost ranges, which are in order.
-fn is_lost(lost: &[Lost], key: &[u8]) -> bool {
-    let before = |lost: &Lost| lost.end.as_deref().is_some_and(|end| end < key);
+fn is_lost(lost: &[LostRange], key: &[u8]) -> bool {
+    let before = |lost: &LostRange| lost.end.as_deref().is_some_and(|end| end < key);
     let lost = lost.get(lost.partition_point(before));
     lost.is_some_and(|lost| is_within(key, (lost.start.as_deref(), lost.end.as_deref())))
 }
 
 /// Calls `take` unless the row's key is unwanted, which means that it is misplaced or stale.
 fn take_wanted<E>(
-    found: Found<'_>,
+    found: Finding<'_>,
     is_wanted: impl Fn(&[u8]) -> bool,
     take: &mut Take<'_, E>,
 ) -> Result<(), E> {
     match found {
-        Found::Row(key, ..) | Found::Damaged(key) if !is_wanted(key) => Ok(()),
+        Finding::Row(key, ..) | Finding::Damaged(key) if !is_wanted(key) => Ok(()),
         found => take(found),
     }
 }
 
-impl Followed {
+impl TreeWalk {
     fn add_lost(&mut self, (start, end): Fences<'_>, levels: usize) {
         let is_full = self.lost_bytes >= LOST_BYTES_MAX;
         if let Some(last) = self.lost.last_mut()
@@ -124,8 +124,8 @@ impl Followed {
             return;
         }
         let keys = [start, end].into_iter().flatten();
-        self.lost_bytes += size_of::<Lost>() + keys.map(<[u8]>::len).sum::<usize>();
-        self.lost.push(Lost {
+        self.lost_bytes += size_of::<LostRange>() + keys.map(<[u8]>::len).sum::<usize>();
+        self.lost.push(LostRange {
             start: start.map(<[u8]>::to_vec),
             end: end.map(<[u8]>::to_vec),
             levels,
@@ -137,7 +137,7 @@ impl<'f> Scan<'f> {
     /// Finds the last commit of a file.
     pub(crate) fn new(file: &'f dyn Backing) -> Option<Self> {
         let header = Header::read(file).unwrap_or(Header::BLANK);
-        let was_closed = header.is_sound() && !header.is_open();
+        let was_closed = header.is_sound() && !header.is_dirty();
         let mut commits = [header, header.flipped()]
             .iter()
             .filter_map(|header| header.commit(file))
@@ -215,32 +215,32 @@ impl<'f> Scan<'f> {
 
     /// Calls `take` with every result.
     pub(crate) fn rows<E>(&self, take: &mut Take<'_, E>) -> Result<(), E> {
-        let mut followed = Followed {
-            seen: Seen::new(self.blocks),
+        let mut walk = TreeWalk {
+            seen: VisitedBlocks::new(self.blocks),
             leaves_at: None,
             lost: Vec::new(),
             lost_bytes: 0,
         };
         let mut count = 0;
-        let mut take_one = |found: Found<'_>| {
-            count += u64::from(!matches!(found, Found::Row(.., false)));
+        let mut take_one = |found: Finding<'_>| {
+            count += u64::from(!matches!(found, Finding::Row(.., false)));
             take(found)
         };
         if let Some(root) = self.commit.and_then(|commit| commit.root) {
             let all = (None, None);
-            self.follow(root, all, LEVELS_MAX, &mut followed, &mut take_one)?;
+            self.follow(root, all, LEVELS_MAX, &mut walk, &mut take_one)?;
         } else {
-            followed.add_lost((None, None), LEVELS_MAX);
+            walk.add_lost((None, None), LEVELS_MAX);
         }
-        let Followed {
+        let TreeWalk {
             seen,
             leaves_at,
             lost,
             ..
-        } = followed;
+        } = walk;
         if lost.iter().any(|lost| Some(lost.levels) != leaves_at) {
-            let counts = |place| self.free.as_ref().is_none_or(|free| !free.contains(place));
-            let is_wanted = |place| !seen.contains(place) && counts(place);
+            let counts = |block| self.free.as_ref().is_none_or(|free| !free.contains(block));
+            let is_wanted = |block| !seen.contains(block) && counts(block);
             self.others(&is_wanted, self.free.is_some(), &mut |found| {
                 take_wanted(found, |key| is_lost(&lost, key), &mut take_one)
             })?;
@@ -248,16 +248,16 @@ impl<'f> Scan<'f> {
         if self.free.is_some() && self.commit.is_some_and(|commit| commit.rows <= count) {
             return Ok(()); // All rows below the damaged pages were recovered.
         }
-        for Lost { start, end, .. } in lost {
-            take(Found::Lost(start.as_deref(), end.as_deref()))?;
+        for LostRange { start, end, .. } in lost {
+            take(Finding::Lost(start.as_deref(), end.as_deref()))?;
         }
         Ok(())
     }
 
     /// Calls `take` with the stale rows in free pages.
-    pub(crate) fn former_rows<E>(&self, take: &mut Take<'_, E>) -> Result<(), E> {
-        let counts = |place| self.free.as_ref().is_some_and(|free| !free.contains(place));
-        self.others(&|place| !counts(place), false, take)
+    pub(crate) fn stale_rows<E>(&self, take: &mut Take<'_, E>) -> Result<(), E> {
+        let counts = |block| self.free.as_ref().is_some_and(|free| !free.contains(block));
+        self.others(&|block| !counts(block), false, take)
     }
 
     /// Takes the rows of a page and of those below it.
@@ -266,17 +266,17 @@ impl<'f> Scan<'f> {
         at: PageRef,
         (start, end): Fences<'_>,
         levels: usize,
-        followed: &mut Followed,
+        walk: &mut TreeWalk,
         take: &mut Take<'_, E>,
     ) -> Result<(), E> {
-        let page = (!followed.seen.contains(at.block))
+        let page = (!walk.seen.contains(at.block))
             .then(|| self.read(at.block, at.blocks))
             .flatten();
-        followed.seen.add(at);
+        walk.seen.add(at);
         let page = page.as_deref().unwrap_or_default();
         match page.first().filter(|_| at.matches(page)) {
             Some(&(LEAF | WIDE_LEAF | PACKED)) => {
-                followed.leaves_at = Some(levels);
+                walk.leaves_at = Some(levels);
                 take_leaf(page, true, take)
             }
             Some(&BRANCH) if levels > 0 => {
@@ -286,7 +286,7 @@ impl<'f> Scan<'f> {
                         branch.child(index),
                         branch.fences(index, (start, end)),
                         levels - 1,
-                        followed,
+                        walk,
                         take,
                     )
                 })
@@ -294,12 +294,12 @@ impl<'f> Scan<'f> {
             _ => {
                 let leaf = DamagedLeaf::new(page, (start, end));
                 if leaf.has_rows || leaf.has_all {
-                    take_leaf(page, !leaf.is_former, &mut |found| {
+                    take_leaf(page, !leaf.is_stale, &mut |found| {
                         take_wanted(found, |key| is_within(key, (start, end)), take)
                     })?;
                 }
-                if !leaf.has_all || leaf.is_former {
-                    followed.add_lost((start, end), levels);
+                if !leaf.has_all || leaf.is_stale {
+                    walk.add_lost((start, end), levels);
                 }
                 Ok(())
             }
@@ -343,7 +343,7 @@ impl<'f> Scan<'f> {
 
 /// Returns the file's WAL record count, big-endian, if this leaf has that row.
 fn wal_position(page: &[u8]) -> Option<Vec<u8>> {
-    let is_position = |key: &[u8]| split_row_key(key) == Some((TableId::META, LOG_KEY));
+    let is_position = |key: &[u8]| split_row_key(key) == Some((TableId::META, WAL_POSITION_KEY));
     let (key, value) = Leaf::new(page)
         .rows()
         .flatten()
@@ -358,19 +358,19 @@ struct DamagedLeaf {
     /// Whether all rows can be delimited, and lie in the leaf's key range.
     has_all: bool,
     /// Whether all rows are intact. Then the page is stale: the disk lost its last write.
-    is_former: bool,
+    is_stale: bool,
 }
 
 impl DamagedLeaf {
     fn new(page: &[u8], (start, end): Fences<'_>) -> Self {
-        let (mut has_rows, mut has_all, mut is_former) = (false, true, true);
+        let (mut has_rows, mut has_all, mut is_stale) = (false, true, true);
         let mut last = start;
         let mut count = 0;
         let rows = Leaf::new(page).rows().collect::<Vec<_>>();
         for entry in rows.iter().map(Option::as_ref) {
             let is_whole = entry.is_some_and(|(key, value)| open_row_value(key, value).is_some());
             has_rows |= is_whole;
-            is_former &= is_whole;
+            is_stale &= is_whole;
             let key = entry.map(|(key, _)| &key[..]);
             has_all &= key.is_some_and(|key| last.is_none_or(|last| last < key));
             last = key.or(last);
@@ -381,7 +381,7 @@ impl DamagedLeaf {
         Self {
             has_rows,
             has_all,
-            is_former,
+            is_stale,
         }
     }
 }
@@ -392,19 +392,19 @@ fn take_leaf<E>(page: &[u8], is_certain: bool, take: &mut Take<'_, E>) -> Result
         let (leaf, mut rows) = (PackedLeaf::new(page), RowBuffer::default());
         leaf.decode(0..leaf.groups(), &mut rows);
         return (0..rows.len())
-            .try_for_each(|row| take(Found::Row(rows.key(row), rows.value(row), is_certain)));
+            .try_for_each(|row| take(Finding::Row(rows.key(row), rows.value(row), is_certain)));
     }
     for (ref key, value) in Leaf::new(page).rows().flatten() {
         take(match open_row_value(key, value) {
-            Some(value) => Found::Row(key, value, is_certain),
-            None => Found::Damaged(key),
+            Some(value) => Finding::Row(key, value, is_certain),
+            None => Finding::Damaged(key),
         })?;
     }
     Ok(())
 }
 
 #[cfg(test)]
-pub(crate) mod places;
+pub(crate) mod page_map;
 
 #[cfg(test)]
 mod tests;

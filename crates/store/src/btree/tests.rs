@@ -8,7 +8,7 @@ use proptest::prelude::*;
 use super::page::BLOCK_BYTES;
 use super::*;
 use crate::fs::{Folder, MemoryFolder, OpenMode};
-use crate::rows::is_void;
+use crate::rows::is_empty_range;
 
 type Model = BTreeMap<Vec<u8>, Vec<u8>>;
 type Edits = BTreeMap<Vec<u8>, Option<Vec<u8>>>;
@@ -22,9 +22,9 @@ fn file() -> Arc<dyn Backing> {
 }
 
 /// With pinned branches, but too little for a cache, so that a page that is reused too early shows.
-fn open(file: &Arc<dyn Backing>) -> Engine {
-    Engine::open(
-        Identity::new("d".to_owned(), "f".into()),
+fn open(file: &Arc<dyn Backing>) -> BTreeFile {
+    BTreeFile::open(
+        FileIdentity::new("d".to_owned(), "f".into()),
         Arc::clone(file),
         &MemoryBudget::new(32 << 10),
         false,
@@ -44,19 +44,19 @@ fn key(table: u32, number: u32) -> Vec<u8> {
     .concat()
 }
 
-fn commit(engine: &Engine, cleared: &[Span], edits: &Edits) -> Arc<Tree> {
+fn commit(btree: &BTreeFile, cleared: &[Span], edits: &Edits) -> Arc<Tree> {
     let edits = &mut edits
         .iter()
         .map(|(key, value)| Edit::Write(key.clone(), value.as_deref()));
     let packed = &PackedTables([PACKED, PACKED + 1].map(TableId::new).into());
-    let tree = engine
+    let tree = btree
         .commit_all(Batch {
             cleared,
             edits,
             packed,
         })
         .unwrap();
-    engine.check_free_list().unwrap();
+    btree.check_free_list().unwrap();
     tree
 }
 
@@ -90,8 +90,8 @@ fn run() -> impl Strategy<Value = (u32, u32, u32, u32, Option<u32>)> {
 }
 
 fn bound() -> impl Strategy<Value = Bound<(u32, u32)>> {
-    let place = || (PLAIN..PLAIN + 4, 0..4_000_u32);
-    prop_oneof![1 => Just(Bound::Unbounded), 4 => place().prop_map(Bound::Included), 4 => place().prop_map(Bound::Excluded)]
+    let span = || (PLAIN..PLAIN + 4, 0..4_000_u32);
+    prop_oneof![1 => Just(Bound::Unbounded), 4 => span().prop_map(Bound::Included), 4 => span().prop_map(Bound::Excluded)]
 }
 
 proptest! {
@@ -100,10 +100,10 @@ proptest! {
     #[test]
     fn trees_are_as_the_model(batches in prop::collection::vec((prop::collection::vec(run(), 0..5), [bound(), bound()], 0..8_u8), 1..14)) {
         let (file, mut model, mut held) = (file(), Model::new(), Vec::new());
-        let mut engine = open(&file);
+        let mut btree = open(&file);
         for (runs, bounds, choice) in batches {
             let bounds = bounds.map(|bound| bound.map(|(table, number)| key(table, number)));
-            let range = Some(KeyRange::from(bounds.each_ref().map(|bound| bound.as_ref().map(Vec::as_slice)))).filter(|range| !is_void(*range));
+            let range = Some(KeyRange::from(bounds.each_ref().map(|bound| bound.as_ref().map(Vec::as_slice)))).filter(|range| !is_empty_range(*range));
             let cleared = range.filter(|_| choice < 2);
             model.retain(|key, _| cleared.is_none_or(|range| !std::ops::RangeBounds::<[u8]>::contains(&range, &key[..])));
             let mut edits = Edits::new();
@@ -115,7 +115,7 @@ proptest! {
                     edits.insert(key(table, number), value);
                 }
             }
-            let tree = commit(&engine, cleared.map(Span::new).as_slice(), &edits);
+            let tree = commit(&btree, cleared.map(Span::new).as_slice(), &edits);
             for (key, value) in edits {
                 assert!(tree.get(&key).unwrap() == value);
                 match value {
@@ -135,8 +135,8 @@ proptest! {
                 4 => drop(held.remove(0)),
                 5 => {
                     held.clear();
-                    engine.close(false, true).unwrap();
-                    engine = open(&file);
+                    btree.close(false, true).unwrap();
+                    btree = open(&file);
                 }
                 _ => drop(held.pop()),
             }
@@ -156,10 +156,10 @@ proptest! {
 #[test]
 fn rows_that_are_appended_one_commit_at_a_time_fill_their_pages() {
     let file = file();
-    let engine = open(&file);
+    let btree = open(&file);
     for number in 0..1_000 {
         commit(
-            &engine,
+            &btree,
             &[],
             &[
                 (key(PLAIN, 2 * number), Some(vec![1; 180])),
@@ -173,39 +173,39 @@ fn rows_that_are_appended_one_commit_at_a_time_fill_their_pages() {
 }
 
 #[test]
-fn packed_rows_take_what_differs() {
-    let engine = open(&file());
+fn packed_rows_store_only_differences() {
+    let btree = open(&file());
     commit(
-        &engine,
+        &btree,
         &[],
         &(0..100_000)
             .map(|number| (key(PACKED, 2 * number), Some(vec![1; 20])))
             .collect(),
     );
-    assert!(engine.used_bytes().unwrap() < 350_000);
+    assert!(btree.used_bytes().unwrap() < 350_000);
 }
 
 #[test]
 fn leaves_are_merged_when_rows_are_removed() {
-    let engine = open(&file());
+    let btree = open(&file());
     let keys = (0..4_000)
         .map(|number| key(PLAIN, number))
         .collect::<Vec<_>>();
     commit(
-        &engine,
+        &btree,
         &[],
         &keys
             .iter()
             .map(|key| (key.clone(), Some(vec![1; 180])))
             .collect(),
     );
-    let full = engine.used_bytes().unwrap();
+    let full = btree.used_bytes().unwrap();
     for leaf in keys.chunks(20).rev() {
         commit(
-            &engine,
+            &btree,
             &[],
             &leaf[1..].iter().map(|key| (key.clone(), None)).collect(),
         );
     }
-    assert!(engine.used_bytes().unwrap() < full / 4);
+    assert!(btree.used_bytes().unwrap() < full / 4);
 }

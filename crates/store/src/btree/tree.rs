@@ -94,8 +94,8 @@ impl Tree {
         Ok(Child::Pinned(parent.pin_child(index, page)))
     }
 
-    /// Calls `look` if there is a row with this key: with its value, or with `None` if that is damaged.
-    pub fn find(&self, key: &[u8], look: &mut dyn FnMut(Option<&[u8]>)) -> Result<(), Error> {
+    /// Calls `visitor` if there is a row with this key: with its value, or with `None` if that is damaged.
+    pub fn find(&self, key: &[u8], visitor: &mut dyn FnMut(Option<&[u8]>)) -> Result<(), Error> {
         let Some(root) = self.commit.root else {
             return Ok(());
         };
@@ -111,7 +111,7 @@ impl Tree {
                     let leaf = Leaf::new(&page);
                     if let (row, true) = leaf.search(key) {
                         prefetch_start::<VALUE_LINES>(leaf.stored_value(row));
-                        look(leaf.checked_value(row, key));
+                        visitor(leaf.checked_value(row, key));
                     }
                     return Ok(());
                 }
@@ -120,7 +120,7 @@ impl Tree {
                     let visited = leaf.visit(leaf.find_group(key), |found, value| {
                         let is_before = is_less(found, key);
                         if !is_before && found == key {
-                            look(Some(value));
+                            visitor(Some(value));
                         }
                         is_before
                     });

@@ -14,12 +14,12 @@ use super::{PackedTables, Tree};
 use crate::error::Error;
 use crate::ids::TableId;
 use crate::memory::Reuse;
-use crate::memtable::MemoryRow;
+use crate::memtable::MemtableRow;
 use crate::rows::{DuplicateKey, Row, is_less, split_row_key};
 
 /// The new value of a row, or its removal.
 pub(super) enum Edit<'a> {
-    Memtable(MemoryRow),
+    Memtable(MemtableRow),
     Write(Vec<u8>, Option<&'a [u8]>),
     /// There must be no such row yet.
     Insert(Row<'a>),

@@ -65,7 +65,7 @@ impl Writer {
             && spare.number > commit.number
         {
             // In an open file, it is a commit that a crash has interrupted.
-            if !header.is_open() && spare.free_list.is_some() {
+            if !header.is_dirty() && spare.free_list.is_some() {
                 return Err(corrupted("its header is damaged"));
             }
             header = header.with_spare(&commit);
@@ -81,13 +81,13 @@ impl Writer {
         })
     }
 
-    pub const fn is_marked(&self) -> bool {
-        self.header.is_open()
+    pub const fn is_dirty(&self) -> bool {
+        self.header.is_dirty()
     }
 
     /// Sets or clears the dirty flag, durably.
-    pub fn mark(&mut self, backing: &dyn Backing, is_open: bool) -> Result<(), Error> {
-        let header = self.header.with_open(is_open);
+    pub fn mark_dirty(&mut self, backing: &dyn Backing, is_dirty: bool) -> Result<(), Error> {
+        let header = self.header.with_dirty(is_dirty);
         if header != self.header || self.is_header_stale {
             self.write_header(backing, &header)?;
             (self.header, self.is_header_stale) = (header, false);
@@ -113,7 +113,7 @@ impl Writer {
     pub fn sync_header(&mut self, backing: &dyn Backing) -> Result<(), Error> {
         // After a failed sync, only another write makes it dirty again.
         self.is_header_stale = true;
-        match self.mark(backing, self.is_marked()) {
+        match self.mark_dirty(backing, self.is_dirty()) {
             // A database on a full disk can still be read.
             Err(_) if !self.has_failed_sync => backing
                 .sync()
@@ -127,11 +127,11 @@ impl Writer {
         &mut self,
         backing: &dyn Backing,
         commit: &Commit,
-        is_open: bool,
+        is_dirty: bool,
     ) -> Result<(), Error> {
         let prepared = self.header.with_spare(commit);
         self.write_header(backing, &prepared)?;
-        let committed = prepared.flipped().with_open(is_open);
+        let committed = prepared.flipped().with_dirty(is_dirty);
         self.write_header(backing, &committed)?;
         (self.header, self.is_header_stale) = (committed, false);
         Ok(())
@@ -140,7 +140,7 @@ impl Writer {
     pub fn commit(&mut self, batch: Batch<'_, '_>) -> Result<(), Abort> {
         let file = Arc::clone(&self.tree.file);
         let backing = &*file.backing()?;
-        self.mark(backing, true)?;
+        self.mark_dirty(backing, true)?;
         if self.header.is_of_redb() {
             // Its slot needs a page outside of the tree, which counts as free.
             let commit = self.tree.commit;
@@ -182,7 +182,7 @@ impl Writer {
             pages.free.insert(extent);
         }
         let mut page = pages.free.encode(&commit);
-        push_own_rows(&Tree::new(&self.tree.file, commit), &mut page)?;
+        push_system_rows(&Tree::new(&self.tree.file, commit), &mut page)?;
         let free_list = pages.write(&mut page)?;
         pages.flush()?;
         (commit.free_list, commit.blocks) = (Some(free_list), pages.free.end());
@@ -204,7 +204,7 @@ impl Writer {
 
     /// Clears the dirty flag, and cuts off its free end if it was written.
     pub fn close(&mut self, backing: &dyn Backing) -> Result<(), Error> {
-        self.mark(backing, false)?;
+        self.mark_dirty(backing, false)?;
         if self.free.is_some() && self.tree.commit.free_list.is_some() {
             truncate(backing, self.tree.commit.blocks, 0);
         }
@@ -223,7 +223,7 @@ fn truncate(backing: &dyn Backing, end: u64, slack_bytes: u64) {
 }
 
 /// Appends leaves with a copy of the system rows. Salvage could recover nothing without the catalog.
-fn push_own_rows(tree: &Tree, page: &mut Vec<u8>) -> Result<(), Error> {
+fn push_system_rows(tree: &Tree, page: &mut Vec<u8>) -> Result<(), Error> {
     let end = TableId::FIRST.to_bytes();
     let mut cursor = Cursor::new(
         tree,

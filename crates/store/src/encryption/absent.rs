@@ -19,7 +19,7 @@ impl MasterKeys {
         match self.0 {}
     }
 
-    pub(crate) fn is_file_whole(&self, _: &dyn Backing) -> io::Result<bool> {
+    pub(crate) fn has_intact_key(&self, _: &dyn Backing) -> io::Result<bool> {
         match self.0 {}
     }
 

@@ -41,7 +41,7 @@ impl MasterKeys {
     }
 
     /// Returns whether both copies of a file's data key are intact.
-    pub(crate) fn is_file_whole(&self, file: &dyn Backing) -> io::Result<bool> {
+    pub(crate) fn has_intact_key(&self, file: &dyn Backing) -> io::Result<bool> {
         Ok(Header::read(self, file)?.is_whole(self, file))
     }
 
@@ -182,7 +182,7 @@ mod tests {
 
     /// Reads and writes at any place do what they do to a file that is not encrypted.
     #[test]
-    fn it_holds_what_any_file_would() {
+    fn an_encrypted_file_behaves_like_a_plain_one() {
         let plain = file();
         let raw = file();
         let encrypted = keys(1).create_file(Arc::clone(&raw)).unwrap();
@@ -216,7 +216,7 @@ mod tests {
     }
 
     #[test]
-    fn it_opens_with_its_master_key_alone_which_can_be_another_later() {
+    fn a_file_opens_only_with_its_master_key_which_can_rotate() {
         let raw = file();
         let keys = keys(1);
         keys.create_file(Arc::clone(&raw))
@@ -263,14 +263,14 @@ mod tests {
     const DAMAGED_BYTES: u64 = 32 << 10;
 
     #[test]
-    fn one_of_the_two_places_is_enough_and_is_not_lost_together_with_the_other() {
+    fn one_key_slot_survives_local_damage() {
         let keys = keys(1);
         for start in (0..80 << 10).step_by(2048) {
             let raw = file();
             let content = 100 << 10;
             let encrypted = keys.create_file(Arc::clone(&raw)).unwrap();
             encrypted.write(content, b"sixteen bytes...").unwrap();
-            assert!(keys.is_file_whole(&*raw).unwrap());
+            assert!(keys.has_intact_key(&*raw).unwrap());
             raw.write(start, &vec![9; usize::try_from(DAMAGED_BYTES).unwrap()])
                 .unwrap();
             assert!(super::super::is_encrypted(&*raw).unwrap());
@@ -282,7 +282,7 @@ mod tests {
             let other = self::keys(2);
             other.add(1, &[1; 32]);
             other.renew_file(&*raw).unwrap();
-            assert!(other.is_file_whole(&*raw).unwrap());
+            assert!(other.has_intact_key(&*raw).unwrap());
             other.remove(1);
             other.open_file(raw).unwrap();
         }
@@ -320,7 +320,7 @@ mod tests {
 
     /// Also if one of the places was damaged before.
     #[test]
-    fn a_loss_of_power_while_the_key_is_written_again_leaves_it_in_one_place() {
+    fn a_power_loss_during_rewrapping_leaves_one_key_slot() {
         for damaged in [None, Some(0), Some(60 << 10)] {
             for writes in [1, 2] {
                 let keys = keys(1);
@@ -334,7 +334,7 @@ mod tests {
                 keys.renew_file(&failing).unwrap_err();
                 keys.open_file(Arc::clone(&raw)).unwrap();
                 keys.renew_file(&*raw).unwrap();
-                assert!(keys.is_file_whole(&*raw).unwrap());
+                assert!(keys.has_intact_key(&*raw).unwrap());
             }
         }
     }

@@ -19,7 +19,7 @@ use zeroize::Zeroizing;
 
 use super::keys::{MasterKeys, fill_randomly};
 use super::xts::KEY_BYTES;
-use super::{AROUND_BYTES, HEADERS_AT, MAGIC, START_BYTES, format_of};
+use super::{HEADERS_AT, MAGIC, OVERHEAD_BYTES, START_BYTES, format_of};
 use crate::fs::Backing;
 
 /// The offsets of one header format.
@@ -29,7 +29,7 @@ struct Layout {
     /// The header's length: whole pages, to preserve alignment.
     bytes: u64,
     /// The sectors with the key.
-    places: [u64; 2],
+    slots: [u64; 2],
     /// The offset of the key in a slot. Format 2 has the magic and the format before it.
     key_at: usize,
 }
@@ -38,7 +38,7 @@ const LAYOUTS: [Layout; 2] = [
     Layout {
         format: 1,
         bytes: 4096,
-        places: [512, 1024],
+        slots: [512, 1024],
         key_at: 0,
     },
     LAYOUT,
@@ -48,12 +48,12 @@ const LAYOUTS: [Layout; 2] = [
 const LAYOUT: Layout = Layout {
     format: 2,
     bytes: 64 << 10,
-    places: HEADERS_AT,
+    slots: HEADERS_AT,
     key_at: START_BYTES,
 };
 
 const SECTOR_BYTES: usize = 512;
-const WRAPPED_BYTES: usize = KEY_BYTES + AROUND_BYTES;
+const WRAPPED_BYTES: usize = KEY_BYTES + OVERHEAD_BYTES;
 /// The associated data of a wrapped key.
 const ASSOCIATED: &[u8] = b"file";
 
@@ -64,7 +64,7 @@ pub(super) struct Header {
     layout: &'static Layout,
     pub key: Key,
     /// The slot that the key was read from.
-    place: usize,
+    slot: usize,
 }
 
 fn invalid(detail: impl Into<String>) -> io::Error {
@@ -79,11 +79,11 @@ impl Header {
         let header = Self {
             layout: &LAYOUT,
             key,
-            place: 0,
+            slot: 0,
         };
         file.resize(header.bytes())?;
-        for place in [0, 1] {
-            header.write(keys, file, place)?;
+        for slot in [0, 1] {
+            header.write(keys, file, slot)?;
         }
         Ok(header)
     }
@@ -92,9 +92,9 @@ impl Header {
     pub fn read(keys: &MasterKeys, file: &dyn Backing) -> io::Result<Self> {
         // A key that decrypts proves the format.
         let mut found = LAYOUTS.iter().flat_map(|layout| {
-            [0, 1].into_iter().filter_map(move |place| {
-                let key = layout.read_key(keys, file, place).ok()?;
-                Some(Self { layout, key, place })
+            [0, 1].into_iter().filter_map(move |slot| {
+                let key = layout.read_key(keys, file, slot).ok()?;
+                Some(Self { layout, key, slot })
             })
         });
         if let Some(header) = found.next() {
@@ -107,7 +107,7 @@ impl Header {
         Ok(Self {
             layout,
             key,
-            place: 0,
+            slot: 0,
         })
     }
 
@@ -118,21 +118,21 @@ impl Header {
 
     /// Returns whether both slots have the key.
     pub fn is_whole(&self, keys: &MasterKeys, file: &dyn Backing) -> bool {
-        let other = self.layout.read_key(keys, file, 1 - self.place);
+        let other = self.layout.read_key(keys, file, 1 - self.slot);
         other.is_ok_and(|other| other == self.key)
     }
 
     /// Writes the key again, encrypted with the current master key.
     pub fn renew(&self, keys: &MasterKeys, file: &dyn Backing) -> io::Result<()> {
         // Write the known-good slot last: the other may be damaged, and a crash can tear the one being written.
-        for place in [1 - self.place, self.place] {
-            self.write(keys, file, place)?;
+        for slot in [1 - self.slot, self.slot] {
+            self.write(keys, file, slot)?;
             file.sync()?;
         }
         Ok(())
     }
 
-    fn write(&self, keys: &MasterKeys, file: &dyn Backing, place: usize) -> io::Result<()> {
+    fn write(&self, keys: &MasterKeys, file: &dyn Backing, slot: usize) -> io::Result<()> {
         let mut wrapped = Zeroizing::new(Vec::with_capacity(WRAPPED_BYTES));
         wrapped.extend_from_slice(&*self.key);
         keys.encrypt(ASSOCIATED, &mut wrapped, 0);
@@ -143,14 +143,14 @@ impl Header {
             start[MAGIC.len()..].copy_from_slice(&self.layout.format.to_le_bytes());
         }
         rest[..WRAPPED_BYTES].copy_from_slice(&wrapped);
-        file.write(self.layout.places[place], &sector)
+        file.write(self.layout.slots[slot], &sector)
     }
 }
 
 impl Layout {
-    fn read_key(&self, keys: &MasterKeys, file: &dyn Backing, place: usize) -> io::Result<Key> {
+    fn read_key(&self, keys: &MasterKeys, file: &dyn Backing, slot: usize) -> io::Result<Key> {
         let mut wrapped = [0; WRAPPED_BYTES];
-        file.read(self.places[place] + self.key_at as u64, &mut wrapped)?;
+        file.read(self.slots[slot] + self.key_at as u64, &mut wrapped)?;
         let found = keys.decrypt(ASSOCIATED, &wrapped).map(Zeroizing::new);
         let found = found.map_err(|reason| invalid(reason.to_string()))?;
         let mut key = Zeroizing::new([0; KEY_BYTES]);

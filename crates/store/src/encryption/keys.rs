@@ -9,22 +9,22 @@ use std::sync::{Arc, RwLock};
 use chacha20poly1305::aead::{AeadInOut, KeyInit};
 use chacha20poly1305::{Tag, XChaCha20Poly1305, XNonce};
 
-use super::AROUND_BYTES;
+use super::OVERHEAD_BYTES;
 
 /// The length of a master key.
 const KEY_BYTES: usize = 32;
 const NUMBER_BYTES: usize = 4;
 const NONCE_BYTES: usize = 24;
 const TAG_BYTES: usize = 16;
-const _: () = assert!(AROUND_BYTES == NUMBER_BYTES + NONCE_BYTES + TAG_BYTES);
+const _: () = assert!(OVERHEAD_BYTES == NUMBER_BYTES + NONCE_BYTES + TAG_BYTES);
 
 /// The numbered master keys of a store. Clones share them.
 ///
 /// Each ciphertext names its key. New data uses the highest number.
 #[derive(Clone)]
-pub struct MasterKeys(Arc<Shared>);
+pub struct MasterKeys(Arc<KeyRing>);
 
-struct Shared {
+struct KeyRing {
     keys: RwLock<BTreeMap<u32, XChaCha20Poly1305>>,
     /// The first part of nonces if the system has no random numbers for each.
     nonce: [u8; NONCE_BYTES - 8],
@@ -60,7 +60,7 @@ impl MasterKeys {
     pub fn new() -> io::Result<Self> {
         let mut nonce = [0; NONCE_BYTES - 8];
         fill_randomly(&mut nonce)?;
-        Ok(Self(Arc::new(Shared {
+        Ok(Self(Arc::new(KeyRing {
             keys: RwLock::default(),
             nonce,
             next: AtomicU64::new(0),
@@ -156,14 +156,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_changed_or_moved_or_has_no_key_is_told() {
+    fn tampering_and_missing_keys_are_detected() {
         let keys = MasterKeys::new().unwrap();
         keys.add(1, &[1; 32]);
         let mut bytes = b"plain secret".to_vec();
         keys.encrypt(b"here", &mut bytes, 6);
         assert!(bytes.starts_with(b"plain ") && !bytes.ends_with(b"secret"));
         let encrypted = &bytes[6..];
-        assert_eq!(encrypted.len(), 6 + AROUND_BYTES);
+        assert_eq!(encrypted.len(), 6 + OVERHEAD_BYTES);
         assert_eq!(keys.decrypt(b"here", encrypted).unwrap(), b"secret");
         assert_eq!(
             keys.decrypt(b"there", encrypted),
@@ -190,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn no_two_are_alike() {
+    fn nonces_are_unique() {
         let keys = MasterKeys::new().unwrap();
         keys.add(1, &[1; 32]);
         let [first, second] = [(); 2].map(|()| {

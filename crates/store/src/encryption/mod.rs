@@ -46,7 +46,7 @@ const START_BYTES: usize = MAGIC.len() + 4;
 const HEADERS_AT: [u64; 2] = [0, 60 << 10];
 
 /// The ciphertext overhead: key number, nonce and tag.
-pub(crate) const AROUND_BYTES: usize = 4 + 24 + 16;
+pub(crate) const OVERHEAD_BYTES: usize = 4 + 24 + 16;
 
 /// Returns whether a file is encrypted.
 pub(crate) fn is_encrypted(file: &dyn Backing) -> io::Result<bool> {
@@ -56,12 +56,12 @@ pub(crate) fn is_encrypted(file: &dyn Backing) -> io::Result<bool> {
 /// Returns the format of the header of an encrypted file.
 fn format_of(file: &dyn Backing) -> io::Result<Option<u32>> {
     let mut is_read = Ok(());
-    for place in HEADERS_AT {
+    for offset in HEADERS_AT {
         let mut start = [0; START_BYTES];
-        if file.length()? < place + start.len() as u64 {
+        if file.length()? < offset + start.len() as u64 {
             break;
         }
-        match file.read(place, &mut start) {
+        match file.read(offset, &mut start) {
             // In a plaintext file, the second offset holds user data.
             Ok(()) if has_header(&start) => break,
             Ok(()) => {}

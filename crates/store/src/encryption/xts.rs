@@ -20,7 +20,7 @@ type Block = [u8; BLOCK_BYTES];
 
 pub(super) struct Xts {
     blocks: Aes256,
-    places: Aes256,
+    tweak_cipher: Aes256,
 }
 
 impl Xts {
@@ -28,13 +28,13 @@ impl Xts {
         let (keys, _) = key.as_chunks::<{ KEY_BYTES / 2 }>();
         Self {
             blocks: Aes256::new((&keys[0]).into()),
-            places: Aes256::new((&keys[1]).into()),
+            tweak_cipher: Aes256::new((&keys[1]).into()),
         }
     }
 
     /// Encrypts whole blocks for the block-aligned `offset`.
     pub(super) fn encrypt(&self, offset: u64, bytes: &mut [u8]) {
-        let mut tweaks = Tweaks::new(&self.places, offset);
+        let mut tweaks = Tweaks::new(&self.tweak_cipher, offset);
         for batch in batches(bytes) {
             let tweaks = tweaks.take(batch.len());
             mix(batch, &tweaks);
@@ -46,12 +46,12 @@ impl Xts {
 
     /// Decrypts whole blocks from `offset`.
     pub(super) fn decrypt(&self, offset: u64, bytes: &mut [u8]) {
-        let mut tweaks = Tweaks::new(&self.places, offset);
+        let mut tweaks = Tweaks::new(&self.tweak_cipher, offset);
         for batch in batches(bytes) {
             let tweaks = tweaks.take(batch.len());
             let mut never_written = 0_u32;
-            for (place, block) in batch.iter().enumerate() {
-                never_written |= u32::from(*block == [0; BLOCK_BYTES]) << place;
+            for (index, block) in batch.iter().enumerate() {
+                never_written |= u32::from(*block == [0; BLOCK_BYTES]) << index;
             }
             if never_written.count_ones() as usize == batch.len() {
                 continue;
@@ -82,17 +82,17 @@ fn mix(blocks: &mut [Block], tweaks: &[u128; BATCH_BLOCKS]) {
 
 /// The tweaks of consecutive blocks.
 struct Tweaks<'a> {
-    places: &'a Aes256,
+    tweak_cipher: &'a Aes256,
     /// The number of the next block in the file.
     number: u64,
     next: u128,
 }
 
 impl<'a> Tweaks<'a> {
-    fn new(places: &'a Aes256, offset: u64) -> Self {
+    fn new(tweak_cipher: &'a Aes256, offset: u64) -> Self {
         let number = offset / BLOCK_BYTES as u64;
         let mut tweaks = Self {
-            places,
+            tweak_cipher,
             number: number - number % SECTOR_BLOCKS,
             next: 0,
         };
@@ -114,7 +114,7 @@ impl<'a> Tweaks<'a> {
         if self.number.is_multiple_of(SECTOR_BLOCKS) {
             let sector = u128::from(self.number / SECTOR_BLOCKS);
             let mut first = sector.to_le_bytes().into();
-            self.places.encrypt_block(&mut first);
+            self.tweak_cipher.encrypt_block(&mut first);
             self.next = u128::from_le_bytes(first.into());
         }
         let tweak = self.next;
@@ -169,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_never_written_is_zeros() {
+    fn holes_read_as_zeros() {
         let xts = Xts::new(&key());
         let mut bytes = vec![7; SECTOR_BYTES];
         xts.encrypt(0, &mut bytes);

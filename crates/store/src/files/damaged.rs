@@ -4,8 +4,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use super::{Files, NEW_FILE};
-use crate::btree::Engine;
+use super::{DatabaseFiles, NEW_FILE};
+use crate::btree::BTreeFile;
 use crate::encryption;
 use crate::error::Error;
 use crate::fs::{Backing, DATA_FILE, OpenMode};
@@ -13,7 +13,7 @@ use crate::fs::{Backing, DATA_FILE, OpenMode};
 /// The name of a replaced damaged file. Later ones get a numeric suffix.
 const DAMAGED_FILE: &str = "data.redb.damaged";
 
-impl Files {
+impl DatabaseFiles {
     /// Returns whether a crash interrupted the swap between its two renames.
     pub(crate) fn is_being_salvaged(&self) -> Result<bool, Error> {
         Ok(!self.exists(DATA_FILE)? && self.exists(NEW_FILE)? && self.exists(DAMAGED_FILE)?)
@@ -58,7 +58,7 @@ impl Files {
     }
 
     /// Creates the replacement of a damaged file.
-    pub(crate) fn create_salvaged(&self) -> Result<Arc<Engine>, Error> {
+    pub(crate) fn create_salvaged(&self) -> Result<Arc<BTreeFile>, Error> {
         self.create_file(NEW_FILE, self.is_encrypted())
     }
 
@@ -71,7 +71,7 @@ impl Files {
     }
 
     /// Swaps in the replacement, and returns the new path of the damaged file.
-    pub(crate) fn adopt_salvaged(&self) -> Result<PathBuf, Error> {
+    pub(crate) fn install_salvaged(&self) -> Result<PathBuf, Error> {
         let (name, _) = self.damaged_names()?;
         self.rename(DATA_FILE, &name)?;
         if let Err(error) = self.rename(NEW_FILE, DATA_FILE) {

@@ -6,16 +6,16 @@
 //! 3. Only this crate's temporary names are removed. `data.redb` is renamed before its deletion.
 //! 4. The replacement of an encrypted file is encrypted.
 
-mod copy;
 mod damaged;
-mod keys;
+mod encrypted;
+mod snapshot;
 
 use std::io;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 
-use crate::btree::{Engine, Identity, was_closed};
+use crate::btree::{BTreeFile, FileIdentity, was_closed};
 use crate::encryption::MasterKeys;
 use crate::error::Error;
 use crate::fs::{Backing, DATA_FILE, Folder, OpenMode, parent};
@@ -28,7 +28,7 @@ const NEW_FILE: &str = "data.redb.new";
 /// A database that is being compacted.
 const COMPACT_FILE: &str = "data.redb.compact";
 /// An incomplete Raft snapshot.
-const COPY_FILE: &str = "data.redb.copy";
+const SNAPSHOT_FILE: &str = "data.redb.copy";
 /// A database that is being deleted.
 const DELETED_FILE: &str = "data.redb.deleted";
 
@@ -36,7 +36,7 @@ const DELETED_FILE: &str = "data.redb.deleted";
 const PIECE_BYTES: usize = 16 << 10;
 
 /// The files of one database.
-pub(crate) struct Files {
+pub(crate) struct DatabaseFiles {
     folder: Arc<dyn Folder>,
     pub(crate) database: String,
     pub(crate) memory: Arc<MemoryBudget>,
@@ -44,12 +44,12 @@ pub(crate) struct Files {
     /// Whether the file is encrypted, as it was found or made.
     is_encrypted: AtomicBool,
     /// Every file opened and, perhaps, still in use by a snapshot.
-    engines: Mutex<Vec<Weak<Engine>>>,
+    btrees: Mutex<Vec<Weak<BTreeFile>>>,
     /// Whether the database is deleted. Held while its file is replaced or deleted.
     is_deleted: Mutex<bool>,
 }
 
-impl Files {
+impl DatabaseFiles {
     pub(crate) fn new(
         folder: Arc<dyn Folder>,
         database: &str,
@@ -62,7 +62,7 @@ impl Files {
             memory,
             keys,
             is_encrypted: AtomicBool::new(false),
-            engines: Mutex::new(Vec::new()),
+            btrees: Mutex::new(Vec::new()),
             is_deleted: Mutex::new(false),
         }
     }
@@ -75,14 +75,14 @@ impl Files {
         result.map_err(|source| self.folder.error(action, path, source))
     }
 
-    fn engine(&self, file: Arc<dyn Backing>, read_only: bool) -> Result<Arc<Engine>, Error> {
+    fn btree(&self, file: Arc<dyn Backing>, read_only: bool) -> Result<Arc<BTreeFile>, Error> {
         let path = self.data_path();
-        let identity = Identity::new(self.database.clone(), path);
-        let engine = Arc::new(Engine::open(identity, file, &self.memory, read_only)?);
-        let mut engines = lock(&self.engines);
-        engines.retain(|engine| engine.strong_count() > 0);
-        engines.push(Arc::downgrade(&engine));
-        Ok(engine)
+        let identity = FileIdentity::new(self.database.clone(), path);
+        let btree = Arc::new(BTreeFile::open(identity, file, &self.memory, read_only)?);
+        let mut btrees = lock(&self.btrees);
+        btrees.retain(|btree| btree.strong_count() > 0);
+        btrees.push(Arc::downgrade(&btree));
+        Ok(btree)
     }
 
     fn open_existing(&self, mode: OpenMode) -> Result<Option<Arc<dyn Backing>>, Error> {
@@ -103,7 +103,7 @@ impl Files {
     }
 
     /// Returns whether the file is dirty, so that some commits may be only in the WAL.
-    pub(crate) fn needs_log(&self) -> Result<bool, Error> {
+    pub(crate) fn needs_wal(&self) -> Result<bool, Error> {
         let Some(file) = self.open_existing(OpenMode::Read)? else {
             return Ok(false);
         };
@@ -115,7 +115,7 @@ impl Files {
     }
 
     /// Opens the file, which must be there.
-    pub(crate) fn open(&self, read_only: bool) -> Result<Arc<Engine>, Error> {
+    pub(crate) fn open(&self, read_only: bool) -> Result<Arc<BTreeFile>, Error> {
         let mode = if read_only {
             OpenMode::Read
         } else {
@@ -124,12 +124,12 @@ impl Files {
         let Some(file) = self.open_existing(mode)? else {
             return Err(Error::DatabaseNotFound(self.database.clone()));
         };
-        self.engine(file, read_only)
+        self.btree(file, read_only)
     }
 
     /// Creates the database file as a copy of `content`, which must be cleanly closed.
     pub(crate) fn create(&self, content: &dyn Backing, is_encrypted: bool) -> Result<(), Error> {
-        self.remove_if_there(COPY_FILE)?;
+        self.remove_if_there(SNAPSHOT_FILE)?;
         self.remove_leftovers()?;
         let folder = self.folder.create_folder(&self.database);
         self.io("create", &self.database, folder)?;
@@ -152,16 +152,16 @@ impl Files {
 
     /// Creates an empty database in a folder in memory, where no crash can leave half of it.
     pub(crate) fn create_in_memory(&self, first_rows: &Writes) -> Result<(), Error> {
-        let engine = self.create_file(DATA_FILE, false)?;
-        engine.write(first_rows)?;
+        let btree = self.create_file(DATA_FILE, false)?;
+        btree.write(first_rows)?;
         self.close(false, true)
     }
 
-    fn create_file(&self, name: &str, is_encrypted: bool) -> Result<Arc<Engine>, Error> {
+    fn create_file(&self, name: &str, is_encrypted: bool) -> Result<Arc<BTreeFile>, Error> {
         let path = self.path(name);
         let file = self.io("create", &path, self.folder.open(&path, OpenMode::Create))?;
         let file = self.begin(&path, file, is_encrypted)?;
-        self.engine(file, false)
+        self.btree(file, false)
     }
 
     pub(crate) fn data_path(&self) -> PathBuf {
@@ -246,7 +246,7 @@ impl Files {
 
     /// Removes what is left of a deleted database, and the folder if there is nothing else in it.
     pub(crate) fn remove(&self) -> Result<(), Error> {
-        self.remove_if_there(COPY_FILE)?;
+        self.remove_if_there(SNAPSHOT_FILE)?;
         let deleted = self.folder.open(&self.path(DELETED_FILE), OpenMode::Write);
         self.remove_leftovers()?;
         match self.folder.remove_folder(&self.database) {
@@ -262,12 +262,12 @@ impl Files {
     }
 
     /// Makes the file to compact into.
-    pub(crate) fn create_fresh(&self, is_encrypted: bool) -> Result<Arc<Engine>, Error> {
+    pub(crate) fn create_compacted(&self, is_encrypted: bool) -> Result<Arc<BTreeFile>, Error> {
         self.create_file(COMPACT_FILE, is_encrypted)
     }
 
     /// Replaces the database file by the compacted one.
-    pub(crate) fn adopt_fresh(&self, is_encrypted: bool) -> Result<(), Error> {
+    pub(crate) fn install_compacted(&self, is_encrypted: bool) -> Result<(), Error> {
         let is_deleted = lock(&self.is_deleted);
         if *is_deleted {
             return Err(Error::DatabaseDeleted(self.database.clone()));
@@ -278,7 +278,7 @@ impl Files {
     }
 
     /// Removes the file of a failed compaction. If that fails, the next opening does it.
-    pub(crate) fn remove_fresh(&self) {
+    pub(crate) fn remove_compacted(&self) {
         let _ = self.remove_if_there(COMPACT_FILE);
     }
 
@@ -289,18 +289,18 @@ impl Files {
 
     /// Returns the number of open B+ tree files. A snapshot from before a compaction holds the old one.
     pub(crate) fn open_count(&self) -> usize {
-        lock(&self.engines)
+        lock(&self.btrees)
             .iter()
-            .filter(|engine| engine.strong_count() > 0)
+            .filter(|btree| btree.strong_count() > 0)
             .count()
     }
 
     /// Closes all files, which fails the remaining snapshots. `is_complete` says whether all commits are checkpointed.
     pub(crate) fn close(&self, deleted: bool, is_complete: bool) -> Result<(), Error> {
-        let engines = std::mem::take(&mut *lock(&self.engines));
+        let btrees = std::mem::take(&mut *lock(&self.btrees));
         let mut result = Ok(());
-        for engine in engines.iter().filter_map(Weak::upgrade) {
-            result = result.and(engine.close(deleted, is_complete));
+        for btree in btrees.iter().filter_map(Weak::upgrade) {
+            result = result.and(btree.close(deleted, is_complete));
         }
         result
     }

@@ -243,7 +243,7 @@ pub(crate) fn parent(path: &str) -> &str {
 }
 
 /// Folder of the WAL, below the folder of the store.
-pub(crate) const LOG_FOLDER: &str = "_log";
+pub(crate) const WAL_FOLDER: &str = "_log";
 
 /// The file of a database.
 pub(crate) const DATA_FILE: &str = "data.redb";

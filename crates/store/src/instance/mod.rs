@@ -10,24 +10,24 @@ pub use self::pending::Pending;
 pub(crate) use self::wal_writer::WalWriter;
 use crate::checkpoint::Checkpointer;
 use crate::error::Error;
-use crate::file_cache::{CachedFile, OpenDatabases};
-use crate::files::Files;
+use crate::file_cache::{CachedFile, FileCache};
+use crate::files::DatabaseFiles;
 use crate::options::Options;
 use crate::process::Process;
-use crate::raft_log::{RaftLog, Receiving};
+use crate::raft_log::{IncomingSnapshot, RaftLog};
 use crate::recovery::recover;
 use crate::statistics::Counters;
 use crate::sweep::Sweeper;
 use crate::sync::lock;
-use crate::txn::{Group, Leases, Limits, Pipeline, Stop};
-use crate::wal::{Client, Log};
+use crate::txn::{Leases, Limits, Pipeline, Quorum, Stop};
+use crate::wal::{Wal, WalClient};
 
 /// The components of one open database, shared by all its handles.
-pub(crate) struct Inner {
+pub(crate) struct Instance {
     pub(crate) name: String,
     pub(crate) process: Process,
     pub(crate) pipeline: Arc<Pipeline>,
-    pub(crate) files: Arc<Files>,
+    pub(crate) files: Arc<DatabaseFiles>,
     pub(crate) checkpointer: Arc<Checkpointer>,
     pub(crate) file: Arc<CachedFile>,
     pub(crate) sweeper: Arc<Sweeper>,
@@ -36,13 +36,13 @@ pub(crate) struct Inner {
     wal_writer: Arc<WalWriter>,
 }
 
-impl Inner {
+impl Instance {
     /// Recovers a database, and starts its background work.
     pub(crate) fn open(
-        files: Files,
-        log: Option<&Arc<Log>>,
+        files: DatabaseFiles,
+        wal: Option<&Arc<Wal>>,
         options: &Options,
-        cache: &Arc<OpenDatabases>,
+        cache: &Arc<FileCache>,
         wal_writer: &Arc<WalWriter>,
         counters: Counters,
     ) -> Result<Arc<Self>, Error> {
@@ -50,17 +50,17 @@ impl Inner {
             transaction: options.transaction_bytes_max,
             memtable: options.memtable_bytes_max,
         };
-        let opened = recover(&files, log.map(Arc::as_ref), options, limits.freeze_bytes())?;
+        let opened = recover(&files, wal.map(Arc::as_ref), options, limits.freeze_bytes())?;
         let (name, published) = (files.database.clone(), Arc::new(opened.published));
         let was_replayed = !published.is_all_stored();
         let (applied, index) = (published.stored.progress.records, published.progress.index);
-        let group = opened.entries.is_some().then(|| Group::new(index));
-        let stream = log.map(|log| (Arc::clone(log), opened.stream));
-        let pipeline = Pipeline::new(published, limits, stream, group);
+        let quorum = opened.raft_log.is_some().then(|| Quorum::new(index));
+        let stream = wal.map(|wal| (Arc::clone(wal), opened.stream));
+        let pipeline = Pipeline::new(published, limits, stream, quorum);
         let checkpointer = Checkpointer::new(pipeline, files, opened.stream, options);
-        if let Some((log, (stream, kept))) = log.zip(opened.entries) {
-            let entries = RaftLog::new(&name, log, stream, kept);
-            let _ = checkpointer.entries.set(Arc::new(entries));
+        if let Some((wal, (stream, kept))) = wal.zip(opened.raft_log) {
+            let raft_log = RaftLog::new(&name, wal, stream, kept);
+            let _ = checkpointer.raft_log.set(Arc::new(raft_log));
         }
         let file = CachedFile::new(&checkpointer, cache);
         let this = Self {
@@ -76,16 +76,18 @@ impl Inner {
             wal_writer: Arc::clone(wal_writer),
         };
         match this.raft_log() {
-            _ if options.read_only || !this.files.has_copy()? => {}
-            Some(entries) => *lock(&entries.receiving) = Receiving::Interrupted(entries.last()),
-            None => this.files.remove_copy(),
+            _ if options.read_only || !this.files.has_snapshot()? => {}
+            Some(raft_log) => {
+                *lock(&raft_log.incoming) = IncomingSnapshot::Interrupted(raft_log.last());
+            }
+            None => this.files.remove_snapshot(),
         }
         if this.files.is_encrypted() {
             this.encrypt_streams()?;
         }
-        if let Some(log) = log {
+        if let Some(wal) = wal {
             let client = Arc::downgrade(&this.checkpointer);
-            log.register(opened.stream, &this.name, applied, client);
+            wal.register(opened.stream, &this.name, applied, client);
         }
         if !options.read_only {
             this.raft_log().map_or(Ok(()), RaftLog::register)?;
@@ -100,23 +102,23 @@ impl Inner {
 
     /// Returns the Raft log of a replicated database.
     pub(crate) fn raft_log(&self) -> Option<&Arc<RaftLog>> {
-        self.checkpointer.entries.get()
+        self.checkpointer.raft_log.get()
     }
 
     /// Encrypts all future WAL records of this database.
     pub(crate) fn encrypt_streams(&self) -> Result<(), Error> {
         let keys = self.files.keys()?;
         self.pipeline.encrypt(keys);
-        self.raft_log().inspect(|entries| entries.encrypt(keys));
+        self.raft_log().inspect(|raft_log| raft_log.encrypt(keys));
         Ok(())
     }
 
     /// Discards this database's WAL records, after its file was deleted or replaced.
     pub(crate) fn forget_streams(&self) {
-        if let Some((log, stream)) = self.pipeline.log() {
-            log.forget(*stream);
+        if let Some((wal, stream)) = self.pipeline.wal() {
+            wal.forget(*stream);
         }
-        self.raft_log().inspect(|entries| entries.forget());
+        self.raft_log().inspect(|raft_log| raft_log.forget());
     }
 
     /// Refuses new writes, waits for the admitted ones, checkpoints them, and closes the file.

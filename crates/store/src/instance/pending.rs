@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 use std::time::Instant;
 
-use super::Inner;
+use super::Instance;
 use crate::error::Error;
-use crate::txn::Node;
+use crate::txn::CommitQueueEntry;
 
 /// The result of a [submitted](crate::Database::submit) transaction. [Wait](Self::wait) for it, or await it.
 ///
@@ -26,9 +26,9 @@ pub struct Pending<T, E> {
 
 /// The part of a [`Pending`] that is independent of its result type.
 pub(crate) struct PendingCommit {
-    database: Arc<Inner>,
+    database: Arc<Instance>,
     /// The transaction's own write set or, if it has none, the last one that it could read.
-    node: Arc<Node>,
+    entry: Arc<CommitQueueEntry>,
     pub(crate) changes_tables: bool,
     /// The end of planning, for the commit latency. `None` unless it is a transaction with writes.
     pub(crate) since: Option<Instant>,
@@ -52,7 +52,7 @@ impl<T, E: From<Error>> Pending<T, E> {
 
     /// Returns whether the outcome is known, so that [`wait`](Self::wait) returns at once. Starts no sync.
     pub fn is_ready(&self) -> bool {
-        self.commit.database.pipeline.is_ready(&self.commit.node)
+        self.commit.database.pipeline.is_ready(&self.commit.entry)
     }
 
     /// Transforms the plan's result. `change` runs now, before the commit is durable.
@@ -90,10 +90,10 @@ impl<T, E> std::fmt::Debug for Pending<T, E> {
 }
 
 impl PendingCommit {
-    pub(crate) fn new(database: &Arc<Inner>, node: Arc<Node>) -> Self {
+    pub(crate) fn new(database: &Arc<Instance>, entry: Arc<CommitQueueEntry>) -> Self {
         Self {
             database: Arc::clone(database),
-            node,
+            entry,
             changes_tables: false,
             since: None,
             waker: None,
@@ -103,7 +103,7 @@ impl PendingCommit {
 
     pub(crate) fn wait(&mut self) -> Result<(), Error> {
         self.is_finished = true;
-        self.database.finish(&self.node, self.changes_tables)?;
+        self.database.finish(&self.entry, self.changes_tables)?;
         if let Some(since) = self.since {
             self.database.counters.add_commit(since.elapsed());
         }
@@ -113,7 +113,7 @@ impl PendingCommit {
     fn poll(&mut self, waker: &Waker) -> Poll<Result<(), Error>> {
         self.database.process.check()?;
         let pipeline = &self.database.pipeline;
-        if pipeline.is_ready(&self.node) {
+        if pipeline.is_ready(&self.entry) {
             return Poll::Ready(self.wait());
         }
         // A registered waker is woken only when the commit is ready, so one registration is enough.
@@ -123,9 +123,9 @@ impl PendingCommit {
             .is_some_and(|known| known.will_wake(waker))
         {
             self.waker = Some(waker.clone());
-            if let Some(group) = pipeline.group() {
-                group.register(&self.node, waker);
-                if pipeline.is_ready(&self.node) {
+            if let Some(quorum) = pipeline.quorum() {
+                quorum.register(&self.entry, waker);
+                if pipeline.is_ready(&self.entry) {
                     return Poll::Ready(self.wait());
                 }
             } else {
@@ -140,7 +140,7 @@ impl PendingCommit {
             .wal_writer
             .send(super::wal_writer::SyncRequest {
                 database: Arc::clone(&self.database),
-                node: Arc::clone(&self.node),
+                entry: Arc::clone(&self.entry),
                 changes_tables: self.changes_tables,
                 waker: waker.clone(),
             });
@@ -153,9 +153,9 @@ impl Drop for PendingCommit {
             return;
         }
         let pipeline = &self.database.pipeline;
-        if pipeline.is_ready(&self.node) {
+        if pipeline.is_ready(&self.entry) {
             let _ = self.wait();
-        } else if self.waker.is_none() && pipeline.group().is_none() {
+        } else if self.waker.is_none() && pipeline.quorum().is_none() {
             self.finish_in_background(Waker::noop());
         }
     }

@@ -12,15 +12,15 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::pending::PendingCommit;
-use super::{Inner, Pending};
+use super::{Instance, Pending};
 use crate::error::Error;
 use crate::ids::LogIndex;
-use crate::txn::{Admission, Attempts, Draft, Head, Kind, Node, Plan};
+use crate::txn::{Admission, Attempts, CommitQueueEntry, Draft, Head, Kind, Plan};
 
 /// The time that a transaction waits for this node to become the leader. A new Raft group needs one election.
-const PATIENCE: Duration = Duration::from_secs(3);
+const ELECTION_TIMEOUT: Duration = Duration::from_secs(3);
 
-impl Inner {
+impl Instance {
     /// Refuses writes to a read-only store, and from within a plan.
     pub(crate) fn check_write(&self) -> Result<(), Error> {
         self.process.check()?;
@@ -36,8 +36,12 @@ impl Inner {
     }
 
     /// Waits until an admitted write set is committed.
-    pub(crate) fn finish(&self, node: &Node, changes_tables: bool) -> Result<(), Error> {
-        let finished = self.pipeline.wait_for(node);
+    pub(crate) fn finish(
+        &self,
+        entry: &CommitQueueEntry,
+        changes_tables: bool,
+    ) -> Result<(), Error> {
+        let finished = self.pipeline.wait_for(entry);
         self.checkpointer.start_due_checkpoint();
         if finished.is_ok() && changes_tables {
             self.sweeper.start();
@@ -46,7 +50,7 @@ impl Inner {
     }
 
     /// Runs a transaction to its commit. Retries if another leader's entry displaces it.
-    pub(crate) fn carry_out<T, E: From<Error>>(
+    pub(crate) fn run<T, E: From<Error>>(
         self: &Arc<Self>,
         kind: Kind,
         plan: &mut dyn FnMut(&mut Plan<'_>) -> Result<T, E>,
@@ -83,13 +87,13 @@ impl Inner {
         plan: &mut dyn FnMut(&mut Plan<'_>) -> bool,
     ) -> Result<Pending<Option<LogIndex>, Error>, Error> {
         self.check_write()?;
-        self.file.make_room()?;
-        let pending = |result, node| Pending {
+        self.file.apply_back_pressure()?;
+        let pending = |result, entry| Pending {
             result: Some(result),
-            commit: PendingCommit::new(self, node),
+            commit: PendingCommit::new(self, entry),
         };
         let mut attempts = Attempts::new(&self.leases);
-        let mut patience = None;
+        let mut deadline = None;
         loop {
             attempts.next();
             let head = self.file.head()?;
@@ -101,18 +105,18 @@ impl Inner {
             let changes_tables = draft.catalog.is_some();
             let since = (kind == Kind::Transaction).then(Instant::now);
             let admission = match self.checkpointer.admit(draft, &head) {
-                Err(Error::NotLeading { .. }) if self.will_lead(&mut patience) => continue,
+                Err(Error::NotLeading { .. }) if self.will_lead(&mut deadline) => continue,
                 admission => admission?,
             };
             return Ok(match admission {
-                Admission::Admitted(node) => {
-                    let mut pending = pending(Ok(Some(node.progress.index)), node);
+                Admission::Admitted(entry) => {
+                    let mut pending = pending(Ok(Some(entry.progress.index)), entry);
                     pending.commit.changes_tables = changes_tables;
                     pending.commit.since = since;
                     pending
                 }
-                Admission::Nothing(node) => pending(Ok(None), node),
-                Admission::Refused(node, error) => pending(Err(error), node),
+                Admission::Nothing(entry) => pending(Ok(None), entry),
+                Admission::Refused(entry, error) => pending(Err(error), entry),
                 Admission::Conflict => {
                     self.counters.add_conflict();
                     continue;
@@ -122,10 +126,10 @@ impl Inner {
     }
 
     /// Waits for an expected election, and returns whether this node leads. `deadline` spans all attempts.
-    fn will_lead(&self, patience: &mut Option<Instant>) -> bool {
-        let until = *patience.get_or_insert_with(|| Instant::now() + PATIENCE);
-        let group = self.pipeline.group();
-        group.is_some_and(|group| group.wait_for_lead(until)) && Instant::now() < until
+    fn will_lead(&self, deadline: &mut Option<Instant>) -> bool {
+        let until = *deadline.get_or_insert_with(|| Instant::now() + ELECTION_TIMEOUT);
+        let quorum = self.pipeline.quorum();
+        quorum.is_some_and(|quorum| quorum.wait_for_lead(until)) && Instant::now() < until
     }
 
     /// Runs the user's plan. There is no draft if it fails.
@@ -154,12 +158,12 @@ thread_local! {
 struct Planning;
 
 impl Planning {
-    fn begin(inner: &Inner) -> Self {
+    fn begin(inner: &Instance) -> Self {
         PLANNING.with_borrow_mut(|planning| planning.push(std::ptr::from_ref(inner).addr()));
         Self
     }
 
-    fn is_active(inner: &Inner) -> bool {
+    fn is_active(inner: &Instance) -> bool {
         PLANNING.with_borrow(|planning| planning.contains(&std::ptr::from_ref(inner).addr()))
     }
 }

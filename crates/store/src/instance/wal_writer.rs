@@ -9,9 +9,9 @@ use std::sync::{Arc, Mutex};
 use std::task::Waker;
 use std::thread;
 
-use super::Inner;
+use super::Instance;
 use crate::sync::lock;
-use crate::txn::Node;
+use crate::txn::CommitQueueEntry;
 
 /// The handle of a store's WAL writer thread.
 #[derive(Default)]
@@ -19,8 +19,8 @@ pub(crate) struct WalWriter(Mutex<Option<Sender<SyncRequest>>>);
 
 /// A commit to make durable and publish, and the task to wake afterwards.
 pub(super) struct SyncRequest {
-    pub database: Arc<Inner>,
-    pub node: Arc<Node>,
+    pub database: Arc<Instance>,
+    pub entry: Arc<CommitQueueEntry>,
     pub changes_tables: bool,
     pub waker: Waker,
 }
@@ -44,10 +44,10 @@ impl WalWriter {
 impl SyncRequest {
     fn serve(self) {
         // The task finds an error itself. A panicking callback must not strand the other tasks.
-        let finish = || self.database.finish(&self.node, self.changes_tables);
+        let finish = || self.database.finish(&self.entry, self.changes_tables);
         let _ = catch_unwind(AssertUnwindSafe(finish));
         // The task's thread allocated the write set, and should be the one to free it.
-        drop((self.node, self.database));
+        drop((self.entry, self.database));
         let _ = catch_unwind(|| self.waker.wake());
     }
 }
@@ -66,7 +66,7 @@ fn run(requests: &Receiver<SyncRequest>) {
         batch.push(first);
         batch.extend(requests.try_iter());
         // Commits that are already durable must not wait for the next sync.
-        batch.sort_unstable_by_key(|request| request.node.awaited);
+        batch.sort_unstable_by_key(|request| request.entry.commit_point);
         batch.drain(..).for_each(SyncRequest::serve);
     }
 }

@@ -15,12 +15,12 @@ use std::sync::Arc;
 
 use super::OnProgress;
 use super::import::Import;
-use crate::btree::{Engine, PackedTables};
+use crate::btree::{BTreeFile, PackedTables};
 use crate::error::Error;
 use crate::ids::Stream;
-use crate::instance::Inner;
+use crate::instance::Instance;
 use crate::metadata::progress_rows;
-use crate::mvcc::{Frozen, Published};
+use crate::mvcc::{FrozenMemtable, Version};
 use crate::rows::split_row_key;
 
 /// The maximum bytes of keys and values copied per commit.
@@ -28,12 +28,12 @@ const PIECE_BYTES: usize = 4 << 20;
 
 /// Compacts the file of a database. With `encrypts`, it encrypts a plaintext file and skips an encrypted one.
 pub(crate) fn compact(
-    inner: &Inner,
+    inner: &Instance,
     encrypts: bool,
     progress: OnProgress<'_>,
 ) -> Result<(), Error> {
     inner.sweeper.sweep()?;
-    let _maintenance = inner.file.maintain()?;
+    let _file_lock = inner.file.lock_file()?;
     if encrypts && inner.files.is_encrypted() {
         return Ok(());
     }
@@ -46,20 +46,20 @@ pub(crate) fn compact(
     inner.checkpointer.flush_locked()?;
     let exchanged = fill_and_exchange(inner, is_encrypted, progress);
     if exchanged.is_err() {
-        inner.files.remove_fresh();
+        inner.files.remove_compacted();
     }
     exchanged
 }
 
 /// Returns the caller holds `file_lock`.
 fn fill_and_exchange(
-    inner: &Inner,
+    inner: &Instance,
     is_encrypted: bool,
     progress: OnProgress<'_>,
 ) -> Result<(), Error> {
-    let mut copy = Copy {
+    let mut compaction = Compaction {
         packed: inner.checkpointer.packed_tables(),
-        fresh: inner.files.create_fresh(is_encrypted)?,
+        fresh: inner.files.create_compacted(is_encrypted)?,
         cursor: None,
         copied: 0,
         piece_bytes: (inner.files.memory.bytes() / 16).clamp(PIECE_BYTES / 4, PIECE_BYTES),
@@ -67,36 +67,36 @@ fn fill_and_exchange(
     loop {
         inner.pipeline.check_usable()?;
         let published = inner.pipeline.last_published();
-        copy.copy_piece(&published)?;
-        if progress(copy.copied).is_break() {
+        compaction.copy_piece(&published)?;
+        if progress(compaction.copied).is_break() {
             return Err(Error::Cancelled);
         }
-        if copy.cursor.is_none() {
+        if compaction.cursor.is_none() {
             break;
         }
         drop(published);
         inner
             .checkpointer
-            .step_with(|frozen| copy.carry_over(inner.checkpointer.stream, frozen))?;
+            .step_with(|frozen| compaction.carry_over(inner.checkpointer.stream, frozen))?;
     }
 
-    let rows = copy.fresh.tree()?;
-    if let Err(error) = inner.files.adopt_fresh(is_encrypted) {
+    let rows = compaction.fresh.tree()?;
+    if let Err(error) = inner.files.install_compacted(is_encrypted) {
         // The rename may or may not have happened. Both files are equal as long as nothing more is written.
         return Err(inner.pipeline.poison(error));
     }
-    inner.checkpointer.publish_tree(rows, &copy.fresh);
+    inner.checkpointer.publish_tree(rows, &compaction.fresh);
     Ok(())
 }
 
 /// Appends bytes to those of an import.
 fn copy_of(bytes: &[u8]) -> impl FnOnce(&mut Vec<u8>) {
-    |copy| copy.extend_from_slice(bytes)
+    |compaction| compaction.extend_from_slice(bytes)
 }
 
-struct Copy {
+struct Compaction {
     packed: PackedTables,
-    fresh: Arc<Engine>,
+    fresh: Arc<BTreeFile>,
     /// The last row key copied. `None` before the first piece and after the last.
     cursor: Option<Vec<u8>>,
     /// The number of rows copied.
@@ -104,9 +104,9 @@ struct Copy {
     piece_bytes: usize,
 }
 
-impl Copy {
+impl Compaction {
     /// Copies the next piece.
-    fn copy_piece(&mut self, published: &Published) -> Result<(), Error> {
+    fn copy_piece(&mut self, published: &Version) -> Result<(), Error> {
         let after = self.cursor.as_deref();
         let mut piece = Import::default();
         let mut last = None;
@@ -131,7 +131,7 @@ impl Copy {
     }
 
     /// Brings the rows already copied to the state of a checkpoint.
-    fn carry_over(&self, stream: Stream, frozen: &Frozen) -> Result<(), Error> {
+    fn carry_over(&self, stream: Stream, frozen: &FrozenMemtable) -> Result<(), Error> {
         // The WAL position sorts first, so the first piece has copied it.
         let progress = progress_rows(stream, frozen.progress);
         let is_copied = |row_key: &[u8]| Some(row_key) <= self.cursor.as_deref();

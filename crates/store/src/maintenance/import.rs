@@ -13,7 +13,7 @@ use std::ops::{Bound, ControlFlow};
 
 use crate::error::Error;
 use crate::ids::{Scope, TableId};
-use crate::instance::Inner;
+use crate::instance::Instance;
 use crate::mvcc::Layer;
 use crate::rows::{Direction, DuplicateKey, Row, TABLE_BYTES, check_size};
 use crate::sync::lock;
@@ -24,14 +24,14 @@ pub struct Import {
     /// Keys of rows and values, one after the other.
     bytes: Vec<u8>,
     /// The rows of each table.
-    tables: BTreeMap<TableId, Vec<Place>>,
+    tables: BTreeMap<TableId, Vec<RowSpan>>,
     /// The first row that cannot be stored.
-    refused: Option<Error>,
+    error: Option<Error>,
 }
 
 /// The location of a row in the buffer, and the 8 key bytes that it was last sorted by.
 #[derive(Clone, Copy, Debug)]
-struct Place {
+struct RowSpan {
     prefix: u64,
     start: usize,
     key_bytes: u32,
@@ -56,16 +56,16 @@ impl Import {
         match check_size(table, key_bytes, value_bytes) {
             #[allow(clippy::cast_possible_truncation)] // Both limits are below 4 GiB.
             Ok(()) => {
-                let place = Place {
+                let span = RowSpan {
                     prefix: 0,
                     start,
                     key_bytes: key_bytes as u32,
                     value_bytes: value_bytes as u32,
                 };
-                reserve_mapped(self.tables.entry(table).or_default()).push(place);
+                reserve_mapped(self.tables.entry(table).or_default()).push(span);
             }
             Err(error) => {
-                self.refused.get_or_insert(error);
+                self.error.get_or_insert(error);
                 self.bytes.truncate(start);
             }
         }
@@ -75,57 +75,57 @@ impl Import {
     pub fn append(&mut self, other: Self) {
         let moved = self.bytes.len();
         reserve_mapped(&mut self.bytes).extend_from_slice(&other.bytes);
-        for (table, places) in other.tables {
-            let places = places.into_iter().map(|place| Place {
-                start: place.start + moved,
-                ..place
+        for (table, spans) in other.tables {
+            let spans = spans.into_iter().map(|span| RowSpan {
+                start: span.start + moved,
+                ..span
             });
-            reserve_mapped(self.tables.entry(table).or_default()).extend(places);
+            reserve_mapped(self.tables.entry(table).or_default()).extend(spans);
         }
-        if let Some(error) = other.refused {
-            self.refused.get_or_insert(error);
+        if let Some(error) = other.error {
+            self.error.get_or_insert(error);
         }
     }
 
     /// Returns the memory that the rows take.
     pub fn bytes(&self) -> usize {
-        let places = self.tables.values().map(|places| size_of_val(&places[..]));
-        self.bytes.len() + places.sum::<usize>()
+        let spans = self.tables.values().map(|spans| size_of_val(&spans[..]));
+        self.bytes.len() + spans.sum::<usize>()
     }
 
-    fn row(&self, place: &Place) -> Row<'_> {
-        let value_start = place.start + TABLE_BYTES + place.key_bytes as usize;
+    fn row(&self, span: &RowSpan) -> Row<'_> {
+        let value_start = span.start + TABLE_BYTES + span.key_bytes as usize;
         Row {
-            row_key: &self.bytes[place.start..value_start],
-            value: &self.bytes[value_start..][..place.value_bytes as usize],
+            row_key: &self.bytes[span.start..value_start],
+            value: &self.bytes[value_start..][..span.value_bytes as usize],
         }
     }
 
     /// Sorts the rows by key, stably.
     fn sort(&mut self) {
         let mut tables = std::mem::take(&mut self.tables);
-        for places in tables.values_mut() {
-            self.sort_from(0, places);
+        for spans in tables.values_mut() {
+            self.sort_from(0, spans);
         }
         self.tables = tables;
     }
 
     /// Sorts rows whose keys agree up to byte `depth`, 8 bytes at a time (multikey sort), so that few comparisons read a key.
-    fn sort_from(&self, depth: usize, places: &mut [Place]) {
+    fn sort_from(&self, depth: usize, spans: &mut [RowSpan]) {
         const DEPTH_MAX: usize = 32;
         const SHORT_RUN: usize = 4;
-        for place in &mut *places {
-            place.prefix = prefix(
-                self.row(place)
+        for span in &mut *spans {
+            span.prefix = prefix(
+                self.row(span)
                     .row_key
                     .get(TABLE_BYTES + depth..)
                     .unwrap_or_default(),
             );
         }
-        places.sort_unstable_by_key(|place| place.prefix);
-        for run in places.chunk_by_mut(|one, next| one.prefix == next.prefix) {
+        spans.sort_unstable_by_key(|span| span.prefix);
+        for run in spans.chunk_by_mut(|one, next| one.prefix == next.prefix) {
             if run.len() <= SHORT_RUN || depth == DEPTH_MAX {
-                run.sort_unstable_by_key(|place| (self.row(place).row_key, place.start));
+                run.sort_unstable_by_key(|span| (self.row(span).row_key, span.start));
             } else {
                 self.sort_from(depth + 8, run);
             }
@@ -133,15 +133,15 @@ impl Import {
     }
 
     /// Returns the earliest duplicate key. The rows must be sorted.
-    fn twice(&self) -> Option<DuplicateKey> {
-        let pairs = self.tables.iter().flat_map(|(table, places)| {
-            let pairs = places.windows(2).map(|pair| (&pair[0], &pair[1]));
+    fn first_duplicate(&self) -> Option<DuplicateKey> {
+        let pairs = self.tables.iter().flat_map(|(table, spans)| {
+            let pairs = spans.windows(2).map(|pair| (&pair[0], &pair[1]));
             pairs.map(|(one, other)| (*table, one, other))
         });
-        let twice = pairs.filter(|(_, one, other)| {
+        let first_duplicate = pairs.filter(|(_, one, other)| {
             one.prefix == other.prefix && self.row(one).row_key == self.row(other).row_key
         });
-        let (table, one, other) = twice.min_by_key(|(_, _, other)| other.start)?;
+        let (table, one, other) = first_duplicate.min_by_key(|(_, _, other)| other.start)?;
         let (one, other) = (self.row(one), self.row(other));
         Some(DuplicateKey {
             table,
@@ -153,15 +153,15 @@ impl Import {
 
     /// Returns the rows, which are sorted.
     pub(crate) fn rows(&self) -> impl Iterator<Item = Row<'_>> {
-        let places = self.tables.values().flatten();
-        places.map(|place| self.row(place))
+        let spans = self.tables.values().flatten();
+        spans.map(|span| self.row(span))
     }
 
     /// Each table with its least and its greatest key, of rows that are sorted.
     fn tables(&self) -> impl Iterator<Item = (TableId, &[u8], &[u8])> {
-        self.tables.iter().filter_map(|(table, places)| {
-            let key = |place| &self.row(place).row_key[TABLE_BYTES..];
-            Some((*table, key(places.first()?), key(places.last()?)))
+        self.tables.iter().filter_map(|(table, spans)| {
+            let key = |span| &self.row(span).row_key[TABLE_BYTES..];
+            Some((*table, key(spans.first()?), key(spans.last()?)))
         })
     }
 }
@@ -191,20 +191,20 @@ fn prefix(key: &[u8]) -> u64 {
 }
 
 /// Writes rows to the file, unless one of their keys exists.
-pub(crate) fn import(inner: &Inner, rows: &mut Import) -> Result<Option<DuplicateKey>, Error> {
+pub(crate) fn import(inner: &Instance, rows: &mut Import) -> Result<Option<DuplicateKey>, Error> {
     inner.check_write()?;
-    if let Some(error) = rows.refused.take() {
+    if let Some(error) = rows.error.take() {
         return Err(error);
     }
     if rows.tables.is_empty() {
         return Ok(None);
     }
     rows.sort();
-    if let Some(taken) = rows.twice() {
+    if let Some(taken) = rows.first_duplicate() {
         return Ok(Some(taken));
     }
     let _importing = lock(&inner.sweeper.importing);
-    let _maintenance = inner.file.maintain()?;
+    let _file_lock = inner.file.lock_file()?;
     check_tables(inner, rows)?;
     inner
         .checkpointer
@@ -219,20 +219,20 @@ pub(crate) fn import(inner: &Inner, rows: &mut Import) -> Result<Option<Duplicat
         }
     }
     let published = inner.pipeline.last_published();
-    let engine = &published.stored.engine;
-    let written = engine.import(rows.rows(), &inner.checkpointer.packed_tables());
+    let btree = &published.stored.btree;
+    let written = btree.import(rows.rows(), &inner.checkpointer.packed_tables());
     let after = match written.map_err(|error| inner.checkpointer.writing_failed(error))? {
         ControlFlow::Break(taken) => return Ok(Some(taken)),
         ControlFlow::Continue(after) => after,
     };
-    inner.checkpointer.publish_tree(after, engine);
+    inner.checkpointer.publish_tree(after, btree);
     Ok(None)
 }
 
-fn check_tables(inner: &Inner, rows: &Import) -> Result<(), Error> {
+fn check_tables(inner: &Instance, rows: &Import) -> Result<(), Error> {
     inner.pipeline.check_usable()?;
     let mut tables = rows.tables.keys().copied();
-    if inner.pipeline.group().is_some()
+    if inner.pipeline.quorum().is_some()
         && let Some(table) = tables.find(|table| table.scope() == Scope::Replicated)
     {
         return Err(Error::ReplicatedInImport { table });
@@ -243,14 +243,14 @@ fn check_tables(inner: &Inner, rows: &Import) -> Result<(), Error> {
 }
 
 /// Returns whether a memtable or a queued write set overlaps the rows' key range.
-fn is_in_memory(inner: &Inner, rows: &Import) -> Result<bool, Error> {
+fn is_in_memory(inner: &Instance, rows: &Import) -> Result<bool, Error> {
     let head = inner.pipeline.head()?.ok_or(Error::Closed)?;
     for (table, first, last) in rows.tables() {
         let range = (Bound::Included(first), Bound::Included(last));
         let mut queued = head
             .queued
             .iter()
-            .filter_map(|node| node.writes.table(table));
+            .filter_map(|entry| entry.writes.table(table));
         let is_queued = queued.any(|writes| writes.range::<[u8], _>(range).next().is_some());
         let layers = head.published.layers(table, range, Direction::Ascending);
         if is_queued || layers.into_iter().any(Layer::has_any) {
@@ -303,7 +303,7 @@ mod tests {
         rows.sort();
         expected.sort();
         assert!(rows.rows().map(|row| row.row_key).eq(&expected));
-        assert_eq!(rows.twice(), None);
+        assert_eq!(rows.first_duplicate(), None);
         let tables = rows.tables().collect::<Vec<_>>();
         assert_eq!(tables, TABLES.map(|table| (table, &b""[..], &b"b"[..])));
     }
@@ -320,7 +320,7 @@ mod tests {
             rows.rows()
                 .is_sorted_by(|one, next| one.row_key < next.row_key)
         );
-        assert_eq!(rows.twice(), None);
+        assert_eq!(rows.first_duplicate(), None);
     }
 
     #[test]
@@ -342,6 +342,6 @@ mod tests {
             first: b"z".to_vec(),
             second: b"y".to_vec(),
         };
-        assert_eq!(rows.twice(), Some(expected));
+        assert_eq!(rows.first_duplicate(), Some(expected));
     }
 }

@@ -6,37 +6,37 @@ use std::sync::Arc;
 
 use super::{OnProgress, compact};
 use crate::error::Error;
-use crate::fs::LOG_FOLDER;
-use crate::instance::Inner;
-use crate::registry::Shared;
+use crate::fs::WAL_FOLDER;
+use crate::instance::Instance;
+use crate::registry::Registry;
 use crate::sync::lock;
-use crate::wal::Client;
+use crate::wal::WalClient;
 
 /// Encrypts a database. A crash leaves it as it was, or encrypted.
 ///
 /// The WAL comes first, because a retry is triggered only by a plaintext file. Segments that busy or unopenable
 /// databases retain are removed after their next checkpoint.
 pub(crate) fn encrypt(
-    inner: &Inner,
-    store: &Shared,
+    inner: &Instance,
+    store: &Registry,
     progress: OnProgress<'_>,
 ) -> Result<(), Error> {
     inner.encrypt_streams()?;
-    renew_log(store, |inner| {
-        if let Ok(_maintenance) = inner.checkpointer.maintenance.try_lock() {
+    rotate_wal(store, |inner| {
+        if let Ok(_file_lock) = inner.checkpointer.file_lock.try_lock() {
             return flush(inner);
         }
         inner.checkpointer.request_checkpoint();
         Ok(())
     })?;
-    if let Some(entries) = inner.raft_log() {
-        entries.discard_interrupted_copy(&inner.files, None);
+    if let Some(raft_log) = inner.raft_log() {
+        raft_log.discard_interrupted_snapshot(&inner.files, None);
     }
     compact::compact(inner, true, progress)
 }
 
 /// Rotates all encrypted files and the WAL to the current master key.
-pub(crate) fn renew_keys(store: &Shared) -> Result<(), Error> {
+pub(crate) fn renew_keys(store: &Registry) -> Result<(), Error> {
     // Also those that are just being made or deleted: their folders are there, and their slots are locked.
     for name in store.folder_names()? {
         let slot = store.slot(&name)?;
@@ -46,54 +46,54 @@ pub(crate) fn renew_keys(store: &Shared) -> Result<(), Error> {
             continue;
         };
         drop(slot);
-        let _maintenance = lock(&inner.checkpointer.maintenance);
+        let _file_lock = lock(&inner.checkpointer.file_lock);
         inner.files.renew_keys()?;
     }
-    let is_renewed = renew_log(store, |inner| {
-        let _maintenance = lock(&inner.checkpointer.maintenance);
+    let is_renewed = rotate_wal(store, |inner| {
+        let _file_lock = lock(&inner.checkpointer.file_lock);
         flush(inner)
     })?;
     if is_renewed {
         return Ok(());
     }
     Err(Error::Encrypted {
-        path: store.folder.locate(LOG_FOLDER),
+        path: store.folder.locate(WAL_FOLDER),
         detail:
             "it has records that need a former master key, of databases that could not be opened"
                 .to_owned(),
     })
 }
 
-fn flush(inner: &Inner) -> Result<(), Error> {
+fn flush(inner: &Instance) -> Result<(), Error> {
     // A suspended database has everything in its file.
     if !inner.pipeline.is_suspended() {
         inner.checkpointer.flush_locked()?;
     }
     match inner.raft_log() {
-        Some(entries) => entries.release(inner.pipeline.stored_index(), u64::MAX),
+        Some(raft_log) => raft_log.release(inner.pipeline.stored_index(), u64::MAX),
         None => Ok(()),
     }
 }
 
 /// Rotates the WAL, and checkpoints each database with `flush`. Returns whether the old segments are gone.
-fn renew_log(
-    store: &Shared,
-    flush: impl Fn(&Arc<Inner>) -> Result<(), Error>,
+fn rotate_wal(
+    store: &Registry,
+    flush: impl Fn(&Arc<Instance>) -> Result<(), Error>,
 ) -> Result<bool, Error> {
-    let Some(log) = store.log() else {
+    let Some(wal) = store.wal() else {
         return Ok(true);
     };
     for inner in store.open_databases() {
         // Records with the old key may be in admission or unflushed. They must not reach the new segment.
-        drop(inner.pipeline.section());
+        drop(inner.pipeline.admission_lock());
         inner.pipeline.sync()?;
     }
-    let segment = log.begin_anew().map_err(|cause| Error::CommitFailed {
-        database: LOG_FOLDER.to_owned(),
+    let segment = wal.rotate().map_err(|cause| Error::CommitFailed {
+        database: WAL_FOLDER.to_owned(),
         cause,
     })?;
     for inner in store.open_databases() {
         flush(&inner)?;
     }
-    log.remove_before(segment)
+    wal.remove_before(segment)
 }

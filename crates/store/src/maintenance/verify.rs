@@ -6,15 +6,15 @@ use std::ops::{Bound, ControlFlow};
 use std::sync::Arc;
 
 use super::OnProgress;
-use crate::error::{Between, Error, shown};
+use crate::error::{Between, Error, display_key};
 use crate::ids::{LogIndex, TableId};
-use crate::instance::Inner;
-use crate::mvcc::{Merge, Published, ScanItem, Stored};
-use crate::recovery::Loaded;
+use crate::instance::Instance;
+use crate::mvcc::{FileVersion, Merge, ScanItem, Version};
+use crate::recovery::StoredMetadata;
 use crate::rows::{Direction, split_row_key};
 
 /// The number of rows between progress reports.
-const ROWS_TOLD: u64 = 1 << 14;
+const PROGRESS_ROWS: u64 = 1 << 14;
 
 /// The report of [`Database::verify`](crate::Database::verify).
 #[derive(Clone, Debug, Default)]
@@ -78,47 +78,47 @@ impl Verification {
 /// 3. the system rows match the catalog and progress in memory,
 /// 4. the file is not ahead of what was committed,
 /// 5. the free list has exactly the blocks that no page uses.
-pub(crate) fn verify(inner: &Inner, progress: OnProgress<'_>) -> Result<Verification, Error> {
+pub(crate) fn verify(inner: &Instance, progress: OnProgress<'_>) -> Result<Verification, Error> {
     // Holding the version keeps its pages from being reused.
     let (published, opened) = {
-        let _maintenance = inner.file.maintain()?;
+        let _file_lock = inner.file.lock_file()?;
         let published = inner.pipeline.last_published();
         let opened = from_disk(inner, &published);
         (published, opened)
     };
-    let mut found = Verification {
+    let mut report = Verification {
         index: published.progress.index,
         tables: published.catalog.names().count(),
         ..Verification::default()
     };
-    match opened.and_then(|opened| read(&opened, &mut found, progress)) {
+    match opened.and_then(|opened| read(&opened, &mut report, progress)) {
         Err(error @ (Error::Cancelled | Error::Closed | Error::DatabaseDeleted(_))) => {
             return Err(error);
         }
-        Err(error) => found.add(None, error),
+        Err(error) => report.add(None, error),
         Ok(()) => {}
     }
-    match inner.files.has_whole_key() {
+    match inner.files.has_intact_key() {
         Ok(true) => {}
-        Ok(false) => found.add(None, "one of the two places that have the key of its file is damaged: compact it, before the other one is"),
-        Err(error) => found.add(None, error),
+        Ok(false) => report.add(None, "one of the two places that have the key of its file is damaged: compact it, before the other one is"),
+        Err(error) => report.add(None, error),
     }
-    Ok(found)
+    Ok(report)
 }
 
 /// Returns the same version over a newly opened file, because cached pages could hide corruption on disk.
-fn from_disk(inner: &Inner, published: &Published) -> Result<Published, Error> {
-    let engine = inner.files.open(true)?;
-    let stored = Stored::new(engine.tree()?, engine, published.stored.progress);
-    Ok(Published {
+fn from_disk(inner: &Instance, published: &Version) -> Result<Version, Error> {
+    let btree = inner.files.open(true)?;
+    let stored = FileVersion::new(btree.tree()?, btree, published.stored.progress);
+    Ok(Version {
         stored: Arc::new(stored),
         ..published.clone()
     })
 }
 
 fn read(
-    published: &Published,
-    found: &mut Verification,
+    published: &Version,
+    report: &mut Verification,
     progress: OnProgress<'_>,
 ) -> Result<(), Error> {
     let catalog = &published.catalog;
@@ -126,42 +126,42 @@ fn read(
     let read = visit(
         published.all_rows(None)?,
         published,
-        found,
+        report,
         progress,
-        |found, row_key, value| {
+        |report, row_key, value| {
             let Some((table, key)) = split_row_key(row_key) else {
                 return;
             };
             if catalog.contains(table) {
-                found.entries += 1;
-                found.bytes += (key.len() + value.len()) as u64;
+                report.entries += 1;
+                report.bytes += (key.len() + value.len()) as u64;
             } else if catalog.was_dropped(table) {
-                found.unswept += 1;
+                report.unswept += 1;
             } else if table >= TableId::FIRST {
                 *strays.entry(table).or_default() += 1;
             }
         },
     );
     if let Err(error @ Error::Corrupted { .. }) = read {
-        return read_tables(published, found, progress, &error);
+        return read_tables(published, report, progress, &error);
     }
     read?;
     for (table, count) in strays {
-        found.add(
+        report.add(
             None,
             format!("{count} rows belong to table {table}, which does not exist"),
         );
     }
     if let Err(problem) = catalog.check() {
-        found.add(None, problem);
+        report.add(None, problem);
     }
     if published.stored.progress.records > published.progress.records {
-        found.add(None, "the file is ahead of what was committed");
+        report.add(None, "the file is ahead of what was committed");
     }
-    published.stored.engine.check_free_list()?;
-    let loaded = Loaded::from_rows(published)?;
+    published.stored.btree.check_free_list()?;
+    let loaded = StoredMetadata::from_rows(published)?;
     if loaded.catalog != **catalog || loaded.progress != published.stored.progress {
-        found.add(
+        report.add(
             None,
             "the stored list of tables or progress is not the current one",
         );
@@ -171,27 +171,27 @@ fn read(
 
 /// Scans each table separately to locate the damage, after `error` ended the full scan.
 fn read_tables(
-    published: &Published,
-    found: &mut Verification,
+    published: &Version,
+    report: &mut Verification,
     progress: OnProgress<'_>,
     error: &Error,
 ) -> Result<(), Error> {
-    found.problems.clear();
+    report.problems.clear();
     let all = (Bound::Unbounded, Bound::Unbounded);
     for (name, table) in published.catalog.names() {
         let read = published
             .merged(table, all, Direction::Ascending)
             .and_then(|mut rows| {
-                rows.go_on(all);
-                visit(rows, published, found, progress, |_, _, _| ())
+                rows.skip_damage(all);
+                visit(rows, published, report, progress, |_, _, _| ())
             });
         match read {
-            Err(error @ Error::Corrupted { .. }) => found.add(Some(name), error),
+            Err(error @ Error::Corrupted { .. }) => report.add(Some(name), error),
             read => read?,
         }
     }
-    if found.is_sound() {
-        found.add(None, error);
+    if report.is_sound() {
+        report.add(None, error);
     }
     Ok(())
 }
@@ -199,10 +199,10 @@ fn read_tables(
 /// Calls `visitor` with the intact rows, and reports the others.
 fn visit(
     mut rows: Merge<'_>,
-    published: &Published,
-    found: &mut Verification,
+    published: &Version,
+    report: &mut Verification,
     progress: OnProgress<'_>,
-    mut look: impl FnMut(&mut Verification, &[u8], &[u8]),
+    mut visitor: impl FnMut(&mut Verification, &[u8], &[u8]),
 ) -> Result<(), Error> {
     let name = |table: TableId| {
         let mut names = published.catalog.names();
@@ -211,19 +211,19 @@ fn visit(
     let (mut count, mut is_cancelled) = (0, false);
     let visited = rows.visit(&mut |row| {
         count += 1;
-        if count % ROWS_TOLD == 0 && progress(count).is_break() {
+        if count % PROGRESS_ROWS == 0 && progress(count).is_break() {
             is_cancelled = true;
             return ControlFlow::Break(());
         }
         match row {
-            ScanItem::Whole(key, value) => look(found, key, value),
-            ScanItem::Damaged { table, key, .. } => found.problems.push(Problem {
+            ScanItem::Intact(key, value) => visitor(report, key, value),
+            ScanItem::Damaged { table, key, .. } => report.problems.push(Problem {
                 table: name(table),
                 key: Some(key.to_vec()),
                 between: None,
-                detail: format!("the value under key {} is damaged", shown(key)),
+                detail: format!("the value under key {} is damaged", display_key(key)),
             }),
-            ScanItem::Lost(lost) => found.problems.push(Problem {
+            ScanItem::Lost(lost) => report.problems.push(Problem {
                 table: name(lost.table),
                 key: None,
                 between: Some(lost.keys.clone()),

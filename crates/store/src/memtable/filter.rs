@@ -10,12 +10,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 const BITS_PER_ROW: u32 = 4;
 
 #[derive(Debug)]
-pub(crate) struct Filter {
+pub(crate) struct BloomFilter {
     /// A power of two of them.
     words: Box<[AtomicU64]>,
 }
 
-impl Filter {
+impl BloomFilter {
     /// Creates a filter that takes about `bytes` of memory.
     pub(crate) fn new(bytes: usize) -> Self {
         let count = (bytes / 8).max(1).next_power_of_two();
@@ -26,17 +26,17 @@ impl Filter {
 
     /// Adds a row, before a reader can see it. The latch of the memtable keeps other writers out.
     pub(crate) fn add(&self, row_key: &[u8]) {
-        let (word, bits) = self.place(row_key);
+        let (word, bits) = self.probe(row_key);
         word.store(word.load(Ordering::Relaxed) | bits, Ordering::Relaxed);
     }
 
     /// Returns whether a row may have been added.
     pub(crate) fn may_hold(&self, row_key: &[u8]) -> bool {
-        let (word, bits) = self.place(row_key);
+        let (word, bits) = self.probe(row_key);
         word.load(Ordering::Relaxed) & bits == bits
     }
 
-    fn place(&self, row_key: &[u8]) -> (&AtomicU64, u64) {
+    fn probe(&self, row_key: &[u8]) -> (&AtomicU64, u64) {
         let hash = hash(row_key);
         let bits = (0..BITS_PER_ROW).fold(0, |bits, n| bits | 1_u64 << (hash >> (6 * n) & 63));
         let word = hash >> (6 * BITS_PER_ROW);
@@ -67,7 +67,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_added_may_be_there_and_most_else_is_not() {
+    fn there_are_no_false_negatives_and_few_false_positives() {
         for length in [1, 7, 8, 9, 16, 30] {
             let key = |number: u64| {
                 let mut key = number.to_be_bytes().repeat(4);
@@ -75,7 +75,7 @@ mod tests {
                 key.rotate_left(8 - length.min(8));
                 key
             };
-            let filter = Filter::new(1_250 * 2);
+            let filter = BloomFilter::new(1_250 * 2);
             for number in 0..1_000 {
                 filter.add(&key(number));
             }

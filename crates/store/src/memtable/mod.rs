@@ -21,15 +21,15 @@ use std::collections::btree_map::Entry;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock, RwLock};
 
-use self::filter::Filter;
+use self::filter::BloomFilter;
 use self::key::Key;
-pub(crate) use self::range::MemoryRange;
-use self::versions::{Version, Versions};
+pub(crate) use self::range::MemtableRange;
+use self::versions::{RowVersion, RowVersions};
 use crate::ids::TableId;
 use crate::memory::{MemoryBudget, Reservation, Usage};
 use crate::rows::with_row_key;
 use crate::sync::{read, write};
-use crate::value::Written;
+use crate::value::WriteValue;
 use crate::write_set::{Effect, Writes};
 
 /// The memory overhead of a row beyond its key and value.
@@ -45,25 +45,25 @@ const FILTER_SHARE: usize = 128;
 /// The cost of a checkpoint in skipped tombstones: a fixed number, and the bytes that add one more.
 const CHECKPOINT_TOMBSTONES: (usize, usize) = (50_000, 8);
 
-type Rows = BTreeMap<Key, Versions>;
+type Rows = BTreeMap<Key, RowVersions>;
 
 #[derive(Debug)]
 pub(crate) struct Memtable {
     rows: RwLock<Rows>,
-    filter: OnceLock<Filter>,
+    filter: OnceLock<BloomFilter>,
     reservation: Reservation,
     /// The expected maximum size.
     bytes_max: usize,
     bytes: AtomicUsize,
     tombstones: AtomicUsize,
     /// The number of tombstones that readers have skipped.
-    passed: AtomicUsize,
+    skipped_tombstones: AtomicUsize,
 }
 
 /// One version of one row.
-pub(crate) struct MemoryRow(Key, Version);
+pub(crate) struct MemtableRow(Key, RowVersion);
 
-impl MemoryRow {
+impl MemtableRow {
     #[inline]
     pub(crate) fn row_key(&self) -> &[u8] {
         self.0.bytes()
@@ -77,34 +77,33 @@ impl MemoryRow {
 }
 
 /// The value of a row that is being added.
-enum Added<'w> {
+enum NewValue<'w> {
     Copied(&'w [u8]),
     Shared(&'w Arc<Vec<u8>>),
     Tombstone,
 }
 
-impl<'w> Added<'w> {
+impl<'w> NewValue<'w> {
     fn of(effect: &'w Effect) -> Self {
         match effect {
-            Effect::Put(Written::Own(value)) | Effect::Raise(Written::Own(value)) => {
+            Effect::Put(WriteValue::Owned(value)) | Effect::MaxMerge(WriteValue::Owned(value)) => {
                 Self::Copied(value)
             }
-            Effect::Put(Written::Shared(value)) | Effect::Raise(Written::Shared(value)) => {
-                Self::Shared(value)
-            }
+            Effect::Put(WriteValue::Shared(value))
+            | Effect::MaxMerge(WriteValue::Shared(value)) => Self::Shared(value),
             Effect::Delete => Self::Tombstone,
         }
     }
 }
 
-fn row_bytes(key: &Key, version: &Version) -> usize {
-    ROW_BYTES + key.bytes().len() + version.place.len()
+fn row_bytes(key: &Key, version: &RowVersion) -> usize {
+    ROW_BYTES + key.bytes().len() + version.span.len()
 }
 
 impl Memtable {
     /// Creates an empty one that is expected to take up to `bytes_max`.
     pub(crate) fn new(bytes_max: usize, memory: &Arc<MemoryBudget>) -> Self {
-        let [bytes, tombstones, passed] = Default::default();
+        let [bytes, tombstones, skipped_tombstones] = Default::default();
         Self {
             rows: RwLock::default(),
             filter: OnceLock::new(),
@@ -112,7 +111,7 @@ impl Memtable {
             bytes_max,
             bytes,
             tombstones,
-            passed,
+            skipped_tombstones,
         }
     }
 
@@ -125,7 +124,7 @@ impl Memtable {
     pub(crate) fn add(&self, writes: &Writes, version: u64) {
         let rows = writes.tables().flat_map(|(table, rows)| {
             rows.iter()
-                .map(move |(key, effect)| (table, &key[..], Added::of(effect)))
+                .map(move |(key, effect)| (table, &key[..], NewValue::of(effect)))
         });
         self.add_rows(rows, version);
     }
@@ -138,7 +137,11 @@ impl Memtable {
     ) {
         self.add_rows(
             rows.map(|(table, key, value)| {
-                (table, key, value.map_or(Added::Tombstone, Added::Copied))
+                (
+                    table,
+                    key,
+                    value.map_or(NewValue::Tombstone, NewValue::Copied),
+                )
             }),
             version,
         );
@@ -146,14 +149,14 @@ impl Memtable {
 
     fn add_rows<'w>(
         &self,
-        mut rows: impl Iterator<Item = (TableId, &'w [u8], Added<'w>)>,
+        mut rows: impl Iterator<Item = (TableId, &'w [u8], NewValue<'w>)>,
         version: u64,
     ) {
         let mut batch = Vec::with_capacity(8);
         loop {
             for row in rows.by_ref().take(BATCH_ROWS) {
                 let is_long =
-                    matches!(row.2, Added::Copied(value) if value.len() > LONG_VALUE_BYTES);
+                    matches!(row.2, NewValue::Copied(value) if value.len() > LONG_VALUE_BYTES);
                 batch.push(row);
                 if is_long {
                     break;
@@ -169,9 +172,9 @@ impl Memtable {
     }
 
     #[allow(clippy::cast_possible_truncation)] // No value has 4 GiB.
-    fn add_batch(&self, batch: &[(TableId, &[u8], Added<'_>)], number: u64) {
+    fn add_batch(&self, batch: &[(TableId, &[u8], NewValue<'_>)], number: u64) {
         let short = batch.iter().filter_map(|(.., effect)| match effect {
-            Added::Copied(value) => Some(value),
+            NewValue::Copied(value) => Some(value),
             _ => None,
         });
         let mut buffer = Vec::with_capacity(short.clone().map(|value| value.len()).sum());
@@ -186,29 +189,29 @@ impl Memtable {
             }
         }
         for (table, key, effect) in batch {
-            let (buffer, place) = match effect {
-                Added::Copied(value) => {
+            let (buffer, span) = match effect {
+                NewValue::Copied(value) => {
                     end += value.len() as u32;
                     (Some(&buffer), end - value.len() as u32..end)
                 }
-                Added::Shared(value) => (Some(*value), 0..value.len() as u32),
-                Added::Tombstone => {
+                NewValue::Shared(value) => (Some(*value), 0..value.len() as u32),
+                NewValue::Tombstone => {
                     self.tombstones.fetch_add(1, Relaxed);
                     (None, 0..0)
                 }
             };
             let (key, version) = (
                 with_row_key(*table, key, Key::new),
-                Version {
+                RowVersion {
                     number,
                     buffer: buffer.cloned(),
-                    place,
+                    span,
                 },
             );
             bytes += row_bytes(&key, &version);
 
             match rows.entry(key) {
-                Entry::Vacant(entry) => drop(entry.insert(Versions::One(version))),
+                Entry::Vacant(entry) => drop(entry.insert(RowVersions::One(version))),
                 Entry::Occupied(entry) => entry.into_mut().insert(version),
             }
         }
@@ -216,12 +219,12 @@ impl Memtable {
     }
 
     /// Returns the filter, which is made when there are many rows.
-    fn filter(&self, rows: &Rows) -> Option<&Filter> {
+    fn filter(&self, rows: &Rows) -> Option<&BloomFilter> {
         if rows.len() < FILTERED_ROWS_MIN {
             return self.filter.get();
         }
         Some(self.filter.get_or_init(|| {
-            let filter = Filter::new(self.bytes_max / FILTER_SHARE);
+            let filter = BloomFilter::new(self.bytes_max / FILTER_SHARE);
             for key in rows.keys() {
                 filter.add(key.bytes());
             }
@@ -257,7 +260,8 @@ impl Memtable {
     /// Returns whether it should be written to the file: it is full, or its tombstones have cost readers more than that will.
     pub(crate) fn is_large(&self, bytes_max: usize) -> bool {
         let (fixed, bytes_each) = CHECKPOINT_TOMBSTONES;
-        self.bytes() >= bytes_max || self.passed.load(Relaxed) > fixed + self.bytes() / bytes_each
+        self.bytes() >= bytes_max
+            || self.skipped_tombstones.load(Relaxed) > fixed + self.bytes() / bytes_each
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -265,7 +269,7 @@ impl Memtable {
     }
 
     /// Returns the newest row with this key up to `version`.
-    pub(crate) fn find(&self, row_key: &[u8], version: u64) -> Option<MemoryRow> {
+    pub(crate) fn find(&self, row_key: &[u8], version: u64) -> Option<MemtableRow> {
         if self
             .filter
             .get()
@@ -275,6 +279,6 @@ impl Memtable {
         }
         let key = Key::new(row_key);
         let version = read(&self.rows).get(&key)?.at(version)?.clone();
-        Some(MemoryRow(key, version))
+        Some(MemtableRow(key, version))
     }
 }

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
 use super::key::Key;
-use super::versions::Version;
-use super::{BATCH_ROWS, MemoryRow, Memtable};
+use super::versions::RowVersion;
+use super::{BATCH_ROWS, Memtable, MemtableRow};
 use crate::rows::{Direction, KeyRange};
 use crate::sync::read;
 
@@ -18,9 +18,9 @@ impl Memtable {
         version: u64,
         (start, end): KeyRange<'_>,
         direction: Direction,
-    ) -> MemoryRange<'_> {
+    ) -> MemtableRange<'_> {
         let rest = Some((start.map(Key::new), end.map(Key::new)));
-        MemoryRange {
+        MemtableRange {
             memtable: self,
             rest,
             version,
@@ -33,23 +33,23 @@ impl Memtable {
 }
 
 /// The number of a buffer, and a range in it.
-type ValuePlace = (usize, std::ops::Range<u32>);
+type ValueSpan = (usize, std::ops::Range<u32>);
 
 /// Rows of a memtable in the order of their keys, as of one version. They are read in growing batches.
-pub(crate) struct MemoryRange<'a> {
+pub(crate) struct MemtableRange<'a> {
     memtable: &'a Memtable,
     /// The keys after the batch.
     rest: Option<(Bound<Key>, Bound<Key>)>,
     version: u64,
     direction: Direction,
     /// Keys with the locations of their values, or `None` for tombstones.
-    batch: VecDeque<(Key, Option<ValuePlace>)>,
+    batch: VecDeque<(Key, Option<ValueSpan>)>,
     /// Neighbours mostly share one, so few references are counted.
     buffers: Vec<Arc<Vec<u8>>>,
     batch_rows: usize,
 }
 
-impl MemoryRange<'_> {
+impl MemtableRange<'_> {
     /// Returns `None` at the end.
     fn read_batch(&mut self) -> Option<()> {
         let (mut rest, rows) = (self.rest.take()?, read(&self.memtable.rows));
@@ -79,7 +79,7 @@ impl MemoryRange<'_> {
                 return Some(());
             };
             if let Some(version) = versions.at(self.version) {
-                let place = version.buffer.as_ref().map(|buffer| {
+                let span = version.buffer.as_ref().map(|buffer| {
                     if !self
                         .buffers
                         .last()
@@ -87,16 +87,16 @@ impl MemoryRange<'_> {
                     {
                         self.buffers.push(Arc::clone(buffer));
                     }
-                    (self.buffers.len() - 1, version.place.clone())
+                    (self.buffers.len() - 1, version.span.clone())
                 });
                 self.batch
                     .reserve(self.batch_rows.max(12) - self.batch.len());
-                self.batch.push_back((key.clone(), place));
+                self.batch.push_back((key.clone(), span));
             }
             last = Some(key);
         }
         if self.batch_rows == BATCH_ROWS {
-            self.memtable.passed.fetch_add(
+            self.memtable.skipped_tombstones.fetch_add(
                 self.batch.iter().filter(|row| row.1.is_none()).count(),
                 Relaxed,
             );
@@ -125,29 +125,29 @@ impl MemoryRange<'_> {
     /// Returns the value of the current row, or `None` for a tombstone.
     #[inline]
     pub(crate) fn value(&self) -> Option<&[u8]> {
-        let (buffer, place) = self.batch.front()?.1.as_ref()?;
-        Some(&self.buffers[*buffer][place.start as usize..place.end as usize])
+        let (buffer, span) = self.batch.front()?.1.as_ref()?;
+        Some(&self.buffers[*buffer][span.start as usize..span.end as usize])
     }
 }
 
-impl Iterator for MemoryRange<'_> {
-    type Item = MemoryRow;
+impl Iterator for MemtableRange<'_> {
+    type Item = MemtableRow;
 
     #[inline]
-    fn next(&mut self) -> Option<MemoryRow> {
+    fn next(&mut self) -> Option<MemtableRow> {
         while self.batch.is_empty() {
             self.read_batch()?;
         }
-        let (key, place) = self.batch.pop_front()?;
-        let (buffer, place) = place.map_or((None, 0..0), |(buffer, place)| {
-            (Some(Arc::clone(&self.buffers[buffer])), place)
+        let (key, span) = self.batch.pop_front()?;
+        let (buffer, span) = span.map_or((None, 0..0), |(buffer, span)| {
+            (Some(Arc::clone(&self.buffers[buffer])), span)
         });
-        Some(MemoryRow(
+        Some(MemtableRow(
             key,
-            Version {
+            RowVersion {
                 number: self.version,
                 buffer,
-                place,
+                span,
             },
         ))
     }

@@ -5,14 +5,14 @@ use std::ops::Bound;
 use super::*;
 use crate::rows::Direction;
 
-fn shown(memtable: &Memtable, version: u64, direction: Direction) -> String {
+fn display_key(memtable: &Memtable, version: u64, direction: Direction) -> String {
     let rows = memtable.range(version, (Bound::Unbounded, Bound::Unbounded), direction);
     let rows = rows.map(|row| format!("{}{:?}", row.row_key()[4], row.value().map(|v| v[0])));
     rows.collect::<Vec<_>>().join(" ")
 }
 
 #[test]
-fn every_version_reads_what_was_there_then() {
+fn each_version_reads_its_own_state() {
     let memtable = Memtable::new(1 << 20, &MemoryBudget::new(0));
     assert!(memtable.is_empty());
     add(&memtable, &[1], 1, Some(&[10]));
@@ -21,13 +21,19 @@ fn every_version_reads_what_was_there_then() {
     add(&memtable, &[0], 4, Some(&[0]));
     add(&memtable, &[1], 5, Some(&[11]));
     let (up, down) = (Direction::Ascending, Direction::Descending);
-    assert_eq!(shown(&memtable, 0, up), "");
-    assert_eq!(shown(&memtable, 0, down), "");
-    assert_eq!(shown(&memtable, 2, up), "1Some(10) 2Some(20)");
-    assert_eq!(shown(&memtable, 2, down), "2Some(20) 1Some(10)");
-    assert_eq!(shown(&memtable, 3, up), "1None 2Some(20)");
-    assert_eq!(shown(&memtable, 5, up), "0Some(0) 1Some(11) 2Some(20)");
-    assert_eq!(shown(&memtable, 5, down), "2Some(20) 1Some(11) 0Some(0)");
+    assert_eq!(display_key(&memtable, 0, up), "");
+    assert_eq!(display_key(&memtable, 0, down), "");
+    assert_eq!(display_key(&memtable, 2, up), "1Some(10) 2Some(20)");
+    assert_eq!(display_key(&memtable, 2, down), "2Some(20) 1Some(10)");
+    assert_eq!(display_key(&memtable, 3, up), "1None 2Some(20)");
+    assert_eq!(
+        display_key(&memtable, 5, up),
+        "0Some(0) 1Some(11) 2Some(20)"
+    );
+    assert_eq!(
+        display_key(&memtable, 5, down),
+        "2Some(20) 1Some(11) 0Some(0)"
+    );
     assert!(memtable.find(&row_key(&[1]), 0).is_none());
     assert_eq!(memtable.find(&row_key(&[1]), 4).unwrap().value(), None);
     assert_eq!(
@@ -60,7 +66,7 @@ fn keys_are_in_the_order_of_their_bytes_whatever_they_begin_with() {
 }
 
 #[test]
-fn what_is_withdrawn_leaves_the_versions_beside_it() {
+fn a_rollback_keeps_other_versions() {
     let memtable = Memtable::new(1 << 20, &MemoryBudget::new(0));
     add(&memtable, &[1], 1, Some(&[10]));
     let bytes = memtable.bytes();
@@ -72,7 +78,7 @@ fn what_is_withdrawn_leaves_the_versions_beside_it() {
     assert_eq!(memtable.bytes(), bytes);
     add(&memtable, &[2], 3, Some(&[21]));
     assert_eq!(
-        shown(&memtable, 3, Direction::Ascending),
+        display_key(&memtable, 3, Direction::Ascending),
         "1Some(10) 2Some(21)"
     );
 }

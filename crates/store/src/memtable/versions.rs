@@ -4,31 +4,31 @@ use std::ops::Range;
 use std::sync::Arc;
 
 #[derive(Clone, Debug)]
-pub(super) struct Version {
+pub(super) struct RowVersion {
     pub number: u64,
     /// The buffer that has the value, beside others of the same write set. `None` is a tombstone.
     pub buffer: Option<Arc<Vec<u8>>>,
-    pub place: Range<u32>,
+    pub span: Range<u32>,
 }
 
-impl Version {
+impl RowVersion {
     #[inline]
     pub fn value(&self) -> Option<&[u8]> {
-        Some(&self.buffer.as_ref()?[self.place.start as usize..self.place.end as usize])
+        Some(&self.buffer.as_ref()?[self.span.start as usize..self.span.end as usize])
     }
 }
 
 /// At least one, ascending.
 #[derive(Debug)]
-pub(super) enum Versions {
-    One(Version),
-    Many(Vec<Version>),
+pub(super) enum RowVersions {
+    One(RowVersion),
+    Many(Vec<RowVersion>),
 }
 
-impl Versions {
+impl RowVersions {
     /// Returns the newest one up to `number`.
     #[inline]
-    pub fn at(&self, number: u64) -> Option<&Version> {
+    pub fn at(&self, number: u64) -> Option<&RowVersion> {
         let all = match self {
             Self::One(only) => std::slice::from_ref(only),
             Self::Many(all) => all,
@@ -38,7 +38,7 @@ impl Versions {
     }
 
     /// Threads add their write sets in any order.
-    pub fn insert(&mut self, version: Version) {
+    pub fn insert(&mut self, version: RowVersion) {
         if let Self::One(only) = self {
             *self = Self::Many(vec![only.clone()]);
         }

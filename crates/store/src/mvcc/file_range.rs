@@ -2,7 +2,7 @@
 
 use std::ops::Bound;
 
-use super::Published;
+use super::Version;
 use crate::btree::Cursor;
 use crate::error::{Between, Error};
 use crate::ids::TableId;
@@ -12,14 +12,14 @@ use crate::rows::{Direction, KeyRange, TABLE_BYTES, split_row_key, with_row_rang
 const LAST_KEY: [u8; 64] = [u8::MAX; 64];
 
 /// Rows of the file in key order. It ends after the first error.
-pub(crate) struct StoredRange<'a> {
-    pub(crate) published: &'a Published,
+pub(crate) struct FileRange<'a> {
+    pub(crate) published: &'a Version,
     /// The table all rows belong to; without one, keys are returned with their table's number.
     table: Option<TableId>,
     /// `None` at the end.
     pub(super) cursor: Option<Cursor<'a>>,
     direction: Direction,
-    goes_on: bool,
+    skips_damage: bool,
     /// Replaces the current row.
     lost: Option<Box<Lost>>,
 }
@@ -29,37 +29,37 @@ pub(crate) struct StoredRange<'a> {
 pub(crate) struct Lost {
     pub(crate) table: TableId,
     /// A key after all lost rows in scan order, and before the next readable one.
-    place: Vec<u8>,
+    sort_key: Vec<u8>,
     pub(crate) keys: Between,
 }
 
 /// One item of a scan.
 #[derive(Clone, Copy)]
 pub(crate) enum ScanItem<'r> {
-    Whole(&'r [u8], &'r [u8]),
+    Intact(&'r [u8], &'r [u8]),
     Damaged {
         table: TableId,
         key: &'r [u8],
         /// The key that an intact row would be returned with.
-        place: &'r [u8],
+        sort_key: &'r [u8],
     },
     Lost(&'r Lost),
 }
 
 impl<'r> ScanItem<'r> {
     /// Returns the key that orders this item.
-    pub(crate) fn place(self) -> &'r [u8] {
+    pub(crate) fn sort_key(self) -> &'r [u8] {
         match self {
-            Self::Whole(key, _) => key,
-            Self::Damaged { place, .. } => place,
-            Self::Lost(lost) => &lost.place,
+            Self::Intact(key, _) => key,
+            Self::Damaged { sort_key, .. } => sort_key,
+            Self::Lost(lost) => &lost.sort_key,
         }
     }
 }
 
-impl<'a> StoredRange<'a> {
+impl<'a> FileRange<'a> {
     pub(crate) const fn new(
-        published: &'a Published,
+        published: &'a Version,
         table: Option<TableId>,
         cursor: Option<Cursor<'a>>,
         direction: Direction,
@@ -69,14 +69,14 @@ impl<'a> StoredRange<'a> {
             table,
             cursor,
             direction,
-            goes_on: false,
+            skips_damage: false,
             lost: None,
         }
     }
 
     /// Continues past damaged pages. Call it before the first read, with the scan's range.
-    pub(crate) fn go_on(&mut self, range: KeyRange<'_>) {
-        self.goes_on = true;
+    pub(crate) fn skip_damage(&mut self, range: KeyRange<'_>) {
+        self.skips_damage = true;
         if range.0 == Bound::Excluded(&LAST_KEY[..]) && self.direction == Direction::Ascending {
             self.cursor = None;
         }
@@ -92,7 +92,7 @@ impl<'a> StoredRange<'a> {
         self.published.identity().check_open()?;
         match (cursor.advance(), self.table) {
             (Ok(true), _) => {}
-            (Err(Error::Corrupted { .. }), Some(table)) if self.goes_on => {
+            (Err(Error::Corrupted { .. }), Some(table)) if self.skips_damage => {
                 self.lost = Some(Box::new(self.describe_loss(table)));
             }
             (advanced, _) => {
@@ -105,9 +105,9 @@ impl<'a> StoredRange<'a> {
 
     /// Returns the key of the current row, and whether that is a [`Lost`].
     #[inline]
-    pub(crate) fn place(&self) -> Option<(&[u8], bool)> {
+    pub(crate) fn sort_key(&self) -> Option<(&[u8], bool)> {
         if let Some(lost) = &self.lost {
-            return Some((&lost.place, true));
+            return Some((&lost.sort_key, true));
         }
         let start = if self.table.is_some() { TABLE_BYTES } else { 0 };
         Some((
@@ -122,12 +122,16 @@ impl<'a> StoredRange<'a> {
         if let Some(lost) = &self.lost {
             return Some(ScanItem::Lost(lost));
         }
-        let (cursor, (place, _)) = (self.cursor.as_ref()?, self.place()?);
+        let (cursor, (sort_key, _)) = (self.cursor.as_ref()?, self.sort_key()?);
         if let Some(value) = cursor.value() {
-            return Some(ScanItem::Whole(place, value));
+            return Some(ScanItem::Intact(sort_key, value));
         }
         let (table, key) = split_row_key(cursor.key()).unwrap_or((TableId::META, &[]));
-        Some(ScanItem::Damaged { table, key, place })
+        Some(ScanItem::Damaged {
+            table,
+            key,
+            sort_key,
+        })
     }
 
     #[cold]
@@ -154,7 +158,7 @@ impl<'a> StoredRange<'a> {
                 }),
             },
         );
-        let place = match self.direction {
+        let sort_key = match self.direction {
             Direction::Ascending => upper
                 .and_then(of_table)
                 .unwrap_or_else(|| LAST_KEY.to_vec()),
@@ -164,7 +168,7 @@ impl<'a> StoredRange<'a> {
         };
         Lost {
             table,
-            place,
+            sort_key,
             keys: keys.unwrap_or_default(),
         }
     }

@@ -10,11 +10,11 @@ use std::cmp::Ordering;
 use std::collections::btree_map;
 use std::ops::{Bound, ControlFlow};
 
-use super::file_range::StoredRange;
-use super::{Published, ScanItem};
+use super::file_range::FileRange;
+use super::{ScanItem, Version};
 use crate::error::Error;
-use crate::memtable::MemoryRange;
-use crate::rows::{Direction, KeyRange, is_void};
+use crate::memtable::MemtableRange;
+use crate::rows::{Direction, KeyRange, is_empty_range};
 use crate::value::Value;
 use crate::write_set::{Effect, TableWrites};
 
@@ -26,7 +26,7 @@ pub(crate) enum Layer<'a> {
         head: Option<(&'a Vec<u8>, &'a Effect)>,
     },
     Memory {
-        range: MemoryRange<'a>,
+        range: MemtableRange<'a>,
 
         /// The length of the row key prefix that the merge ignores.
         prefix_bytes: usize,
@@ -35,7 +35,7 @@ pub(crate) enum Layer<'a> {
 
 impl<'a> Layer<'a> {
     pub(crate) fn of_writes(writes: &'a TableWrites, range: (Bound<&[u8]>, Bound<&[u8]>)) -> Self {
-        let range = if is_void(range) {
+        let range = if is_empty_range(range) {
             btree_map::Range::default()
         } else {
             writes.range::<[u8], _>(range)
@@ -43,7 +43,7 @@ impl<'a> Layer<'a> {
         Self::Writes { range, head: None }
     }
 
-    pub(crate) fn of_memory(range: MemoryRange<'a>, prefix_bytes: usize) -> Self {
+    pub(crate) fn of_memory(range: MemtableRange<'a>, prefix_bytes: usize) -> Self {
         Self::Memory {
             range,
             prefix_bytes,
@@ -83,7 +83,7 @@ impl<'a> Layer<'a> {
 pub(crate) struct Merge<'a> {
     /// Newest first.
     layers: Vec<Layer<'a>>,
-    pub(super) stored: StoredRange<'a>,
+    pub(super) stored: FileRange<'a>,
     /// Whether `stored` is at a row that was not passed yet, or at its end.
     is_ahead: bool,
     direction: Direction,
@@ -91,19 +91,19 @@ pub(crate) struct Merge<'a> {
 
 impl<'a> Merge<'a> {
     /// Returns the version being read.
-    pub(crate) fn published(&self) -> &'a Published {
+    pub(crate) fn published(&self) -> &'a Version {
         self.stored.published
     }
 
     /// Continues past damaged pages. Call it before the first read, with the range of all layers.
-    pub(crate) fn go_on(&mut self, range: KeyRange<'_>) {
-        self.stored.go_on(range);
+    pub(crate) fn skip_damage(&mut self, range: KeyRange<'_>) {
+        self.stored.skip_damage(range);
     }
 
     /// Merges `layers`, newest first, over `stored`, all within the same range.
     pub(crate) fn new(
         layers: impl Iterator<Item = Layer<'a>>,
-        stored: StoredRange<'a>,
+        stored: FileRange<'a>,
         direction: Direction,
     ) -> Self {
         let layers = layers.filter_map(|mut layer| {
@@ -118,11 +118,11 @@ impl<'a> Merge<'a> {
         }
     }
 
-    /// Calls `look` with one row after the other, damaged or not, until it breaks. It must not panic.
+    /// Calls `visitor` with one row after the other, damaged or not, until it breaks. It must not panic.
     /// Returns whether it broke.
     pub(crate) fn visit(
         &mut self,
-        mut look: &mut dyn FnMut(ScanItem<'_>) -> ControlFlow<()>,
+        mut visitor: &mut dyn FnMut(ScanItem<'_>) -> ControlFlow<()>,
     ) -> Result<ControlFlow<()>, Error> {
         while let Some(first) = self.first_layer() {
             self.read_ahead()?;
@@ -131,13 +131,13 @@ impl<'a> Merge<'a> {
                 self.is_ahead = false;
                 self.stored
                     .row()
-                    .map_or(ControlFlow::Continue(()), &mut look)
+                    .map_or(ControlFlow::Continue(()), &mut visitor)
             } else {
                 let below = order.is_eq().then(|| self.stored.row()).flatten();
                 let row = self.resolve(first, below);
                 #[cfg(debug_assertions)]
-                let returned = row.map(|row| row.place().to_vec());
-                let flow = row.map_or(ControlFlow::Continue(()), &mut look);
+                let returned = row.map(|row| row.sort_key().to_vec());
+                let flow = row.map_or(ControlFlow::Continue(()), &mut visitor);
                 self.pass(first, order.is_eq());
                 #[cfg(debug_assertions)]
                 self.check(returned.as_deref());
@@ -150,7 +150,7 @@ impl<'a> Merge<'a> {
         loop {
             self.read_ahead()?;
             self.is_ahead = false;
-            match self.stored.row().map(&mut look) {
+            match self.stored.row().map(&mut visitor) {
                 None => return Ok(ControlFlow::Continue(())),
                 Some(ControlFlow::Break(())) => return Ok(ControlFlow::Break(())),
                 Some(ControlFlow::Continue(())) => {}
@@ -167,9 +167,9 @@ impl<'a> Merge<'a> {
 
     /// Compares the file's current key with `key`, in scan order. A lost range sorts after its rewritten keys.
     fn order_of_stored(&self, key: &[u8]) -> Ordering {
-        match self.stored.place() {
-            Some((place, false)) => self.order(place, key),
-            Some((place, true)) => self.order(place, key).then(Ordering::Greater),
+        match self.stored.sort_key() {
+            Some((sort_key, false)) => self.order(sort_key, key),
+            Some((sort_key, true)) => self.order(sort_key, key).then(Ordering::Greater),
             None => Ordering::Greater,
         }
     }
@@ -212,10 +212,10 @@ impl<'a> Merge<'a> {
         }
         let below = match (&value, below) {
             (Resolution::Open(_), damaged @ Some(ScanItem::Damaged { .. })) => return damaged,
-            (_, Some(ScanItem::Whole(_, below))) => Some(below),
+            (_, Some(ScanItem::Intact(_, below))) => Some(below),
             _ => None,
         };
-        value.over(below).map(|value| ScanItem::Whole(key, value))
+        value.over(below).map(|value| ScanItem::Intact(key, value))
     }
 
     /// Moves every layer past the key of the `first`, and past the row that was read ahead if that
@@ -269,7 +269,7 @@ impl<'a> Resolution<'a> {
         match effect {
             Effect::Put(value) => Self::Decided(least.max(Some(value))),
             Effect::Delete => Self::Decided(least),
-            Effect::Raise(value) => Self::Open(least.max(Some(value))),
+            Effect::MaxMerge(value) => Self::Open(least.max(Some(value))),
         }
     }
 
@@ -314,9 +314,9 @@ mod tests {
     }
 
     #[test]
-    fn the_newest_layer_decides_and_a_raise_looks_below() {
+    fn the_newest_layer_wins_except_for_max_merges() {
         let put = |byte: u8| Effect::Put(vec![byte].into());
-        let raise = |byte: u8| Effect::Raise(vec![byte].into());
+        let raise = |byte: u8| Effect::MaxMerge(vec![byte].into());
         assert_eq!(resolve(&[], Some(&[1])), Some(vec![1]));
         assert_eq!(resolve(&[&put(2), &put(3)], Some(&[1])), Some(vec![2]));
         assert_eq!(resolve(&[&Effect::Delete, &put(3)], Some(&[1])), None);

@@ -20,8 +20,8 @@ pub trait Read {
     /// and [`Error::Io`] or [`Error::Corrupted`] when the file cannot be read.
     fn get(&self, table: TableId, key: &[u8]) -> Result<Option<Value>, Error>;
 
-    /// Calls `look` with the value under `key` and returns whether there is one. A snapshot copies
-    /// nothing for it. `look` must not panic.
+    /// Calls `visitor` with the value under `key` and returns whether there is one. A snapshot copies
+    /// nothing for it. `visitor` must not panic.
     ///
     /// # Errors
     ///
@@ -30,10 +30,10 @@ pub trait Read {
         &self,
         table: TableId,
         key: &[u8],
-        look: &mut dyn FnMut(&[u8]),
+        visitor: &mut dyn FnMut(&[u8]),
     ) -> Result<bool, Error> {
         let value = self.get(table, key)?;
-        Ok(value.map(|value| look(&value)).is_some())
+        Ok(value.map(|value| visitor(&value)).is_some())
     }
 
     /// Returns whether all that is read here is committed. A plan also sees writes that may still fail.
@@ -71,7 +71,7 @@ pub trait Read {
         direction: Direction,
     ) -> Result<Entries<'a>, Error> {
         let mut entries = self.range(table, range, direction)?;
-        entries.merge.go_on(range);
+        entries.merge.skip_damage(range);
         Ok(entries)
     }
 }
@@ -102,22 +102,22 @@ impl<'a> Entries<'a> {
     ///
     /// # Errors
     ///
-    /// Those of [`Read::get`], and what `look` returns. After an error there are no more entries.
+    /// Those of [`Read::get`], and what `visitor` returns. After an error there are no more entries.
     pub fn visit<E: From<Error>>(
         &mut self,
-        mut look: impl FnMut(&[u8], &[u8]) -> Result<ControlFlow<()>, E>,
+        mut visitor: impl FnMut(&[u8], &[u8]) -> Result<ControlFlow<()>, E>,
     ) -> Result<(), E> {
-        self.visit_all(|key, value| look(key, value?))
+        self.visit_all(|key, value| visitor(key, value?))
     }
 
     /// Like [`visit`](Self::visit), but passes an error for each damaged value, and continues.
     ///
     /// # Errors
     ///
-    /// Those of [`Read::get`] but [`Error::Damaged`], and what `look` returns. After an error there are no more entries.
+    /// Those of [`Read::get`] but [`Error::Damaged`], and what `visitor` returns. After an error there are no more entries.
     pub fn visit_all<E: From<Error>>(
         &mut self,
-        mut look: impl FnMut(&[u8], Result<&[u8], Error>) -> Result<ControlFlow<()>, E>,
+        mut visitor: impl FnMut(&[u8], Result<&[u8], Error>) -> Result<ControlFlow<()>, E>,
     ) -> Result<(), E> {
         if self.has_ended {
             return Ok(());
@@ -125,14 +125,14 @@ impl<'a> Entries<'a> {
         let published = self.merge.published();
         let mut failure = None;
         let visited = self.merge.visit(&mut |row| {
-            let looked = match row {
-                ScanItem::Whole(key, value) => look(key, Ok(value)),
+            let visited = match row {
+                ScanItem::Intact(key, value) => visitor(key, Ok(value)),
                 ScanItem::Damaged { table, key, .. } => {
-                    look(key, Err(published.damaged(table, key)))
+                    visitor(key, Err(published.damaged(table, key)))
                 }
-                ScanItem::Lost(lost) => look(row.place(), Err(published.lost(lost))),
+                ScanItem::Lost(lost) => visitor(row.sort_key(), Err(published.lost(lost))),
             };
-            looked.unwrap_or_else(|error| {
+            visited.unwrap_or_else(|error| {
                 failure = Some(error);
                 ControlFlow::Break(())
             })

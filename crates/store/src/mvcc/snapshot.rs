@@ -3,7 +3,7 @@
 use std::ops::Bound;
 use std::sync::Arc;
 
-use super::{Entries, Published, Read};
+use super::{Entries, Read, Version};
 use crate::error::Error;
 use crate::ids::{LogIndex, Scope, Sequence, TableId};
 use crate::memory::PREFETCH_KEYS;
@@ -16,12 +16,12 @@ use crate::value::Value;
 /// overwritten pages from being reused, and the store open unless that is closed explicitly.
 #[derive(Clone)]
 pub struct Snapshot {
-    published: Arc<Published>,
+    published: Arc<Version>,
     _store: Arc<dyn Send + Sync>,
 }
 
 impl Snapshot {
-    pub(crate) fn new(published: Arc<Published>, store: Arc<impl Send + Sync + 'static>) -> Self {
+    pub(crate) fn new(published: Arc<Version>, store: Arc<impl Send + Sync + 'static>) -> Self {
         Self {
             published,
             _store: store,
@@ -53,17 +53,17 @@ impl Snapshot {
         self.published.table_bytes(table)
     }
 
-    /// Calls `look` with the position and the value of each of the `keys` that has one, or with the error of [`Read::get`] for it. With
+    /// Calls `visitor` with the position and the value of each of the `keys` that has one, or with the error of [`Read::get`] for it. With
     /// scattered keys, this is faster than getting each.
     ///
     /// # Errors
     ///
-    /// The first one of `look`, [`Error::TableMissing`], [`Error::Closed`] and [`Error::DatabaseDeleted`].
+    /// The first one of `visitor`, [`Error::TableMissing`], [`Error::Closed`] and [`Error::DatabaseDeleted`].
     pub fn look_at_each<E: From<Error>>(
         &self,
         table: TableId,
         keys: &[&[u8]],
-        mut look: impl FnMut(usize, Result<&[u8], Error>) -> Result<(), E>,
+        mut visitor: impl FnMut(usize, Result<&[u8], Error>) -> Result<(), E>,
     ) -> Result<(), E> {
         let published = &*self.published;
         published.check_table(table)?;
@@ -72,13 +72,15 @@ impl Snapshot {
             for ((key, cached), position) in keys.iter().zip(&cached).zip(first..) {
                 match cached {
                     Some(value) if !published.is_in_memtables(table, key) => {
-                        look(position, Ok(value.bytes()))?;
+                        visitor(position, Ok(value.bytes()))?;
                     }
-                    _ => match published.look_at_row(table, key, |value| look(position, Ok(value)))
-                    {
-                        Ok(looked) => looked.unwrap_or(Ok(()))?,
-                        Err(error) => look(position, Err(error))?,
-                    },
+                    _ => {
+                        match published.visit_row(table, key, |value| visitor(position, Ok(value)))
+                        {
+                            Ok(visited) => visited.unwrap_or(Ok(()))?,
+                            Err(error) => visitor(position, Err(error))?,
+                        }
+                    }
                 }
             }
         }
@@ -110,11 +112,11 @@ impl Read for Snapshot {
         &self,
         table: TableId,
         key: &[u8],
-        look: &mut dyn FnMut(&[u8]),
+        visitor: &mut dyn FnMut(&[u8]),
     ) -> Result<bool, Error> {
         self.published.check_table(table)?;
-        let looked = self.published.look_at_row(table, key, look)?;
-        Ok(looked.is_some())
+        let visited = self.published.visit_row(table, key, visitor)?;
+        Ok(visited.is_some())
     }
 
     fn range<'a>(

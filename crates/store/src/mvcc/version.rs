@@ -2,36 +2,36 @@
 //!
 //! Invariants:
 //! 1. `stored` holds a prefix of the write sets, `frozen` the next ones up to the last cut, and `active` the rest.
-//! 2. `progress`, `catalog` and `version` belong to the last committed write set. A memtable may already hold newer
-//!    rows, which a plan reads through a private copy with a higher `version`.
+//! 2. `progress`, `catalog` and `position` belong to the last committed write set. A memtable may already hold newer
+//!    rows, which a plan reads through a private copy with a higher `position`.
 //! 3. Every transaction up to `progress` is durable. Derived writes may still be queued.
 
 use std::ops::{Bound, ControlFlow};
 use std::sync::Arc;
 
-use super::file_range::{Lost, StoredRange};
+use super::file_range::{FileRange, Lost};
 use super::{Entries, Layer, Merge};
-use crate::btree::{Cursor, Engine, Identity, Tree};
+use crate::btree::{BTreeFile, Cursor, FileIdentity, Tree};
 use crate::catalog::Catalog;
-use crate::error::{Error, shown};
+use crate::error::{Error, display_key};
 use crate::ids::{Progress, TableId};
 use crate::memtable::Memtable;
-use crate::rows::{Direction, KeyRange, TABLE_BYTES, is_void, with_row_key, with_row_range};
+use crate::rows::{Direction, KeyRange, TABLE_BYTES, is_empty_range, with_row_key, with_row_range};
 use crate::value::Value;
 
 /// The rows in the file, as of one checkpoint.
-pub(crate) struct Stored {
+pub(crate) struct FileVersion {
     /// `None` while the database is suspended.
     tree: Option<Arc<Tree>>,
-    pub(crate) engine: Arc<Engine>,
+    pub(crate) btree: Arc<BTreeFile>,
     pub(crate) progress: Progress,
 }
 
-impl Stored {
-    pub(crate) fn new(tree: Arc<Tree>, engine: Arc<Engine>, progress: Progress) -> Self {
+impl FileVersion {
+    pub(crate) fn new(tree: Arc<Tree>, btree: Arc<BTreeFile>, progress: Progress) -> Self {
         Self {
             tree: Some(tree),
-            engine,
+            btree,
             progress,
         }
     }
@@ -40,38 +40,38 @@ impl Stored {
     pub(crate) fn without_rows(&self) -> Self {
         Self {
             tree: None,
-            engine: Arc::clone(&self.engine),
+            btree: Arc::clone(&self.btree),
             progress: self.progress,
         }
     }
 
     pub(crate) fn tree(&self) -> Result<&Tree, Error> {
-        self.engine.identity.check_open()?;
+        self.btree.identity.check_open()?;
         self.tree.as_deref().ok_or(Error::Closed)
     }
 }
 
 /// An immutable memtable that awaits its checkpoint.
 #[derive(Clone)]
-pub(crate) struct Frozen {
+pub(crate) struct FrozenMemtable {
     pub(crate) memtable: Arc<Memtable>,
     /// The file's progress after that checkpoint.
     pub(crate) progress: Progress,
 }
 
 #[derive(Clone)]
-pub(crate) struct Published {
-    pub(crate) stored: Arc<Stored>,
-    pub(crate) frozen: Option<Frozen>,
+pub(crate) struct Version {
+    pub(crate) stored: Arc<FileVersion>,
+    pub(crate) frozen: Option<FrozenMemtable>,
     pub(crate) active: Arc<Memtable>,
-    pub(crate) version: u64,
+    pub(crate) position: u64,
     pub(crate) progress: Progress,
     pub(crate) catalog: Arc<Catalog>,
 }
 
-impl Published {
-    pub(crate) fn identity(&self) -> &Identity {
-        &self.stored.engine.identity
+impl Version {
+    pub(crate) fn identity(&self) -> &FileIdentity {
+        &self.stored.btree.identity
     }
 
     /// Returns the memtables, newest first.
@@ -92,7 +92,7 @@ impl Published {
         let bytes = with_row_range(table, (Bound::Unbounded, Bound::Unbounded), |range| {
             let rows = self
                 .memtables()
-                .flat_map(|memtable| memtable.range(self.version, range, Direction::Ascending));
+                .flat_map(|memtable| memtable.range(self.position, range, Direction::Ascending));
             let in_memory = rows
                 .filter_map(|row| Some(row.row_key().len() + row.value()?.len()))
                 .sum::<usize>() as u64;
@@ -117,32 +117,32 @@ impl Published {
     /// Returns whether a memtable has a row or a tombstone with this key.
     pub(crate) fn is_in_memtables(&self, table: TableId, key: &[u8]) -> bool {
         self.memtables().any(|memtable| {
-            with_row_key(table, key, |key| memtable.find(key, self.version)).is_some()
+            with_row_key(table, key, |key| memtable.find(key, self.position)).is_some()
         })
     }
 
     /// Reads one row of any table, also of a dropped one.
     pub(crate) fn row(&self, table: TableId, key: &[u8]) -> Result<Option<Value>, Error> {
-        self.look_at_row(table, key, Value::copied)
+        self.visit_row(table, key, Value::copied)
     }
 
-    /// Calls `look` with the value of one row of any table, if there is one. It must not panic.
-    pub(crate) fn look_at_row<T>(
+    /// Calls `visitor` with the value of one row of any table, if there is one. It must not panic.
+    pub(crate) fn visit_row<T>(
         &self,
         table: TableId,
         key: &[u8],
-        look: impl FnOnce(&[u8]) -> T,
+        visitor: impl FnOnce(&[u8]) -> T,
     ) -> Result<Option<T>, Error> {
         let tree = self.stored.tree()?;
         with_row_key(table, key, |row_key| {
             for memtable in self.memtables() {
-                if let Some(row) = memtable.find(row_key, self.version) {
-                    return Ok(row.value().map(look));
+                if let Some(row) = memtable.find(row_key, self.position) {
+                    return Ok(row.value().map(visitor));
                 }
             }
-            let (mut look, mut found) = (Some(look), None);
+            let (mut visitor, mut found) = (Some(visitor), None);
             tree.find(row_key, &mut |value| {
-                found = look.take().map(|look| value.map(look));
+                found = visitor.take().map(|visitor| value.map(visitor));
             })?;
             match found {
                 Some(None) => Err(self.damaged(table, key)),
@@ -185,9 +185,12 @@ impl Published {
             return Vec::new();
         }
         let layers = with_row_range(table, range, |rows| {
-            let layers = self.memtables().filter(|_| !is_void(rows)).map(|memtable| {
-                Layer::of_memory(memtable.range(self.version, rows, direction), TABLE_BYTES)
-            });
+            let layers = self
+                .memtables()
+                .filter(|_| !is_empty_range(rows))
+                .map(|memtable| {
+                    Layer::of_memory(memtable.range(self.position, rows, direction), TABLE_BYTES)
+                });
             layers.collect()
         });
         layers.unwrap_or_default()
@@ -204,10 +207,10 @@ impl Published {
         table: TableId,
         range: KeyRange<'_>,
         direction: Direction,
-    ) -> Result<StoredRange<'_>, Error> {
+    ) -> Result<FileRange<'_>, Error> {
         let tree = self.stored.tree()?;
         let range = with_row_range(table, range, |bounds| Cursor::new(tree, bounds, direction));
-        Ok(StoredRange::new(self, Some(table), range, direction))
+        Ok(FileRange::new(self, Some(table), range, direction))
     }
 
     /// Reads every row in the file, in ascending order. Keys are returned with their table's number.
@@ -221,12 +224,12 @@ impl Published {
         )))
     }
 
-    fn stored_rows_after(&self, after: Option<&[u8]>) -> Result<StoredRange<'_>, Error> {
+    fn stored_rows_after(&self, after: Option<&[u8]>) -> Result<FileRange<'_>, Error> {
         let tree = self.stored.tree()?;
         let start = after.map_or(Bound::Unbounded, Bound::Excluded);
         let mut cursor = Cursor::new(tree, (start, Bound::Unbounded), Direction::Ascending);
         cursor.bypasses_cache = true;
-        Ok(StoredRange::new(
+        Ok(FileRange::new(
             self,
             None,
             Some(cursor),
@@ -239,7 +242,7 @@ impl Published {
         let start = after.map_or(Bound::Unbounded, Bound::Excluded);
         let all = (start, Bound::Unbounded);
         let layers = self.memtables().map(|memtable| {
-            let range = memtable.range(self.version, all, Direction::Ascending);
+            let range = memtable.range(self.position, all, Direction::Ascending);
             Layer::of_memory(range, 0)
         });
         let stored = self.stored_rows_after(after)?;
@@ -256,7 +259,7 @@ impl Published {
         let mut keys = Vec::new();
         if count > 0 {
             let _ = rows.visit(&mut |row| {
-                keys.push(row.place().to_vec());
+                keys.push(row.sort_key().to_vec());
                 if keys.len() == count {
                     ControlFlow::Break(())
                 } else {
@@ -273,7 +276,7 @@ impl Published {
         Error::Damaged {
             database: self.identity().database.clone(),
             table: self.catalog.describe(table),
-            key: shown(key),
+            key: display_key(key),
         }
     }
 
@@ -289,7 +292,7 @@ impl Published {
 }
 
 #[cold]
-pub(crate) fn missing(identity: &Identity, table: TableId) -> Error {
+pub(crate) fn missing(identity: &FileIdentity, table: TableId) -> Error {
     Error::TableMissing {
         database: identity.database.clone(),
         table,

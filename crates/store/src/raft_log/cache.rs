@@ -5,13 +5,13 @@ use std::sync::Arc;
 
 use super::{Content, Entry, EntryId, Proposal, SyncPoint};
 use crate::error::Error;
-use crate::files::Files;
+use crate::files::DatabaseFiles;
 use crate::ids::LogIndex;
-use crate::wal::{GROUP_STATE, Record};
+use crate::wal::{HARD_STATE, Record};
 
 /// The unpurged entries and the hard state of one Raft log.
 #[derive(Debug, Default)]
-pub(crate) struct Kept {
+pub(crate) struct RaftLogCache {
     /// Each with the number of its record.
     pub(super) entries: VecDeque<(u64, Entry)>,
     /// The last purged entry.
@@ -21,7 +21,7 @@ pub(crate) struct Kept {
     /// The value of `released` in the last hard state record.
     pub(super) saved_released: EntryId,
     /// The LSN of the last record.
-    pub(super) handed_in: SyncPoint,
+    pub(super) enqueued: SyncPoint,
     /// The caller's hard state.
     pub(super) state: Arc<Vec<u8>>,
     /// The number of the last hard state record.
@@ -31,43 +31,47 @@ pub(crate) struct Kept {
     /// The number of the last record.
     pub(super) last_record: u64,
     /// The leadership and index of the last entry, if it is an accepted proposal.
-    pub(super) last_taken: Option<(u64, LogIndex)>,
+    pub(super) last_accepted: Option<(u64, LogIndex)>,
     /// Whether a snapshot has replaced the database.
     pub(super) has_ended: bool,
 }
 
-impl Kept {
+impl RaftLogCache {
     /// Rebuilds the cache from recovered WAL records.
-    pub(crate) fn read(state: Vec<u8>, records: &[Record], files: &Files) -> Result<Self, Error> {
-        let mut kept = Self {
+    pub(crate) fn read(
+        state: Vec<u8>,
+        records: &[Record],
+        files: &DatabaseFiles,
+    ) -> Result<Self, Error> {
+        let mut cache = Self {
             state: Arc::new(state),
             ..Self::default()
         };
-        kept.last_record = records.last().map_or(0, |last| last.progress.records);
-        if let Some(record) = records.iter().rfind(|record| record.kind == GROUP_STATE) {
-            kept.state = Arc::new(files.open_record(record)?.into_owned());
-            kept.state_record = record.progress.records;
+        cache.last_record = records.last().map_or(0, |last| last.progress.records);
+        if let Some(record) = records.iter().rfind(|record| record.kind == HARD_STATE) {
+            cache.state = Arc::new(files.open_record(record)?.into_owned());
+            cache.state_record = record.progress.records;
             let (term, index) = (record.term, record.progress.index);
-            kept.give_up(EntryId { term, index });
-            kept.saved_released = kept.released;
+            cache.give_up(EntryId { term, index });
+            cache.saved_released = cache.released;
         }
-        for record in records.iter().filter(|record| record.kind != GROUP_STATE) {
+        for record in records.iter().filter(|record| record.kind != HARD_STATE) {
             let index = record.progress.index;
             // An entry after a gap was replaced later. Otherwise the WAL would have kept those before it.
-            let is_behind_gap = index > kept.last().index.plus(1);
-            if index <= kept.given_up.index {
-                kept.entries.clear();
+            let is_behind_gap = index > cache.last().index.plus(1);
+            if index <= cache.given_up.index {
+                cache.entries.clear();
             } else if !is_behind_gap
                 && let Some(entry) = Entry::of(record, files.open_record(record)?.into_owned())
             {
-                kept.push(record.progress.records, entry);
+                cache.push(record.progress.records, entry);
             }
         }
-        Ok(kept)
+        Ok(cache)
     }
 
     /// Advances the start of the log to `id`, after bootstrap or a snapshot.
-    pub(crate) fn go_on_behind(&mut self, id: EntryId) {
+    pub(crate) fn advance_start(&mut self, id: EntryId) {
         if self.last().index < id.index {
             self.give_up(id);
             self.has_jumped = true;
@@ -95,13 +99,13 @@ impl Kept {
     }
 
     /// Returns the content of a proposal appended as `id` (invariant 3), and the new `last_accepted`.
-    pub(super) fn take(
+    pub(super) fn accept(
         &self,
         id: EntryId,
         proposal: &Proposal,
     ) -> (Content, Option<(u64, LogIndex)>) {
         let before = LogIndex::from(id.index.as_u64().saturating_sub(1));
-        let follows = proposal.is_first || self.last_taken == Some((proposal.lead, before));
+        let follows = proposal.is_first || self.last_accepted == Some((proposal.lead, before));
         if follows && proposal.entry.id == id {
             let content = proposal.entry.content.clone();
             (content, Some((proposal.lead, id.index)))

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use crate::error::Error;
 use crate::ids::{LogIndex, Sequence, TableId};
 use crate::metadata::{MEMBERS_KEY, TERM_KEY};
-use crate::mvcc::Published;
+use crate::mvcc::Version;
 use crate::wal::{EMPTY_ENTRY, ENTRY, MEMBERS_ENTRY, Record, for_each_write};
 use crate::write_set::{Effect, Writes};
 
@@ -175,7 +175,7 @@ pub struct Proposal {
 pub type Members = (EntryId, Vec<u8>);
 
 /// Returns the id of the last entry applied to a version.
-pub(crate) fn last_entry(published: &Published) -> Result<EntryId, Error> {
+pub(crate) fn last_entry(published: &Version) -> Result<EntryId, Error> {
     let term = published.row(TableId::META, TERM_KEY)?;
     let term = term.and_then(|term| Some(*term.first_chunk()?));
     Ok(EntryId {
@@ -185,11 +185,11 @@ pub(crate) fn last_entry(published: &Published) -> Result<EntryId, Error> {
 }
 
 /// Returns the membership as of a version.
-pub(crate) fn read_members(published: &Published) -> Result<Option<Members>, Error> {
+pub(crate) fn read_members(published: &Version) -> Result<Option<Members>, Error> {
     let row = published.row(TableId::META, MEMBERS_KEY)?;
     Ok(row.and_then(|row| {
-        let (place, members) = row.split_at_checked(16)?;
-        let [term, index] = *place.as_chunks::<8>().0 else {
+        let (position, members) = row.split_at_checked(16)?;
+        let [term, index] = *position.as_chunks::<8>().0 else {
             return None;
         };
         let id = EntryId {

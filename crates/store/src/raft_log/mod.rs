@@ -14,15 +14,15 @@ mod entry;
 
 use std::sync::{Arc, Mutex, OnceLock};
 
-pub(crate) use self::cache::Kept;
+pub(crate) use self::cache::RaftLogCache;
 pub use self::entry::{Content, Entry, EntryId, Members, Proposal, Step, WriteSet};
 pub(crate) use self::entry::{last_entry, read_members, set_members};
 use crate::encryption::MasterKeys;
 use crate::error::Error;
-use crate::files::Files;
+use crate::files::DatabaseFiles;
 use crate::ids::{LogIndex, Progress, Stream};
 use crate::sync::lock;
-use crate::wal::{Client, EMPTY_ENTRY, ENTRY, GROUP_STATE, Log, MEMBERS_ENTRY, encode_entry};
+use crate::wal::{EMPTY_ENTRY, ENTRY, HARD_STATE, MEMBERS_ENTRY, Wal, WalClient, encode_entry};
 
 /// The number of sync attempts on a full disk. A retry can succeed after another database's write set is rolled back.
 const SYNC_ATTEMPTS: usize = 3;
@@ -34,23 +34,23 @@ pub struct SyncPoint(u64);
 /// The Raft log of a replicated database; see [`Replica`](crate::Replica).
 pub struct RaftLog {
     database: String,
-    log: Arc<Log>,
+    wal: Arc<Wal>,
     stream: Stream,
     keys: OnceLock<MasterKeys>,
-    kept: Mutex<Kept>,
+    cache: Mutex<RaftLogCache>,
     /// The state of an incoming snapshot.
-    pub(crate) receiving: Mutex<Receiving>,
+    pub(crate) incoming: Mutex<IncomingSnapshot>,
 }
 
 impl RaftLog {
-    pub(crate) fn new(database: &str, log: &Arc<Log>, stream: Stream, kept: Kept) -> Self {
+    pub(crate) fn new(database: &str, wal: &Arc<Wal>, stream: Stream, cache: RaftLogCache) -> Self {
         Self {
             database: database.to_owned(),
-            log: Arc::clone(log),
+            wal: Arc::clone(wal),
             stream,
             keys: OnceLock::new(),
-            kept: Mutex::new(kept),
-            receiving: Mutex::new(Receiving::Nothing),
+            cache: Mutex::new(cache),
+            incoming: Mutex::new(IncomingSnapshot::Nothing),
         }
     }
 
@@ -61,29 +61,29 @@ impl RaftLog {
 
     /// Returns the id of the last entry.
     pub fn last(&self) -> EntryId {
-        lock(&self.kept).last()
+        lock(&self.cache).last()
     }
 
     /// Returns the id of the last purged entry.
     pub fn given_up(&self) -> EntryId {
-        lock(&self.kept).given_up
+        lock(&self.cache).given_up
     }
 
     /// Returns the id of the last entry that the WAL may drop. Released entries stay in memory until they are purged.
     pub fn released(&self) -> EntryId {
-        lock(&self.kept).released
+        lock(&self.cache).released
     }
 
     /// Returns whether the log has this entry, or purged it last.
     pub fn contains(&self, id: EntryId) -> bool {
-        lock(&self.kept).last_up_to(id.index, u64::MAX) == id
+        lock(&self.cache).last_up_to(id.index, u64::MAX) == id
     }
 
     /// Returns the lowest index after which the entries total at most `bytes`.
     pub fn before_last(&self, bytes: usize) -> LogIndex {
-        let kept = lock(&self.kept);
+        let cache = lock(&self.cache);
         let mut left = bytes;
-        for (_, entry) in kept.entries.iter().rev() {
+        for (_, entry) in cache.entries.iter().rev() {
             let length = match &entry.content {
                 Content::Writes(set) => set.bytes(),
                 _ => 0,
@@ -93,12 +93,12 @@ impl RaftLog {
                 None => return entry.id.index,
             }
         }
-        kept.given_up.index
+        cache.given_up.index
     }
 
     /// Returns the available entries after `after`, through `up_to`.
     pub fn read(&self, after: LogIndex, up_to: LogIndex) -> Vec<Entry> {
-        lock(&self.kept).range(after, up_to).cloned().collect()
+        lock(&self.cache).range(after, up_to).cloned().collect()
     }
 
     /// Appends entries, replacing those with the same or higher indexes. They are durable after [`sync`](Self::sync).
@@ -107,11 +107,11 @@ impl RaftLog {
     ///
     /// [`Error::CommitFailed`] if the WAL is poisoned.
     pub fn append(&self, steps: impl IntoIterator<Item = (EntryId, Step)>) -> Result<(), Error> {
-        let mut kept = lock(&self.kept);
+        let mut cache = lock(&self.cache);
         for (id, step) in steps {
             let (content, taken) = match step {
                 Step::Known(content) => (content, None),
-                Step::Proposed(proposal) => kept.take(id, &proposal),
+                Step::Proposed(proposal) => cache.accept(id, &proposal),
             };
             let entry = Entry { id, content };
             let (kind, content) = match &entry.content {
@@ -120,26 +120,26 @@ impl RaftLog {
                 Content::Members(members) => (MEMBERS_ENTRY, Arc::clone(members)),
             };
             let progress = Progress {
-                records: kept.last_record + 1,
+                records: cache.last_record + 1,
                 index: id.index,
                 sequence: entry.sequence(),
             };
-            self.hand_in(&mut kept, progress, (kind, id.term), &content)?;
-            kept.last_taken = taken;
-            let record = kept.last_record;
-            kept.push(record, entry);
+            self.enqueue(&mut cache, progress, (kind, id.term), &content)?;
+            cache.last_accepted = taken;
+            let record = cache.last_record;
+            cache.push(record, entry);
         }
         Ok(())
     }
 
-    fn hand_in(
+    fn enqueue(
         &self,
-        kept: &mut Kept,
+        cache: &mut RaftLogCache,
         progress: Progress,
         kind: (u8, u64),
         content: &Arc<Vec<u8>>,
     ) -> Result<(), Error> {
-        if kept.has_ended {
+        if cache.has_ended {
             return Err(Error::Closed);
         }
         let mut record = encode_entry(self.stream, progress, kind, content);
@@ -147,10 +147,10 @@ impl RaftLog {
             record.encrypt(keys);
         }
         let number = self
-            .log
-            .hand_in_later(self.stream, progress.records, record);
-        kept.handed_in = SyncPoint(number.map_err(|failure| self.failed(&failure.cause))?);
-        kept.last_record += 1;
+            .wal
+            .enqueue_unsynced(self.stream, progress.records, record);
+        cache.enqueued = SyncPoint(number.map_err(|failure| self.failed(&failure.cause))?);
+        cache.last_record += 1;
         Ok(())
     }
 
@@ -172,7 +172,7 @@ impl RaftLog {
 
     /// Returns the position after all appends and saves so far.
     pub fn sync_point(&self) -> SyncPoint {
-        lock(&self.kept).handed_in
+        lock(&self.cache).enqueued
     }
 
     /// Like [`sync`](Self::sync), but costs nothing if everything up to `point` is durable.
@@ -182,10 +182,10 @@ impl RaftLog {
     /// Those of [`sync`](Self::sync).
     pub fn sync_up_to(&self, point: SyncPoint) -> Result<(), Error> {
         let mut attempts = 0;
-        while self.log.durable() < point.0 {
+        while self.wal.durable() < point.0 {
             attempts += 1;
-            if let Err(failure) = self.log.sync(&|| ())
-                && (failure.is_final || attempts >= SYNC_ATTEMPTS)
+            if let Err(failure) = self.wal.sync(&|| ())
+                && (failure.is_fatal || attempts >= SYNC_ATTEMPTS)
             {
                 return Err(self.failed(&failure.cause));
             }
@@ -195,14 +195,14 @@ impl RaftLog {
 
     /// Removes the entries after `index`, which conflict with the leader's.
     pub fn truncate(&self, index: LogIndex) {
-        let mut kept = lock(&self.kept);
-        kept.truncate(index);
-        kept.last_taken = None;
+        let mut cache = lock(&self.cache);
+        cache.truncate(index);
+        cache.last_accepted = None;
     }
 
     /// Returns the last [saved](Self::save) hard state.
     pub fn saved(&self) -> Vec<u8> {
-        lock(&self.kept).state.to_vec()
+        lock(&self.cache).state.to_vec()
     }
 
     /// Saves a small hard state, such as the vote. It is durable after [`sync`](Self::sync).
@@ -211,113 +211,117 @@ impl RaftLog {
     ///
     /// [`Error::CommitFailed`] if the WAL is poisoned.
     pub fn save(&self, state: Vec<u8>) -> Result<(), Error> {
-        let mut kept = lock(&self.kept);
-        kept.state = Arc::new(state);
-        self.save_state(&mut kept)
+        let mut cache = lock(&self.cache);
+        cache.state = Arc::new(state);
+        self.save_state(&mut cache)
     }
 
-    fn save_state(&self, kept: &mut Kept) -> Result<(), Error> {
+    fn save_state(&self, cache: &mut RaftLogCache) -> Result<(), Error> {
         let progress = Progress {
-            records: kept.last_record + 1,
-            index: kept.released.index,
+            records: cache.last_record + 1,
+            index: cache.released.index,
             ..Progress::default()
         };
-        let state = Arc::clone(&kept.state);
-        let kind = (GROUP_STATE, kept.released.term);
-        self.hand_in(kept, progress, kind, &state)?;
-        kept.state_record = kept.last_record;
-        kept.saved_released = kept.released;
+        let state = Arc::clone(&cache.state);
+        let kind = (HARD_STATE, cache.released.term);
+        self.enqueue(cache, progress, kind, &state)?;
+        cache.state_record = cache.last_record;
+        cache.saved_released = cache.released;
         Ok(())
     }
 
     /// Registers the stream with the WAL.
     pub(crate) fn register(self: &Arc<Self>) -> Result<(), Error> {
-        let mut kept = lock(&self.kept);
+        let mut cache = lock(&self.cache);
         let client = Arc::downgrade(self);
-        self.log
-            .register(self.stream, &self.database, kept.unneeded(), client);
-        if std::mem::take(&mut kept.has_jumped) {
+        self.wal
+            .register(self.stream, &self.database, cache.unneeded(), client);
+        if std::mem::take(&mut cache.has_jumped) {
             // The next entry's sync makes this durable.
-            self.save_state(&mut kept)?;
+            self.save_state(&mut cache)?;
         }
         Ok(())
     }
 
     /// Refuses further appends, because a snapshot replaces the database.
     pub(crate) fn end(&self) {
-        lock(&self.kept).has_ended = true;
+        lock(&self.cache).has_ended = true;
     }
 
     /// Discards the stream from the WAL.
     pub(crate) fn forget(&self) {
-        self.log.forget(self.stream);
+        self.wal.forget(self.stream);
     }
 
     /// Purges the entries through `index`, which must be checkpointed.
     pub(crate) fn give_up(&self, index: LogIndex) {
-        let mut kept = lock(&self.kept);
-        let last = kept.last_up_to(index, u64::MAX);
-        kept.give_up(last);
+        let mut cache = lock(&self.cache);
+        let last = cache.last_up_to(index, u64::MAX);
+        cache.give_up(last);
     }
 
     /// Returns the last record and the last index in segments that are overdue for removal.
     pub(crate) fn overdue(&self) -> (u64, LogIndex) {
-        let record = self.log.overdue(self.stream);
-        let last = lock(&self.kept).last_up_to(LogIndex::from(u64::MAX), record);
+        let record = self.wal.overdue(self.stream);
+        let last = lock(&self.cache).last_up_to(LogIndex::from(u64::MAX), record);
         (record, last.index)
     }
 
     /// Lets the WAL drop the purged entries, and the records through `record` whose index is at most `stored`.
     pub(crate) fn release(&self, stored: LogIndex, record: u64) -> Result<(), Error> {
-        let mut kept = lock(&self.kept);
-        kept.released = kept.released.max(kept.last_up_to(stored, record));
-        if kept.released != kept.saved_released || (1..=record).contains(&kept.state_record) {
-            self.save_state(&mut kept)?;
+        let mut cache = lock(&self.cache);
+        cache.released = cache.released.max(cache.last_up_to(stored, record));
+        if cache.released != cache.saved_released || (1..=record).contains(&cache.state_record) {
+            self.save_state(&mut cache)?;
         }
-        let (unneeded, point) = (kept.unneeded(), kept.handed_in);
-        drop(kept);
+        let (unneeded, point) = (cache.unneeded(), cache.enqueued);
+        drop(cache);
         // The only durable copy of the vote may be in a segment that goes.
         self.sync_up_to(point)?;
-        self.log.advance(self.stream, unneeded);
+        self.wal.advance(self.stream, unneeded);
         Ok(())
     }
 
     /// Removes the file of an interrupted snapshot, unless `last_entry` shows that no entry has arrived since.
-    pub(crate) fn discard_interrupted_copy(&self, files: &Files, last_entry: Option<EntryId>) {
-        let mut receiving = lock(&self.receiving);
-        if let Receiving::Interrupted(then) = *receiving
+    pub(crate) fn discard_interrupted_snapshot(
+        &self,
+        files: &DatabaseFiles,
+        last_entry: Option<EntryId>,
+    ) {
+        let mut incoming = lock(&self.incoming);
+        if let IncomingSnapshot::Interrupted(then) = *incoming
             && last_entry.is_none_or(|now| now > then)
         {
-            files.remove_copy();
-            *receiving = Receiving::Nothing;
+            files.remove_snapshot();
+            *incoming = IncomingSnapshot::Nothing;
         }
     }
 }
 
-impl Client for RaftLog {
+impl WalClient for RaftLog {
     /// [`Replica::trim_log`](super::Replica::trim_log) does it, because it takes a sync.
     fn request_checkpoint(&self) {}
 
     /// The WAL refuses no entries (invariant 6).
-    fn undo(&self, _: u64, _: &Arc<Error>) {}
+    fn roll_back(&self, _: u64, _: &Arc<Error>) {}
 }
 
 impl std::fmt::Debug for RaftLog {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let kept = lock(&self.kept);
+        let cache = lock(&self.cache);
         f.debug_struct("RaftLog")
             .field("database", &self.database)
-            .field("given_up", &kept.given_up)
-            .field("last", &kept.last())
+            .field("given_up", &cache.given_up)
+            .field("last", &cache.last())
             .finish_non_exhaustive()
     }
 }
 
 /// The state of a replica's incoming snapshot file.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Receiving {
+pub(crate) enum IncomingSnapshot {
     Nothing,
-    UnderWay,
+    InProgress,
     /// Holds the replica's last entry at the start of the transfer.
     Interrupted(EntryId),
 }

@@ -12,25 +12,25 @@
 //! Replicated tables are identical on all nodes. Applying an entry logs a record with the node-local writes and the
 //! applied index, so a crash leaves the state after some entry.
 
-mod copy;
 mod opening;
-mod part;
-mod received;
+mod snapshot_format;
+mod snapshot_receiver;
+mod snapshot_sender;
 
 use std::sync::Arc;
 
-pub use self::copy::{CopiedState, Copy};
-pub use self::part::BlockHash;
-pub use self::received::ReceivedCopy;
+pub use self::snapshot_format::BlockHash;
+pub use self::snapshot_receiver::ReceivedCopy;
+pub use self::snapshot_sender::{CopiedState, Copy};
 use crate::error::Error;
 use crate::ids::LogIndex;
-use crate::instance::Inner;
+use crate::instance::Instance;
 use crate::raft_log::{
     Content, Entry, EntryId, Members, Proposal, RaftLog, last_entry, read_members,
 };
-use crate::registry::Shared;
-use crate::txn::{Group, Kind, Plan};
-use crate::wal::Client;
+use crate::registry::Registry;
+use crate::txn::{Kind, Plan, Quorum};
+use crate::wal::WalClient;
 
 /// A callback that adds node-local writes to an entry from another leader.
 pub type Own<'a> = &'a dyn Fn(&mut Plan<'_>, &Entry) -> Result<(), Error>;
@@ -39,35 +39,35 @@ pub type Own<'a> = &'a dyn Fn(&mut Plan<'_>, &Entry) -> Result<(), Error>;
 /// uses an ordinary [`Database`](crate::Database), which accepts transactions on the leader.
 #[derive(Clone)]
 pub struct Replica {
-    inner: Arc<Inner>,
-    entries: Arc<RaftLog>,
-    _store: Arc<Shared>,
+    inner: Arc<Instance>,
+    raft_log: Arc<RaftLog>,
+    _store: Arc<Registry>,
 }
 
 impl Replica {
-    pub(crate) fn new(inner: Arc<Inner>, store: Arc<Shared>) -> Option<Self> {
+    pub(crate) fn new(inner: Arc<Instance>, store: Arc<Registry>) -> Option<Self> {
         Some(Self {
-            entries: Arc::clone(inner.raft_log()?),
+            raft_log: Arc::clone(inner.raft_log()?),
             inner,
             _store: store,
         })
     }
 
-    fn group(&self) -> &Group {
-        match self.inner.pipeline.group() {
-            Some(group) => group,
+    fn quorum(&self) -> &Quorum {
+        match self.inner.pipeline.quorum() {
+            Some(quorum) => quorum,
             None => unreachable!("what has entries has a group"),
         }
     }
 
     /// Returns this node's Raft log.
     pub fn entries(&self) -> &RaftLog {
-        &self.entries
+        &self.raft_log
     }
 
     /// Sets the callback that receives each admitted write set, in order. It must be quick, and not use the database.
     pub fn on_propose(&self, propose: impl Fn(Proposal) + Send + Sync + 'static) {
-        self.group().on_propose(Box::new(propose));
+        self.quorum().on_propose(Box::new(propose));
     }
 
     /// Returns the last entry that is applied.
@@ -115,37 +115,37 @@ impl Replica {
 
     /// Returns whether transactions are admitted.
     pub fn is_leading(&self) -> bool {
-        self.group().is_leading()
+        self.quorum().is_leading()
     }
 
     /// Starts to admit transactions as the leader of `term`. Returns false while an entry is unapplied, because plans
     /// must see all of them.
     pub fn lead(&self, term: u64) -> bool {
-        let _section = self.inner.pipeline.section();
+        let _admission = self.inner.pipeline.admission_lock();
         let last = self.inner.pipeline.last_index();
         let is_current =
-            last == self.entries.last().index && last.as_u64() == self.group().committed();
+            last == self.raft_log.last().index && last.as_u64() == self.quorum().committed();
         if is_current {
-            self.group().lead(term);
+            self.quorum().lead(term);
         }
         is_current
     }
 
     /// Sets whether this node expects to become the leader. Transactions then wait for that, up to 3 seconds.
     pub fn expect_lead(&self, is_awaited: bool) {
-        self.group().expect_lead(is_awaited);
+        self.quorum().expect_lead(is_awaited);
     }
 
     /// Stops admitting transactions. Proposals stay queued until they are committed or displaced.
     pub fn follow(&self) {
-        let _section = self.inner.pipeline.section();
-        self.group().follow();
+        let _admission = self.inner.pipeline.admission_lock();
+        self.quorum().follow();
     }
 
     /// Stops admitting transactions, and fails all pending ones with [`Error::Undecided`]. Their writes stay queued
     /// until they are committed or displaced.
     pub fn abandon(&self) {
-        self.group().abandon();
+        self.quorum().abandon();
     }
 
     /// Retries the writes that a full disk has stalled. On success all entries are durable, and more can be applied.
@@ -155,7 +155,7 @@ impl Replica {
     /// Write errors.
     pub fn resume(&self) -> Result<(), Error> {
         self.inner.pipeline.check_usable()?;
-        self.entries.sync()?;
+        self.raft_log.sync()?;
         if self.inner.pipeline.is_stalled() {
             self.inner.checkpointer.step()?;
         }
@@ -168,22 +168,22 @@ impl Replica {
     /// # Errors
     ///
     /// Those of [`transact`](crate::Database::transact) and of `local_effects`. Earlier entries stay applied.
-    pub fn apply(&self, up_to: LogIndex, own: Own<'_>) -> Result<(), Error> {
-        let after = LogIndex::from(self.group().committed());
+    pub fn apply(&self, up_to: LogIndex, local_effects: Own<'_>) -> Result<(), Error> {
+        let after = LogIndex::from(self.quorum().committed());
         let applied = self
-            .entries
+            .raft_log
             .read(after, up_to)
             .iter()
             .try_for_each(|entry| {
                 if !self.has_planned(entry) {
-                    return self.take_in(entry, own);
+                    return self.apply_foreign(entry, local_effects);
                 }
-                self.group().commit(entry.id.index);
+                self.quorum().commit(entry.id.index);
                 Ok(())
             });
         // Waiters wake once, and find their writes published.
         self.inner.pipeline.publish();
-        self.group().tell();
+        self.quorum().notify();
         self.inner.checkpointer.start_due_checkpoint();
         applied
     }
@@ -197,54 +197,54 @@ impl Replica {
     pub fn complete_file(&self) -> Result<(), Error> {
         self.follow();
         let database = self.inner.name.clone();
-        self.inner.pipeline.undo(
-            self.group().committed(),
+        self.inner.pipeline.roll_back(
+            self.quorum().committed(),
             &Arc::new(Error::Undecided { database }),
         );
-        let _maintenance = self.inner.file.maintain()?;
+        let _file_lock = self.inner.file.lock_file()?;
         self.inner.checkpointer.flush_locked()
     }
 
     /// Returns whether `entry` is this node's own queued proposal.
     fn has_planned(&self, entry: &Entry) -> bool {
         matches!(entry.content, Content::Writes(_))
-            && entry.id.term == self.group().term()
+            && entry.id.term == self.quorum().term()
             && entry.id.index <= self.inner.pipeline.last_index()
     }
 
     /// Applies an entry that another node planned.
-    fn take_in(&self, entry: &Entry, own: Own<'_>) -> Result<(), Error> {
+    fn apply_foreign(&self, entry: &Entry, local_effects: Own<'_>) -> Result<(), Error> {
         let pipeline = &self.inner.pipeline;
         // A transaction that is admitted meanwhile would take the index of this entry.
         self.follow();
         // Making room may wait for a thread that waits for the entries before.
-        self.group().tell();
-        if pipeline.last_index().as_u64() > self.group().committed() {
+        self.quorum().notify();
+        if pipeline.last_index().as_u64() > self.quorum().committed() {
             // The entry displaces this node's proposals.
             let cause = Arc::new(Error::Displaced {
                 database: self.inner.name.clone(),
             });
-            pipeline.undo(self.group().committed(), &cause);
+            pipeline.roll_back(self.quorum().committed(), &cause);
         }
-        let taken_in = self
+        let submitted = self
             .inner
-            .submit(Kind::Followed(entry.sequence()), &mut |plan| {
+            .submit(Kind::Foreign(entry.sequence()), &mut |plan| {
                 plan.follow(entry)?;
-                own(plan, entry)
+                local_effects(plan, entry)
             });
         // It is known to be committed, so there is nothing to wait for.
-        let mut pending = taken_in?;
+        let mut pending = submitted?;
         pending.take_result()?;
         if matches!(entry.content, Content::Writes(_)) {
-            self.group().note_other();
+            self.quorum().count_foreign_write();
         }
-        self.group().commit(entry.id.index);
+        self.quorum().commit(entry.id.index);
         pending.commit.wait()
     }
 
     /// Purges checkpointed entries through `index`. A follower that lacks them then needs a snapshot.
     pub fn give_up(&self, index: LogIndex) {
-        self.entries
+        self.raft_log
             .give_up(index.min(self.inner.pipeline.stored_index()));
     }
 
@@ -255,14 +255,14 @@ impl Replica {
     ///
     /// Those of [`RaftLog::sync`].
     pub fn trim_log(&self) -> Result<(), Error> {
-        self.entries
-            .discard_interrupted_copy(&self.inner.files, Some(self.entries.last()));
+        self.raft_log
+            .discard_interrupted_snapshot(&self.inner.files, Some(self.raft_log.last()));
         let stored = self.inner.pipeline.stored_index();
-        let (record, index) = self.entries.overdue();
+        let (record, index) = self.raft_log.overdue();
         if stored < index {
             self.inner.checkpointer.request_checkpoint();
         }
-        self.entries.release(stored, record)
+        self.raft_log.release(stored, record)
     }
 }
 
@@ -270,7 +270,7 @@ impl std::fmt::Debug for Replica {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Replica")
             .field("database", &self.inner.name)
-            .field("entries", &self.entries)
+            .field("entries", &self.raft_log)
             .finish_non_exhaustive()
     }
 }

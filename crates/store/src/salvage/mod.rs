@@ -5,17 +5,17 @@
 //! 3. The WAL is replayed onto the new file, unless the old file's WAL position is lost.
 //! 4. Any other obstacle to opening the store is reported before anything changes.
 
-mod own;
+mod system_rows;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use self::own::{Onward, OwnRows};
-use crate::btree::scan::{Found, Scan};
-use crate::btree::{Engine, Tree};
+use self::system_rows::{SystemRows, WalContinuation};
+use crate::btree::scan::{Finding, Scan};
+use crate::btree::{BTreeFile, Tree};
 use crate::error::Error;
-use crate::files::Files;
+use crate::files::DatabaseFiles;
 use crate::fs::Folder;
 use crate::ids::TableId;
 use crate::memory::MemoryBudget;
@@ -112,22 +112,22 @@ pub fn salvage(
     mark: Mark<'_>,
 ) -> Result<Salvaged, Error> {
     check_name(database)?;
-    let has_log = Store::open(Arc::clone(folder), options.to_look())?.has_log();
+    let has_wal = Store::open(Arc::clone(folder), options.to_read_only())?.has_wal();
     let (memory, keys) = (
         MemoryBudget::new(options.memory_bytes),
         options.master_keys.clone(),
     );
-    let files = Files::new(Arc::clone(folder), database, memory, keys);
+    let files = DatabaseFiles::new(Arc::clone(folder), database, memory, keys);
     let damaged = files.open_damaged()?;
 
     let path = files.data_path();
     let scan = Scan::new(&*damaged).ok_or(Error::Lost { path })?;
-    let engine = files.create_salvaged()?;
-    let salvage = Salvage::new(&engine, is_newer);
-    let salvaged = salvage.run(&scan, &files, has_log, mark);
-    let salvaged = salvaged.and_then(|(mut salvaged, onward)| {
-        files.close(false, onward != Onward::InLog)?;
-        salvaged.damaged_file = files.adopt_salvaged()?;
+    let btree = files.create_salvaged()?;
+    let salvage = Salvage::new(&btree, is_newer);
+    let salvaged = salvage.run(&scan, &files, has_wal, mark);
+    let salvaged = salvaged.and_then(|(mut salvaged, continuation)| {
+        files.close(false, continuation != WalContinuation::Replay)?;
+        salvaged.damaged_file = files.install_salvaged()?;
         Ok(salvaged)
     });
     if salvaged.is_err() {
@@ -141,11 +141,11 @@ pub fn salvage(
 type RowRange = (Option<Vec<u8>>, Option<Vec<u8>>);
 
 struct Salvage<'a> {
-    engine: &'a Engine,
+    btree: &'a BTreeFile,
     /// The rows committed so far.
     stored: Option<Arc<Tree>>,
     is_newer: IsNewer<'a>,
-    own: OwnRows,
+    system_rows: SystemRows,
     writes: Writes,
     /// The number of entries per table.
     counts: BTreeMap<TableId, u64>,
@@ -157,12 +157,12 @@ struct Salvage<'a> {
 }
 
 impl<'a> Salvage<'a> {
-    fn new(engine: &'a Engine, is_newer: IsNewer<'a>) -> Self {
+    fn new(btree: &'a BTreeFile, is_newer: IsNewer<'a>) -> Self {
         Self {
-            engine,
+            btree,
             stored: None,
             is_newer,
-            own: OwnRows::default(),
+            system_rows: SystemRows::default(),
             writes: Writes::default(),
             counts: BTreeMap::new(),
             damaged: Vec::new(),
@@ -176,14 +176,14 @@ impl<'a> Salvage<'a> {
     fn run(
         mut self,
         scan: &Scan<'_>,
-        files: &Files,
-        has_log: bool,
+        files: &DatabaseFiles,
+        has_wal: bool,
         mark: Mark<'_>,
-    ) -> Result<(Salvaged, Onward), Error> {
+    ) -> Result<(Salvaged, WalContinuation), Error> {
         scan.rows(&mut |found| self.take(found))?;
-        self.complete_own(scan)?;
+        self.complete_system_rows(scan)?;
         let path = files.data_path();
-        let Some(found) = self.own.format() else {
+        let Some(found) = self.system_rows.format() else {
             return Err(Error::Lost { path });
         };
         if found > FORMAT {
@@ -193,32 +193,32 @@ impl<'a> Salvage<'a> {
                 supported: FORMAT,
             });
         }
-        if let Some(other) = self.own.database()
+        if let Some(other) = self.system_rows.database()
             && other != files.database
         {
             let database = other.to_owned();
             return Err(Error::OtherDatabase { path, database });
         }
-        let onward = match self.own.is_progress_known() {
-            true if scan.was_closed => Onward::Here,
-            true if has_log => Onward::InLog,
-            _ => Onward::Behind,
+        let continuation = match self.system_rows.is_progress_known() {
+            true if scan.was_closed => WalContinuation::Clean,
+            true if has_wal => WalContinuation::Replay,
+            _ => WalContinuation::SkipAhead,
         };
-        let mut salvaged = self.finish(&files.database, onward, mark)?;
-        salvaged.lacks_log = !scan.was_closed && onward == Onward::Behind;
-        Ok((salvaged, onward))
+        let mut salvaged = self.finish(&files.database, continuation, mark)?;
+        salvaged.lacks_log = !scan.was_closed && continuation == WalContinuation::SkipAhead;
+        Ok((salvaged, continuation))
     }
 
-    fn take(&mut self, found: Found<'_>) -> Result<(), Error> {
+    fn take(&mut self, found: Finding<'_>) -> Result<(), Error> {
         match found {
-            Found::Row(row_key, value, is_certain) => match split_row_key(row_key) {
+            Finding::Row(row_key, value, is_certain) => match split_row_key(row_key) {
                 Some((table, _)) if table < TableId::FIRST => {
-                    self.own.take(row_key, value, is_certain);
+                    self.system_rows.take(row_key, value, is_certain);
                 }
                 Some((table, key)) => self.take_row(table, key, value, is_certain)?,
                 None => {}
             },
-            Found::Damaged(row_key) => {
+            Finding::Damaged(row_key) => {
                 self.damaged_bytes += size_of::<Place>() + row_key.len();
                 if self.damaged_bytes <= DAMAGED_BYTES_MAX {
                     self.damaged.push(row_key.to_vec());
@@ -226,7 +226,7 @@ impl<'a> Salvage<'a> {
                     self.gaps.insert(0, (None, None));
                 }
             }
-            Found::Lost(start, end) => {
+            Finding::Lost(start, end) => {
                 let gap = (start.map(<[u8]>::to_vec), end.map(<[u8]>::to_vec));
                 self.gaps.push(gap);
             }
@@ -273,24 +273,24 @@ impl<'a> Salvage<'a> {
 
     fn flush(&mut self) -> Result<(), Error> {
         let writes = std::mem::take(&mut self.writes);
-        self.stored = Some(self.engine.write(&writes)?);
+        self.stored = Some(self.btree.write(&writes)?);
         Ok(())
     }
 
     /// Searches for stale versions of the system rows if some are lost.
-    fn complete_own(&mut self, scan: &Scan<'_>) -> Result<(), Error> {
-        let is_own = |key: &Vec<u8>| *key < to_row_key(TableId::FIRST, &[]);
+    fn complete_system_rows(&mut self, scan: &Scan<'_>) -> Result<(), Error> {
+        let is_system = |key: &Vec<u8>| *key < to_row_key(TableId::FIRST, &[]);
         let mut gaps = self.gaps.iter();
-        let lacks_any = self.damaged.iter().any(is_own)
-            || gaps.any(|(start, _)| start.as_ref().is_none_or(is_own));
-        if !lacks_any && self.own.is_progress_known() {
+        let lacks_any = self.damaged.iter().any(is_system)
+            || gaps.any(|(start, _)| start.as_ref().is_none_or(is_system));
+        if !lacks_any && self.system_rows.is_progress_known() {
             return Ok(());
         }
-        scan.former_rows(&mut |found| {
-            if let Found::Row(row_key, value, _) = found
+        scan.stale_rows(&mut |found| {
+            if let Finding::Row(row_key, value, _) = found
                 && split_row_key(row_key).is_some_and(|(table, _)| table < TableId::FIRST)
             {
-                self.own.take(row_key, value, false);
+                self.system_rows.take(row_key, value, false);
             }
             Ok(())
         })
@@ -321,17 +321,24 @@ impl<'a> Salvage<'a> {
     }
 
     /// Writes the system rows, and builds the report.
-    fn finish(mut self, database: &str, onward: Onward, mark: Mark<'_>) -> Result<Salvaged, Error> {
-        let (names, dropped) = (self.own.names(), self.own.dropped());
+    fn finish(
+        mut self,
+        database: &str,
+        continuation: WalContinuation,
+        mark: Mark<'_>,
+    ) -> Result<Salvaged, Error> {
+        let (names, dropped) = (self.system_rows.names(), self.system_rows.dropped());
         let found = self.counts.keys().copied();
-        let own = self.own.writes(database, &names, found, onward);
+        let system_rows = self
+            .system_rows
+            .writes(database, &names, found, continuation);
         let mut was_marked = false;
         if let Some((table, _)) = names.iter().find(|(_, name)| *name == mark.table) {
             was_marked = self.find(*table, mark.key)?.is_some();
             self.writes.put(*table, mark.key, &[]);
         }
         self.flush()?;
-        self.engine.write(&own)?;
+        self.btree.write(&system_rows)?;
         let count = |is_wanted: &dyn Fn(&TableId) -> bool| {
             let counts = self.counts.iter().filter(|(table, _)| is_wanted(table));
             counts.map(|(_, count)| count).sum()
@@ -351,12 +358,15 @@ impl<'a> Salvage<'a> {
             damaged,
             gaps: self.gaps(&names),
             nameless: count(&|table| {
-                let is_logged = onward == Onward::InLog && self.own.is_later(*table);
+                let is_logged =
+                    continuation == WalContinuation::Replay && self.system_rows.is_later(*table);
                 !names.contains_key(table) && !dropped.contains(table) && !is_logged
             }),
             was_marked,
             is_uncertain: self.is_uncertain
-                || self.own.may_be_dropped(|id| self.counts.contains_key(&id)),
+                || self
+                    .system_rows
+                    .may_be_dropped(|id| self.counts.contains_key(&id)),
             ..Salvaged::default()
         })
     }

@@ -9,7 +9,7 @@ use proptest::prelude::*;
 use proptest::sample::Index;
 
 use super::*;
-use crate::btree::scan::places::PagePlace;
+use crate::btree::scan::page_map::PageLocation;
 use crate::fs::DATA_FILE;
 use crate::fs::{MemoryFolder, OpenMode};
 use crate::ids::Scope;
@@ -127,16 +127,16 @@ fn salvaged(bytes: &[u8]) -> (Salvaged, Entries) {
 }
 
 /// Some pages of each kind, and the parts of the header.
-fn places(bytes: &[u8]) -> Vec<PagePlace> {
+fn page_map(bytes: &[u8]) -> Vec<PageLocation> {
     let folder = folder_with(bytes);
     let file = folder.open(&path(), OpenMode::Read).unwrap();
 
-    let mut kinds = BTreeMap::<_, Vec<PagePlace>>::new();
-    for place in Scan::new(&*file).unwrap().places() {
+    let mut kinds = BTreeMap::<_, Vec<PageLocation>>::new();
+    for place in Scan::new(&*file).unwrap().page_map() {
         kinds.entry(place.kind).or_default().push(place);
     }
     let parts = [(0, 4_096), (0, 64), (9, 1), (64, 128), (192, 128)];
-    let mut places = Vec::from(parts.map(|(offset, bytes)| PagePlace {
+    let mut page_map = Vec::from(parts.map(|(offset, bytes)| PageLocation {
         kind: "header",
         offset,
         bytes,
@@ -144,9 +144,9 @@ fn places(bytes: &[u8]) -> Vec<PagePlace> {
     for pages in kinds.into_values() {
         let per_kind = effort(2, 12);
         let step = pages.len().div_ceil(per_kind);
-        places.extend(pages.into_iter().step_by(step));
+        page_map.extend(pages.into_iter().step_by(step));
     }
-    places
+    page_map
 }
 
 /// Returns whether the report covers a lost entry.
@@ -177,8 +177,8 @@ const DAMAGES: [(&str, Damage); 3] = [
 #[test]
 fn every_kind_of_page_may_be_damaged() {
     let (bytes, expected) = filled();
-    let places = places(&bytes);
-    let kinds = places.iter().map(|place| place.kind);
+    let page_map = page_map(&bytes);
+    let kinds = page_map.iter().map(|place| place.kind);
     let all = [
         "branch",
         "free list",
@@ -190,7 +190,7 @@ fn every_kind_of_page_may_be_damaged() {
     assert!(kinds.collect::<BTreeSet<_>>().into_iter().eq(all));
     let mut counts = BTreeMap::<_, [usize; 3]>::new();
     let mut uncertain = BTreeSet::new();
-    for place in places {
+    for place in page_map {
         for (name, damage) in DAMAGES {
             let mut damaged = bytes.clone();
             damage(&mut damaged[place.offset..][..place.bytes]);
@@ -229,7 +229,7 @@ fn every_kind_of_page_may_be_damaged() {
 }
 
 #[test]
-fn what_is_whole_comes_back_as_it_was() {
+fn an_intact_file_is_recovered_exactly() {
     let (bytes, expected) = filled();
     let (salvaged, found) = salvaged(&bytes);
     assert!(found == expected);
@@ -241,10 +241,10 @@ fn what_is_whole_comes_back_as_it_was() {
 #[test]
 fn several_pages_may_be_damaged_at_once() {
     let (bytes, expected) = filled();
-    let places = places(&bytes);
+    let page_map = page_map(&bytes);
     let mut damaged = bytes;
     for kind in ["header", "free list", "branch"] {
-        let place = places.iter().find(|place| place.kind == kind).unwrap();
+        let place = page_map.iter().find(|place| place.kind == kind).unwrap();
         damaged[place.offset..][..place.bytes].fill(0);
     }
     let (salvaged, found) = salvaged(&damaged);
@@ -268,10 +268,10 @@ fn a_file_of_which_nothing_is_left_stays_as_it_is() {
 
 /// A page that the disk did not write is intact, and yet not as it should be.
 #[test]
-fn what_a_page_had_before_is_uncertain() {
+fn rows_of_a_stale_page_are_uncertain() {
     let (bytes, expected) = filled();
-    let places = places(&bytes);
-    let leaf = places.iter().rfind(|place| place.kind == "leaf").unwrap();
+    let page_map = page_map(&bytes);
+    let leaf = page_map.iter().rfind(|place| place.kind == "leaf").unwrap();
     let mut damaged = bytes;
     // The place of padding, which no row covers.
     damaged[leaf.offset + 1] ^= 1;

@@ -22,37 +22,37 @@ use crate::sync::lock;
 use crate::write_set::Writes;
 
 #[derive(Debug)]
-pub(crate) struct Node {
+pub(crate) struct CommitQueueEntry {
     /// The position in the queue, which is also the MVCC version of its rows.
     pub(crate) position: u64,
     /// The database's progress including this write set.
     pub(crate) progress: Progress,
     /// The WAL LSN that must be durable, or the Raft index that must be committed, before readers see this write set.
-    pub(crate) awaited: u64,
+    pub(crate) commit_point: u64,
     /// The catalog after this write set.
     pub(crate) catalog: Arc<Catalog>,
     pub(crate) writes: Writes,
-    next: OnceLock<Arc<Node>>,
+    next: OnceLock<Arc<CommitQueueEntry>>,
     /// Set when the entry is rolled back.
-    pub(crate) undone: OnceLock<Arc<Error>>,
+    pub(crate) rollback_cause: OnceLock<Arc<Error>>,
     /// The target memtable, until the writes are inserted.
     memtable: Mutex<Option<Arc<Memtable>>>,
-    is_entered: AtomicBool,
+    is_inserted: AtomicBool,
 }
 
-impl Node {
+impl CommitQueueEntry {
     /// Creates an unlinked entry without writes, such as the origin of a queue.
     pub(crate) fn new(position: u64, progress: Progress, catalog: Arc<Catalog>) -> Self {
         Self {
             position,
             progress,
-            awaited: 0,
+            commit_point: 0,
             catalog,
             writes: Writes::default(),
             next: OnceLock::new(),
-            undone: OnceLock::new(),
+            rollback_cause: OnceLock::new(),
             memtable: Mutex::new(None),
-            is_entered: AtomicBool::new(true),
+            is_inserted: AtomicBool::new(true),
         }
     }
 
@@ -60,46 +60,49 @@ impl Node {
     pub(crate) fn extend(
         &self,
         progress: Progress,
-        awaited: u64,
+        commit_point: u64,
         catalog: Arc<Catalog>,
         writes: Writes,
         memtable: &Arc<Memtable>,
     ) -> Arc<Self> {
-        debug_assert!(self.awaited <= awaited, "6: a commit point decreases");
+        debug_assert!(
+            self.commit_point <= commit_point,
+            "6: a commit point decreases"
+        );
         debug_assert_eq!(self.progress.records + 1, progress.records, "3: a gap");
-        let mut node = Self::new(self.position + 1, progress, catalog);
-        node.writes = writes;
-        node.memtable = Mutex::new(Some(Arc::clone(memtable)));
-        node.is_entered = AtomicBool::new(false);
-        self.link(node, awaited)
+        let mut entry = Self::new(self.position + 1, progress, catalog);
+        entry.writes = writes;
+        entry.memtable = Mutex::new(Some(Arc::clone(memtable)));
+        entry.is_inserted = AtomicBool::new(false);
+        self.link(entry, commit_point)
     }
 
     /// Appends an entry without writes. Its commit point may be lower only if all earlier entries are committed.
-    pub(crate) fn extend_blank(&self, awaited: u64) -> Arc<Self> {
+    pub(crate) fn extend_blank(&self, commit_point: u64) -> Arc<Self> {
         let blank = Self::new(self.position + 1, self.progress, Arc::clone(&self.catalog));
-        self.link(blank, awaited)
+        self.link(blank, commit_point)
     }
 
-    fn link(&self, mut node: Self, awaited: u64) -> Arc<Self> {
-        node.awaited = awaited;
-        let node = Arc::new(node);
-        let linked = self.next.set(Arc::clone(&node)).is_ok();
+    fn link(&self, mut entry: Self, commit_point: u64) -> Arc<Self> {
+        entry.commit_point = commit_point;
+        let entry = Arc::new(entry);
+        let linked = self.next.set(Arc::clone(&entry)).is_ok();
         assert!(linked, "2: an entry has two successors");
-        node
+        entry
     }
 
     /// Inserts the writes into their memtable, once. Snapshots see them only after publication.
-    pub(crate) fn enter(&self) {
+    pub(crate) fn insert_into_memtable(&self) {
         let mut memtable = lock(&self.memtable);
         let Some(memtable) = memtable.take() else {
             return;
         };
         memtable.add(&self.writes, self.position);
-        self.is_entered.store(true, Ordering::Release);
+        self.is_inserted.store(true, Ordering::Release);
     }
 
-    pub(crate) fn is_entered(&self) -> bool {
-        self.is_entered.load(Ordering::Acquire)
+    pub(crate) fn is_inserted(&self) -> bool {
+        self.is_inserted.load(Ordering::Acquire)
     }
 
     /// Removes the writes from whichever memtable holds them.
@@ -123,36 +126,47 @@ impl Node {
 }
 
 /// Rolls back all entries after `committed`, through `tail`. Returns the queue's new origin.
-pub(crate) fn undo(committed: &Node, tail: &Node, cause: &Arc<Error>) -> Arc<Node> {
+pub(crate) fn roll_back(
+    committed: &CommitQueueEntry,
+    tail: &CommitQueueEntry,
+    cause: &Arc<Error>,
+) -> Arc<CommitQueueEntry> {
     let mut at = committed.next();
-    while let Some(node) = at {
-        let _ = node.undone.set(Arc::clone(cause));
-        at = node.next();
+    while let Some(entry) = at {
+        let _ = entry.rollback_cause.set(Arc::clone(cause));
+        at = entry.next();
     }
     // Positions are never reused: memtables and waiters refer to them.
     let catalog = Arc::clone(&committed.catalog);
-    Arc::new(Node::new(tail.position + 1, committed.progress, catalog))
+    Arc::new(CommitQueueEntry::new(
+        tail.position + 1,
+        committed.progress,
+        catalog,
+    ))
 }
 
 /// Returns the entries after `from`, through `to`, oldest first.
-pub(crate) fn between(from: &Arc<Node>, to: &Arc<Node>) -> Vec<Arc<Node>> {
-    let mut nodes = Vec::new();
+pub(crate) fn between(
+    from: &Arc<CommitQueueEntry>,
+    to: &Arc<CommitQueueEntry>,
+) -> Vec<Arc<CommitQueueEntry>> {
+    let mut entries = Vec::new();
     let mut at = from;
     while at.position < to.position
         && let Some(next) = at.next()
     {
-        nodes.push(Arc::clone(next));
+        entries.push(Arc::clone(next));
         at = next;
     }
-    nodes
+    entries
 }
 
-impl Drop for Node {
+impl Drop for CommitQueueEntry {
     /// Frees the list iteratively, because recursion could overflow the stack.
     fn drop(&mut self) {
         let mut next = self.next.take();
-        while let Some(mut node) = next.and_then(Arc::into_inner) {
-            next = node.next.take();
+        while let Some(mut entry) = next.and_then(Arc::into_inner) {
+            next = entry.next.take();
         }
     }
 }
@@ -161,11 +175,15 @@ impl Drop for Node {
 mod tests {
     use super::*;
 
-    fn origin() -> Arc<Node> {
-        Arc::new(Node::new(0, Progress::default(), Arc::default()))
+    fn origin() -> Arc<CommitQueueEntry> {
+        Arc::new(CommitQueueEntry::new(
+            0,
+            Progress::default(),
+            Arc::default(),
+        ))
     }
 
-    fn extended(last: &Arc<Node>) -> Arc<Node> {
+    fn extended(last: &Arc<CommitQueueEntry>) -> Arc<CommitQueueEntry> {
         last.extend_blank(0)
     }
 
@@ -183,17 +201,17 @@ mod tests {
     }
 
     #[test]
-    fn what_is_undone_is_known_to_all_who_have_seen_it() {
+    fn a_rollback_marks_all_later_entries() {
         let first = origin();
         let second = extended(&first);
         let third = extended(&second);
         let fourth = extended(&third);
         let cause = Arc::new(Error::Closed);
-        let after = undo(&second, &fourth, &cause);
-        assert!(first.undone.get().is_none() && second.undone.get().is_none());
-        assert!(third.undone.get().is_some() && fourth.undone.get().is_some());
+        let after = roll_back(&second, &fourth, &cause);
+        assert!(first.rollback_cause.get().is_none() && second.rollback_cause.get().is_none());
+        assert!(third.rollback_cause.get().is_some() && fourth.rollback_cause.get().is_some());
         assert_eq!((after.position, after.progress), (4, second.progress));
-        assert!(after.next().is_none() && after.undone.get().is_none());
+        assert!(after.next().is_none() && after.rollback_cause.get().is_none());
     }
 
     #[test]

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use super::Node;
-use super::read_set::Guards;
+use super::CommitQueueEntry;
+use super::read_set::ReadSet;
 use crate::catalog::Catalog;
 use crate::ids::{Progress, Scope, Sequence, TableId};
 use crate::write_set::{Effect, Writes};
@@ -18,9 +18,9 @@ pub(crate) enum Kind {
     /// Writes to node-local tables, which can be rebuilt from the replicated ones.
     Derived,
     /// The store's own unreplicated writes, such as the sweep of a dropped table.
-    Swept,
+    Internal,
     /// A Raft entry that another node planned, with its sequence.
-    Followed(Sequence),
+    Foreign(Sequence),
 }
 
 impl Kind {
@@ -32,7 +32,7 @@ impl Kind {
 
 /// A key that is updated by a max merge.
 #[derive(Debug)]
-pub(crate) struct Raise {
+pub(crate) struct MaxMerge {
     pub(crate) table: TableId,
     pub(crate) key: Vec<u8>,
     /// The key's value before this draft.
@@ -45,8 +45,8 @@ pub(crate) struct Draft {
     pub(crate) kind: Kind,
     pub(crate) writes: Writes,
     pub(crate) appends: Vec<Append>,
-    pub(crate) guards: Guards,
-    pub(crate) raises: Vec<Raise>,
+    pub(crate) read_set: ReadSet,
+    pub(crate) max_merges: Vec<MaxMerge>,
     pub(crate) catalog: Option<Box<CatalogChange>>,
     pub(crate) sequence_min: Sequence,
 }
@@ -88,16 +88,16 @@ impl Draft {
             kind,
             writes,
             appends: Vec::new(),
-            guards: Guards::default(),
-            raises: Vec::new(),
+            read_set: ReadSet::default(),
+            max_merges: Vec::new(),
             catalog: catalog.map(Box::new),
             sequence_min: Sequence::default(),
         }
     }
 
     /// Validates the draft against a write set admitted after its plan began. Returns false on a conflict.
-    fn meet(&mut self, newer: &Writes) -> bool {
-        for (table, keys) in self.guards.tables() {
+    fn validate_against(&mut self, newer: &Writes) -> bool {
+        for (table, keys) in self.read_set.tables() {
             let Some(writes) = newer.table(table) else {
                 continue;
             };
@@ -110,12 +110,12 @@ impl Draft {
                 return false;
             }
         }
-        for raise in &mut self.raises {
-            match newer.get(raise.table, &raise.key) {
-                Some(Effect::Put(value) | Effect::Raise(value)) => {
-                    raise.base = Some(value.to_vec());
+        for merge in &mut self.max_merges {
+            match newer.get(merge.table, &merge.key) {
+                Some(Effect::Put(value) | Effect::MaxMerge(value)) => {
+                    merge.base = Some(value.to_vec());
                 }
-                Some(Effect::Delete) => raise.base = None,
+                Some(Effect::Delete) => merge.base = None,
                 None => {}
             }
         }
@@ -123,13 +123,16 @@ impl Draft {
     }
 
     /// Validates the draft against all entries after `entry`. Returns the last of them, or `None` on a conflict.
-    pub(super) fn meet_all_after(&mut self, node: &Arc<Node>) -> Option<Arc<Node>> {
-        let mut last = node;
+    pub(super) fn validate_after(
+        &mut self,
+        entry: &Arc<CommitQueueEntry>,
+    ) -> Option<Arc<CommitQueueEntry>> {
+        let mut last = entry;
         while let Some(next) = last.next() {
             // A follower's local effects depend on its catalog.
-            let is_followed = matches!(self.kind, Kind::Followed(_));
-            let has_other_tables = is_followed && !Arc::ptr_eq(&last.catalog, &next.catalog);
-            if has_other_tables || !self.meet(&next.writes) {
+            let is_foreign = matches!(self.kind, Kind::Foreign(_));
+            let has_other_tables = is_foreign && !Arc::ptr_eq(&last.catalog, &next.catalog);
+            if has_other_tables || !self.validate_against(&next.writes) {
                 return None;
             }
             last = next;
@@ -138,16 +141,16 @@ impl Draft {
     }
 
     /// Turns max merges into puts, and drops those that change nothing.
-    pub(super) fn resolve_raises(&mut self) {
-        for raise in self.raises.drain(..) {
-            let Some(effect) = self.writes.get_mut(raise.table, &raise.key) else {
+    pub(super) fn resolve_max_merges(&mut self) {
+        for merge in self.max_merges.drain(..) {
+            let Some(effect) = self.writes.get_mut(merge.table, &merge.key) else {
                 continue;
             };
-            let Effect::Raise(value) = effect else {
+            let Effect::MaxMerge(value) = effect else {
                 continue;
             };
-            if raise.base.as_ref().is_some_and(|base| base[..] >= **value) {
-                self.writes.remove(raise.table, &raise.key);
+            if merge.base.as_ref().is_some_and(|base| base[..] >= **value) {
+                self.writes.remove(merge.table, &merge.key);
             } else {
                 *effect = Effect::Put(std::mem::take(value));
             }
@@ -176,16 +179,16 @@ impl Draft {
                     || self.writes.tables().any(|(table, _)| is_replicated(table))
                     || listed.into_iter().any(|(table, _)| is_replicated(table))
             }
-            Kind::Followed(_) => true,
-            Kind::Derived | Kind::Swept => false,
+            Kind::Foreign(_) => true,
+            Kind::Derived | Kind::Internal => false,
         }
     }
 
     /// Assigns the draft's progress after `before`, and numbers its appended rows.
-    pub(super) fn place(&mut self, before: Progress, is_replicated: bool) -> Progress {
+    pub(super) fn assign_progress(&mut self, before: Progress, is_replicated: bool) -> Progress {
         let index = before.index.plus(u64::from(is_replicated));
         let mut sequence = match self.kind {
-            Kind::Followed(sequence) => sequence.max(before.sequence),
+            Kind::Foreign(sequence) => sequence.max(before.sequence),
             _ => before.sequence.max(self.sequence_min),
         };
         for mut append in self.appends.drain(..) {
@@ -240,27 +243,27 @@ mod tests {
     #[test]
     fn only_a_write_to_a_guarded_key_is_a_conflict() {
         let mut draft = draft(Writes::default());
-        draft.guards.add(TABLE, b"k");
-        assert!(draft.meet(&writes(b"other", Effect::Delete)));
+        draft.read_set.add(TABLE, b"k");
+        assert!(draft.validate_against(&writes(b"other", Effect::Delete)));
         let mut elsewhere = Writes::default();
         elsewhere.set(TableId::new(21), b"k".to_vec(), Effect::Delete);
-        assert!(draft.meet(&elsewhere));
-        assert!(!draft.meet(&writes(b"k", Effect::Delete)));
+        assert!(draft.validate_against(&elsewhere));
+        assert!(!draft.validate_against(&writes(b"k", Effect::Delete)));
     }
 
     #[test]
-    fn a_raise_is_resolved_against_the_newest_value() {
+    fn a_max_merge_resolves_against_the_newest_value() {
         let resolved = |base: Option<u8>, newer: Option<Effect>| {
-            let mut draft = draft(writes(b"k", Effect::Raise(vec![5].into())));
-            draft.raises.push(Raise {
+            let mut draft = draft(writes(b"k", Effect::MaxMerge(vec![5].into())));
+            draft.max_merges.push(MaxMerge {
                 table: TABLE,
                 key: b"k".to_vec(),
                 base: base.map(|byte| vec![byte]),
             });
             if let Some(effect) = newer {
-                assert!(draft.meet(&writes(b"k", effect)));
+                assert!(draft.validate_against(&writes(b"k", effect)));
             }
-            draft.resolve_raises();
+            draft.resolve_max_merges();
             draft.writes.get(TABLE, b"k").cloned()
         };
         assert_eq!(resolved(None, None), Some(Effect::Put(vec![5].into())));
@@ -295,7 +298,7 @@ mod tests {
             index: LogIndex::from(6),
             sequence: Sequence::from(4),
         };
-        let after = draft.place(before, draft.is_replicated());
+        let after = draft.assign_progress(before, draft.is_replicated());
         assert_eq!(after.records, 10);
         assert_eq!((after.index.as_u64(), after.sequence.as_u64()), (7, 6));
         let has = |table, number, suffix| {

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use crate::sync::lock;
 
 /// The number of attempts without a lease.
-const FREE_ATTEMPTS: u32 = 3;
+const ATTEMPTS_WITHOUT_LEASE: u32 = 3;
 /// The minimum duration of a lease, much longer than most plans.
 const LEASE_MIN: Duration = Duration::from_millis(20);
 
@@ -61,7 +61,7 @@ impl<'a> Attempts<'a> {
     /// Waits until the next attempt may start. Early attempts run concurrently; later ones take ever longer leases.
     pub(crate) fn next(&mut self) {
         self.count += 1;
-        if self.count <= FREE_ATTEMPTS {
+        if self.count <= ATTEMPTS_WITHOUT_LEASE {
             self.leases.wait();
             if self.count > 1 {
                 self.retried.get_or_insert_with(Instant::now);

@@ -5,7 +5,7 @@
 
 use std::ops::Bound;
 
-use super::draft::{Append, NUMBER_BYTES, Raise};
+use super::draft::{Append, MaxMerge, NUMBER_BYTES};
 use super::{CatalogChange, Draft, Head, Kind};
 use crate::catalog::{Catalog, NEXT_TABLE_KEY};
 use crate::error::Error;
@@ -13,7 +13,7 @@ use crate::ids::{LogIndex, Scope, Sequence, TableId};
 use crate::mvcc::{Entries, Layer, Merge, Read, Resolution, missing};
 use crate::raft_log::Entry;
 use crate::rows::{Direction, check_size};
-use crate::value::{Value, Written};
+use crate::value::{Value, WriteValue};
 use crate::write_set::{Effect, TableWrites, Writes};
 
 /// One write transaction being planned; see [`Database::transact`](crate::Database::transact).
@@ -22,7 +22,7 @@ use crate::write_set::{Effect, TableWrites, Writes};
 pub struct Plan<'a> {
     head: &'a Head,
     draft: Draft,
-    absence: Absence,
+    empty_range: EmptyRange,
     /// The error of the first invalid write.
     refused: Option<Error>,
 }
@@ -32,7 +32,7 @@ impl<'a> Plan<'a> {
         Self {
             head,
             draft: Draft::internal(kind, Writes::default(), None),
-            absence: Absence::default(),
+            empty_range: EmptyRange::default(),
             refused: None,
         }
     }
@@ -149,20 +149,20 @@ impl<'a> Plan<'a> {
     pub fn get_guarded(&mut self, table: TableId, key: &[u8]) -> Result<Option<Value>, Error> {
         self.guard(table, key);
         let is_beyond = self.draft.writes.table(table).is_some_and(|writes| {
-            writes.len() >= ABSENCE_SERVED_MIN && last_key(writes) < Some(key)
+            writes.len() >= EMPTY_RANGE_HITS_MIN && last_key(writes) < Some(key)
         });
-        if is_beyond && self.absence.covers(table, key) {
+        if is_beyond && self.empty_range.covers(table, key) {
             return Ok(None);
         }
         let value = self.get(table, key)?;
-        if is_beyond && value.is_none() && self.absence.is_worth_finding() {
-            self.absence = self.absence_after(table, key);
+        if is_beyond && value.is_none() && self.empty_range.is_worth_finding() {
+            self.empty_range = self.empty_range_after(table, key);
         }
         Ok(value)
     }
 
     /// Finds the empty key range after `key`.
-    fn absence_after(&self, table: TableId, key: &[u8]) -> Absence {
+    fn empty_range_after(&self, table: TableId, key: &[u8]) -> EmptyRange {
         let range = (Bound::Excluded(key), Bound::Unbounded);
         let next = self.range(table, range, Direction::Ascending);
         let end = match next.map(|mut entries| entries.next()) {
@@ -171,9 +171,9 @@ impl<'a> Plan<'a> {
             // The next read returns the error.
             Ok(Some(Err(_))) | Err(_) => Some(key.to_vec()),
         };
-        Absence {
+        EmptyRange {
             found: Some((table, key.to_vec(), end)),
-            served: 0,
+            hits: 0,
         }
     }
 
@@ -181,7 +181,7 @@ impl<'a> Plan<'a> {
     ///
     /// Guard every key that a write depends on.
     pub fn guard(&mut self, table: TableId, key: &[u8]) {
-        self.draft.guards.add(table, key);
+        self.draft.read_set.add(table, key);
     }
 
     /// Inserts or replaces the value under `key`.
@@ -223,8 +223,8 @@ impl<'a> Plan<'a> {
     fn push_append(&mut self, table: TableId, suffix: &[u8], value: Vec<u8>, is_first: bool) {
         let is_possible = match self.draft.kind {
             Kind::Transaction => true,
-            Kind::Followed(_) => table.scope() == Scope::Node,
-            Kind::Derived | Kind::Swept => false,
+            Kind::Foreign(_) => table.scope() == Scope::Node,
+            Kind::Derived | Kind::Internal => false,
         };
         if !is_possible {
             self.refused.get_or_insert(Error::AppendInDerived { table });
@@ -257,7 +257,7 @@ impl<'a> Plan<'a> {
     pub fn get_to_raise(&mut self, table: TableId, key: &[u8]) -> Result<Option<Value>, Error> {
         let value = self.get(table, key)?;
         if self.draft.writes.get(table, key).is_none() {
-            self.draft.raises.push(Raise {
+            self.draft.max_merges.push(MaxMerge {
                 table,
                 key: key.to_vec(),
                 base: value.as_deref().map(<[u8]>::to_vec),
@@ -271,13 +271,13 @@ impl<'a> Plan<'a> {
         if !self.accepts(table, key.len(), value.len()) {
             return;
         }
-        let value = Written::from(value);
+        let value = WriteValue::from(value);
         let effect = match self.draft.writes.get(table, &key) {
-            Some(Effect::Put(own) | Effect::Raise(own)) if **own >= *value => return,
+            Some(Effect::Put(own) | Effect::MaxMerge(own)) if **own >= *value => return,
             Some(Effect::Put(_) | Effect::Delete) => Effect::Put(value),
-            Some(Effect::Raise(_)) => Effect::Raise(value),
+            Some(Effect::MaxMerge(_)) => Effect::MaxMerge(value),
             None => match self.find_base(table, &key) {
-                Ok(()) => Effect::Raise(value),
+                Ok(()) => Effect::MaxMerge(value),
                 Err(error) => {
                     self.refused.get_or_insert(error);
                     return;
@@ -289,11 +289,11 @@ impl<'a> Plan<'a> {
 
     /// Reads the base value of a max merge, unless it is cached.
     fn find_base(&mut self, table: TableId, key: &[u8]) -> Result<(), Error> {
-        let mut raises = self.draft.raises.iter();
-        if !raises.any(|raise| raise.table == table && raise.key == key) {
+        let mut max_merges = self.draft.max_merges.iter();
+        if !max_merges.any(|raise| raise.table == table && raise.key == key) {
             let base = self.get_below(table, key)?.map(Value::into_vec);
             let key = key.to_vec();
-            self.draft.raises.push(Raise { table, key, base });
+            self.draft.max_merges.push(MaxMerge { table, key, base });
         }
         Ok(())
     }
@@ -322,8 +322,8 @@ impl<'a> Plan<'a> {
     /// Reads `key` without this plan's own writes.
     fn get_below(&self, table: TableId, key: &[u8]) -> Result<Option<Value>, Error> {
         let mut value = Resolution::Open(None);
-        for node in &self.head.queued {
-            if let Some(effect) = node.writes.get(table, key) {
+        for entry in &self.head.queued {
+            if let Some(effect) = entry.writes.get(table, key) {
                 value = value.under(effect);
             }
         }
@@ -338,7 +338,7 @@ impl<'a> Plan<'a> {
         if let Some(error) = self.refused.take() {
             return Err(error);
         }
-        self.draft.guards.close();
+        self.draft.read_set.close();
         Ok(self.draft)
     }
 }
@@ -349,29 +349,29 @@ fn last_key(writes: &TableWrites) -> Option<&[u8]> {
 
 /// The number of ascending writes before a plan searches for an empty range, and of hits before it searches again. A
 /// search costs more than a lookup.
-const ABSENCE_SERVED_MIN: usize = 8;
+const EMPTY_RANGE_HITS_MIN: usize = 8;
 
 /// A cached empty key range below the plan's writes: the table, the key before the range, and the next existing key.
 #[derive(Default)]
-struct Absence {
+struct EmptyRange {
     found: Option<(TableId, Vec<u8>, Option<Vec<u8>>)>,
     /// The number of cache hits.
-    served: usize,
+    hits: usize,
 }
 
-impl Absence {
+impl EmptyRange {
     fn covers(&mut self, table: TableId, key: &[u8]) -> bool {
         let covers = self.found.as_ref().is_some_and(|(of, after, end)| {
             *of == table
                 && after.as_slice() < key
                 && end.as_ref().is_none_or(|end| key < end.as_slice())
         });
-        self.served += usize::from(covers);
+        self.hits += usize::from(covers);
         covers
     }
 
     fn is_worth_finding(&self) -> bool {
-        self.found.is_none() || self.served >= ABSENCE_SERVED_MIN
+        self.found.is_none() || self.hits >= EMPTY_RANGE_HITS_MIN
     }
 }
 
@@ -382,7 +382,7 @@ impl Read for Plan<'_> {
             None => self.get_below(table, key),
             Some(Effect::Put(value)) => Ok(Some(Value::copied(value))),
             Some(Effect::Delete) => Ok(None),
-            Some(Effect::Raise(least)) => {
+            Some(Effect::MaxMerge(least)) => {
                 let below = self.get_below(table, key)?;
                 Ok(Resolution::Open(Some(least)).finish(below))
             }
@@ -397,7 +397,7 @@ impl Read for Plan<'_> {
     ) -> Result<Entries<'r>, Error> {
         self.check_table(table)?;
         let stored = self.head.published.stored_range(table, range, direction)?;
-        let queued = self.head.queued.iter().map(|node| &node.writes);
+        let queued = self.head.queued.iter().map(|entry| &entry.writes);
         let layers = std::iter::once(&self.draft.writes)
             .chain(queued)
             .filter_map(|writes| writes.table(table))

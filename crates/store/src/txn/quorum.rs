@@ -11,7 +11,7 @@ use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::task::Waker;
 use std::time::Instant;
 
-use super::Node;
+use super::CommitQueueEntry;
 use crate::ids::{LogIndex, Progress};
 use crate::raft_log::{Content, Entry, EntryId, Proposal, WriteSet};
 use crate::sync::lock;
@@ -20,27 +20,27 @@ use crate::sync::lock;
 type Propose = Box<dyn Fn(Proposal) + Send + Sync>;
 
 #[derive(Default)]
-pub(crate) struct Group {
+pub(crate) struct Quorum {
     /// The commit index.
     committed: AtomicU64,
     /// The index up to which this node's proposals were abandoned.
     abandoned: AtomicU64,
     /// The number of applied write sets from other leaders.
-    of_others: AtomicU64,
-    lead: Mutex<Lead>,
+    foreign_writes: AtomicU64,
+    lead: Mutex<Leadership>,
     /// Notified on a commit, a rollback or a change of leadership.
     changed: Condvar,
     /// The tasks that await a proposal.
-    waiting: Mutex<Vec<(Arc<Node>, Waker)>>,
+    waiting: Mutex<Vec<(Arc<CommitQueueEntry>, Waker)>>,
 }
 
 /// This node's leadership state.
 #[derive(Default)]
-struct Lead {
+struct Leadership {
     /// Whether write sets are admitted.
     is_leading: bool,
     /// Whether this node expects to become the leader.
-    is_awaited: bool,
+    is_expected: bool,
     /// The term of the latest leadership.
     term: u64,
     /// The number of times that this node became the leader.
@@ -52,7 +52,7 @@ struct Lead {
     propose: Option<Propose>,
 }
 
-impl Group {
+impl Quorum {
     pub(crate) fn new(committed: LogIndex) -> Self {
         Self {
             committed: AtomicU64::new(committed.as_u64()),
@@ -75,14 +75,14 @@ impl Group {
         lead.has_proposed = false;
         lead.is_leading = true;
         drop(lead);
-        self.tell();
+        self.notify();
     }
 
     /// Sets whether transactions should wait for this node to become the leader.
-    pub(crate) fn expect_lead(&self, is_awaited: bool) {
-        let was_awaited = std::mem::replace(&mut lock(&self.lead).is_awaited, is_awaited);
-        if was_awaited && !is_awaited {
-            self.tell();
+    pub(crate) fn expect_lead(&self, is_expected: bool) {
+        let was_expected = std::mem::replace(&mut lock(&self.lead).is_expected, is_expected);
+        if was_expected && !is_expected {
+            self.notify();
         }
     }
 
@@ -90,16 +90,16 @@ impl Group {
     pub(crate) fn wait_for_lead(&self, until: Instant) -> bool {
         let mut waiting = lock(&self.waiting);
         loop {
-            let (is_leading, is_awaited) = {
+            let (is_leading, is_expected) = {
                 let lead = lock(&self.lead);
-                (lead.is_leading, lead.is_awaited)
+                (lead.is_leading, lead.is_expected)
             };
             let left = until.saturating_duration_since(Instant::now());
-            if is_leading || !is_awaited || left.is_zero() {
+            if is_leading || !is_expected || left.is_zero() {
                 return is_leading;
             }
-            let told = self.changed.wait_timeout(waiting, left);
-            waiting = told.unwrap_or_else(PoisonError::into_inner).0;
+            let woken = self.changed.wait_timeout(waiting, left);
+            waiting = woken.unwrap_or_else(PoisonError::into_inner).0;
         }
     }
 
@@ -114,12 +114,12 @@ impl Group {
         let is_new = self.abandoned.swap(lead.proposed, Ordering::AcqRel) != lead.proposed;
         drop(lead);
         if is_new {
-            self.tell();
+            self.notify();
         }
     }
 
     /// Records that all proposals were rolled back. Other entries will reuse their indexes.
-    pub(crate) fn note_undone(&self) {
+    pub(crate) fn record_rollback(&self) {
         let mut lead = lock(&self.lead);
         lead.proposed = 0;
         self.abandoned.store(0, Ordering::Release);
@@ -163,12 +163,12 @@ impl Group {
     }
 
     /// Counts a write set from another leader.
-    pub(crate) fn note_other(&self) {
-        self.of_others.fetch_add(1, Ordering::Release);
+    pub(crate) fn count_foreign_write(&self) {
+        self.foreign_writes.fetch_add(1, Ordering::Release);
     }
 
-    pub(crate) fn of_others(&self) -> u64 {
-        self.of_others.load(Ordering::Acquire)
+    pub(crate) fn foreign_writes(&self) -> u64 {
+        self.foreign_writes.load(Ordering::Acquire)
     }
 
     /// Advances the commit index. Waiters see it after [`notify`](Self::notify).
@@ -177,9 +177,9 @@ impl Group {
     }
 
     /// Wakes all waiting threads, and the tasks whose commits are ready.
-    pub(crate) fn tell(&self) {
+    pub(crate) fn notify(&self) {
         let ready: Vec<_> = lock(&self.waiting)
-            .extract_if(.., |(node, _)| self.is_ready(node))
+            .extract_if(.., |(entry, _)| self.is_ready(entry))
             .collect();
         self.changed.notify_all();
         for (_, waker) in ready {
@@ -187,37 +187,37 @@ impl Group {
         }
     }
 
-    /// Registers a task to wake when `node` becomes ready. The caller must check readiness afterwards.
-    pub(crate) fn register(&self, node: &Arc<Node>, waker: &Waker) {
+    /// Registers a task to wake when `entry` becomes ready. The caller must check readiness afterwards.
+    pub(crate) fn register(&self, entry: &Arc<CommitQueueEntry>, waker: &Waker) {
         let mut waiting = lock(&self.waiting);
-        if !self.is_ready(node) {
-            waiting.push((Arc::clone(node), waker.clone()));
+        if !self.is_ready(entry) {
+            waiting.push((Arc::clone(entry), waker.clone()));
         }
     }
 
     /// Returns whether a transaction would wait for this node to become the leader.
     pub(crate) fn is_lead_expected(&self) -> bool {
         let lead = lock(&self.lead);
-        lead.is_awaited && !lead.is_leading
+        lead.is_expected && !lead.is_leading
     }
 
     /// Returns whether `entry` is committed or rolled back.
-    fn has_decided(&self, node: &Node) -> bool {
-        node.awaited <= self.committed() || node.undone.get().is_some()
+    fn has_decided(&self, entry: &CommitQueueEntry) -> bool {
+        entry.commit_point <= self.committed() || entry.rollback_cause.get().is_some()
     }
 
     /// Returns whether [`wait`](Self::wait) returns at once.
-    pub(crate) fn is_ready(&self, node: &Node) -> bool {
-        node.awaited <= self.abandoned.load(Ordering::Acquire) || self.has_decided(node)
+    pub(crate) fn is_ready(&self, entry: &CommitQueueEntry) -> bool {
+        entry.commit_point <= self.abandoned.load(Ordering::Acquire) || self.has_decided(entry)
     }
 
     /// Waits until `entry` is committed or rolled back. Returns false if it was abandoned first.
-    pub(crate) fn wait(&self, node: &Node) -> bool {
+    pub(crate) fn wait(&self, entry: &CommitQueueEntry) -> bool {
         let mut waiting = lock(&self.waiting);
-        while !self.is_ready(node) {
-            let told = self.changed.wait(waiting);
-            waiting = told.unwrap_or_else(PoisonError::into_inner);
+        while !self.is_ready(entry) {
+            let woken = self.changed.wait(waiting);
+            waiting = woken.unwrap_or_else(PoisonError::into_inner);
         }
-        self.has_decided(node)
+        self.has_decided(entry)
     }
 }

@@ -7,13 +7,13 @@ use crate::ids::TableId;
 
 /// The keys that a plan depends on, by table.
 #[derive(Debug, Default)]
-pub(crate) struct Guards(Vec<(TableId, GuardedKeys)>);
+pub(crate) struct ReadSet(Vec<(TableId, KeySet)>);
 
-impl Guards {
+impl ReadSet {
     pub(crate) fn add(&mut self, table: TableId, key: &[u8]) {
         let position = self.0.iter().rposition(|(of, _)| *of == table);
         let position = position.unwrap_or_else(|| {
-            self.0.push((table, GuardedKeys::default()));
+            self.0.push((table, KeySet::default()));
             self.0.len() - 1
         });
         self.0[position].1.add(key);
@@ -26,21 +26,21 @@ impl Guards {
         }
     }
 
-    pub(crate) fn tables(&self) -> impl Iterator<Item = (TableId, &GuardedKeys)> {
+    pub(crate) fn tables(&self) -> impl Iterator<Item = (TableId, &KeySet)> {
         self.0.iter().map(|(table, keys)| (*table, keys))
     }
 }
 
 /// The keys of one table, in one buffer to save allocations.
 #[derive(Debug, Default)]
-pub(crate) struct GuardedKeys {
+pub(crate) struct KeySet {
     bytes: Vec<u8>,
     /// The range of each key in `bytes`, in key order after `close`.
-    places: Vec<Range<usize>>,
+    spans: Vec<Range<usize>>,
     is_unordered: bool,
 }
 
-impl GuardedKeys {
+impl KeySet {
     fn add(&mut self, key: &[u8]) {
         let order = self.iter().next_back().map(|last| last.cmp(key));
         match order {
@@ -50,31 +50,31 @@ impl GuardedKeys {
         }
         let start = self.bytes.len();
         self.bytes.extend_from_slice(key);
-        self.places.push(start..self.bytes.len());
+        self.spans.push(start..self.bytes.len());
     }
 
     fn close(&mut self) {
         if self.is_unordered {
             let bytes = &self.bytes;
-            let key = |place: &Range<usize>| &bytes[place.clone()];
-            self.places.sort_unstable_by(|a, b| key(a).cmp(key(b)));
+            let key = |span: &Range<usize>| &bytes[span.clone()];
+            self.spans.sort_unstable_by(|a, b| key(a).cmp(key(b)));
             self.is_unordered = false;
         }
     }
 
     pub(crate) fn len(&self) -> usize {
-        self.places.len()
+        self.spans.len()
     }
 
     pub(crate) fn iter(&self) -> impl DoubleEndedIterator<Item = &[u8]> {
-        self.places.iter().map(|place| &self.bytes[place.clone()])
+        self.spans.iter().map(|span| &self.bytes[span.clone()])
     }
 
     pub(crate) fn contains(&self, key: &[u8]) -> bool {
         debug_assert!(!self.is_unordered, "looked for before the keys were closed");
         let found = self
-            .places
-            .binary_search_by(|place| self.bytes[place.clone()].cmp(key));
+            .spans
+            .binary_search_by(|span| self.bytes[span.clone()].cmp(key));
         found.is_ok()
     }
 }
@@ -86,19 +86,19 @@ mod tests {
     #[test]
     fn guarded_keys_are_found_in_whatever_order_they_came() {
         let numbers = [5_u8, 5, 9, 3, 9, 200, 0, 5];
-        let mut guards = Guards::default();
+        let mut read_set = ReadSet::default();
         for number in numbers {
-            guards.add(TableId::new(20), &[number]);
-            guards.add(TableId::new(21), &[number, number]);
+            read_set.add(TableId::new(20), &[number]);
+            read_set.add(TableId::new(21), &[number, number]);
         }
-        guards.close();
-        let (table, keys) = guards.tables().next().unwrap();
+        read_set.close();
+        let (table, keys) = read_set.tables().next().unwrap();
         assert_eq!(table, TableId::new(20));
         for number in 0..=255 {
             assert_eq!(keys.contains(&[number]), numbers.contains(&number));
         }
         assert!(!keys.contains(&[5, 5]) && !keys.contains(&[]));
-        let (_, keys) = guards.tables().nth(1).unwrap();
+        let (_, keys) = read_set.tables().nth(1).unwrap();
         assert!(keys.contains(&[5, 5]) && !keys.contains(&[5]));
         assert!(keys.iter().is_sorted());
     }

@@ -8,7 +8,7 @@ pub(super) const FRAME_BYTES: usize = 36;
 /// The last byte of a frame. It detects a torn write even if the missing content was all zeros.
 const END: u8 = 0xb5;
 /// The size of a frame without its content.
-pub(super) const AROUND_BYTES: usize = FRAME_BYTES + 1;
+pub(super) const OVERHEAD_BYTES: usize = FRAME_BYTES + 1;
 /// The longest content of one frame that can be read.
 pub(super) const FRAGMENT_BYTES_MAX: usize = 16 << 20;
 /// The longest content of one frame that is written.
@@ -75,11 +75,11 @@ impl Frame {
 
     /// Returns the length including the header and end marker.
     pub(super) fn total_bytes(&self) -> usize {
-        AROUND_BYTES + self.length
+        OVERHEAD_BYTES + self.length
     }
 
     /// Returns whether the frame in `bytes` matches its checksum.
-    pub(super) fn is_whole(&self, seed: u32, bytes: &[u8]) -> bool {
+    pub(super) fn is_intact(&self, seed: u32, bytes: &[u8]) -> bool {
         bytes.last() == Some(&END)
             && bytes
                 .get(4..self.total_bytes())
@@ -116,34 +116,34 @@ mod tests {
         buffer
     }
 
-    fn is_whole(offset: u64, seed: u32, bytes: &[u8]) -> bool {
+    fn is_intact(offset: u64, seed: u32, bytes: &[u8]) -> bool {
         Frame::read(offset, bytes).is_some_and(|frame| {
             let whole = bytes.get(..frame.total_bytes());
-            whole.is_some_and(|whole| frame.is_whole(seed, whole))
+            whole.is_some_and(|whole| frame.is_intact(seed, whole))
         })
     }
 
     #[test]
-    fn a_frame_is_whole_in_its_place_only() {
+    fn a_frame_is_valid_only_at_its_offset() {
         let bytes = frame(96, b"content");
         let found = Frame::read(96, &bytes).unwrap();
         assert_eq!((found.length, found.group, found.fragment), (7, 5, 1));
         assert!(found.is_last);
-        assert!(is_whole(96, SEED, &bytes));
-        assert!(!is_whole(97, SEED, &bytes));
-        assert!(!is_whole(96, SEED + 1, &bytes));
+        assert!(is_intact(96, SEED, &bytes));
+        assert!(!is_intact(97, SEED, &bytes));
+        assert!(!is_intact(96, SEED + 1, &bytes));
         for bit in 0..bytes.len() * 8 {
             let mut flipped = bytes.clone();
             flipped[bit / 8] ^= 1 << (bit % 8);
-            assert!(!is_whole(96, SEED, &flipped), "bit {bit}");
+            assert!(!is_intact(96, SEED, &flipped), "bit {bit}");
         }
     }
 
     #[test]
     fn zeros_that_were_not_written_do_not_count() {
         let mut bytes = frame(96, &[0; 100]);
-        assert!(is_whole(96, SEED, &bytes));
+        assert!(is_intact(96, SEED, &bytes));
         *bytes.last_mut().unwrap() = 0;
-        assert!(!is_whole(96, SEED, &bytes));
+        assert!(!is_intact(96, SEED, &bytes));
     }
 }

@@ -26,20 +26,20 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, Weak};
 
-use self::queue::{Part, Queue, Waiter};
+use self::queue::{Queue, QueuedRecord, Waiter};
 use self::record::Encoded;
 pub(crate) use self::record::{
-    EMPTY_ENTRY, ENTRY, GROUP_STATE, MEMBERS_ENTRY, Record, encode, encode_entry, encode_own,
+    EMPTY_ENTRY, ENTRY, HARD_STATE, MEMBERS_ENTRY, Record, encode, encode_entry, encode_local,
     encode_replicated, for_each_write,
 };
-use self::replay::{Announced, Found};
+use self::replay::{Announcement, RecoveredStream};
 use self::retention::Retention;
 use self::segment::{HEADER_BYTES, path_of};
 use self::writer::Writer;
 use crate::error::Error;
-use crate::fs::{Folder, LOG_FOLDER, OpenMode};
+use crate::fs::{Folder, OpenMode, WAL_FOLDER};
 use crate::histogram::Histogram;
-use crate::ids::{Moment, Stream};
+use crate::ids::{Stream, WalTime};
 use crate::statistics::Writing;
 use crate::sync::lock;
 
@@ -48,7 +48,7 @@ const SEGMENT_BYTES_MIN: usize = 1024;
 /// The limit on queued bytes above which even derived writes wait for a flush.
 const UNWRITTEN_BYTES_MAX: usize = 512 << 10;
 
-pub(crate) struct Log {
+pub(crate) struct Wal {
     folder: Arc<dyn Folder>,
     /// The maximum size of a group, unless a single record is larger.
     group_bytes: usize,
@@ -65,16 +65,16 @@ pub(crate) struct Log {
     /// Whether the last segments were missing when the WAL was opened.
     pub(crate) lacks_end: bool,
     /// The recovered records of databases that are not open yet.
-    found: Mutex<HashMap<Stream, Found>>,
+    recovered: Mutex<HashMap<Stream, RecoveredStream>>,
 }
 
 /// The WAL's callbacks into the owner of a stream.
-pub(crate) trait Client: Send + Sync {
+pub(crate) trait WalClient: Send + Sync {
     /// Requests a checkpoint, so that the WAL can remove old segments.
     fn request_checkpoint(&self);
 
     /// Rolls back all commits that need an LSN above `durable`, because the WAL rejected them.
-    fn undo(&self, durable: u64, cause: &Arc<Error>);
+    fn roll_back(&self, durable: u64, cause: &Arc<Error>);
 }
 
 /// A failed WAL write.
@@ -82,12 +82,12 @@ pub(crate) trait Client: Send + Sync {
 pub(crate) struct Failure {
     pub(crate) cause: Arc<Error>,
     /// Whether the WAL is poisoned. Otherwise the disk was full, and the record left no trace.
-    pub(crate) is_final: bool,
+    pub(crate) is_fatal: bool,
     /// Whether the write was attempted.
-    pub(crate) is_tried: bool,
+    pub(crate) was_attempted: bool,
 }
 
-impl Log {
+impl Wal {
     /// Opens the WAL of a store and reads its records.
     pub(crate) fn open(
         folder: &Arc<dyn Folder>,
@@ -105,7 +105,7 @@ impl Log {
             queue: Mutex::default(),
             durable: AtomicU64::new(0),
             lacks_end: recovered.lacks_end,
-            found: Mutex::new(recovered.streams),
+            recovered: Mutex::new(recovered.streams),
             syncs: Arc::clone(&writer.syncs),
             is_refusing: AtomicBool::new(false),
             writer: Mutex::new(writer),
@@ -114,19 +114,19 @@ impl Log {
     }
 
     /// Returns whether any segment exists.
-    pub(crate) fn is_begun(&self) -> bool {
+    pub(crate) fn exists(&self) -> bool {
         lock(&self.retention).last() > 0
     }
 
     /// Removes the segments before this one, durably, unless some database needs them. Returns whether they are gone.
     pub(crate) fn remove_before(&self, segment: u64) -> Result<bool, Error> {
         self.remove_unneeded();
-        self.folder.sync_names(LOG_FOLDER)?;
+        self.folder.sync_names(WAL_FOLDER)?;
         Ok(lock(&self.retention).first() >= segment)
     }
 
     /// Starts a new segment durably, and returns its number. Older ones are removed once no database needs them.
-    pub(crate) fn begin_anew(&self) -> Result<u64, Arc<Error>> {
+    pub(crate) fn rotate(&self) -> Result<u64, Arc<Error>> {
         let mut writer = lock(&self.writer);
         self.begin_segment(&mut writer)?;
         Ok(lock(&self.retention).last())
@@ -134,12 +134,12 @@ impl Log {
 
     /// Creates the first segment durably, if there is none. This precedes any write to a database, so a dirty file
     /// without a WAL proves that the WAL was lost.
-    pub(crate) fn begin(&self) -> Result<(), Arc<Error>> {
-        if self.is_begun() {
+    pub(crate) fn create(&self) -> Result<(), Arc<Error>> {
+        if self.exists() {
             return Ok(());
         }
         let mut writer = lock(&self.writer);
-        if self.is_begun() {
+        if self.exists() {
             return Ok(());
         }
         self.begin_segment(&mut writer)
@@ -147,52 +147,54 @@ impl Log {
 
     fn begin_segment(&self, writer: &mut Writer) -> Result<(), Arc<Error>> {
         writer.begin(&self.retention).map_err(|failure| {
-            if failure.is_final {
-                tell(lock(&self.queue).failed(&failure.cause));
+            if failure.is_fatal {
+                notify(lock(&self.queue).failed(&failure.cause));
             }
             failure.cause
         })
     }
 
     /// Returns whether any database that is not open yet has recovered records.
-    pub(crate) fn has_found(&self) -> bool {
-        !lock(&self.found).is_empty()
+    pub(crate) fn has_recovered(&self) -> bool {
+        !lock(&self.recovered).is_empty()
     }
 
     /// Returns the known names of those databases.
-    pub(crate) fn found_names(&self) -> Vec<String> {
-        let found = lock(&self.found);
-        found
+    pub(crate) fn recovered_names(&self) -> Vec<String> {
+        let recovered = lock(&self.recovered);
+        recovered
             .values()
-            .filter_map(Found::name)
+            .filter_map(RecoveredStream::name)
             .map(str::to_owned)
             .collect()
     }
 
     /// Returns the recovered records of a stream.
-    pub(crate) fn found(&self, stream: Stream) -> Option<Arc<Vec<Record>>> {
-        let found = lock(&self.found);
-        found.get(&stream).map(|one| Arc::clone(&one.records))
+    pub(crate) fn recovered(&self, stream: Stream) -> Option<Arc<Vec<Record>>> {
+        let recovered = lock(&self.recovered);
+        recovered.get(&stream).map(|one| Arc::clone(&one.records))
     }
 
     /// Returns whether records after `last` were written to this stream and then lost.
     pub(crate) fn lacks_records(&self, stream: Stream, last: u64) -> bool {
-        let found = lock(&self.found);
-        found.get(&stream).is_some_and(|one| one.expected > last)
+        let recovered = lock(&self.recovered);
+        recovered
+            .get(&stream)
+            .is_some_and(|one| one.expected > last)
     }
 
     /// Returns the current position. Waits for a running write.
-    pub(crate) fn now(&self) -> Moment {
+    pub(crate) fn now(&self) -> WalTime {
         lock(&self.writer).now()
     }
 
     /// Returns whether another stream than `own` wrote under `name` after the file of `own` was `created`.
-    pub(crate) fn has_successor(&self, name: &str, own: Stream, created: Moment) -> bool {
-        let is_later = |announced: &Announced| announced.name == name && announced.at > created;
-        lock(&self.found).iter().any(|(stream, found)| {
+    pub(crate) fn has_successor(&self, name: &str, own: Stream, created: WalTime) -> bool {
+        let is_later = |announced: &Announcement| announced.name == name && announced.at > created;
+        lock(&self.recovered).iter().any(|(stream, recovered)| {
             *stream != own
-                && found.announced.as_ref().is_some_and(is_later)
-                && found.records.iter().any(Record::is_write_set)
+                && recovered.announced.as_ref().is_some_and(is_later)
+                && recovered.records.iter().any(Record::is_write_set)
         })
     }
 
@@ -202,25 +204,25 @@ impl Log {
         stream: Stream,
         name: &str,
         applied: u64,
-        database: Weak<dyn Client>,
+        database: Weak<dyn WalClient>,
     ) {
         lock(&self.retention).register(stream, name, applied, Some(database));
-        lock(&self.found).remove(&stream);
+        lock(&self.recovered).remove(&stream);
     }
 
     /// Declares that all databases are open. Discards the remaining recovered records, except those of `lost`
     /// databases.
     pub(crate) fn all_are_open(&self, lost: &[String]) {
         if lost.is_empty() {
-            lock(&self.retention).know_all();
+            lock(&self.retention).mark_all_known();
         }
-        self.forget_found(|name| !lost.iter().any(|lost| Some(&lost[..]) == name));
+        self.forget_recovered(|name| !lost.iter().any(|lost| Some(&lost[..]) == name));
     }
 
     /// Discards the recovered records of deleted databases, selected by name.
-    pub(crate) fn forget_found(&self, is_gone: impl Fn(Option<&str>) -> bool) {
-        let gone: Vec<_> = lock(&self.found)
-            .extract_if(|_, found| is_gone(found.name()))
+    pub(crate) fn forget_recovered(&self, is_gone: impl Fn(Option<&str>) -> bool) {
+        let gone: Vec<_> = lock(&self.recovered)
+            .extract_if(|_, recovered| is_gone(recovered.name()))
             .collect();
         for (stream, _) in gone {
             lock(&self.retention).forget(stream);
@@ -230,7 +232,7 @@ impl Log {
 
     /// Enqueues the next record of a stream. Returns its LSN if it must be durable before readers see it; otherwise it
     /// is flushed with the next group.
-    pub(crate) fn hand_in(
+    pub(crate) fn enqueue(
         &self,
         stream: Stream,
         record: u64,
@@ -239,17 +241,17 @@ impl Log {
     ) -> Result<Option<u64>, Failure> {
         let mut queue = lock(&self.queue);
         if let Some(cause) = &queue.failure {
-            return Err(Failure::lasting(cause, false));
+            return Err(Failure::fatal(cause, false));
         }
         if let Some(cause) = queue.stopped(stream) {
-            return Err(Failure::passing(cause));
+            return Err(Failure::transient(cause));
         }
-        Ok(queue.hand_in(stream, record, content, is_synced, UNWRITTEN_BYTES_MAX))
+        Ok(queue.enqueue(stream, record, content, is_synced, UNWRITTEN_BYTES_MAX))
     }
 
     /// Enqueues a record for the next group, without back-pressure, and returns its LSN. It is never rejected: on a
     /// full disk it stays queued.
-    pub(crate) fn hand_in_later(
+    pub(crate) fn enqueue_unsynced(
         &self,
         stream: Stream,
         record: u64,
@@ -257,10 +259,10 @@ impl Log {
     ) -> Result<u64, Failure> {
         let mut queue = lock(&self.queue);
         if let Some(cause) = &queue.failure {
-            return Err(Failure::lasting(cause, false));
+            return Err(Failure::fatal(cause, false));
         }
-        queue.hand_in(stream, record, content, false, usize::MAX);
-        Ok(queue.handed_in)
+        queue.enqueue(stream, record, content, false, usize::MAX);
+        Ok(queue.enqueued)
     }
 
     /// Returns the LSN up to which all records are durable or rolled back.
@@ -281,7 +283,7 @@ impl Log {
             // A rollback precedes the advance of `durable`, so read them in the opposite order.
             let is_passed = lsn <= self.durable();
             if let Some(cause) = rollback_cause.get() {
-                return Err(Failure::passing(cause));
+                return Err(Failure::transient(cause));
             }
             if is_passed {
                 return Ok(());
@@ -292,36 +294,36 @@ impl Log {
 
     /// Makes all enqueued records durable.
     pub(crate) fn sync(&self, publish: &dyn Fn()) -> Result<(), Failure> {
-        let (end, refused) = {
+        let (end, rejected) = {
             let queue = lock(&self.queue);
-            (queue.handed_in, queue.refused.0)
+            (queue.enqueued, queue.rejected.0)
         };
         while self.durable() < end {
             self.advance_to(end, publish)?;
-            if let (now, Some(cause)) = &lock(&self.queue).refused
-                && *now != refused
+            if let (now, Some(cause)) = &lock(&self.queue).rejected
+                && *now != rejected
             {
-                return Err(Failure::passing(cause));
+                return Err(Failure::transient(cause));
             }
         }
         Ok(())
     }
 
     /// Leads or waits for one group commit, unless `lsn` is already durable.
-    fn advance_to(&self, number: u64, publish: &dyn Fn()) -> Result<(), Failure> {
+    fn advance_to(&self, lsn: u64, publish: &dyn Fn()) -> Result<(), Failure> {
         let mut queue = lock(&self.queue);
-        if number <= queue.durable {
+        if lsn <= queue.durable {
             return Ok(());
         }
         if let Some(cause) = &queue.failure {
-            return Err(Failure::lasting(cause, number <= queue.taken));
+            return Err(Failure::fatal(cause, lsn <= queue.taken));
         }
-        if number > queue.taken && queue.may_write() {
+        if lsn > queue.taken && queue.may_write() {
             let group = queue.take(self.group_bytes);
             drop(queue);
             self.lead(group, publish);
         } else {
-            let waiter = queue.enlist(number);
+            let waiter = queue.register_waiter(lsn);
             drop(queue);
             waiter.wait();
         }
@@ -329,22 +331,27 @@ impl Log {
     }
 
     /// Writes a group and wakes its waiters. A panic poisons the WAL like a failed sync, or they would wait for ever.
-    fn lead(&self, group: Vec<Part>, publish: &dyn Fn()) {
+    fn lead(&self, group: Vec<QueuedRecord>, publish: &dyn Fn()) {
         let mut served = Vec::new();
         let write = AssertUnwindSafe(|| self.write_group(group, publish, &mut served));
         if catch_unwind(write).is_err() {
-            tell(lock(&self.queue).failed(&Arc::new(Error::Panicked)));
+            notify(lock(&self.queue).failed(&Arc::new(Error::Panicked)));
         }
-        tell(served);
+        notify(served);
     }
 
     /// Writes a group and records the outcome in the queue. On success, `served` receives its waiters.
-    fn write_group(&self, group: Vec<Part>, publish: &dyn Fn(), served: &mut Vec<Arc<Waiter>>) {
+    fn write_group(
+        &self,
+        group: Vec<QueuedRecord>,
+        publish: &dyn Fn(),
+        served: &mut Vec<Arc<Waiter>>,
+    ) {
         if let Err((failure, group)) = self.write(group) {
-            return if failure.is_final {
-                tell(lock(&self.queue).failed(&failure.cause));
+            return if failure.is_fatal {
+                notify(lock(&self.queue).failed(&failure.cause));
             } else {
-                self.refuse(group, &failure.cause);
+                self.reject(group, &failure.cause);
             };
         }
         if self.is_refusing.load(Ordering::Relaxed) {
@@ -357,12 +364,12 @@ impl Log {
             queue.next_leader()
         };
         // The next write can start while this group's waiters are still waking.
-        tell(next_leader);
+        notify(next_leader);
         publish();
     }
 
     /// Writes a group and syncs it. Returns it when that fails.
-    fn write(&self, group: Vec<Part>) -> Result<(), (Failure, Vec<Part>)> {
+    fn write(&self, group: Vec<QueuedRecord>) -> Result<(), (Failure, Vec<QueuedRecord>)> {
         let written = lock(&self.writer).write_group(&group, &self.retention);
         match written {
             Ok(false) => Ok(()),
@@ -378,25 +385,25 @@ impl Log {
     }
 
     /// Rejects a group that did not fit on the disk.
-    fn refuse(&self, group: Vec<Part>, cause: &Arc<Error>) {
+    fn reject(&self, group: Vec<QueuedRecord>, cause: &Arc<Error>) {
         self.is_refusing.store(true, Ordering::Relaxed);
         let (streams, durable) = {
             let mut queue = lock(&self.queue);
-            (queue.refuse(group, cause), queue.durable)
+            (queue.reject(group, cause), queue.durable)
         };
         for stream in streams {
             let database = lock(&self.retention).database(stream);
             if let Some(database) = database.and_then(|database| database.upgrade()) {
-                database.undo(durable, cause);
+                database.roll_back(durable, cause);
             }
         }
-        let told = {
+        let waiters = {
             let mut queue = lock(&self.queue);
-            let told = queue.refused_group();
+            let waiters = queue.finish_rejection();
             self.durable.store(queue.durable, Ordering::Release);
-            told
+            waiters
         };
-        tell(told);
+        notify(waiters);
     }
 
     /// Returns whether the WAL is poisoned or closed. The last group may or may not be durable.
@@ -445,14 +452,14 @@ impl Log {
     /// Discards a stream whose database was durably deleted.
     pub(crate) fn forget(&self, stream: Stream) {
         lock(&self.retention).forget(stream);
-        lock(&self.found).remove(&stream);
+        lock(&self.recovered).remove(&stream);
         self.remove_unneeded();
     }
 
     /// Removes obsolete segments. A failed removal is retried after the next opening.
     fn remove_unneeded(&self) {
         let mut retention = lock(&self.retention);
-        for id in retention.give_up() {
+        for id in retention.purge() {
             if self.folder.remove(&path_of(id)).is_err() {
                 break;
             }
@@ -462,12 +469,12 @@ impl Log {
     /// Stops writing. If all records are checkpointed, only the last header remains, to preserve the segment number.
     pub(crate) fn close(&self) {
         let mut writer = lock(&self.writer);
-        let is_whole = writer.close();
+        let is_intact = writer.close();
         let has_failed = lock(&self.queue).close(Error::Closed);
         self.remove_unneeded();
         let retention = lock(&self.retention);
         let last = retention.last();
-        if has_failed || !is_whole || last == 0 || retention.is_any_needed() {
+        if has_failed || !is_intact || last == 0 || retention.is_any_needed() {
             return;
         }
         // This only saves space, so errors are ignored.
@@ -483,27 +490,27 @@ impl Log {
 
 impl Failure {
     fn closed() -> Self {
-        Self::lasting(&Arc::new(Error::Closed), true)
+        Self::fatal(&Arc::new(Error::Closed), true)
     }
 
-    fn lasting(cause: &Arc<Error>, is_tried: bool) -> Self {
+    fn fatal(cause: &Arc<Error>, was_attempted: bool) -> Self {
         Self {
             cause: Arc::clone(cause),
-            is_final: true,
-            is_tried,
+            is_fatal: true,
+            was_attempted,
         }
     }
 
-    fn passing(cause: &Arc<Error>) -> Self {
+    fn transient(cause: &Arc<Error>) -> Self {
         Self {
             cause: Arc::clone(cause),
-            is_final: false,
-            is_tried: true,
+            is_fatal: false,
+            was_attempted: true,
         }
     }
 }
 
-fn tell(waiters: impl IntoIterator<Item = Arc<Waiter>>) {
+fn notify(waiters: impl IntoIterator<Item = Arc<Waiter>>) {
     for waiter in waiters {
         let _ = waiter.set(());
     }

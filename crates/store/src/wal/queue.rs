@@ -23,11 +23,11 @@ pub(super) type Waiter = OnceLock<()>;
 
 #[derive(Default)]
 pub(super) struct Queue {
-    parts: VecDeque<Part>,
+    records: VecDeque<QueuedRecord>,
     /// The total size of the queued records.
     bytes: usize,
     /// The last LSN assigned.
-    pub(super) handed_in: u64,
+    pub(super) enqueued: u64,
     /// The LSN up to which leaders have taken records.
     pub(super) taken: u64,
     /// The LSN up to which records are durable or rejected.
@@ -43,13 +43,13 @@ pub(super) struct Queue {
     /// Streams that may not enqueue until their database has rolled back its rejected records.
     stopped: HashMap<Stream, Arc<Error>>,
     /// The number of rejected groups, and the cause of the last rejection.
-    pub(super) refused: (u64, Option<Arc<Error>>),
+    pub(super) rejected: (u64, Option<Arc<Error>>),
     pub(super) failure: Option<Arc<Error>>,
 }
 
 /// One encoded write set in the queue.
-pub(super) struct Part {
-    pub(super) number: u64,
+pub(super) struct QueuedRecord {
+    pub(super) lsn: u64,
     pub(super) stream: Stream,
     /// The number of the record within its stream.
     pub(super) record: u64,
@@ -66,7 +66,7 @@ impl Queue {
 
     /// Enqueues a record. Returns its LSN if the caller must wait for it: it needs a sync, or the queue has reached
     /// `unwritten_max` bytes.
-    pub(super) fn hand_in(
+    pub(super) fn enqueue(
         &mut self,
         stream: Stream,
         record: u64,
@@ -74,47 +74,47 @@ impl Queue {
         is_synced: bool,
         unwritten_max: usize,
     ) -> Option<u64> {
-        self.handed_in += 1;
+        self.enqueued += 1;
         self.bytes += content.len();
         let is_awaited = is_synced || self.bytes >= unwritten_max;
-        self.parts.push_back(Part {
-            number: self.handed_in,
+        self.records.push_back(QueuedRecord {
+            lsn: self.enqueued,
             stream,
             record,
             content,
             is_awaited,
         });
         self.check();
-        is_awaited.then_some(self.handed_in)
+        is_awaited.then_some(self.enqueued)
     }
 
     /// Returns whether a group can be taken.
     pub(super) fn may_write(&self) -> bool {
-        !self.is_writing && self.failure.is_none() && !self.parts.is_empty()
+        !self.is_writing && self.failure.is_none() && !self.records.is_empty()
     }
 
     /// Takes the next group for the caller to write. It exceeds `bytes_max` only to include one awaited record, so that
     /// a rejection always reaches a waiter.
-    pub(super) fn take(&mut self, bytes_max: usize) -> Vec<Part> {
+    pub(super) fn take(&mut self, bytes_max: usize) -> Vec<QueuedRecord> {
         debug_assert!(self.may_write(), "3: two threads write");
         self.is_writing = true;
         // Waiters whose records do not fit into this group wait again after they wake.
         self.current_waiters.extend(self.next_leader.take());
         self.current_waiters.extend(self.followers.take());
-        let mut group: Vec<Part> = Vec::new();
+        let mut group: Vec<QueuedRecord> = Vec::new();
         let (mut bytes, mut is_awaited) = (0, false);
-        while let Some(part) = self.parts.front() {
-            bytes += part.content.len();
+        while let Some(queued) = self.records.front() {
+            bytes += queued.content.len();
             if is_awaited && bytes > bytes_max {
                 break;
             }
-            is_awaited |= part.is_awaited;
-            self.taken = part.number;
-            self.bytes -= part.content.len();
-            group.extend(self.parts.pop_front());
+            is_awaited |= queued.is_awaited;
+            self.taken = queued.lsn;
+            self.bytes -= queued.content.len();
+            group.extend(self.records.pop_front());
         }
-        if self.parts.is_empty() {
-            self.taken = self.handed_in;
+        if self.records.is_empty() {
+            self.taken = self.enqueued;
         }
         self.check();
         group
@@ -149,40 +149,40 @@ impl Queue {
 
     /// Starts to reject a group on a full disk. Drops its awaited records and all later ones of the same streams, and
     /// puts the others back at the front. Returns the affected streams.
-    pub(super) fn refuse(&mut self, group: Vec<Part>, cause: &Arc<Error>) -> Vec<Stream> {
+    pub(super) fn reject(&mut self, group: Vec<QueuedRecord>, cause: &Arc<Error>) -> Vec<Stream> {
         let mut streams = HashSet::new();
-        let rest = std::mem::take(&mut self.parts);
+        let rest = std::mem::take(&mut self.records);
         self.bytes = 0;
-        for part in group {
-            if part.is_awaited {
-                streams.insert(part.stream);
+        for queued in group {
+            if queued.is_awaited {
+                streams.insert(queued.stream);
             }
-            self.keep(part, &streams);
+            self.keep(queued, &streams);
         }
         self.taken = self.durable;
-        for part in rest {
-            self.keep(part, &streams);
+        for queued in rest {
+            self.keep(queued, &streams);
         }
         for stream in &streams {
             self.stopped.insert(*stream, Arc::clone(cause));
         }
-        self.refused = (self.refused.0 + 1, Some(Arc::clone(cause)));
+        self.rejected = (self.rejected.0 + 1, Some(Arc::clone(cause)));
         self.check();
         streams.into_iter().collect()
     }
 
-    fn keep(&mut self, part: Part, refused: &HashSet<Stream>) {
-        if !refused.contains(&part.stream) {
-            self.bytes += part.content.len();
-            self.parts.push_back(part);
+    fn keep(&mut self, queued: QueuedRecord, rejected: &HashSet<Stream>) {
+        if !rejected.contains(&queued.stream) {
+            self.bytes += queued.content.len();
+            self.records.push_back(queued);
         }
     }
 
     /// Completes a rejection after the rollbacks, and returns all waiters.
-    pub(super) fn refused_group(&mut self) -> Vec<Arc<Waiter>> {
+    pub(super) fn finish_rejection(&mut self) -> Vec<Arc<Waiter>> {
         self.is_writing = false;
-        let kept = self.parts.front().map(|part| part.number - 1);
-        self.taken = kept.unwrap_or(self.handed_in);
+        let kept = self.records.front().map(|queued| queued.lsn - 1);
+        self.taken = kept.unwrap_or(self.enqueued);
         self.durable = self.taken;
         self.check();
         self.take_waiters()
@@ -194,13 +194,13 @@ impl Queue {
     }
 
     /// Registers a waiter for an LSN.
-    pub(super) fn enlist(&mut self, number: u64) -> Arc<Waiter> {
-        if number > self.taken && self.next_leader.is_some() {
+    pub(super) fn register_waiter(&mut self, lsn: u64) -> Arc<Waiter> {
+        if lsn > self.taken && self.next_leader.is_some() {
             return Arc::clone(self.followers.get_or_insert_default());
         }
         let waiter = Arc::new(Waiter::default());
         let kept = Arc::clone(&waiter);
-        if number <= self.taken {
+        if lsn <= self.taken {
             self.current_waiters.push(kept);
         } else {
             self.next_leader = Some(kept);
@@ -221,7 +221,7 @@ impl Queue {
             return;
         }
         assert!(self.durable <= self.taken, "1: durable before it was taken");
-        assert!(self.taken <= self.handed_in, "1: a part of the future");
+        assert!(self.taken <= self.enqueued, "1: a part of the future");
         assert!(
             self.is_writing || self.durable == self.taken || self.failure.is_some(),
             "1: a group without a leader"
@@ -229,12 +229,12 @@ impl Queue {
         let mut before = self.taken;
         let mut bytes = 0;
         let mut records = HashMap::new();
-        for part in &self.parts {
-            assert!(before < part.number, "1: parts out of order");
-            before = part.number;
-            bytes += part.content.len();
-            if let Some(earlier) = records.insert(part.stream, part.record) {
-                assert_eq!(earlier + 1, part.record, "2: a record is missing");
+        for queued in &self.records {
+            assert!(before < queued.lsn, "1: parts out of order");
+            before = queued.lsn;
+            bytes += queued.content.len();
+            if let Some(earlier) = records.insert(queued.stream, queued.record) {
+                assert_eq!(earlier + 1, queued.record, "2: a record is missing");
             }
         }
         assert_eq!(bytes, self.bytes, "1: bytes miscounted");
@@ -247,8 +247,8 @@ mod tests {
 
     const GROUP_BYTES: usize = 1_000;
 
-    fn hand_in(queue: &mut Queue, stream: u64, record: u64, is_synced: bool) -> Option<u64> {
-        queue.hand_in(
+    fn enqueue(queue: &mut Queue, stream: u64, record: u64, is_synced: bool) -> Option<u64> {
+        queue.enqueue(
             Stream(stream),
             record,
             Encoded::from(vec![0; 400]),
@@ -257,100 +257,104 @@ mod tests {
         )
     }
 
-    fn places(parts: &[Part]) -> Vec<(u64, u64)> {
-        let place = |part: &Part| (part.stream.0, part.record);
-        parts.iter().map(place).collect()
+    fn positions(records: &[QueuedRecord]) -> Vec<(u64, u64)> {
+        let position = |queued: &QueuedRecord| (queued.stream.0, queued.record);
+        records.iter().map(position).collect()
     }
 
     #[test]
-    fn a_group_is_what_came_first_within_its_limit() {
+    fn a_group_takes_the_oldest_records_up_to_its_limit() {
         let mut queue = Queue::default();
         for index in 1..=3 {
-            assert_eq!(hand_in(&mut queue, 1, index, true), Some(index));
+            assert_eq!(enqueue(&mut queue, 1, index, true), Some(index));
         }
-        assert_eq!(hand_in(&mut queue, 1, 4, false), None);
-        assert_eq!(places(&queue.take(GROUP_BYTES)), [(1, 1), (1, 2)]);
+        assert_eq!(enqueue(&mut queue, 1, 4, false), None);
+        assert_eq!(positions(&queue.take(GROUP_BYTES)), [(1, 1), (1, 2)]);
         assert!(!queue.may_write());
         assert_eq!((queue.durable, queue.taken), (0, 2));
         queue.synced();
         assert_eq!(queue.durable, 2);
-        assert_eq!(places(&queue.take(GROUP_BYTES)), [(1, 3), (1, 4)]);
+        assert_eq!(positions(&queue.take(GROUP_BYTES)), [(1, 3), (1, 4)]);
         queue.synced();
         assert_eq!((queue.durable, queue.may_write()), (4, false));
     }
 
     #[test]
-    fn a_group_holds_a_part_that_somebody_waits_for() {
+    fn a_group_includes_an_awaited_record() {
         let mut queue = Queue::default();
         for index in 1..=5 {
-            assert_eq!(hand_in(&mut queue, 1, index, false), None);
+            assert_eq!(enqueue(&mut queue, 1, index, false), None);
         }
-        hand_in(&mut queue, 1, 6, true);
-        hand_in(&mut queue, 1, 7, true);
+        enqueue(&mut queue, 1, 6, true);
+        enqueue(&mut queue, 1, 7, true);
         let group = queue.take(GROUP_BYTES);
         assert_eq!(group.len(), 6);
         // Otherwise the write would be retried for ever, and no waiter would see the error.
-        assert_eq!(queue.refuse(group, &Arc::new(Error::Closed)).len(), 1);
+        assert_eq!(queue.reject(group, &Arc::new(Error::Closed)).len(), 1);
     }
 
     #[test]
-    fn what_is_refused_takes_all_behind_it_along_and_nothing_else() {
+    fn a_rejection_drops_only_later_records_of_the_same_stream() {
         let mut queue = Queue::default();
         // In stream 1, the first record is visible, and the third depends on the second.
         for (stream, index, is_synced) in [(1, 1, false), (1, 2, true), (1, 3, false)] {
-            hand_in(&mut queue, stream, index, is_synced);
+            enqueue(&mut queue, stream, index, is_synced);
         }
         // Of stream 2, everything has been read.
-        hand_in(&mut queue, 2, 7, false);
+        enqueue(&mut queue, 2, 7, false);
         let group = queue.take(10_000);
-        hand_in(&mut queue, 2, 8, true);
-        hand_in(&mut queue, 1, 4, true);
-        hand_in(&mut queue, 3, 1, true);
+        enqueue(&mut queue, 2, 8, true);
+        enqueue(&mut queue, 1, 4, true);
+        enqueue(&mut queue, 3, 1, true);
         let cause = Arc::new(Error::Closed);
-        assert_eq!(queue.refuse(group, &cause), [Stream(1)]);
+        assert_eq!(queue.reject(group, &cause), [Stream(1)]);
         assert!(queue.stopped(Stream(1)).is_some());
         assert!(queue.stopped(Stream(2)).is_none());
         assert!(!queue.may_write(), "before all is undone");
-        queue.refused_group();
+        queue.finish_rejection();
         queue.resume(Stream(1));
         assert_eq!(queue.durable, 0);
         // The next record reuses the number of the rejected one.
-        hand_in(&mut queue, 1, 2, true);
+        enqueue(&mut queue, 1, 2, true);
         let kept = [(1, 1), (2, 7), (2, 8), (3, 1), (1, 2)];
-        assert_eq!(places(&queue.take(10_000)), kept);
+        assert_eq!(positions(&queue.take(10_000)), kept);
         queue.synced();
-        assert_eq!(queue.durable, queue.handed_in);
+        assert_eq!(queue.durable, queue.enqueued);
     }
 
     #[test]
     fn when_all_is_refused_nothing_is_left_to_wait_for() {
         let mut queue = Queue::default();
-        hand_in(&mut queue, 1, 1, true);
+        enqueue(&mut queue, 1, 1, true);
         let group = queue.take(GROUP_BYTES);
-        hand_in(&mut queue, 1, 2, true);
-        queue.refuse(group, &Arc::new(Error::Closed));
-        queue.refused_group();
+        enqueue(&mut queue, 1, 2, true);
+        queue.reject(group, &Arc::new(Error::Closed));
+        queue.finish_rejection();
         assert_eq!(queue.durable, 2);
     }
 
     #[test]
-    fn the_first_who_waits_writes_next_and_the_others_are_told_at_once() {
+    fn the_first_waiter_leads_next_and_followers_share_a_wake_up() {
         let mut queue = Queue::default();
-        hand_in(&mut queue, 1, 1, true);
+        enqueue(&mut queue, 1, 1, true);
         queue.take(GROUP_BYTES);
-        let served = queue.enlist(1);
+        let served = queue.register_waiter(1);
         for index in 2..=4 {
-            hand_in(&mut queue, 1, index, true);
+            enqueue(&mut queue, 1, index, true);
         }
-        let (next_leader, second, third) = (queue.enlist(2), queue.enlist(3), queue.enlist(4));
+        let (next_leader, second, third) = (
+            queue.register_waiter(2),
+            queue.register_waiter(3),
+            queue.register_waiter(4),
+        );
         assert!(queue.next_leader().is_none(), "while a leader writes");
-        let told = queue.synced();
-        assert_eq!(told.len(), 1);
-        assert!(Arc::ptr_eq(&told[0], &served));
+        let waiters = queue.synced();
+        assert_eq!(waiters.len(), 1);
+        assert!(Arc::ptr_eq(&waiters[0], &served));
         assert!(Arc::ptr_eq(&queue.next_leader().unwrap(), &next_leader));
         assert!(Arc::ptr_eq(&second, &third));
         queue.take(10_000);
-        let told = queue.synced();
-        assert!(told.len() == 1 && Arc::ptr_eq(&told[0], &second));
+        let waiters = queue.synced();
+        assert!(waiters.len() == 1 && Arc::ptr_eq(&waiters[0], &second));
     }
 }

@@ -21,9 +21,9 @@
 use std::sync::Arc;
 
 use super::segment::Format;
-use crate::encryption::{AROUND_BYTES as ENCRYPTION_BYTES, MasterKeys};
+use crate::encryption::{MasterKeys, OVERHEAD_BYTES as ENCRYPTION_BYTES};
 use crate::ids::{LogIndex, Progress, Scope, Sequence, Stream, TableId};
-use crate::value::Written;
+use crate::value::WriteValue;
 use crate::varint;
 use crate::write_set::{Effect, Writes};
 
@@ -33,7 +33,7 @@ const ASSOCIATED_BYTES: usize = 48;
 /// The offset of the word that holds the term and the kind.
 const KIND_OFFSET: usize = 24;
 /// The usual maximum overhead of a write beyond its key and value.
-const AROUND_BYTES: usize = 12;
+const OVERHEAD_BYTES: usize = 12;
 
 /// The maximum initial capacity of a record's buffer.
 const RESERVED_BYTES_MAX: usize = 64 << 10;
@@ -50,14 +50,14 @@ pub(crate) const EMPTY_ENTRY: u8 = 8;
 /// A membership entry.
 pub(crate) const MEMBERS_ENTRY: u8 = 12;
 /// Raft's hard state, such as the vote, and the last released entry.
-pub(crate) const GROUP_STATE: u8 = 16;
+pub(crate) const HARD_STATE: u8 = 16;
 const KINDS: [u8; 6] = [
     WRITES,
     ANNOUNCEMENT,
     ENTRY,
     EMPTY_ENTRY,
     MEMBERS_ENTRY,
-    GROUP_STATE,
+    HARD_STATE,
 ];
 const TERM_BITS: u32 = 56;
 
@@ -120,11 +120,11 @@ impl Encoded {
         };
     }
 
-    fn push_value(&mut self, value: &Written) {
+    fn push_value(&mut self, value: &WriteValue) {
         varint::push(value.len() as u64 + 1, &mut self.bytes);
         match value {
-            Written::Own(value) => self.bytes.extend_from_slice(value),
-            Written::Shared(value) => {
+            WriteValue::Owned(value) => self.bytes.extend_from_slice(value),
+            WriteValue::Shared(value) => {
                 self.shared.push((self.bytes.len(), Arc::clone(value)));
                 self.shared_bytes += value.len();
             }
@@ -143,14 +143,19 @@ impl From<Vec<u8>> for Encoded {
 }
 
 /// Encodes a write set. If `is_local`, the header counts all writes as node-local.
-pub(crate) fn encode(stream: Stream, progress: Progress, writes: &Writes, is_own: bool) -> Encoded {
+pub(crate) fn encode(
+    stream: Stream,
+    progress: Progress,
+    writes: &Writes,
+    is_local: bool,
+) -> Encoded {
     let mut record = Encoded::default();
     let count = writes.tables().map(|(_, writes)| writes.len());
-    let bytes = FIXED_BYTES + writes.bytes() + count.sum::<usize>() * AROUND_BYTES;
+    let bytes = FIXED_BYTES + writes.bytes() + count.sum::<usize>() * OVERHEAD_BYTES;
     record.bytes.reserve(bytes.min(RESERVED_BYTES_MAX));
     push_fixed(stream, progress, WRITES, 0, &mut record.bytes);
     push_writes(writes, Scope::Replicated, &mut record);
-    let replicated = if is_own {
+    let replicated = if is_local {
         0
     } else {
         record.len() - FIXED_BYTES
@@ -162,7 +167,7 @@ pub(crate) fn encode(stream: Stream, progress: Progress, writes: &Writes, is_own
 }
 
 /// Encodes the node-local part of a write set whose replicated part is a Raft entry.
-pub(crate) fn encode_own(stream: Stream, progress: Progress, writes: &Writes) -> Encoded {
+pub(crate) fn encode_local(stream: Stream, progress: Progress, writes: &Writes) -> Encoded {
     let mut record = Encoded::default();
     push_fixed(stream, progress, WRITES, 0, &mut record.bytes);
     push_writes(writes, Scope::Node, &mut record);
@@ -220,7 +225,7 @@ fn push_writes(writes: &Writes, scope: Scope, record: &mut Encoded) {
             varint::push(key.len() as u64, bytes);
             bytes.extend_from_slice(key);
             match effect {
-                Effect::Put(value) | Effect::Raise(value) => record.push_value(value),
+                Effect::Put(value) | Effect::MaxMerge(value) => record.push_value(value),
                 Effect::Delete => varint::push(0, bytes),
             }
         }
@@ -242,12 +247,12 @@ pub(super) fn announce(stream: Stream, name: &str, last: u64, buffer: &mut Vec<u
 /// Decodes the next record of a group. Returns `None` if it is malformed or of an unknown kind.
 pub(super) fn take(format: Format, content: &mut &[u8]) -> Option<Record> {
     match format {
-        Format::One => take_former(content),
-        Format::Two => take_present(content),
+        Format::One => take_v1(content),
+        Format::Two => take_v2(content),
     }
 }
 
-fn take_present(content: &mut &[u8]) -> Option<Record> {
+fn take_v2(content: &mut &[u8]) -> Option<Record> {
     let associated = *content.first_chunk()?;
     let [stream, records, index, kind, sequence, replicated, length] = take_numbers(content)?;
     let content = take_slice(length, content)?;
@@ -273,7 +278,7 @@ fn take_present(content: &mut &[u8]) -> Option<Record> {
 }
 
 /// Decodes a record of format 1, where only announcements have no index.
-fn take_former(content: &mut &[u8]) -> Option<Record> {
+fn take_v1(content: &mut &[u8]) -> Option<Record> {
     let [stream, index, _, sequence, length] = take_numbers(content)?;
     let content = take_slice(length, content)?;
     Some(Record {
@@ -369,8 +374,8 @@ mod tests {
         writes
     }
 
-    fn encode(records: u64, writes: &Writes, is_own: bool, buffer: &mut Vec<u8>) {
-        let record = super::encode(Stream(9), progress(records), writes, is_own);
+    fn encode(records: u64, writes: &Writes, is_local: bool, buffer: &mut Vec<u8>) {
+        let record = super::encode(Stream(9), progress(records), writes, is_local);
         let mut pieces = Vec::new();
         record.append_to(&mut pieces);
         let bytes = pieces.concat();
@@ -425,7 +430,7 @@ mod tests {
     }
 
     #[test]
-    fn long_values_stand_in_their_places() {
+    fn shared_values_are_encoded_in_order() {
         let mut writes = Writes::default();
         let value = |key: u8| vec![key; if key.is_multiple_of(3) { 10 } else { 100_000 }];
         for key in 0..7 {
@@ -441,9 +446,9 @@ mod tests {
 
     #[test]
     fn the_replicated_part_is_what_replicated_tables_get() {
-        let replicated = |is_own| {
+        let replicated = |is_local| {
             let mut buffer = Vec::new();
-            encode(1, &writes(), is_own, &mut buffer);
+            encode(1, &writes(), is_local, &mut buffer);
             let numbers: [u64; 7] = take_numbers(&mut buffer.as_slice()).unwrap();
             (numbers[5], numbers[6])
         };
@@ -479,7 +484,7 @@ mod tests {
     }
 
     #[test]
-    fn announcements_are_told_from_write_sets() {
+    fn announcements_differ_from_write_sets() {
         let mut buffer = Vec::new();
         announce(Stream(9), "n\u{e4}me", 4, &mut buffer);
         encode(1, &Writes::default(), false, &mut buffer);

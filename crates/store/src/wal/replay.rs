@@ -7,14 +7,14 @@ use std::collections::{BTreeMap, HashMap};
 use std::io;
 use std::sync::Arc;
 
-use super::frame::{AROUND_BYTES, FRAGMENT_BYTES_MAX, FRAME_BYTES, Frame};
+use super::frame::{FRAGMENT_BYTES_MAX, FRAME_BYTES, Frame, OVERHEAD_BYTES};
 use super::record::{self, Record};
 use super::segment::{
     DecodedHeader, FORMAT, Format, HEADER_BYTES, Header, Position, id_of, path_of,
 };
 use crate::error::Error;
-use crate::fs::{Backing, Folder, LOG_FOLDER, OpenMode};
-use crate::ids::{Moment, Stream};
+use crate::fs::{Backing, Folder, OpenMode, WAL_FOLDER};
+use crate::ids::{Stream, WalTime};
 
 /// The size of the read buffer.
 const WINDOW_BYTES: usize = 1 << 20;
@@ -26,7 +26,7 @@ pub(super) type Marks = BTreeMap<Stream, u64>;
 /// The result of WAL recovery.
 #[derive(Debug, Default)]
 pub(super) struct Recovered {
-    pub(super) streams: HashMap<Stream, Found>,
+    pub(super) streams: HashMap<Stream, RecoveredStream>,
     /// All segment files, including empty ones.
     pub(super) segments: BTreeMap<u64, Marks>,
     /// The position after the last valid group.
@@ -37,15 +37,15 @@ pub(super) struct Recovered {
 
 /// The records of one stream that recovery found.
 #[derive(Debug, Default)]
-pub(super) struct Found {
+pub(super) struct RecoveredStream {
     pub(crate) records: Arc<Vec<Record>>,
     /// The name of the database that wrote them.
-    pub(super) announced: Option<Announced>,
+    pub(super) announced: Option<Announcement>,
     /// The highest record number that is known to have been written.
     pub(super) expected: u64,
 }
 
-impl Found {
+impl RecoveredStream {
     pub(super) fn name(&self) -> Option<&str> {
         Some(&self.announced.as_ref()?.name)
     }
@@ -53,9 +53,9 @@ impl Found {
 
 /// The database name of a stream, and the time of its announcement.
 #[derive(Debug)]
-pub(super) struct Announced {
+pub(super) struct Announcement {
     pub(super) name: String,
-    pub(super) at: Moment,
+    pub(super) at: WalTime,
 }
 
 /// A segment with a readable header.
@@ -65,7 +65,7 @@ struct Segment {
 }
 
 pub(super) fn recover(folder: &Arc<dyn Folder>) -> Result<Recovered, Error> {
-    let names = folder.names(LOG_FOLDER)?;
+    let names = folder.names(WAL_FOLDER)?;
     let mut recovered = Recovered::default();
     let mut readable = BTreeMap::new();
     for id in names.iter().filter_map(|name| id_of(name)) {
@@ -141,9 +141,9 @@ fn open(folder: &Arc<dyn Folder>, id: u64) -> Result<Option<Segment>, Error> {
         }),
         DecodedHeader::Unreadable => {
             // A header is written as a whole, and durable before the first frame is written.
-            let is_followed = !reader.is_blank_from(HEADER_BYTES as u64).map_err(io)?;
+            let is_foreign = !reader.is_blank_from(HEADER_BYTES as u64).map_err(io)?;
             let was_cut = (1..HEADER_BYTES as u64).contains(&reader.length);
-            if was_cut || is_followed || !Header::is_begun(&header) {
+            if was_cut || is_foreign || !Header::is_torn(&header) {
                 return Err(corrupted(folder, id, "its header is unreadable"));
             }
             Ok(None)
@@ -185,7 +185,7 @@ impl Replay<'_> {
                 break;
             }
             if !self.read_frame(segment)? {
-                if limit.is_none() && self.goes_on(segment)? {
+                if limit.is_none() && self.has_later_group(segment)? {
                     return Err(corrupted(self.folder, id, "a group in it is damaged"));
                 }
                 break;
@@ -214,7 +214,7 @@ impl Replay<'_> {
             && self.fragment.is_none_or(|next| next == frame.fragment);
         let length = frame.total_bytes();
         let whole = segment.reader.bytes(offset, length).map_err(io)?;
-        let Some(whole) = whole.filter(|whole| is_expected && frame.is_whole(seed, whole)) else {
+        let Some(whole) = whole.filter(|whole| is_expected && frame.is_intact(seed, whole)) else {
             return Ok(false);
         };
         // The beginning of a group may be in a segment that was removed, because all of the group
@@ -263,8 +263,8 @@ impl Replay<'_> {
             let stream = self.recovered.streams.entry(record.stream).or_default();
             if let Some((name, last)) = announced {
                 let segment = self.at.segment;
-                let at = Moment { segment, group };
-                stream.announced = Some(Announced { name, at });
+                let at = WalTime { segment, group };
+                stream.announced = Some(Announcement { name, at });
                 if last > 0 {
                     stream.expected = last;
                 }
@@ -278,7 +278,7 @@ impl Replay<'_> {
 
     /// Returns whether a later group follows the unreadable one. That proves corruption, because a group is durable
     /// before the next is written.
-    fn goes_on(&self, segment: &mut Segment) -> Result<bool, Error> {
+    fn has_later_group(&self, segment: &mut Segment) -> Result<bool, Error> {
         let seed = segment.header.seed();
         let id = segment.header.id;
         let io = |source| self.folder.error("read", &path_of(id), source);
@@ -304,7 +304,7 @@ impl Replay<'_> {
                         continue;
                     }
                     let whole = reader.bytes(at, frame.total_bytes()).map_err(io)?;
-                    if whole.is_some_and(|whole| frame.is_whole(seed, whole)) {
+                    if whole.is_some_and(|whole| frame.is_intact(seed, whole)) {
                         return Ok(true);
                     }
                 }
@@ -349,7 +349,7 @@ impl Reader {
 
     /// Returns `count` bytes at `offset`, or `None` if the file is too short.
     fn bytes(&mut self, offset: u64, count: usize) -> io::Result<Option<&[u8]>> {
-        debug_assert!(count <= AROUND_BYTES + FRAGMENT_BYTES_MAX);
+        debug_assert!(count <= OVERHEAD_BYTES + FRAGMENT_BYTES_MAX);
         if offset
             .checked_add(count as u64)
             .is_none_or(|end| end > self.length)

@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Weak;
 
-use super::Client;
+use super::WalClient;
 use super::replay::Marks;
 use crate::ids::Stream;
 
@@ -17,24 +17,24 @@ const SEGMENTS_MAX: usize = 3;
 #[derive(Default)]
 pub(super) struct Retention {
     segments: BTreeMap<u64, Marks>,
-    streams: HashMap<Stream, Progress>,
+    streams: HashMap<Stream, StreamState>,
     /// Whether all databases with recovered records were opened.
     all_known: bool,
 }
 
 /// The previous mark of a stream in a segment.
-pub(super) struct Replaced {
+pub(super) struct PreviousMark {
     segment: u64,
     stream: Stream,
     before: Option<u64>,
 }
 
-struct Progress {
+struct StreamState {
     name: String,
     /// The last checkpointed record.
     applied: u64,
     /// `None` for a deleted database.
-    database: Option<Weak<dyn Client>>,
+    database: Option<Weak<dyn WalClient>>,
 }
 
 impl Retention {
@@ -51,9 +51,9 @@ impl Retention {
         stream: Stream,
         name: &str,
         applied: u64,
-        database: Option<Weak<dyn Client>>,
+        database: Option<Weak<dyn WalClient>>,
     ) {
-        let progress = Progress {
+        let progress = StreamState {
             name: name.to_owned(),
             applied,
             database,
@@ -76,7 +76,7 @@ impl Retention {
 
     /// Returns the streams with records that are not checkpointed.
     pub(super) fn pending(&self) -> Vec<Stream> {
-        let is_pending = |(stream, progress): &(&Stream, &Progress)| {
+        let is_pending = |(stream, progress): &(&Stream, &StreamState)| {
             progress.applied < self.last_record(**stream)
         };
         let pending = self.streams.iter().filter(is_pending);
@@ -84,7 +84,7 @@ impl Retention {
     }
 
     /// Returns the database of a stream, as long as it is open.
-    pub(super) fn database(&self, stream: Stream) -> Option<Weak<dyn Client>> {
+    pub(super) fn database(&self, stream: Stream) -> Option<Weak<dyn WalClient>> {
         self.streams.get(&stream)?.database.clone()
     }
 
@@ -100,7 +100,7 @@ impl Retention {
     }
 
     /// Declares that unregistered streams belong to deleted databases.
-    pub(super) fn know_all(&mut self) {
+    pub(super) fn mark_all_known(&mut self) {
         self.all_known = true;
     }
 
@@ -118,13 +118,13 @@ impl Retention {
         &mut self,
         id: u64,
         marks: impl Iterator<Item = (Stream, u64)>,
-        replaced: &mut Vec<Replaced>,
+        replaced: &mut Vec<PreviousMark>,
     ) {
         let segment = self.segments.entry(id).or_default();
         for (stream, index) in marks {
             let before = segment.get(&stream).copied();
             segment.insert(stream, before.map_or(index, |before| before.max(index)));
-            replaced.push(Replaced {
+            replaced.push(PreviousMark {
                 segment: id,
                 stream,
                 before,
@@ -133,7 +133,7 @@ impl Retention {
     }
 
     /// Restores the marks after a failed write, newest first.
-    pub(super) fn unmark(&mut self, replaced: Vec<Replaced>) {
+    pub(super) fn unmark(&mut self, replaced: Vec<PreviousMark>) {
         for mark in replaced.into_iter().rev() {
             let Some(segment) = self.segments.get_mut(&mark.segment) else {
                 continue;
@@ -173,20 +173,20 @@ impl Retention {
     }
 
     /// Forgets and returns the obsolete segments, except the current one.
-    pub(super) fn give_up(&mut self) -> Vec<u64> {
-        let mut given_up = Vec::new();
+    pub(super) fn purge(&mut self) -> Vec<u64> {
+        let mut purged = Vec::new();
         while self.segments.len() > 1
             && let Some((&id, marks)) = self.segments.first_key_value()
             && !self.is_needed(marks)
         {
             self.segments.remove(&id);
-            given_up.push(id);
+            purged.push(id);
         }
         debug_assert!(
-            !self.segments.is_empty() || given_up.is_empty(),
+            !self.segments.is_empty() || purged.is_empty(),
             "2: the segment being written is given up"
         );
-        given_up
+        purged
     }
 
     /// Returns the stream's last record in segments that are overdue for removal, or 0.
@@ -197,7 +197,7 @@ impl Retention {
     }
 
     /// Returns the databases that retain too many segments and should checkpoint.
-    pub(super) fn laggards(&self) -> Vec<Weak<dyn Client>> {
+    pub(super) fn laggards(&self) -> Vec<Weak<dyn WalClient>> {
         // Empty segments other than the last are left over from a full disk.
         let last = self.last();
         let is_used = |(id, marks): &(&u64, &Marks)| **id == last || !marks.is_empty();
@@ -228,17 +228,17 @@ mod tests {
 
     struct Deaf;
 
-    impl Client for Deaf {
+    impl WalClient for Deaf {
         fn request_checkpoint(&self) {}
 
-        fn undo(&self, _: u64, _: &Arc<Error>) {}
+        fn roll_back(&self, _: u64, _: &Arc<Error>) {}
     }
 
     #[test]
-    fn segments_go_in_order_when_everybody_is_past_them() {
+    fn checkpointed_segments_are_purged_in_order() {
         let mut retention = Retention::default();
         let (a, b) = (Stream(1), Stream(2));
-        let database: Weak<dyn Client> = Weak::<Deaf>::new();
+        let database: Weak<dyn WalClient> = Weak::<Deaf>::new();
         retention.register(a, "a", 0, Some(database.clone()));
         retention.register(b, "b", 0, Some(database));
         for (id, marks) in [
@@ -250,18 +250,18 @@ mod tests {
             retention.mark(id, marks.into_iter(), &mut Vec::new());
         }
         retention.advance(a, 9);
-        assert!(retention.give_up().is_empty());
+        assert!(retention.purge().is_empty());
         assert_eq!(retention.laggards().len(), 0);
         retention.begin(4);
         assert_eq!(retention.laggards().len(), 1);
         retention.advance(b, 1);
-        assert_eq!(retention.give_up(), [1, 2]);
+        assert_eq!(retention.purge(), [1, 2]);
         retention.forget(b);
-        assert!(retention.give_up().is_empty());
+        assert!(retention.purge().is_empty());
         retention.advance(a, 10);
-        assert_eq!(retention.give_up(), [3]);
+        assert_eq!(retention.purge(), [3]);
         assert!(!retention.is_any_needed());
-        assert!(retention.give_up().is_empty());
+        assert!(retention.purge().is_empty());
         assert_eq!(retention.last(), 4);
     }
 
@@ -269,9 +269,9 @@ mod tests {
     fn records_of_unknown_streams_are_kept_until_all_databases_are_known() {
         let marks = Marks::from([(Stream(7), 1)]);
         let mut retention = Retention::new(BTreeMap::from([(1, marks), (2, Marks::new())]));
-        assert!(retention.give_up().is_empty());
+        assert!(retention.purge().is_empty());
         assert!(retention.is_any_needed());
-        retention.know_all();
-        assert_eq!(retention.give_up(), [1]);
+        retention.mark_all_known();
+        assert_eq!(retention.purge(), [1]);
     }
 }

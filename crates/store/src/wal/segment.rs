@@ -9,7 +9,7 @@
 use std::hash::{BuildHasher, Hasher, RandomState};
 use std::ops::Range;
 
-use crate::fs::LOG_FOLDER;
+use crate::fs::WAL_FOLDER;
 
 pub(super) const HEADER_BYTES: usize = 96;
 /// A segment grows in multiples of this size.
@@ -126,7 +126,7 @@ impl Header {
     }
 
     /// Returns whether the bytes may be a torn header: a prefix followed by zeros.
-    pub(super) fn is_begun(bytes: &[u8; HEADER_BYTES]) -> bool {
+    pub(super) fn is_torn(bytes: &[u8; HEADER_BYTES]) -> bool {
         let (checked, checksum) = bytes.split_at(CHECKED_BYTES);
         let expected = crc32fast::hash(checked).to_le_bytes();
         let written = checksum.iter().rposition(|byte| *byte != 0);
@@ -140,8 +140,8 @@ impl Header {
         bytes[NEXT].fill(0);
         let number = |at: usize| u64::from_le_bytes(std::array::from_fn(|i| bytes[at + i]));
         let short = |at: usize| u32::from_le_bytes(std::array::from_fn(|i| bytes[at + i]));
-        let is_whole = short(CHECKED_BYTES) == crc32fast::hash(&bytes[..CHECKED_BYTES]);
-        if &bytes[..8] != MAGIC || !is_whole || number(16) != id {
+        let is_intact = short(CHECKED_BYTES) == crc32fast::hash(&bytes[..CHECKED_BYTES]);
+        if &bytes[..8] != MAGIC || !is_intact || number(16) != id {
             return DecodedHeader::Unreadable;
         }
         let format = match (short(8), bytes[12]) {
@@ -172,7 +172,7 @@ impl Header {
 
 /// Returns the path of a segment below the folder of the store.
 pub(super) fn path_of(id: u64) -> String {
-    format!("{LOG_FOLDER}/{id:016x}.log")
+    format!("{WAL_FOLDER}/{id:016x}.log")
 }
 
 /// Returns the number in the name of a segment.
@@ -233,17 +233,17 @@ mod tests {
     }
 
     #[test]
-    fn the_beginning_of_a_header_is_told_from_a_damaged_one() {
+    fn a_torn_header_differs_from_a_corrupt_one() {
         let bytes = Header::new(7, Position::default(), 4_096).encode();
         for written in 0..HEADER_BYTES {
             let mut begun = bytes;
             begun[written..].fill(0);
-            assert!(Header::is_begun(&begun), "{written} bytes");
+            assert!(Header::is_torn(&begun), "{written} bytes");
         }
         for bit in 0..CHECKED_BYTES * 8 {
             let mut flipped = bytes;
             flipped[bit / 8] ^= 1 << (bit % 8);
-            assert!(!Header::is_begun(&flipped), "bit {bit}");
+            assert!(!Header::is_torn(&flipped), "bit {bit}");
         }
     }
 

@@ -24,15 +24,15 @@ use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
 use super::Failure;
-use super::frame::{AROUND_BYTES, FRAGMENT_BYTES, Frame};
-use super::queue::Part;
+use super::frame::{FRAGMENT_BYTES, Frame, OVERHEAD_BYTES};
+use super::queue::QueuedRecord;
 use super::record;
-use super::retention::{Replaced, Retention};
+use super::retention::{PreviousMark, Retention};
 use super::segment::{HEADER_BYTES, Header, NEXT, Position, STEP_BYTES, path_of};
 use crate::error::SYNC;
-use crate::fs::{Backing, Folder, LOG_FOLDER, OpenMode};
+use crate::fs::{Backing, Folder, OpenMode, WAL_FOLDER};
 use crate::histogram::Histogram;
-use crate::ids::{Moment, Stream};
+use crate::ids::{Stream, WalTime};
 use crate::sync::lock;
 
 /// The minimum room for a frame, so that no segment ends in many tiny ones.
@@ -54,11 +54,11 @@ pub(super) struct Writer {
     folder: Arc<dyn Folder>,
     segment_bytes: u64,
     end: Position,
-    current: Option<Current>,
+    current: Option<OpenSegment>,
     /// The highest segment number ever used.
     last_id: u64,
     /// Pairs of a segment and its successor, whose forward link is not written yet.
-    unnoted: Vec<(u64, u64)>,
+    unlinked: Vec<(u64, u64)>,
     /// The streams announced in the current segment.
     announced: BTreeSet<Stream>,
     /// Whether a full disk left a partial, unsynced write.
@@ -69,7 +69,7 @@ pub(super) struct Writer {
     pub(super) syncs: Arc<Histogram>,
 }
 
-struct Current {
+struct OpenSegment {
     file: Arc<dyn Backing>,
     seed: u32,
     filled: u64,
@@ -78,9 +78,9 @@ struct Current {
 
 /// The undo information of one group write.
 #[derive(Default)]
-struct Attempt {
+struct WriteAttempt {
     /// The retention marks that it overwrote.
-    marks: Vec<Replaced>,
+    marks: Vec<PreviousMark>,
     /// The end of the WAL at each rotation.
     begun: Vec<Position>,
 }
@@ -98,7 +98,7 @@ impl Writer {
             end,
             current: None,
             last_id,
-            unnoted: Vec::new(),
+            unlinked: Vec::new(),
             announced: BTreeSet::new(),
             is_torn: false,
             is_closed: false,
@@ -112,7 +112,7 @@ impl Writer {
         if self.is_closed {
             return Err(Failure::closed());
         }
-        self.begin_segment(retention, &mut Attempt::default())
+        self.begin_segment(retention, &mut WriteAttempt::default())
     }
 
     /// Writes one group and syncs it. Returns whether it rotated the segment.
@@ -120,14 +120,14 @@ impl Writer {
     /// On a full disk it restores the previous state.
     pub(super) fn write_group(
         &mut self,
-        group: &[Part],
+        group: &[QueuedRecord],
         retention: &Mutex<Retention>,
     ) -> Result<bool, Failure> {
         if self.is_closed {
             // Another process may have opened the folder since.
             return Err(Failure::closed());
         }
-        let (start, mut attempt) = (self.end, Attempt::default());
+        let (start, mut attempt) = (self.end, WriteAttempt::default());
         let written = self.try_group(group, retention, &mut attempt);
         self.buffer.clear();
         self.buffer.shrink_to(BUFFER_BYTES_MAX);
@@ -138,8 +138,8 @@ impl Writer {
                 Ok(!attempt.begun.is_empty())
             }
             Err(failure) => {
-                if !failure.is_final {
-                    self.undo(start, attempt, retention);
+                if !failure.is_fatal {
+                    self.roll_back(start, attempt, retention);
                 }
                 Err(failure)
             }
@@ -147,11 +147,11 @@ impl Writer {
     }
 
     /// Returns a time that is at or after all written groups, and before all that follow the next one.
-    pub(super) fn now(&self) -> Moment {
+    pub(super) fn now(&self) -> WalTime {
         let Position { segment, group, .. } = self.end;
         // Without a current segment, the next group begins a new one.
         let group = self.current.as_ref().map_or(u64::MAX, |_| group);
-        Moment { segment, group }
+        WalTime { segment, group }
     }
 
     /// Stops writing. Returns false if a partial write remains.
@@ -163,9 +163,9 @@ impl Writer {
 
     fn try_group(
         &mut self,
-        group: &[Part],
+        group: &[QueuedRecord],
         retention: &Mutex<Retention>,
-        attempt: &mut Attempt,
+        attempt: &mut WriteAttempt,
     ) -> Result<(), Failure> {
         if self.is_full() {
             self.begin_segment(retention, attempt)?;
@@ -177,17 +177,17 @@ impl Writer {
             if self.is_full() {
                 self.begin_segment(retention, attempt)?;
             }
-            let marks = group.iter().map(|part| (part.stream, part.record));
+            let marks = group.iter().map(|queued| (queued.stream, queued.record));
             lock(retention).mark(self.end.segment, marks, &mut attempt.marks);
             self.write_frames(&mut content, &mut fragment)?;
         }
         self.end.group += 1;
-        self.note_segments()
+        self.link_segments()
     }
 
     /// Links each new segment from its predecessor's header, durably.
-    fn note_segments(&mut self) -> Result<(), Failure> {
-        for (before, id) in std::mem::take(&mut self.unnoted) {
+    fn link_segments(&mut self) -> Result<(), Failure> {
+        for (before, id) in std::mem::take(&mut self.unlinked) {
             let path = path_of(before);
             let file = match self.folder.open(&path, OpenMode::Write) {
                 // It was fully checkpointed and removed.
@@ -204,18 +204,18 @@ impl Writer {
 
     /// Returns whether the next frame needs another segment.
     fn is_full(&self) -> bool {
-        let used = self.end.offset + (AROUND_BYTES as u64) + FRAGMENT_BYTES_MIN;
+        let used = self.end.offset + (OVERHEAD_BYTES as u64) + FRAGMENT_BYTES_MIN;
         self.current.is_none() || used > self.segment_bytes
     }
 
     /// Encodes the stream announcements that this segment still lacks.
-    fn announcements(&mut self, group: &[Part], retention: &Mutex<Retention>) -> Vec<u8> {
+    fn announcements(&mut self, group: &[QueuedRecord], retention: &Mutex<Retention>) -> Vec<u8> {
         let mut announcements = Vec::new();
         let mut pending = Vec::new();
         if self.announced.is_empty() {
             pending = lock(retention).pending();
         }
-        let due = group.iter().map(|part| part.stream);
+        let due = group.iter().map(|queued| queued.stream);
         for stream in pending.into_iter().chain(due) {
             if !self.announced.insert(stream) {
                 continue;
@@ -236,7 +236,7 @@ impl Writer {
         fragment: &mut u32,
     ) -> Result<(), Failure> {
         let frames = content.length.div_ceil(FRAGMENT_BYTES) as u64;
-        let end = self.end.offset + content.length as u64 + frames * (AROUND_BYTES as u64);
+        let end = self.end.offset + content.length as u64 + frames * (OVERHEAD_BYTES as u64);
         self.extend(end.min(self.segment_bytes))?;
         while content.length > 0 && !self.is_full() {
             let offset = self.end.offset;
@@ -257,7 +257,7 @@ impl Writer {
 
     /// Appends the next frame to the buffer.
     fn push_frame(&mut self, content: &mut Content<'_>, fragment: u32) {
-        let used = self.end.offset + (AROUND_BYTES as u64);
+        let used = self.end.offset + (OVERHEAD_BYTES as u64);
         let room = usize::try_from(self.segment_bytes - used).unwrap_or(usize::MAX);
         let length = content.length.min(room).min(FRAGMENT_BYTES);
         let frame = Frame {
@@ -273,10 +273,10 @@ impl Writer {
         self.end.chain = frame.write(seed, &mut self.buffer, |buffer| {
             content.move_to(buffer, length);
         });
-        self.end.offset += (AROUND_BYTES + length) as u64;
+        self.end.offset += (OVERHEAD_BYTES + length) as u64;
     }
 
-    fn current(&self) -> &Current {
+    fn current(&self) -> &OpenSegment {
         let Some(current) = &self.current else {
             unreachable!("a segment was begun if there was none");
         };
@@ -327,7 +327,7 @@ impl Writer {
                 current.filled = end;
                 let failure = self.failed("extend", source);
                 // The group itself may still fit.
-                if failure.is_final {
+                if failure.is_fatal {
                     return Err(failure);
                 }
             }
@@ -339,11 +339,11 @@ impl Writer {
     fn begin_segment(
         &mut self,
         retention: &Mutex<Retention>,
-        attempt: &mut Attempt,
+        attempt: &mut WriteAttempt,
     ) -> Result<(), Failure> {
         let id = self.last_id + 1;
         let path = path_of(id);
-        let created = self.folder.create_folder(LOG_FOLDER);
+        let created = self.folder.create_folder(WAL_FOLDER);
         created.map_err(|source| self.failed_at(&path, "create", source))?;
         let header = Header::new(id, self.end, self.segment_bytes);
         let file = self.folder.open(&path, OpenMode::Create);
@@ -359,15 +359,15 @@ impl Writer {
             let _ = self.folder.remove(&path);
             return Err(self.failed_at(&path, action, source));
         }
-        let synced = file.sync().and_then(|()| self.folder.sync(LOG_FOLDER));
+        let synced = file.sync().and_then(|()| self.folder.sync(WAL_FOLDER));
         synced.map_err(|source| self.failed_at(&path, SYNC, source))?;
         lock(retention).begin(id);
         attempt.begun.push(self.end);
         if self.end.segment > 0 {
-            self.unnoted.push((self.end.segment, id));
+            self.unlinked.push((self.end.segment, id));
         }
         self.last_id = id;
-        self.current = Some(Current {
+        self.current = Some(OpenSegment {
             file,
             seed: header.seed(),
             filled: HEADER_BYTES as u64,
@@ -380,7 +380,7 @@ impl Writer {
     }
 
     /// Rewinds to the start of a failed group. Its partial frames are harmless, because they form no complete group.
-    fn undo(&mut self, start: Position, attempt: Attempt, retention: &Mutex<Retention>) {
+    fn roll_back(&mut self, start: Position, attempt: WriteAttempt, retention: &Mutex<Retention>) {
         let kept = self.current.take();
         self.is_torn = true;
         self.announced.clear();
@@ -402,7 +402,7 @@ impl Writer {
                     if self.folder.remove(&path_of(id)).is_err() {
                         break;
                     }
-                    self.unnoted.retain(|(_, begun)| *begun != id);
+                    self.unlinked.retain(|(_, begun)| *begun != id);
                     retention.end(id);
                 }
             }
@@ -419,8 +419,8 @@ impl Writer {
         let error = self.folder.error(action, path, source);
         Failure {
             // Every failed sync is fatal: its effect on earlier writes is unknown.
-            is_final: !error.is_disk_full(),
-            is_tried: true,
+            is_fatal: !error.is_disk_full(),
+            was_attempted: true,
             cause: Arc::new(error),
         }
     }
@@ -450,12 +450,12 @@ struct Content<'a> {
 }
 
 impl<'a> Content<'a> {
-    fn new(announcements: &'a [u8], group: &'a [Part]) -> Self {
+    fn new(announcements: &'a [u8], group: &'a [QueuedRecord]) -> Self {
         let mut length = announcements.len();
         let mut pieces = Vec::with_capacity(group.len());
-        for part in group {
-            length += part.content.len();
-            part.content.append_to(&mut pieces);
+        for queued in group {
+            length += queued.content.len();
+            queued.content.append_to(&mut pieces);
         }
         Self {
             piece: announcements,
@@ -503,8 +503,8 @@ mod tests {
         let folder = Arc::new(MemoryFolder::new()) as Arc<dyn Folder>;
         let retention = Mutex::default();
         let mut writer = Writer::new(&folder, 4_096, Position::default(), 0);
-        let group = [Part {
-            number: 1,
+        let group = [QueuedRecord {
+            lsn: 1,
             stream: Stream(1),
             record: 1,
             content: Encoded::from(b"content".to_vec()),
@@ -512,8 +512,8 @@ mod tests {
         }];
         assert!(writer.write_group(&group, &retention).is_ok());
         writer.close();
-        let refused = writer.write_group(&group, &retention).unwrap_err();
-        assert!(refused.is_final);
+        let rejected = writer.write_group(&group, &retention).unwrap_err();
+        assert!(rejected.is_fatal);
         assert!(!folder.exists(&path_of(2)).unwrap());
     }
 }

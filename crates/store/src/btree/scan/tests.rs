@@ -41,11 +41,11 @@ fn pages_that_lead_to_the_same_ones_are_followed_once() {
 
     let scan = Scan::new(&*file).unwrap();
     let (mut damaged, mut lost) = (0, 0);
-    let take = &mut |found: Found<'_>| {
+    let take = &mut |found: Finding<'_>| {
         match found {
-            Found::Row(..) => panic!("there is none"),
-            Found::Damaged(key) => damaged += usize::from(key == b"a"),
-            Found::Lost(..) => lost += 1,
+            Finding::Row(..) => panic!("there is none"),
+            Finding::Damaged(key) => damaged += usize::from(key == b"a"),
+            Finding::Lost(..) => lost += 1,
         }
         Ok::<_, ()>(())
     };

@@ -10,45 +10,49 @@ use crate::error::Error;
 use crate::ids::{Scope, TableId};
 use crate::mvcc::missing;
 use crate::sync::lock;
-use crate::txn::{Draft, Kind, Node};
+use crate::txn::{CommitQueueEntry, Draft, Kind};
 
 /// The outcome of admission.
 pub(crate) enum Admission {
     /// The draft is queued. The caller must call [`Pipeline::wait_for`].
-    Admitted(Arc<Node>),
+    Admitted(Arc<CommitQueueEntry>),
     /// The draft changes nothing, and was valid as of this entry.
-    Nothing(Arc<Node>),
+    Nothing(Arc<CommitQueueEntry>),
     /// It must be planned again.
     Conflict,
     /// The draft is invalid as of this entry.
-    Refused(Arc<Node>, Error),
+    Refused(Arc<CommitQueueEntry>, Error),
 }
 
 impl Pipeline {
     /// Admits a draft, and inserts its writes into the memtable.
     pub(crate) fn admit(&self, mut draft: Draft, head: &Head) -> Result<Admission, Error> {
         // Most of the validation happens here, outside the lock.
-        let Some(seen) = draft.meet_all_after(&head.tail) else {
+        let Some(seen) = draft.validate_after(&head.tail) else {
             return Ok(Admission::Conflict);
         };
         let admission = self.admit_locked(draft, &seen)?;
-        if let Admission::Admitted(node) = &admission {
-            node.enter();
+        if let Admission::Admitted(entry) = &admission {
+            entry.insert_into_memtable();
         }
         Ok(admission)
     }
 
     /// Validates a draft against the entries after `seen`, and queues it, under the admission lock.
-    fn admit_locked(&self, mut draft: Draft, seen: &Arc<Node>) -> Result<Admission, Error> {
-        let _section = self.section();
-        let Some(tail) = draft.meet_all_after(seen) else {
+    fn admit_locked(
+        &self,
+        mut draft: Draft,
+        seen: &Arc<CommitQueueEntry>,
+    ) -> Result<Admission, Error> {
+        let _admission = self.admission_lock();
+        let Some(tail) = draft.validate_after(seen) else {
             return Ok(Admission::Conflict);
         };
         let change = draft.catalog.as_ref();
         if change.is_some_and(|change| !Arc::ptr_eq(&change.before, &tail.catalog)) {
             return Ok(Admission::Conflict);
         }
-        draft.resolve_raises();
+        draft.resolve_max_merges();
         if draft.is_empty() {
             return Ok(Admission::Nothing(tail));
         }
@@ -56,7 +60,7 @@ impl Pipeline {
         if let Err(error) = self.check_draft(&draft, &tail, is_replicated) {
             return Ok(Admission::Refused(tail, error));
         }
-        let progress = draft.place(tail.progress, is_replicated);
+        let progress = draft.assign_progress(tail.progress, is_replicated);
 
         let catalog = match draft.catalog.take() {
             Some(change) => {
@@ -67,15 +71,16 @@ impl Pipeline {
         };
         #[cfg(debug_assertions)]
         draft.writes.check();
-        let group = self.group();
+        let quorum = self.quorum();
         let is_proposed = is_replicated && draft.kind == Kind::Transaction;
-        let proposed = group.filter(|_| is_proposed);
-        let proposed = proposed.map(|group| (group, crate::wal::encode_replicated(&draft.writes)));
+        let proposed = quorum.filter(|_| is_proposed);
+        let proposed =
+            proposed.map(|quorum| (quorum, crate::wal::encode_replicated(&draft.writes)));
         // A replicated database logs the Raft entry first, and the node-local part after the commit.
-        let log = self.log.as_ref().filter(|_| group.is_none());
-        let is_own = draft.kind == Kind::Swept;
-        let record = log.map(|(_, stream)| {
-            let mut record = crate::wal::encode(*stream, progress, &draft.writes, is_own);
+        let wal = self.wal.as_ref().filter(|_| quorum.is_none());
+        let is_local = draft.kind == Kind::Internal;
+        let record = wal.map(|(_, stream)| {
+            let mut record = crate::wal::encode(*stream, progress, &draft.writes, is_local);
             if let Some(keys) = self.keys.get() {
                 record.encrypt(keys);
             }
@@ -83,14 +88,14 @@ impl Pipeline {
         });
         let mut state = lock(&self.state);
         self.check(&state)?;
-        if tail.undone.get().is_some() {
+        if tail.rollback_cause.get().is_some() {
             return Ok(Admission::Conflict);
         }
         // Only an empty entry can have been appended since validation.
-        let mut awaited = state.tail.awaited;
-        if let (Some((log, stream)), Some(record)) = (log, record) {
-            match log.hand_in(*stream, progress.records, record, draft.kind.is_synced()) {
-                Ok(Some(number)) => awaited = number,
+        let mut commit_point = state.tail.commit_point;
+        if let (Some((wal, stream)), Some(record)) = (wal, record) {
+            match wal.enqueue(*stream, progress.records, record, draft.kind.is_synced()) {
+                Ok(Some(number)) => commit_point = number,
                 Ok(None) => {}
                 Err(failure) => {
                     drop(state);
@@ -98,32 +103,41 @@ impl Pipeline {
                 }
             }
         }
-        if let Some((group, writes)) = proposed
-            && !group.propose(progress, writes)
+        if let Some((quorum, writes)) = proposed
+            && !quorum.propose(progress, writes)
         {
             return Err(Error::NotLeading {
                 database: self.database.clone(),
             });
         }
-        if group.is_some() && is_replicated {
-            awaited = progress.index.as_u64();
+        if quorum.is_some() && is_replicated {
+            commit_point = progress.index.as_u64();
         }
-        let node = state
-            .tail
-            .extend(progress, awaited, catalog, draft.writes, &state.filling);
-        state.tail = Arc::clone(&node);
+        let entry = state.tail.extend(
+            progress,
+            commit_point,
+            catalog,
+            draft.writes,
+            &state.filling,
+        );
+        state.tail = Arc::clone(&entry);
         state.check();
-        Ok(Admission::Admitted(node))
+        Ok(Admission::Admitted(entry))
     }
 
-    fn check_draft(&self, draft: &Draft, tail: &Node, is_replicated: bool) -> Result<(), Error> {
-        if draft.kind == Kind::Swept {
+    fn check_draft(
+        &self,
+        draft: &Draft,
+        tail: &CommitQueueEntry,
+        is_replicated: bool,
+    ) -> Result<(), Error> {
+        if draft.kind == Kind::Internal {
             return Ok(());
         }
         let bytes = draft.bytes();
         let limit = self.limits.transaction;
-        let is_followed = matches!(draft.kind, Kind::Followed(_));
-        if bytes > limit && !is_followed {
+        let is_foreign = matches!(draft.kind, Kind::Foreign(_));
+        if bytes > limit && !is_foreign {
             return Err(Error::TransactionTooLarge { bytes, limit });
         }
         let change = draft.catalog.as_ref();
@@ -131,7 +145,7 @@ impl Pipeline {
         // Raft entries also write the term and the membership to a system table.
         for table in draft
             .tables()
-            .filter(|table| !is_followed || *table >= TableId::FIRST)
+            .filter(|table| !is_foreign || *table >= TableId::FIRST)
         {
             if !catalog.contains(table) {
                 let state = lock(&self.state);

@@ -6,37 +6,39 @@ use std::sync::atomic::Ordering;
 use super::{Pipeline, State};
 use crate::error::Error;
 use crate::sync::lock;
-use crate::txn::{Node, commit_queue};
+use crate::txn::{CommitQueueEntry, commit_queue};
 use crate::wal::Failure;
 
 impl Pipeline {
     /// Returns whether [`wait_for`](Self::wait_for) would return without waiting or I/O. Once true, it stays true.
-    pub(crate) fn is_ready(&self, node: &Node) -> bool {
-        self.commits() >= node.position
-            || match (self.group(), &self.log) {
-                (Some(group), _) => group.is_ready(node),
-                (None, Some((log, _))) => node.undone.get().is_some() || log.has_failed(),
+    pub(crate) fn is_ready(&self, entry: &CommitQueueEntry) -> bool {
+        self.commits() >= entry.position
+            || match (self.quorum(), &self.wal) {
+                (Some(quorum), _) => quorum.is_ready(entry),
+                (None, Some((wal, _))) => entry.rollback_cause.get().is_some() || wal.has_failed(),
                 (None, None) => true,
             }
     }
 
-    /// Waits until everything up to `node` is durable and published.
-    pub(crate) fn wait_for(&self, node: &Node) -> Result<(), Error> {
-        if let Some(group) = self.group() {
+    /// Waits until everything up to `entry` is durable and published.
+    pub(crate) fn wait_for(&self, entry: &CommitQueueEntry) -> Result<(), Error> {
+        if let Some(quorum) = self.quorum() {
             // Entries from before replication began hold WAL LSNs, and are all published.
-            if self.committed.load(Ordering::Acquire) < node.position && !group.wait(node) {
+            if self.committed.load(Ordering::Acquire) < entry.position && !quorum.wait(entry) {
                 let database = self.database.clone();
                 return Err(Error::Undecided { database });
             }
-        } else if let Some((log, _)) = &self.log {
-            let waited = log.wait(node.awaited, &node.undone, &|| self.publish());
+        } else if let Some((wal, _)) = &self.wal {
+            let waited = wal.wait(entry.commit_point, &entry.rollback_cause, &|| {
+                self.publish();
+            });
             waited.map_err(|failure| self.failed(&failure))?;
         }
         // The leader has most likely published it.
-        if self.committed.load(Ordering::Acquire) < node.position {
+        if self.committed.load(Ordering::Acquire) < entry.position {
             self.publish();
         }
-        match node.undone.get() {
+        match entry.rollback_cause.get() {
             Some(cause) => Err(match &**cause {
                 Error::Displaced { database } => Error::Displaced {
                     database: database.clone(),
@@ -52,10 +54,10 @@ impl Pipeline {
 
     /// Makes everything that is committed durable.
     pub(crate) fn sync(&self) -> Result<(), Error> {
-        let Some((log, _)) = &self.log else {
+        let Some((wal, _)) = &self.wal else {
             return Ok(());
         };
-        log.sync(&|| self.publish())
+        wal.sync(&|| self.publish())
             .map_err(|failure| self.failed(&failure))
     }
 
@@ -65,14 +67,14 @@ impl Pipeline {
             let (uninserted, before) = {
                 let mut state = lock(&self.state);
                 // Read this under the lock, which excludes a concurrent rollback.
-                let durable = match (self.group(), &self.log) {
-                    (Some(group), _) => group.committed(),
-                    (None, Some((log, _))) => log.durable(),
+                let durable = match (self.quorum(), &self.wal) {
+                    (Some(quorum), _) => quorum.committed(),
+                    (None, Some((wal, _))) => wal.durable(),
                     (None, None) => u64::MAX,
                 };
                 let (last, uninserted) = state.due(durable);
-                if let (Some(_), Some(last)) = (self.group(), &last) {
-                    self.hand_in_own(&mut state, last);
+                if let (Some(_), Some(last)) = (self.quorum(), &last) {
+                    self.enqueue_local_writes(&mut state, last);
                 }
                 let before = last.map(|last| state.advance_to(last));
                 self.freeze_if_large(&mut state);
@@ -83,38 +85,38 @@ impl Pipeline {
                 (uninserted, before)
             };
             if before.is_some()
-                && let Some(tell) = self.on_commit.get()
+                && let Some(notify) = self.on_commit.get()
             {
-                tell();
+                notify();
             }
             // Free the old version outside the lock.
             drop(before);
             // Help the next entry's thread, if it has not inserted its writes yet.
             let Some(next) = uninserted else { return };
-            next.enter();
+            next.insert_into_memtable();
         }
     }
 
     /// Enqueues the node-local parts of committed Raft entries for the next WAL write.
-    fn hand_in_own(&self, state: &mut State, last: &Arc<Node>) {
-        let Some((log, stream)) = &self.log else {
+    fn enqueue_local_writes(&self, state: &mut State, last: &Arc<CommitQueueEntry>) {
+        let Some((wal, stream)) = &self.wal else {
             return;
         };
         let mut index = state.committed.progress.index;
-        for node in commit_queue::between(&state.committed, last) {
-            if node.writes.is_empty() {
+        for entry in commit_queue::between(&state.committed, last) {
+            if entry.writes.is_empty() {
                 continue;
             }
-            let is_entry = std::mem::replace(&mut index, node.progress.index) < index;
+            let is_entry = std::mem::replace(&mut index, entry.progress.index) < index;
             let mut record = if is_entry {
-                crate::wal::encode_own(*stream, node.progress, &node.writes)
+                crate::wal::encode_local(*stream, entry.progress, &entry.writes)
             } else {
-                crate::wal::encode(*stream, node.progress, &node.writes, true)
+                crate::wal::encode(*stream, entry.progress, &entry.writes, true)
             };
             if let Some(keys) = self.keys.get() {
                 record.encrypt(keys);
             }
-            if let Err(failure) = log.hand_in_later(*stream, node.progress.records, record) {
+            if let Err(failure) = wal.enqueue_unsynced(*stream, entry.progress.records, record) {
                 state.poison.get_or_insert(failure.cause);
                 return;
             }
@@ -122,7 +124,7 @@ impl Pipeline {
     }
 
     /// Rolls back all queued write sets whose commit point is above `durable`.
-    pub(crate) fn undo(&self, durable: u64, cause: &Arc<Error>) {
+    pub(crate) fn roll_back(&self, durable: u64, cause: &Arc<Error>) {
         loop {
             self.publish();
             let mut state = lock(&self.state);
@@ -130,11 +132,11 @@ impl Pipeline {
                 continue;
             }
             let memtables = [&*state.published.active, &*state.filling];
-            for node in commit_queue::between(&state.committed, &state.tail) {
-                node.withdraw(memtables);
+            for entry in commit_queue::between(&state.committed, &state.tail) {
+                entry.withdraw(memtables);
             }
             self.undos.fetch_add(1, Ordering::AcqRel);
-            let origin = commit_queue::undo(&state.committed, &state.tail, cause);
+            let origin = commit_queue::roll_back(&state.committed, &state.tail, cause);
             state.tail = Arc::clone(&origin);
             state.committed = Arc::clone(&origin);
             if state.cut.is_some() {
@@ -142,28 +144,28 @@ impl Pipeline {
                 state.rotate();
             }
             self.send_checkpoint(&mut state);
-            if let Some(group) = self.group() {
-                group.note_undone();
-            } else if let Some((log, stream)) = &self.log {
-                log.resume(*stream);
+            if let Some(quorum) = self.quorum() {
+                quorum.record_rollback();
+            } else if let Some((wal, stream)) = &self.wal {
+                wal.resume(*stream);
             }
             self.changed.notify_all();
             state.check();
             drop(state);
-            self.group().inspect(|group| group.tell());
+            self.quorum().inspect(|quorum| quorum.notify());
             return;
         }
     }
 
     /// Converts a WAL failure into an error, and poisons the pipeline if it is fatal.
     pub(super) fn failed(&self, failure: &Failure) -> Error {
-        if failure.is_final {
+        if failure.is_fatal {
             let mut state = lock(&self.state);
             let cause = &failure.cause;
             state.poison.get_or_insert_with(|| Arc::clone(cause));
             self.changed.notify_all();
         }
-        if failure.is_tried {
+        if failure.was_attempted {
             self.commit_failed(&failure.cause)
         } else {
             self.poisoned(&failure.cause)

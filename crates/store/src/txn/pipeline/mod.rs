@@ -29,10 +29,10 @@ use crate::catalog::Catalog;
 use crate::encryption::MasterKeys;
 use crate::error::Error;
 use crate::ids::{LogIndex, Stream};
-use crate::mvcc::{Published, Stored};
+use crate::mvcc::{FileVersion, Version};
 use crate::sync::lock;
-use crate::txn::{Group, Node, commit_queue};
-use crate::wal::Log;
+use crate::txn::{CommitQueueEntry, Quorum, commit_queue};
+use crate::wal::Wal;
 
 /// The size limits of a pipeline, in bytes.
 #[derive(Clone, Copy, Debug)]
@@ -52,9 +52,9 @@ pub(crate) struct Pipeline {
     database: String,
     pub(crate) limits: Limits,
     /// The WAL and this database's stream. `None` for a store in memory.
-    log: Option<(Arc<Log>, Stream)>,
+    wal: Option<(Arc<Wal>, Stream)>,
     /// The quorum that decides commits in a replicated database. Set under both locks below.
-    group: OnceLock<Group>,
+    quorum: OnceLock<Quorum>,
     /// The keys, if WAL records are encrypted.
     keys: OnceLock<MasterKeys>,
     /// Notified on a freeze, checkpoint, failure or stop.
@@ -71,17 +71,17 @@ pub(crate) struct Pipeline {
     /// The number of rollbacks. Changes under the `state` lock.
     undos: AtomicU64,
     /// Held while a write set is admitted. Taken before `state`, never the other way around.
-    section: Mutex<()>,
+    admission_lock: Mutex<()>,
     state: Mutex<State>,
 }
 
 /// The state that a plan reads: the published version and all queued write sets.
 pub(crate) struct Head {
-    pub(crate) published: Arc<Published>,
+    pub(crate) published: Arc<Version>,
     /// The admitted write sets that `published` does not show, newest first.
-    pub(crate) queued: Vec<Arc<Node>>,
+    pub(crate) queued: Vec<Arc<CommitQueueEntry>>,
     /// The last entry admitted.
-    pub(crate) tail: Arc<Node>,
+    pub(crate) tail: Arc<CommitQueueEntry>,
 }
 
 impl Head {
@@ -93,18 +93,22 @@ impl Head {
 impl Pipeline {
     /// Starts from a recovered version.
     pub(crate) fn new(
-        published: Arc<Published>,
+        published: Arc<Version>,
         limits: Limits,
-        log: Option<(Arc<Log>, Stream)>,
-        group: Option<Group>,
+        wal: Option<(Arc<Wal>, Stream)>,
+        quorum: Option<Quorum>,
     ) -> Self {
         let catalog = Arc::clone(&published.catalog);
-        let origin = Arc::new(Node::new(published.version, published.progress, catalog));
+        let origin = Arc::new(CommitQueueEntry::new(
+            published.position,
+            published.progress,
+            catalog,
+        ));
         Self {
             database: published.identity().database.clone(),
             limits,
-            log,
-            group: group.map(OnceLock::from).unwrap_or_default(),
+            wal,
+            quorum: quorum.map(OnceLock::from).unwrap_or_default(),
             keys: OnceLock::new(),
             changed: Condvar::new(),
             checkpoint_due: AtomicBool::new(false),
@@ -112,13 +116,13 @@ impl Pipeline {
             committed: AtomicU64::new(origin.position),
             on_commit: OnceLock::new(),
             undos: AtomicU64::new(0),
-            section: Mutex::new(()),
+            admission_lock: Mutex::new(()),
             state: Mutex::new(State {
                 filling: Arc::clone(&published.active),
                 published,
                 committed: Arc::clone(&origin),
                 tail: origin,
-                entered: Weak::new(),
+                inserted: Weak::new(),
                 cut: None,
                 has_rotated: false,
                 poison: None,
@@ -130,23 +134,23 @@ impl Pipeline {
     }
 
     /// Returns the WAL and this database's stream.
-    pub(crate) fn log(&self) -> Option<&(Arc<Log>, Stream)> {
-        self.log.as_ref()
+    pub(crate) fn wal(&self) -> Option<&(Arc<Wal>, Stream)> {
+        self.wal.as_ref()
     }
 
     /// Returns the quorum of a replicated database.
-    pub(crate) fn group(&self) -> Option<&Group> {
-        self.group.get()
+    pub(crate) fn quorum(&self) -> Option<&Quorum> {
+        self.quorum.get()
     }
 
     /// Switches to replicated commits. Commits all queued writes, calls `flush` to checkpoint them, then calls `begin`.
     /// Admission is blocked throughout.
-    pub(crate) fn begin_group(
+    pub(crate) fn begin_replication(
         &self,
         flush: impl FnOnce() -> Result<(), Error>,
-        begin: impl FnOnce(&Published) -> Result<(), Error>,
+        begin: impl FnOnce(&Version) -> Result<(), Error>,
     ) -> Result<(), Error> {
-        let _section = self.section();
+        let _admission = self.admission_lock();
         self.sync()?;
         self.publish();
         flush()?;
@@ -157,7 +161,7 @@ impl Pipeline {
         state.tail = Arc::clone(&first);
         self.committed.store(first.position, Ordering::Release);
         state.committed = first;
-        let _ = self.group.set(Group::new(state.published.progress.index));
+        let _ = self.quorum.set(Quorum::new(state.published.progress.index));
         state.check();
         Ok(())
     }
@@ -170,12 +174,12 @@ impl Pipeline {
     /// Encrypts all future WAL records.
     pub(crate) fn encrypt(&self, keys: &MasterKeys) {
         // Wait for a record that is encoded but not yet enqueued.
-        let _section = self.section();
+        let _admission = self.admission_lock();
         let _ = self.keys.set(keys.clone());
     }
 
-    pub(crate) fn on_commit(&self, tell: Box<dyn Fn() + Send + Sync>) {
-        let _ = self.on_commit.set(tell);
+    pub(crate) fn on_commit(&self, notify: Box<dyn Fn() + Send + Sync>) {
+        let _ = self.on_commit.set(notify);
     }
 
     /// Returns the position of the last entry that was published.
@@ -190,7 +194,7 @@ impl Pipeline {
 
     /// Returns the published version, or `None` while suspended. Works after a failed commit. `is_use` sets the
     /// reference bit.
-    pub(crate) fn published(&self, is_use: bool) -> Result<Option<Arc<Published>>, Error> {
+    pub(crate) fn published(&self, is_use: bool) -> Result<Option<Arc<Version>>, Error> {
         let mut state = lock(&self.state);
         self.check_stop(&state)?;
         state.was_used |= is_use;
@@ -215,16 +219,16 @@ impl Pipeline {
             return Ok(None);
         }
         let mut published = Arc::clone(&state.published);
-        let entered = state.last_in_active();
-        let is_ahead = entered.position > state.committed.position;
+        let inserted = state.last_in_active();
+        let is_ahead = inserted.position > state.committed.position;
         let tail = Arc::clone(&state.tail);
         drop(state);
         if is_ahead {
             // One memtable lookup replaces a lookup in each of these write sets. A rollback may remove them under the
             // plan, but it rolls back `tail` too, which discards the plan's result.
-            Arc::make_mut(&mut published).version = entered.position;
+            Arc::make_mut(&mut published).position = inserted.position;
         }
-        let mut queued = commit_queue::between(&entered, &tail);
+        let mut queued = commit_queue::between(&inserted, &tail);
         queued.reverse();
         Ok(Some(Head {
             published,
@@ -252,11 +256,11 @@ impl Pipeline {
         let published = &lock(&self.state).published;
         Arc::strong_count(published) > 1
             || Arc::strong_count(&published.stored) > 1
-            || Arc::strong_count(&published.stored.engine) > 1
+            || Arc::strong_count(&published.stored.btree) > 1
     }
 
     /// Releases the file's tree, unless the database is in use or has a non-empty memtable.
-    pub(crate) fn suspend(&self) -> Option<Arc<Stored>> {
+    pub(crate) fn suspend(&self) -> Option<Arc<FileVersion>> {
         let mut state = lock(&self.state);
         if state.is_in_use() || !state.published.is_all_stored() || state.cut.is_some() {
             return None;
@@ -268,14 +272,14 @@ impl Pipeline {
     }
 
     /// Resumes a suspended database with its reopened file.
-    pub(crate) fn resume(&self, stored: Stored) {
+    pub(crate) fn resume(&self, stored: FileVersion) {
         let mut state = lock(&self.state);
         Arc::make_mut(&mut state.published).stored = Arc::new(stored);
         state.is_suspended = false;
     }
 
     /// Returns the published state, also when the pipeline is stopped.
-    pub(crate) fn last_published(&self) -> Arc<Published> {
+    pub(crate) fn last_published(&self) -> Arc<Version> {
         Arc::clone(&lock(&self.state).published)
     }
 
@@ -354,7 +358,7 @@ impl Pipeline {
     pub(crate) fn would_block(&self) -> bool {
         let state = lock(&self.state);
         let is_checkpointing = state.published.frozen.is_some() || state.cut.is_some();
-        state.is_suspended || !state.published.stored.engine.is_marked()
+        state.is_suspended || !state.published.stored.btree.is_dirty()
 // The margin covers what other threads write before the caller does.
 || (is_checkpointing && state.filling.bytes() > self.limits.freeze_bytes() / 8 * 7)
     }
@@ -400,19 +404,19 @@ impl Pipeline {
     }
 
     /// Replaces the frozen memtable by the file version that contains it.
-    pub(crate) fn checkpointed(&self, stored: Stored) {
+    pub(crate) fn checkpointed(&self, stored: FileVersion) {
         self.replace_stored(stored, true);
     }
 
     /// Replaces the file version, and keeps the memtables.
-    pub(crate) fn exchange(&self, stored: Stored) {
+    pub(crate) fn exchange(&self, stored: FileVersion) {
         self.replace_stored(stored, false);
     }
 
-    fn replace_stored(&self, stored: Stored, ends_frozen: bool) {
+    fn replace_stored(&self, stored: FileVersion, ends_frozen: bool) {
         let before = {
             let mut state = lock(&self.state);
-            let mut after = Published::clone(&state.published);
+            let mut after = Version::clone(&state.published);
             after.stored = Arc::new(stored);
             if ends_frozen {
                 after.frozen = None;
@@ -438,8 +442,8 @@ impl Pipeline {
     }
 
     /// Blocks admission until the guard is dropped.
-    pub(crate) fn section(&self) -> MutexGuard<'_, ()> {
-        lock(&self.section)
+    pub(crate) fn admission_lock(&self) -> MutexGuard<'_, ()> {
+        lock(&self.admission_lock)
     }
 
     /// Fails if a commit has failed or the database is gone.
@@ -476,20 +480,20 @@ impl Pipeline {
     /// Refuses new writes, and waits for the admitted ones.
     pub(crate) fn stop(&self, stop: Stop) -> Result<(), Error> {
         let tail = {
-            let _section = self.section();
+            let _admission = self.admission_lock();
             let mut state = lock(&self.state);
             state.stop.get_or_insert(stop);
             self.changed.notify_all();
             Arc::clone(&state.tail)
         };
-        if let Some(group) = self.group() {
+        if let Some(quorum) = self.quorum() {
             // The Raft group may still commit the queued writes.
-            group.follow();
-            group.expect_lead(false);
+            quorum.follow();
+            quorum.expect_lead(false);
             let cause = Arc::new(Error::Undecided {
                 database: self.database.clone(),
             });
-            self.undo(group.committed(), &cause);
+            self.roll_back(quorum.committed(), &cause);
         }
         // A failed commit is reported to its own caller.
         match self.wait_for(&tail) {

@@ -6,24 +6,24 @@ use std::sync::{Arc, Weak};
 
 use crate::error::Error;
 use crate::memtable::Memtable;
-use crate::mvcc::{Frozen, Published};
-use crate::txn::Node;
+use crate::mvcc::{FrozenMemtable, Version};
+use crate::txn::CommitQueueEntry;
 
 /// Up to this length, a write set may stay in memory until the next one.
-const KEPT_BYTES_MAX: usize = 4_096;
+const RETAINED_BYTES_MAX: usize = 4_096;
 
 pub(super) struct State {
-    pub(super) published: Arc<Published>,
+    pub(super) published: Arc<Version>,
     /// The last entry in the published state.
-    pub(super) committed: Arc<Node>,
+    pub(super) committed: Arc<CommitQueueEntry>,
     /// The last entry admitted.
-    pub(super) tail: Arc<Node>,
+    pub(super) tail: Arc<CommitQueueEntry>,
     /// The last result of `last_in_active`, where the next search starts.
-    pub(super) entered: Weak<Node>,
+    pub(super) inserted: Weak<CommitQueueEntry>,
     /// The memtable for the next write set.
     pub(super) filling: Arc<Memtable>,
     /// The last entry for the active memtable, while a freeze is pending.
-    pub(super) cut: Option<Arc<Node>>,
+    pub(super) cut: Option<Arc<CommitQueueEntry>>,
     /// Whether a memtable was frozen and `checkpoint_due` does not say so yet.
     pub(super) has_rotated: bool,
     pub(super) poison: Option<Arc<Error>>,
@@ -43,13 +43,16 @@ pub(crate) enum Stop {
 
 impl State {
     /// Returns the last publishable entry, and the next one if it only lacks its memtable insert.
-    pub(super) fn due(&self, durable: u64) -> (Option<Arc<Node>>, Option<Arc<Node>>) {
-        let mut last: Option<&Arc<Node>> = None;
+    pub(super) fn due(
+        &self,
+        durable: u64,
+    ) -> (Option<Arc<CommitQueueEntry>>, Option<Arc<CommitQueueEntry>>) {
+        let mut last: Option<&Arc<CommitQueueEntry>> = None;
         let mut at = &self.committed;
         while let Some(next) = at.next()
-            && next.awaited <= durable
+            && next.commit_point <= durable
         {
-            if !next.is_entered() {
+            if !next.is_inserted() {
                 return (last.cloned(), Some(Arc::clone(next)));
             }
             last = Some(next);
@@ -59,25 +62,28 @@ impl State {
     }
 
     /// Publishes everything up to `last`. Returns the replaced entry and version.
-    pub(super) fn advance_to(&mut self, last: Arc<Node>) -> (Arc<Node>, Arc<Published>) {
-        let mut after = Published::clone(&self.published);
-        after.version = last.position;
+    pub(super) fn advance_to(
+        &mut self,
+        last: Arc<CommitQueueEntry>,
+    ) -> (Arc<CommitQueueEntry>, Arc<Version>) {
+        let mut after = Version::clone(&self.published);
+        after.position = last.position;
         after.progress = last.progress;
         after.catalog = Arc::clone(&last.catalog);
         let before = std::mem::replace(&mut self.published, Arc::new(after));
-        let node = std::mem::replace(&mut self.committed, last);
+        let entry = std::mem::replace(&mut self.committed, last);
         self.rotate();
-        if self.committed.writes.bytes() > KEPT_BYTES_MAX {
+        if self.committed.writes.bytes() > RETAINED_BYTES_MAX {
             self.release_last_writes();
         }
-        (node, before)
+        (entry, before)
     }
 
     /// Frees the last write set by committing an empty one, if the queue is empty. Otherwise it would stay in memory
     /// until the next transaction.
     pub(super) fn release_last_writes(&mut self) {
         if self.committed.next().is_none() && !self.committed.writes.is_empty() {
-            let blank = self.tail.extend_blank(self.tail.awaited);
+            let blank = self.tail.extend_blank(self.tail.commit_point);
             self.tail = Arc::clone(&blank);
             self.committed = blank;
         }
@@ -100,7 +106,7 @@ impl State {
             return;
         };
         let after = Arc::make_mut(&mut self.published);
-        after.frozen = Some(Frozen {
+        after.frozen = Some(FrozenMemtable {
             memtable: std::mem::replace(&mut after.active, Arc::clone(&self.filling)),
             progress: cut.progress,
         });
@@ -109,18 +115,18 @@ impl State {
     }
 
     /// Returns the last write set up to which all queued ones are in the active memtable. Amortized O(1).
-    pub(super) fn last_in_active(&mut self) -> Arc<Node> {
+    pub(super) fn last_in_active(&mut self) -> Arc<CommitQueueEntry> {
         let known = self
-            .entered
+            .inserted
             .upgrade()
             .filter(|known| known.position > self.committed.position);
         let end = self.cut.as_ref().unwrap_or(&self.tail).position;
         let mut last = known.as_ref().unwrap_or(&self.committed);
         while let Some(next) = last
             .next()
-            .filter(|next| next.position <= end && next.is_entered())
+            .filter(|next| next.position <= end && next.is_inserted())
         {
-            self.entered = Arc::downgrade(next);
+            self.inserted = Arc::downgrade(next);
             last = next;
         }
         Arc::clone(last)
@@ -148,7 +154,7 @@ impl State {
             self.committed.position <= self.tail.position,
             "1: committed beyond the tail"
         );
-        assert!(self.committed.is_entered(), "2: committed and not entered");
+        assert!(self.committed.is_inserted(), "2: committed and not entered");
         match &self.cut {
             None => assert!(
                 Arc::ptr_eq(&self.filling, &self.published.active),

@@ -7,12 +7,12 @@ use std::collections::VecDeque;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use super::part::{BlockHash, push_pair, take_pair};
+use super::snapshot_format::{BlockHash, push_pair, take_pair};
 use crate::catalog::NEXT_TABLE_KEY;
 use crate::error::Error;
 use crate::ids::{Sequence, TableId};
 use crate::metadata::{MEMBERS_KEY, TERM_KEY};
-use crate::mvcc::{Published, ScanItem};
+use crate::mvcc::{ScanItem, Version};
 use crate::raft_log::{EntryId, Members, read_members};
 use crate::rows::split_row_key;
 
@@ -32,17 +32,17 @@ pub struct CopiedState {
 
 /// A snapshot of a replicated database as of one entry, read in parts.
 pub struct Copy {
-    published: Arc<Published>,
+    published: Arc<Version>,
     state: CopiedState,
     /// Rows up to this key are read.
     after: Vec<u8>,
     /// The ranges that follow.
-    wanted: VecDeque<Wanted>,
+    wanted: VecDeque<PendingRange>,
 }
 
 /// A key range that starts after the previous one.
 #[derive(Default)]
-struct Wanted {
+struct PendingRange {
     /// Empty if the range has no end.
     through: Vec<u8>,
     /// The digest of the receiver's rows in the range.
@@ -50,7 +50,7 @@ struct Wanted {
 }
 
 /// Returns whether a row is replicated state, not metadata of this node's file.
-fn is_copied(published: &Published, table: TableId, key: &[u8]) -> bool {
+fn is_copied(published: &Version, table: TableId, key: &[u8]) -> bool {
     match table {
         TableId::META => [NEXT_TABLE_KEY, TERM_KEY, MEMBERS_KEY].contains(&key),
         TableId::CATALOG => true,
@@ -59,7 +59,7 @@ fn is_copied(published: &Published, table: TableId, key: &[u8]) -> bool {
 }
 
 impl Copy {
-    pub(super) fn new(published: Arc<Published>, last: EntryId, is_encrypted: bool) -> Self {
+    pub(super) fn new(published: Arc<Version>, last: EntryId, is_encrypted: bool) -> Self {
         let sequence = published.progress.sequence;
         Self {
             published,
@@ -69,7 +69,7 @@ impl Copy {
                 is_encrypted,
             },
             after: Vec::new(),
-            wanted: [Wanted::default()].into(),
+            wanted: [PendingRange::default()].into(),
         }
     }
 
@@ -93,13 +93,13 @@ impl Copy {
     pub fn compare(&mut self, mut digests: &[u8], hash: BlockHash) -> Option<()> {
         self.wanted.clear();
         if digests.is_empty() {
-            self.wanted.push_back(Wanted::default());
+            self.wanted.push_back(PendingRange::default());
         }
         let mut last = &self.after[..];
         while !digests.is_empty() {
             let (through, digest) = take_pair(&mut digests)?;
             last = (through > last).then_some(through)?;
-            self.wanted.push_back(Wanted {
+            self.wanted.push_back(PendingRange {
                 through: through.to_vec(),
                 digest: Some((hash, digest.try_into().ok()?)),
             });
@@ -113,14 +113,14 @@ impl Copy {
     ///
     /// Read errors, including any damaged row.
     pub fn next_part(&mut self) -> Result<Option<Vec<u8>>, Error> {
-        while let Some(Wanted {
+        while let Some(PendingRange {
             mut through,
             digest,
         }) = self.wanted.pop_front()
         {
             let mut rows = Vec::new();
             if let Some(last) = self.read(&through, &mut rows)? {
-                self.wanted.push_front(Wanted {
+                self.wanted.push_front(PendingRange {
                     through,
                     digest: None,
                 });
@@ -148,10 +148,10 @@ impl Copy {
         let _ = published.all_rows(Some(&self.after))?.visit(&mut |row| {
             outcome = match row {
                 ScanItem::Lost(page) => Err(published.lost(page)),
-                _ if is_beyond(row.place()) => Ok(None),
+                _ if is_beyond(row.sort_key()) => Ok(None),
                 ScanItem::Damaged { table, key, .. } => Err(published.damaged(table, key)),
-                ScanItem::Whole(..) if rows.len() >= PART_BYTES => Ok(Some(last.clone())),
-                ScanItem::Whole(row_key, value) => {
+                ScanItem::Intact(..) if rows.len() >= PART_BYTES => Ok(Some(last.clone())),
+                ScanItem::Intact(row_key, value) => {
                     if split_row_key(row_key)
                         .is_some_and(|(table, key)| is_copied(published, table, key))
                     {

@@ -127,7 +127,7 @@ fn queued_writes_are_seen_by_plans_and_not_by_snapshots() {
 }
 
 #[test]
-fn an_answer_that_rests_on_a_queued_write_waits_for_its_sync() {
+fn a_result_that_depends_on_a_queued_write_waits_for_its_sync() {
     let (folder, _store, database, table) = open(small());
     folder.close();
     let (answers, answered) = mpsc::channel();
@@ -172,7 +172,7 @@ fn an_answer_that_rests_on_a_queued_write_waits_for_its_sync() {
 }
 
 #[test]
-fn when_a_sync_fails_everybody_waiting_hears_of_it() {
+fn a_failed_sync_fails_all_waiters() {
     let (folder, _store, database, table) = open(small());
     put(&database, table, b"before", b"1");
     folder.close();
@@ -346,7 +346,7 @@ fn a_thread_can_submit_more_than_fits_memory_before_it_waits() {
 
 /// A leader that panicked left its group as being written, and all other writers waited for ever.
 #[test]
-fn when_the_leader_panics_everybody_waiting_hears_of_it() {
+fn a_panicking_leader_fails_all_waiters() {
     let (folder, _store, database, table) = open(small());
     put(&database, table, b"before", b"1");
     folder.close();

@@ -7,7 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::catalog::NEXT_TABLE_KEY;
 use crate::ids::{LogIndex, Progress, Sequence, Stream, TableId};
-use crate::metadata::{APPLIED_KEY, FORMAT_KEY, LOG_KEY, NAME_KEY, progress_rows, read_place};
+use crate::metadata::{
+    APPLIED_KEY, FORMAT_KEY, NAME_KEY, WAL_POSITION_KEY, decode_wal_position, progress_rows,
+};
 use crate::rows::{split_row_key, to_row_key};
 use crate::write_set::{Effect, Writes};
 
@@ -16,24 +18,24 @@ const SKIPPED: u64 = 1 << 32;
 
 /// The relation of the new file to the WAL.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Onward {
+pub(super) enum WalContinuation {
     /// The old file was closed cleanly, and needs no WAL.
-    Here,
+    Clean,
     /// The WAL is replayed onto it.
-    InLog,
+    Replay,
     /// The WAL or the position in it is lost, so numbering skips ahead.
-    Behind,
+    SkipAhead,
 }
 
 /// The system rows by key, each with whether it is certainly the latest version.
 #[derive(Default)]
-pub(super) struct OwnRows(BTreeMap<Vec<u8>, (bool, Vec<u8>)>);
+pub(super) struct SystemRows(BTreeMap<Vec<u8>, (bool, Vec<u8>)>);
 
 fn number(bytes: &[u8]) -> Option<u32> {
     bytes.try_into().ok().map(u32::from_be_bytes)
 }
 
-impl OwnRows {
+impl SystemRows {
     /// Adds a row. Their numbers only grow, so the greatest stale version is the latest.
     pub(super) fn take(&mut self, row_key: &[u8], value: &[u8], is_certain: bool) {
         let known = self.0.entry(row_key.to_vec()).or_default();
@@ -66,14 +68,18 @@ impl OwnRows {
 
     /// Returns whether the file's WAL position is certain.
     pub(super) fn is_progress_known(&self) -> bool {
-        let mut rows = [LOG_KEY, APPLIED_KEY].into_iter().map(|key| self.meta(key));
+        let mut rows = [WAL_POSITION_KEY, APPLIED_KEY]
+            .into_iter()
+            .map(|key| self.meta(key));
         rows.all(|row| row.is_some_and(|(is_certain, _)| *is_certain))
     }
 
     /// Returns the progress rows for a file whose WAL position is lost.
     fn skipped_progress(&self) -> Writes {
-        let place = self.meta(LOG_KEY).and_then(|(_, place)| read_place(place));
-        let [_, records, index] = place.unwrap_or_default();
+        let position = self
+            .meta(WAL_POSITION_KEY)
+            .and_then(|(_, position)| decode_wal_position(position));
+        let [_, records, index] = position.unwrap_or_default();
         let sequence = self.meta(APPLIED_KEY);
         let sequence = sequence.and_then(|(_, sequence)| Some(*sequence.first_chunk()?));
         let sequence = sequence.map_or(0, u64::from_be_bytes);
@@ -126,14 +132,14 @@ impl OwnRows {
         database: &str,
         names: &BTreeMap<TableId, String>,
         found: impl Iterator<Item = TableId>,
-        onward: Onward,
+        continuation: WalContinuation,
     ) -> Writes {
         let mut writes = Writes::default();
         let others = |table| table != TableId::DROPPED && !is_catalog(table);
         for (table, key, value) in self.rows().filter(|(table, ..)| others(*table)) {
             writes.put(table, key, value);
         }
-        if onward == Onward::Behind {
+        if continuation == WalContinuation::SkipAhead {
             for (table, rows) in self.skipped_progress().tables() {
                 for (key, effect) in rows {
                     writes.set(table, key.clone(), effect.clone());
@@ -150,7 +156,7 @@ impl OwnRows {
             writes.put(id.scope().catalog_table(), name.as_bytes(), &id.to_bytes());
             count(*id);
         }
-        let is_logged = |id| onward == Onward::InLog && self.is_later(id);
+        let is_logged = |id| continuation == WalContinuation::Replay && self.is_later(id);
         for id in found.filter(|id| !names.contains_key(id) && !is_logged(*id)) {
             writes.put(TableId::DROPPED, &id.to_bytes(), &[]);
             count(id);

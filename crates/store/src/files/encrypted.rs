@@ -5,14 +5,14 @@ use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use super::{DELETED_FILE, Files};
+use super::{DELETED_FILE, DatabaseFiles};
 use crate::encryption;
 use crate::encryption::MasterKeys;
 use crate::error::Error;
 use crate::fs::{Backing, DATA_FILE, OpenMode};
 use crate::wal::Record;
 
-impl Files {
+impl DatabaseFiles {
     /// Wraps a file for decryption if it is encrypted.
     pub(super) fn decrypted(
         &self,
@@ -104,13 +104,13 @@ impl Files {
     }
 
     /// Returns false if one of the two copies of the data key is damaged.
-    pub(crate) fn has_whole_key(&self) -> Result<bool, Error> {
+    pub(crate) fn has_intact_key(&self) -> Result<bool, Error> {
         if !self.is_encrypted() {
             return Ok(true);
         }
         let path = self.path(DATA_FILE);
         let file = self.io("open", &path, self.folder.open(&path, OpenMode::Read))?;
-        let is_whole = self.keys()?.is_file_whole(&*file);
+        let is_whole = self.keys()?.has_intact_key(&*file);
         is_whole.map_err(|source| self.key_error("read", &path, source))
     }
 

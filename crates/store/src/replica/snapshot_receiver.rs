@@ -6,14 +6,14 @@
 use std::ops::Bound;
 use std::sync::Arc;
 
-use super::part::{BlockHash, Part, push_pair};
+use super::snapshot_format::{BlockHash, Part, push_pair};
 use super::{CopiedState, Replica};
-use crate::btree::{Cursor, Engine, PackedTables};
+use crate::btree::{BTreeFile, Cursor, PackedTables};
 use crate::error::Error;
-use crate::files::Files;
+use crate::files::DatabaseFiles;
 use crate::ids::{Progress, Stream, TableId};
-use crate::metadata::{ENTRIES_KEY, NAME_KEY, progress_rows};
-use crate::raft_log::{EntryId, RaftLog, Receiving};
+use crate::metadata::{NAME_KEY, RAFT_LOG_KEY, progress_rows};
+use crate::raft_log::{EntryId, IncomingSnapshot, RaftLog};
 use crate::rows::{Direction, split_row_key};
 use crate::store::Store;
 use crate::sync::lock;
@@ -29,12 +29,12 @@ const COMMIT_BYTES: usize = 4 << 20;
 pub struct ReceivedCopy {
     database: String,
     state: CopiedState,
-    files: Files,
+    files: DatabaseFiles,
     /// The Raft log of the database to replace, and its last entry at the start.
-    entries: Arc<RaftLog>,
+    raft_log: Arc<RaftLog>,
     last_entry: EntryId,
     /// None when it is closed.
-    fresh: Option<Arc<Engine>>,
+    fresh: Option<Arc<BTreeFile>>,
     /// Whether the file is of use to another attempt.
     is_kept: bool,
     /// The last key that has a digest, until all have one.
@@ -143,16 +143,16 @@ impl ReceivedCopy {
 
 impl Drop for ReceivedCopy {
     fn drop(&mut self) {
-        let mut left = Receiving::Nothing;
+        let mut left = IncomingSnapshot::Nothing;
         if self.fresh.take().is_some() {
             let _ = self.files.close(false, false);
-            if self.is_kept && !self.entries.contains(self.state.last) {
-                left = Receiving::Interrupted(self.last_entry);
+            if self.is_kept && !self.raft_log.contains(self.state.last) {
+                left = IncomingSnapshot::Interrupted(self.last_entry);
             } else {
-                self.files.remove_copy();
+                self.files.remove_snapshot();
             }
         }
-        *lock(&self.entries.receiving) = left;
+        *lock(&self.raft_log.incoming) = left;
     }
 }
 
@@ -173,37 +173,40 @@ impl Store {
     ///
     /// Those of [`replica`](Self::replica) and of writing, and [`Error::CopyUnderWay`].
     pub fn receive(&self, name: &str, state: CopiedState) -> Result<ReceivedCopy, Error> {
-        let Replica { inner, entries, .. } = self.replica(name)?;
+        let Replica {
+            inner, raft_log, ..
+        } = self.replica(name)?;
         let database = name.to_owned();
         // All incoming snapshots of a database use one file name.
-        let before = std::mem::replace(&mut *lock(&entries.receiving), Receiving::UnderWay);
-        if before == Receiving::UnderWay {
+        let before =
+            std::mem::replace(&mut *lock(&raft_log.incoming), IncomingSnapshot::InProgress);
+        if before == IncomingSnapshot::InProgress {
             return Err(Error::CopyUnderWay { database });
         }
         let mut received = ReceivedCopy {
             database,
             state,
-            files: self.shared.files(name),
-            last_entry: entries.last(),
-            entries,
+            files: self.registry.files(name),
+            last_entry: raft_log.last(),
+            raft_log,
             fresh: None,
             is_kept: false,
             compared: None,
             parts: Vec::new(),
             parts_bytes: 0,
-            is_packed: self.shared.options.is_packed,
+            is_packed: self.registry.options.is_packed,
             packed: PackedTables::default(),
             done_bytes: 0,
         };
         let is_encrypted = state.is_encrypted || inner.files.is_encrypted();
         if state.last != EntryId::default()
-            && let Some(fresh) = received.files.open_copy(is_encrypted)
+            && let Some(fresh) = received.files.open_snapshot(is_encrypted)
         {
             received.fresh = Some(fresh);
             received.compared = Some(Vec::new());
             received.is_kept = true;
         } else {
-            received.fresh = Some(received.files.create_copy(is_encrypted)?);
+            received.fresh = Some(received.files.create_snapshot(is_encrypted)?);
         }
         Ok(received)
     }
@@ -218,24 +221,24 @@ impl Store {
     pub fn install(&self, mut received: ReceivedCopy) -> Result<(), Error> {
         let name = received.database.clone();
         let inner = self.database(&name)?.inner;
-        let is_the_same = |entries: &&Arc<RaftLog>| Arc::ptr_eq(entries, &received.entries);
-        let Some(entries) = inner.raft_log().filter(is_the_same) else {
+        let is_the_same = |raft_log: &&Arc<RaftLog>| Arc::ptr_eq(raft_log, &received.raft_log);
+        let Some(raft_log) = inner.raft_log().filter(is_the_same) else {
             return Err(Error::DatabaseNotFound(name));
         };
-        let slot = self.shared.slot(&name)?;
+        let slot = self.registry.slot(&name)?;
         let mut slot = lock(&slot);
-        self.shared.check_open()?;
+        self.registry.check_open()?;
         received.is_kept = false;
         if let Some(fresh) = &received.fresh {
-            write_end(fresh, &name, received.state, &entries.saved())?;
+            write_end(fresh, &name, received.state, &raft_log.saved())?;
         }
         received.files.close(false, true)?;
-        received.files.renew_copy_key()?;
+        received.files.renew_snapshot_key()?;
         received.fresh = None;
-        entries.end();
+        raft_log.end();
         // Nothing of the old file is needed, so it does not matter if the disk has no room for closing it.
         let _ = inner.close(Stop::Closed);
-        received.files.adopt_copy()?;
+        received.files.install_snapshot()?;
         inner.forget_streams();
         *slot = None;
         Ok(())
@@ -244,10 +247,10 @@ impl Store {
 
 /// Writes the file's own metadata, including Raft's hard state.
 fn write_end(
-    fresh: &Engine,
+    fresh: &BTreeFile,
     database: &str,
     state: CopiedState,
-    group: &[u8],
+    hard_state: &[u8],
 ) -> Result<(), Error> {
     let progress = Progress {
         records: 0,
@@ -256,7 +259,11 @@ fn write_end(
     };
     let mut writes = progress_rows(Stream::pick(), progress);
     writes.put(TableId::META, NAME_KEY, database.as_bytes());
-    let entries = Stream::pick().0.to_be_bytes();
-    writes.put(TableId::NODE_META, ENTRIES_KEY, &[&entries, group].concat());
+    let raft_log = Stream::pick().0.to_be_bytes();
+    writes.put(
+        TableId::NODE_META,
+        RAFT_LOG_KEY,
+        &[&raft_log, hard_state].concat(),
+    );
     fresh.write(&writes).map(drop)
 }

@@ -5,7 +5,7 @@ use crate::btree::page::{BLOCK_BYTES, BRANCH, Branch, FREE_LIST, PACKED};
 
 /// A page of a file.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct PagePlace {
+pub(crate) struct PageLocation {
     pub(crate) kind: &'static str,
     pub(crate) offset: usize,
     pub(crate) bytes: usize,
@@ -13,9 +13,9 @@ pub(crate) struct PagePlace {
 
 impl Scan<'_> {
     /// Returns all live pages.
-    pub(crate) fn places(&self) -> Vec<PagePlace> {
+    pub(crate) fn page_map(&self) -> Vec<PageLocation> {
         let commit = self.commit.unwrap();
-        let (mut pending, mut places) = (
+        let (mut pending, mut page_map) = (
             vec![commit.root.unwrap(), commit.free_list.unwrap()],
             Vec::new(),
         );
@@ -36,12 +36,12 @@ impl Scan<'_> {
                 _ if crate::btree::leaf::Leaf::new(&page).len == 1 => "long value",
                 _ => "leaf",
             };
-            places.push(PagePlace {
+            page_map.push(PageLocation {
                 kind,
                 offset: usize::try_from(at.block).unwrap() * BLOCK_BYTES,
                 bytes: page.len(),
             });
         }
-        places
+        page_map
     }
 }
