@@ -74,8 +74,8 @@ async fn poll(state: &Weak<ServerState>) -> Option<()> {
         if round == POLLS_PER_SWEEP {
             // The leader expires the sessions of lost nodes, and those older than the cluster.
             let is_up = |node| status.nodes.get(&node).is_some_and(|node| node.is_up);
-            let is_orphan = |node| status.leader == Some(status.node) && !is_up(node);
-            if let Err(error) = state.resuming.sweep(status.node, is_orphan).await {
+            let is_lost = |node| status.leader == Some(status.node) && !is_up(node);
+            if let Err(error) = state.sessions.sweep(status.node, is_lost).await {
                 tracing::debug!(%error, "sessions that have ended stay");
             }
         }

@@ -5,8 +5,7 @@ use bonsaidb_core::schema::{Qualified, Schema, SchemaName, Schematic};
 #[cfg(feature = "acme")]
 use crate::acme::AcmeAccount;
 use crate::certificates::{TlsCertificate, V05Certificates};
-use crate::resuming::StoredSession;
-use crate::web_session::WebSession;
+use crate::sessions::{StoredSession, WebSession};
 
 /// The name of the internal database, which is hidden from clients.
 pub const HOSTED: &str = "_hosted";

@@ -43,14 +43,14 @@ mod metrics;
 mod outcomes;
 mod quota;
 mod registry;
-mod resuming;
 mod server;
 mod service;
+mod sessions;
 mod shutdown;
 mod signals;
 mod state;
 mod sync;
-mod web_session;
+
 mod write_alarm;
 
 #[cfg(feature = "acme")]

@@ -18,13 +18,13 @@ use crate::certificates::Certificates;
 use crate::cluster::{Cluster, Selector};
 use crate::hosted::{HOSTED, Hosted};
 #[cfg(feature = "http")]
-use crate::http::WebSessions;
+use crate::http::{Setup, Tickets};
 use crate::login_limiter::LoginLimiter;
 use crate::metrics::Metrics;
 use crate::outcomes::Outcomes;
 use crate::quota::Quotas;
 use crate::registry::{Clients, UnprovenConnections};
-use crate::resuming::Resuming;
+use crate::sessions::SessionStore;
 use crate::shutdown::Shutdown;
 use crate::write_alarm::WriteAlarm;
 
@@ -61,10 +61,12 @@ pub struct ServerState {
     pub(crate) hosted: bonsaidb_local::AsyncDatabase,
     pub(crate) clients: Clients,
     pub unproven: UnprovenConnections,
-    pub(crate) resuming: Resuming,
+    pub sessions: SessionStore,
     pub login_limiter: LoginLimiter,
     #[cfg(feature = "http")]
-    pub(crate) web: WebSessions,
+    pub(crate) tickets: Tickets,
+    #[cfg(feature = "http")]
+    pub(crate) setup: Setup,
     #[cfg(feature = "gateway")]
     pub(crate) live: Live,
     #[cfg(feature = "gateway")]
@@ -102,19 +104,18 @@ impl ServerState {
         let name = &options.server_name;
         let read_hosted = || async {
             let hosted = storage.create_database::<Hosted>(HOSTED, true).await?;
-            let resuming = Resuming::open(hosted.clone(), node).await?;
+            let sessions = SessionStore::open(&storage, &hosted, node).await?;
             let certificates = Certificates::open(hosted.clone(), &storage, name).await?;
-            Ok::<_, Error>((hosted, resuming, Arc::new(certificates)))
+            Ok::<_, Error>((hosted, sessions, Arc::new(certificates)))
         };
         #[cfg(feature = "cluster")]
         let read_hosted = || cluster.when_available(read_hosted);
         #[cfg_attr(
-            not(any(feature = "acme", feature = "cluster", feature = "http")),
+            not(any(feature = "acme", feature = "cluster")),
             allow(unused_variables)
         )]
-        let (hosted, resuming, certificates) = read_hosted().await?;
-        #[cfg(feature = "http")]
-        let web = WebSessions::new(storage.clone(), hosted.clone()).await;
+        let (hosted, sessions, certificates) = read_hosted().await?;
+
         #[cfg(feature = "acme")]
         let acme = Acme::new(options.acme, Arc::clone(&certificates), hosted.clone())?;
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
@@ -133,10 +134,12 @@ impl ServerState {
             hosted,
             clients: Clients::default(),
             unproven: UnprovenConnections::default(),
-            resuming,
+            sessions,
             login_limiter: LoginLimiter::default(),
             #[cfg(feature = "http")]
-            web,
+            tickets: Tickets::default(),
+            #[cfg(feature = "http")]
+            setup: Setup::default(),
             #[cfg(feature = "gateway")]
             live: crate::live::answers(storage.clone(), state.clone()),
             #[cfg(feature = "gateway")]

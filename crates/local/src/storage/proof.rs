@@ -38,6 +38,29 @@ struct Password {
 }
 
 impl Proof {
+    /// Returns the fingerprint of a user's password hash, or 0 without a password.
+    #[must_use]
+    pub fn password_fingerprint(user: &User) -> u128 {
+        let hash = user.argon_hash.as_ref();
+        hash.map_or(0, |hash| fingerprint(hash.as_str()))
+    }
+
+    /// Returns whether the session has replaced the password hash that it logged in with.
+    #[must_use]
+    pub fn has_changed_password(&self) -> bool {
+        self.password.is_some_and(|one| one.hash != one.next)
+    }
+
+    /// Returns a proof that is valid while `user` has the password with the fingerprint `hash`.
+    #[must_use]
+    pub fn of_password_fingerprint(user: u64, hash: u128) -> Self {
+        let next = hash;
+        Self {
+            password: Some(Password { user, hash, next }),
+            ..Self::default()
+        }
+    }
+
     #[cfg(feature = "token-authentication")]
     pub(super) fn of_token(id: u64, token: &AuthenticationToken) -> Self {
         Self {
@@ -51,7 +74,7 @@ impl Proof {
     /// It counts while the user has the hash of now, or `next`.
     #[cfg(feature = "password-hashing")]
     pub(super) fn of_password(id: u64, user: &User, next: Option<&str>) -> Self {
-        let hash = password_of(user);
+        let hash = Self::password_fingerprint(user);
         let password = Password {
             user: id,
             hash,
@@ -81,18 +104,14 @@ impl Proof {
             return Ok(true);
         };
         let user = User::get(&user, admin)?;
-        Ok(user.is_some_and(|user| [hash, next].contains(&password_of(&user.contents))))
+        Ok(user
+            .is_some_and(|user| [hash, next].contains(&Self::password_fingerprint(&user.contents))))
     }
 }
 
 /// Whether there is an expiry, and the clock has reached it.
 pub(super) fn has_passed(expiry: Option<Duration>) -> bool {
     expiry.is_some_and(|expiry| UNIX_EPOCH.elapsed().is_ok_and(|now| now >= expiry))
-}
-
-fn password_of(user: &User) -> u128 {
-    let hash = user.argon_hash.as_ref();
-    hash.map_or(0, |hash| fingerprint(hash.as_str()))
 }
 
 fn fingerprint(hash: &str) -> u128 {

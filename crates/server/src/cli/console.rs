@@ -88,7 +88,7 @@ impl<B: Backend> Serve<B> {
             },
         };
 
-        let Some(secret) = server.state().web.await_first().await? else {
+        let Some(secret) = server.http().await_first().await? else {
             eprintln!("The console is at {host}/admin/");
             return Ok(());
         };

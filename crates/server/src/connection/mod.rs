@@ -319,9 +319,9 @@ impl Connection {
             task.abort();
         }
         drop(subscribers);
-        server
-            .resuming
-            .disconnected(self.number, secrets.into_values());
+        for secret in secrets.values() {
+            server.sessions.detach(self.number, secret);
+        }
         server
             .clients
             .remove(self.number, self.identity.get(), &self.close_signal);

@@ -1,7 +1,5 @@
 //! The sessions of one connection: login, resumption and logout. Their numbers are local to the connection.
 
-use std::iter::once;
-
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::HasSession;
 use bonsaidb_local::AsyncStorage;
@@ -53,22 +51,8 @@ impl Connection {
 
     /// Returns what acts for the session of a secret, unless its token or its password does not count any more.
     pub(super) async fn resume(&self, secret: &Secret) -> Result<AsyncStorage, Error> {
-        let state = &self.server.state;
-        if let Some(node) = state.node_id() {
-            state.resuming.fetch(node, secret).await?;
-        }
-        let kept = state.resuming.resume(secret, self.number);
-        let (identity, proof) = kept.ok_or(Error::InvalidCredentials)?;
-        let storage = state.storage.to_blocking();
-        match bonsaidb_local::run_blocking(move || storage.resume_session(&identity, proof)).await {
-            Ok(storage) => Ok(storage.into_async()),
-            Err(error) if error.is_unavailable() => Err(error),
-            Err(_) => {
-                // No connection has it, so none would tell of its end.
-                state.resuming.disconnected(self.number, once(*secret));
-                Err(Error::InvalidCredentials)
-            }
-        }
+        let (sessions, node) = (&self.server.state.sessions, self.server.state.node_id());
+        sessions.resume(node, self.number, secret).await
     }
 
     /// Gives requests a session that acts as `storage` does. One that goes on has its secret already.
@@ -83,12 +67,8 @@ impl Connection {
         let secret = if let Some(secret) = secret {
             secret
         } else {
-            let state = &self.server.state;
-            let proof = storage.as_blocking().proof();
-            state
-                .resuming
-                .keep(state.node_id(), self.number, &session, proof)
-                .await?
+            let (sessions, node) = (&self.server.state.sessions, self.server.state.node_id());
+            sessions.attach(node, self.number, &storage).await?
         };
         let mut state = self.lock();
         limits::check_handles(state.secrets.len(), "sessions")?;
@@ -108,7 +88,7 @@ impl Connection {
         let ended = self.client.sessions().remove(&number);
         let secret = self.lock().secrets.remove(&number);
         if let Some(secret) = secret {
-            self.server.state.resuming.forget(&secret).await;
+            self.server.state.sessions.log_out(&secret).await;
         }
         let session = ended.and_then(|storage| storage.session().cloned());
         if let Some(session) = session {

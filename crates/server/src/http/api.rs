@@ -144,7 +144,10 @@ impl Http {
                 "too many requests without a login are open: try again",
             )
         })??;
-        let answered = with_quota(with_session(answered, asking.known.as_ref(), state), meter)?;
+        let answered = with_quota(
+            with_session(answered, asking.session.as_ref(), state),
+            meter,
+        )?;
         Ok(body::response(answered, quota, Some(&state.shutdown)))
     }
 }

@@ -3,7 +3,7 @@
 use hyper::header::{self, HeaderMap};
 
 use super::host::is_local;
-use crate::web_session::LASTS;
+use crate::sessions::WEB_SESSION_LIFETIME;
 
 /// The cookie of a host.
 #[derive(Clone, Debug)]
@@ -39,7 +39,7 @@ impl Cookie {
 
     /// The header that has a browser keep a value.
     pub fn set(&self, value: &str) -> String {
-        self.header(value, LASTS.as_secs())
+        self.header(value, WEB_SESSION_LIFETIME.as_secs())
     }
 
     /// The header that has a browser forget it.

@@ -5,6 +5,7 @@ use std::net::IpAddr;
 
 use async_trait::async_trait;
 use bonsaidb_core::Error;
+use bonsaidb_core::admin::User;
 use bonsaidb_core::connection::{
     AsyncStorageConnection, Authentication, HasSession, Identity, SensitiveString,
 };
@@ -15,9 +16,10 @@ use hyper::header::{self, HeaderMap};
 use super::Http;
 use super::cookie::Cookie;
 use super::origin::Site;
-use super::sessions::Known;
+use super::tickets::random_secret;
 use super::visitor::Visitor;
 use crate::login_limiter::counted_address;
+use crate::sessions::BearerSession;
 
 /// What a request was proven with, and what it can be answered with.
 pub(super) struct Asking<'a> {
@@ -28,7 +30,7 @@ pub(super) struct Asking<'a> {
     cookie: Cookie,
     is_by_ticket: bool,
     /// None for strangers.
-    pub known: Option<Known>,
+    pub session: Option<BearerSession>,
 }
 
 impl<'a> Asking<'a> {
@@ -47,25 +49,27 @@ impl<'a> Asking<'a> {
         if has_credentials {
             http.check_privacy(visitor)?;
         }
-        let (sessions, anonymous) = (&http.server.state.web, visitor.client.anonymous());
-        let known = if let Some(bearer) = bearer {
+        let (sessions, anonymous) = (&http.server.state.sessions, visitor.client.anonymous());
+        let session = if let Some(bearer) = bearer {
             let text = bearer.to_str().unwrap_or_default();
             let (scheme, token) = text.split_once(' ').unwrap_or_default();
             if !scheme.eq_ignore_ascii_case("bearer") {
                 let detail = "write `Authorization: Bearer`, and a token behind it";
                 return Err(Problem::new(401, "invalid-credentials", detail));
             }
-            let found = sessions.find(anonymous, token.trim()).await?;
+            let found = sessions.find_bearer(anonymous, token.trim()).await?;
             if found.is_none() {
                 anonymous.as_blocking().count_refused_login();
             }
             Some(found.ok_or_else(|| refused("the token is wrong, was deleted, or has expired"))?)
         } else if let Some(ticket) = ticket {
-            let found = sessions.take_ticket(ticket).await?;
-            Some(found.ok_or_else(|| refused("the ticket was used, or is too old"))?)
+            match http.server.state.tickets.redeem(ticket) {
+                Some(session) if sessions.is_valid(&session).await? => Some(session),
+                _ => return Err(refused("the ticket was used, or is too old")),
+            }
         } else if let Some(secret) = of_cookie {
             // A session that is over leaves a stranger, who can log in.
-            sessions.find(anonymous, secret).await?
+            sessions.find_bearer(anonymous, secret).await?
         } else {
             None
         };
@@ -75,63 +79,59 @@ impl<'a> Asking<'a> {
             address: counted_address(http.address(visitor, headers)),
             cookie,
             is_by_ticket: bearer.is_none() && ticket.is_some(),
-            known,
+            session,
         })
     }
 
     /// What the request may do.
     pub fn storage(&self) -> &AsyncStorage {
-        let known = self.known.as_ref().map(|known| &known.storage);
-        known.unwrap_or_else(|| self.visitor.client.anonymous())
+        let session = self.session.as_ref().map(|session| &session.storage);
+        session.unwrap_or_else(|| self.visitor.client.anonymous())
     }
 
-    async fn log_in_as(
+    async fn check_password(
         &self,
         username: &str,
         password: SensitiveString,
-    ) -> Result<LoggedIn, Problem> {
+    ) -> Result<AsyncStorage, Problem> {
         let http = self.http;
         http.check_privacy(self.visitor)?;
         let anonymous = self.visitor.client.anonymous();
-        let web = &http.server.state.web;
+
         if self.address.is_none() && self.visitor.is_of_router {
             static UNKNOWN: std::sync::Once = std::sync::Once::new();
             UNKNOWN.call_once(|| tracing::warn!("the router does not tell the addresses of clients, so a guesser can delay the owner of an account: serve it with `into_make_service_with_connect_info::<SocketAddr>()`"));
         }
         let password = Authentication::password(username, password)?;
-        let permits = &http.server.state.login_limiter;
-        let begun = match permits
-            .authenticate(self.address, anonymous, password)
-            .await
-        {
-            Ok(storage) => web.begin(storage).await,
-            Err(error) => Err(error),
-        };
-
-        let (token, known) = begun.map_err(|error| match error {
+        let limiter = &http.server.state.login_limiter;
+        let login = limiter.authenticate(self.address, anonymous, password);
+        login.await.map_err(|error| match error {
             Error::InvalidCredentials => {
                 tracing::warn!(address = ?self.address, "a login has failed");
                 refused("the name or the password is wrong")
             }
 
             error => error.into(),
-        })?;
-        self.welcome(username, token, &known).await
+        })
     }
 
     /// Begins a session of a user who has just proven to be that.
     async fn log_in_again(&self, username: &str, id: u64) -> Result<LoggedIn, Problem> {
-        let (token, known) = self.http.server.state.web.begin_as(id).await?;
-        self.welcome(username, token, &known).await
+        let login = User::assume_identity_async(id, &self.http.server.state.storage).await?;
+        self.create_session(username, login).await
     }
 
-    async fn welcome(
+    async fn create_session(
         &self,
         username: &str,
-        token: SensitiveString,
-        known: &Known,
+        login: AsyncStorage,
     ) -> Result<LoggedIn, Problem> {
-        if let Some(session) = known.storage.session() {
+        let sessions = &self.http.server.state.sessions;
+        let token = SensitiveString(sessions.create_bearer(&login, &random_secret()?).await?);
+        let created = sessions
+            .find_bearer(self.visitor.client.anonymous(), &token)
+            .await?;
+        if let Some(session) = created.ok_or(Error::InvalidCredentials)?.storage.session() {
             let client = &self.visitor.client;
             self.http.server.notify_authenticated(client, session).await;
         }
@@ -161,11 +161,17 @@ impl Http {
 #[async_trait]
 impl Logins for Asking<'_> {
     async fn log_in(&self, username: &str, password: SensitiveString) -> Result<LoggedIn, Problem> {
-        self.log_in_as(username, password).await
+        let login = self.check_password(username, password).await?;
+        self.create_session(username, login).await
     }
 
     async fn awaits_first(&self) -> bool {
-        self.http.server.state.web.awaits_first().await
+        self.http
+            .server
+            .state
+            .setup
+            .is_pending(&self.http.server.state.storage)
+            .await
     }
 
     async fn log_in_first(
@@ -175,8 +181,11 @@ impl Logins for Asking<'_> {
         password: SensitiveString,
     ) -> Result<LoggedIn, Problem> {
         self.http.check_privacy(self.visitor)?;
-        let web = &self.http.server.state.web;
-        let created = web.create_first(secret, username, password).await?;
+        let (setup, storage) = (
+            &self.http.server.state.setup,
+            &self.http.server.state.storage,
+        );
+        let created = setup.complete(storage, secret, username, password).await?;
         let Some(id) = created else {
             let detail = "the link does not count any more: it works once, for 30 minutes, and as long as there are no users; without any, starting the server again gives another one";
             return Err(Problem::new(403, "link-expired", detail));
@@ -194,25 +203,30 @@ impl Logins for Asking<'_> {
         let Some(Identity::User { id, username }) = identity else {
             return Err(refused("log in as a user before"));
         };
-        self.log_in_as(username, present).await?;
+        drop(self.check_password(username, present).await?);
         let storage = &self.http.server.state.storage;
         storage.set_user_password(*id, new).await?;
         self.log_in_again(username, *id).await
     }
 
     async fn log_out(&self) -> Result<String, Problem> {
-        if let Some(known) = &self.known {
-            self.http.server.state.web.end(known).await?;
+        if let Some(session) = &self.session {
+            self.http
+                .server
+                .state
+                .sessions
+                .log_out_bearer(session)
+                .await?;
         }
         Ok(self.cookie.clear())
     }
 
     fn ticket(&self) -> Result<String, Problem> {
         // A chain of tickets would turn one that has leaked from an address into a login.
-        let known = self.known.clone().filter(|_| !self.is_by_ticket);
-        let known =
-            known.ok_or_else(|| refused("log in before: a ticket does not get another one"))?;
-        let ticket = self.http.server.state.web.give_ticket(known)?;
+        let session = self.session.clone().filter(|_| !self.is_by_ticket);
+        let session =
+            session.ok_or_else(|| refused("log in before: a ticket does not get another one"))?;
+        let ticket = self.http.server.state.tickets.issue(session)?;
         ticket.ok_or_else(|| {
             Problem::new(
                 429,

@@ -100,7 +100,7 @@ impl Http {
             let asking = asked.await?;
             let answered = all(&self.server, asking.storage()).await;
             answered.map_err(|problem| match problem.status {
-                403 if asking.known.is_none() => Problem {
+                403 if asking.session.is_none() => Problem {
                     status: 401,
                     detail: format!("log in: {}", problem.detail),
                     ..problem

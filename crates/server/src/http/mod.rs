@@ -11,10 +11,11 @@ mod logins;
 mod metrics;
 mod origin;
 mod proxies;
-mod sessions;
 mod settings;
+mod setup;
 mod stream;
 mod streaming_body;
+mod tickets;
 mod visitor;
 mod write_timeout;
 
@@ -36,10 +37,10 @@ pub use self::body::HttpBody;
 use self::body::{Incoming, RequestBody};
 use self::origin::Site;
 pub use self::proxies::TrustedProxies;
-pub(crate) use self::sessions::WebSessions;
 use self::settings::Settings;
 pub use self::settings::parse_origin;
 use self::visitor::Visitor;
+pub(crate) use self::{setup::Setup, tickets::Tickets};
 use crate::handle::ServerHandle;
 use crate::listen::half_open::HalfOpen;
 use crate::listen::upgrade::upgrade;
@@ -93,7 +94,11 @@ impl Http {
     #[doc(hidden)]
     #[boxed]
     pub async fn await_first(&self) -> Result<Option<String>, bonsaidb_core::Error> {
-        self.server.state.web.await_first().await
+        self.server
+            .state
+            .setup
+            .begin(&self.server.state.storage)
+            .await
     }
 
     /// Sets the location of the backups that the console starts.

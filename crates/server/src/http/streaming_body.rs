@@ -6,14 +6,14 @@ use async_trait::async_trait;
 use bonsaidb_core::Error;
 use bonsaidb_gateway::{Body, Parts, Response};
 
-use super::sessions::Known;
 use crate::quota::{ConnectionPermit, Meter, Unsent};
+use crate::sessions::BearerSession;
 use crate::state::ServerState;
 
 /// A body whose parts are sent as long as the session goes on.
 struct SessionBoundBody {
     state: Arc<ServerState>,
-    known: Known,
+    session: BearerSession,
     parts: Box<dyn Parts>,
 }
 
@@ -22,12 +22,12 @@ impl Parts for SessionBoundBody {
     async fn next(&mut self) -> Result<Option<Vec<u8>>, Error> {
         let part = self.parts.next().await?;
         // It may have taken hours to come.
-        let goes_on = self.state.web.is_known(&self.known).await?;
+        let is_valid = self.state.sessions.is_valid(&self.session).await?;
         // A list that ends early must not look complete.
-        if part.is_some() && !goes_on && !self.parts.is_endless() {
+        if part.is_some() && !is_valid && !self.parts.is_endless() {
             return Err(Error::InvalidCredentials);
         }
-        Ok(part.filter(|_| goes_on))
+        Ok(part.filter(|_| is_valid))
     }
 
     fn is_endless(&self) -> bool {
@@ -38,17 +38,17 @@ impl Parts for SessionBoundBody {
 /// Has a response end when the session does.
 pub(super) fn with_session(
     response: Response,
-    known: Option<&Known>,
+    session: Option<&BearerSession>,
     state: &Arc<ServerState>,
 ) -> Response {
-    let (known, parts) = match (known, response.body) {
-        (Some(known), Body::Parts(parts)) => (known.clone(), parts),
+    let (session, parts) = match (session, response.body) {
+        (Some(session), Body::Parts(parts)) => (session.clone(), parts),
         (_, body) => return Response { body, ..response },
     };
     let state = Arc::clone(state);
     let body = Body::Parts(Box::new(SessionBoundBody {
         state,
-        known,
+        session,
         parts,
     }));
     Response { body, ..response }
