@@ -26,23 +26,23 @@ pub fn spawn_thread(work: Job) -> io::Result<JoinHandle<()>> {
 /// The threads that work in the background of one storage.
 #[derive(Default)]
 pub struct Jobs {
-    shared: Arc<Shared>,
-    long: Arc<Shared>,
+    pool: Arc<Pool>,
+    long: Arc<Pool>,
     threads_max: usize,
 }
 
 #[derive(Default)]
-struct Shared {
+struct Pool {
     /// Set once the storage is being closed.
     is_stopping: AtomicBool,
     /// Of the jobs that are due, the latest runs first.
     is_lifo: bool,
-    state: Latch<State>,
+    state: Latch<PoolState>,
     changed: Condvar,
 }
 
 #[derive(Default)]
-struct State {
+struct PoolState {
     /// The jobs by the time when they are due, and then in the order of their numbers.
     queue: BTreeMap<(Instant, u64), Job>,
     last_number: u64,
@@ -53,7 +53,7 @@ struct State {
 impl Jobs {
     pub fn new(threads_max: usize) -> Self {
         Self {
-            shared: Arc::default(),
+            pool: Arc::default(),
             long: Arc::default(),
             threads_max: threads_max.max(1),
         }
@@ -61,12 +61,12 @@ impl Jobs {
 
     /// Returns threads that take the latest job first, so that a burst does not delay the jobs behind it.
     pub fn lifo(threads_max: usize) -> Self {
-        let shared = Shared {
+        let pool = Pool {
             is_lifo: true,
-            ..Shared::default()
+            ..Pool::default()
         };
         Self {
-            shared: Arc::new(shared),
+            pool: Arc::new(pool),
             ..Self::new(threads_max)
         }
     }
@@ -74,7 +74,7 @@ impl Jobs {
     /// Fails once the storage is being closed. Work that takes long asks between its steps, in
     /// whatever thread it runs.
     pub fn check_open(&self) -> Result<(), Error> {
-        if self.shared.is_stopping() {
+        if self.pool.is_stopping() {
             return Err(store::Error::Closed.into());
         }
         Ok(())
@@ -87,7 +87,7 @@ impl Jobs {
 
     /// Runs `job` from `due` on, when a thread is free.
     pub fn spawn_at(&self, due: Instant, job: impl FnOnce() + Send + 'static) {
-        self.shared.enqueue(due, Box::new(job), self.threads_max);
+        self.pool.enqueue(due, Box::new(job), self.threads_max);
     }
 
     /// Runs a job that may take minutes. Such jobs have one thread of their own, so that they delay no others.
@@ -98,20 +98,13 @@ impl Jobs {
     /// Whether so many jobs are due that have not begun.
     pub fn has_waiting(&self, count: usize) -> bool {
         let due = ..=(Instant::now(), u64::MAX);
-        self.shared
-            .state
-            .lock()
-            .queue
-            .range(due)
-            .take(count)
-            .count()
-            == count
+        self.pool.state.lock().queue.range(due).take(count).count() == count
     }
 
     /// Drops the job that has waited longest, if `count` are due.
     pub fn shed_at(&self, count: usize) {
         if self.has_waiting(count) {
-            let oldest = self.shared.state.lock().queue.pop_first();
+            let oldest = self.pool.state.lock().queue.pop_first();
             drop(oldest); // Not under the lock.
         }
     }
@@ -119,12 +112,12 @@ impl Jobs {
     /// Drops what has not begun, and waits until what has begun is done or has
     /// [asked](Self::check_open).
     pub fn stop(&self) {
-        self.shared.stop();
+        self.pool.stop();
         self.long.stop();
     }
 }
 
-impl Shared {
+impl Pool {
     fn enqueue(self: &Arc<Self>, due: Instant, job: Job, threads_max: usize) {
         let mut state = self.state.lock();
         if self.is_stopping() {
@@ -134,8 +127,8 @@ impl Shared {
         let number = state.last_number;
         state.queue.insert((due, number), job);
         if state.idle == 0 && state.threads < threads_max {
-            let shared = Arc::clone(self);
-            match spawn_thread(Box::new(move || shared.work())) {
+            let pool = Arc::clone(self);
+            match spawn_thread(Box::new(move || pool.work())) {
                 Ok(_) => state.threads += 1,
                 // Without a thread the job waits for one of the others; without any, it is
                 // dropped: whatever runs here is caught up by the next query or open.
@@ -172,7 +165,7 @@ impl Shared {
         self.is_stopping.load(Ordering::Acquire)
     }
 
-    fn take_due(&self, state: &mut State) -> Option<Job> {
+    fn take_due(&self, state: &mut PoolState) -> Option<Job> {
         let mut due = state.queue.range(..=(Instant::now(), u64::MAX));
         let (key, _) = if self.is_lifo {
             due.next_back()

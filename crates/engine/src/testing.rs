@@ -14,7 +14,7 @@ use bonsaidb_store::{MemoryFolder, Options, Store};
 use crate::jobs::Jobs;
 use crate::options::KeyValuePersistence;
 use crate::progress::ProgressListener;
-use crate::transactions::kept::Retention;
+use crate::transactions::retention::Retention;
 use crate::{Access, Engine, EngineOptions, Error, Unrestricted, update_tables};
 
 #[derive(Clone)]

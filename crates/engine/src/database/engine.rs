@@ -212,7 +212,7 @@ impl Engine {
         }
         if !self.is_prepared() {
             let now = self.store.writes_of_others();
-            self.key_value.leave_memory()?;
+            self.key_value.disable_cache()?;
             update_replicated_tables(&self.store, &self.schematic)?;
             history::update(&self.store, self.options.keeps_history)?;
             self.replica.set_prepared(now);

@@ -12,7 +12,7 @@ use super::packing::{PLAIN, Packing, damaged};
 use crate::Error;
 
 /// Longer contents stand apart.
-pub(crate) const HERE_BYTES_MAX: usize = 32_000;
+pub(crate) const INLINE_BYTES_MAX: usize = 32_000;
 
 /// The length of a piece, with which a row takes 16 pages of the file unless the id is long.
 const PIECE_BYTES: usize = 65_000;
@@ -120,7 +120,7 @@ pub(crate) fn decode(
 ) -> Result<Vec<u8>, Error> {
     let contents = read_pieces(
         reader,
-        packing.apart,
+        packing.overflow,
         id,
         length,
         |piece, length, contents| {

@@ -70,15 +70,15 @@ impl Gap {
 
 /// The last id that was assigned below the greatest one. Places come in the order in which ids are tried.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Place {
+pub(super) struct FreeIdCursor {
     /// How often the last possible id was passed.
     round: u64,
     id: Option<DocumentId>,
 }
 
-impl Place {
+impl FreeIdCursor {
     pub fn read(plan: &Plan<'_>, collection: &Collection) -> Result<Self, Error> {
-        let Some(row) = plan.get(collection.meta, &collection.place_key)? else {
+        let Some(row) = plan.get(collection.meta, &collection.free_id_key)? else {
             let Gap { before: id, .. } = Gap::read(plan, collection)?;
             return Ok(Self { round: 0, id });
         };
@@ -92,7 +92,7 @@ impl Place {
     pub fn store(&self, plan: &mut Plan<'_>, collection: &Collection) {
         let id = self.id.as_deref().unwrap_or_default();
         let row = [&self.round.to_be_bytes(), id].concat();
-        plan.raise(collection.meta, collection.place_key.clone(), row);
+        plan.raise(collection.meta, collection.free_id_key.clone(), row);
     }
 
     /// Moves on to the next id that no document has. Returns nothing if all are taken.

@@ -124,7 +124,7 @@ impl IdAllocator {
     }
 
     /// Notes a new document's id that does not come from this allocator.
-    pub fn note_unreserved(&self, id: &DocumentId) {
+    pub fn record_unreserved(&self, id: &DocumentId) {
         let mut greatest = self.unreserved.lock();
         if greatest.as_ref() < Some(id) {
             *greatest = Some(id.clone());

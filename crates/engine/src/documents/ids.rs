@@ -9,12 +9,12 @@ use bonsaidb_core::document::DocumentId;
 use bonsaidb_store::{Direction, Plan, Read};
 
 use super::Collection;
-use super::free_ids::{Gap, Place};
+use super::free_ids::{FreeIdCursor, Gap};
 use super::id_allocator::Reservation;
 use crate::Error;
 
 #[derive(Default)]
-pub(crate) struct Ids {
+pub(crate) struct IdAssigner {
     reservation: Reservation,
     /// How many documents are pushed without an id.
     pub pushes: usize,
@@ -22,12 +22,12 @@ pub(crate) struct Ids {
     pushed: usize,
     /// Whether an earlier plan has assigned ids.
     is_retry: bool,
-    planned: Planned,
+    attempt: Attempt,
 }
 
 /// What is known of one plan.
 #[derive(Default)]
-struct Planned {
+struct Attempt {
     /// The greatest that was stored when the plan began, once that was read.
     stored: Option<DocumentId>,
     is_stored_read: bool,
@@ -36,16 +36,16 @@ struct Planned {
     /// The longest gap, once a document may have made a longer one.
     gap: Option<Gap>,
     /// The last id that was assigned below the greatest one, if any was.
-    place: Option<Place>,
+    cursor: Option<FreeIdCursor>,
 }
 
-impl Ids {
+impl IdAssigner {
     /// Begins another plan.
     pub fn rewind(&mut self) {
         self.reservation.rewind();
         self.is_retry |= self.pushed > 0;
         self.pushed = 0;
-        self.planned = Planned::default();
+        self.attempt = Attempt::default();
     }
 
     /// Gives back what was reserved for a transaction that failed.
@@ -65,7 +65,7 @@ impl Ids {
             plan.guard(collection.meta, &collection.gap_key);
         }
         let count = self.pushes.saturating_sub(self.pushed);
-        let greatest = self.planned.greatest_ever(plan, collection)?;
+        let greatest = self.attempt.greatest_ever(plan, collection)?;
         // A retry keeps its ids, so that it leaves no gap. Another leader may have assigned them.
         let kept = (self.is_retry && !is_replicated)
             .then(|| collection.ids.next_reserved(&mut self.reservation));
@@ -75,12 +75,12 @@ impl Ids {
         );
         let id = match next {
             Ok(id) => {
-                self.planned.greatest = self.planned.greatest.take().max(Some(id.clone()));
+                self.attempt.greatest = self.attempt.greatest.take().max(Some(id.clone()));
                 id
             }
             Err(error) if error.is_last_id() => {
-                let free = self.planned.next_free(plan, collection)?;
-                free.inspect(|id| collection.ids.note_unreserved(id))
+                let free = self.attempt.next_free(plan, collection)?;
+                free.inspect(|id| collection.ids.record_unreserved(id))
                     .ok_or(error)?
             }
             Err(error) => return Err(error),
@@ -96,34 +96,34 @@ impl Ids {
         collection: &Collection,
         id: &DocumentId,
     ) -> Result<(), Error> {
-        let planned = &mut self.planned;
-        if planned.greatest.as_ref() != Some(id) {
-            collection.ids.note_unreserved(id);
+        let attempt = &mut self.attempt;
+        if attempt.greatest.as_ref() != Some(id) {
+            collection.ids.record_unreserved(id);
         }
-        if planned.greatest.as_ref() >= Some(id) || !collection.ids.is_followed(id) {
+        if attempt.greatest.as_ref() >= Some(id) || !collection.ids.is_followed(id) {
             return Ok(());
         }
-        let greatest = planned.greatest_ever(plan, collection)?.cloned();
+        let greatest = attempt.greatest_ever(plan, collection)?.cloned();
         if greatest.as_ref() < Some(id) {
-            planned.note_gap(plan, collection, greatest.as_ref(), id)?;
-            planned.greatest = Some(id.clone());
+            attempt.record_gap(plan, collection, greatest.as_ref(), id)?;
+            attempt.greatest = Some(id.clone());
         }
         Ok(())
     }
 
     /// Plans what is stored of the ids themselves.
     pub fn finish(&self, plan: &mut Plan<'_>, collection: &Collection) {
-        if let Some(greatest) = &self.planned.greatest {
+        if let Some(greatest) = &self.attempt.greatest {
             let key = collection.greatest_id_key.clone();
             plan.raise(collection.meta, key, greatest.to_vec());
         }
-        if let Some(place) = &self.planned.place {
-            place.store(plan, collection);
+        if let Some(cursor) = &self.attempt.cursor {
+            cursor.store(plan, collection);
         }
     }
 }
 
-impl Planned {
+impl Attempt {
     /// The greatest id there ever was.
     fn greatest_ever(
         &mut self,
@@ -142,7 +142,7 @@ impl Planned {
     }
 
     /// Takes note of the gap between the greatest id so far and a greater one, if it is the longest.
-    fn note_gap(
+    fn record_gap(
         &mut self,
         plan: &mut Plan<'_>,
         collection: &Collection,
@@ -172,11 +172,11 @@ impl Planned {
         plan: &Plan<'_>,
         collection: &Collection,
     ) -> Result<Option<DocumentId>, Error> {
-        let place = match &mut self.place {
-            Some(place) => place,
-            None => self.place.insert(Place::read(plan, collection)?),
+        let cursor = match &mut self.cursor {
+            Some(cursor) => cursor,
+            None => self.cursor.insert(FreeIdCursor::read(plan, collection)?),
         };
-        place.advance(plan, collection)
+        cursor.advance(plan, collection)
     }
 }
 

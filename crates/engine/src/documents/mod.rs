@@ -1,20 +1,20 @@
 //! Documents of a collection: how they are stored, read and changed.
 
 pub mod changes;
+mod collection;
 pub mod contents;
 mod convert;
+mod field_names;
 mod free_ids;
 mod id_allocator;
 mod ids;
-mod names;
 pub mod packed;
 mod packing;
 mod read;
-mod tables;
 
+pub use collection::{Collection, update};
 pub use id_allocator::IdPartition;
-pub(crate) use ids::Ids;
+pub(crate) use ids::IdAssigner;
 pub use packed::{push_revision, split_revision};
 pub use packing::Packing;
 pub use read::{Documents, List, direction, lost};
-pub use tables::{Collection, update};

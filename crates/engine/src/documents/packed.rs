@@ -14,15 +14,15 @@
 use bonsaidb_core::document::{DocumentId, Header, OwnedDocument, Revision};
 use bonsaidb_store::Read;
 
-use super::contents::{self, HERE_BYTES_MAX};
+use super::contents::{self, INLINE_BYTES_MAX};
 use super::packing::{PLAIN, Packing, damaged};
 use crate::{Error, varint};
 
 /// The contents are in the value.
-const HERE: u8 = 1;
+const INLINE: u8 = 1;
 
 /// They are in another table.
-const APART: u8 = 2;
+const OVERFLOW: u8 = 2;
 
 /// They are stored without their names.
 const STRIPPED: u8 = 8;
@@ -45,17 +45,17 @@ pub(crate) fn pack(
     revision: Revision,
     contents: &[u8],
 ) -> (Vec<u8>, Vec<Vec<u8>>) {
-    if contents.len() > HERE_BYTES_MAX {
+    if contents.len() > INLINE_BYTES_MAX {
         let (encodings, pieces) = contents::encode(packing, contents);
         let length = (contents.len() as u64).to_le_bytes();
-        return (join(APART | encodings, revision, &length, &[]), pieces);
+        return (join(OVERFLOW | encodings, revision, &length, &[]), pieces);
     }
     let (encoding, bytes) = packing.encode(contents);
     #[allow(clippy::cast_possible_truncation)] // at most HERE_BYTES_MAX
     let length = (contents.len() as u16).to_le_bytes();
     let length = if encoding == PLAIN { &[][..] } else { &length };
-    let here = join(HERE | encoding, revision, length, &bytes);
-    (here, Vec::new())
+    let inline = join(INLINE | encoding, revision, length, &bytes);
+    (inline, Vec::new())
 }
 
 /// Returns the stored form of a document whose contents have `length` bytes with their names.
@@ -67,7 +67,7 @@ pub(crate) fn pack_stripped(
 ) -> Vec<u8> {
     let (encoding, encoded) = packing.encode(stripped);
     let mut bytes = Vec::with_capacity(HEADER_BYTES + 7 + encoded.len());
-    bytes.push(HERE | STRIPPED | encoding);
+    bytes.push(INLINE | STRIPPED | encoding);
     varint::push(revision.id.into(), &mut bytes);
     bytes.extend_from_slice(&revision.sha256);
     varint::push(length as u64, &mut bytes);
@@ -82,7 +82,7 @@ pub(crate) fn pack_stripped(
 pub(crate) fn has_names(bytes: &[u8]) -> bool {
     bytes
         .first()
-        .is_some_and(|form| form & (HERE | STRIPPED) == HERE)
+        .is_some_and(|form| form & (INLINE | STRIPPED) == INLINE)
 }
 
 fn join(form: u8, revision: Revision, length: &[u8], contents: &[u8]) -> Vec<u8> {
@@ -101,7 +101,7 @@ struct Parts<'b> {
     /// That of the contents.
     length: usize,
     /// The stored contents, unless they stand apart.
-    here: Option<&'b [u8]>,
+    inline: Option<&'b [u8]>,
     is_stripped: bool,
 }
 
@@ -114,31 +114,32 @@ fn split<'b>(bytes: &'b [u8], id: &[u8]) -> Result<Parts<'b>, Error> {
 #[inline]
 fn split_form(bytes: &[u8]) -> Option<Parts<'_>> {
     let (form, mut rest) = bytes.split_first()?;
-    if form & (HERE | APART | STRIPPED) == HERE | STRIPPED {
+    if form & (INLINE | OVERFLOW | STRIPPED) == INLINE | STRIPPED {
         let id = varint::split(&mut rest)?.try_into().ok()?;
         let (sha256, mut rest) = rest.split_first_chunk()?;
-        let length = varint::split_length(&mut rest).filter(|length| *length <= HERE_BYTES_MAX)?;
+        let length =
+            varint::split_length(&mut rest).filter(|length| *length <= INLINE_BYTES_MAX)?;
         let revision = Revision {
             id,
             sha256: *sha256,
         };
         return Some(Parts {
             revision,
-            encoding: form & !(HERE | STRIPPED),
+            encoding: form & !(INLINE | STRIPPED),
             length,
-            here: Some(rest),
+            inline: Some(rest),
             is_stripped: true,
         });
     }
     let (revision, rest) = split_revision(rest)?;
-    let encoding = form & !(HERE | APART);
-    let (length, here) = match form & (HERE | APART) {
-        HERE if encoding == PLAIN => (rest.len(), Some(rest)),
-        HERE => {
+    let encoding = form & !(INLINE | OVERFLOW);
+    let (length, inline) = match form & (INLINE | OVERFLOW) {
+        INLINE if encoding == PLAIN => (rest.len(), Some(rest)),
+        INLINE => {
             let (length, contents) = rest.split_first_chunk()?;
             (u16::from_le_bytes(*length).into(), Some(contents))
         }
-        APART => {
+        OVERFLOW => {
             let length = u64::from_le_bytes(rest.try_into().ok()?);
             (usize::try_from(length).ok()?, None)
         }
@@ -148,7 +149,7 @@ fn split_form(bytes: &[u8]) -> Option<Parts<'_>> {
         revision,
         encoding,
         length,
-        here,
+        inline,
         is_stripped: false,
     })
 }
@@ -156,7 +157,7 @@ fn split_form(bytes: &[u8]) -> Option<Parts<'_>> {
 /// The length of the contents that stand apart, 0 if none do.
 pub fn length_apart(bytes: &[u8], id: &[u8]) -> Result<usize, Error> {
     let parts = split(bytes, id)?;
-    Ok(parts.here.map_or(parts.length, |_| 0))
+    Ok(parts.inline.map_or(parts.length, |_| 0))
 }
 
 /// How many bytes a document and its id take in memory.
@@ -208,7 +209,7 @@ pub(crate) fn append_contents(
     contents: &mut Vec<u8>,
 ) -> Result<Header, Error> {
     let parts = split(bytes, &id)?;
-    match parts.here {
+    match parts.inline {
         Some(mut stripped) if parts.is_stripped => {
             let mut decoded = Vec::new();
             if parts.encoding != PLAIN {
@@ -225,8 +226,8 @@ pub(crate) fn append_contents(
         }
         Some(stored) => packing.decode(parts.encoding, stored, parts.length, &id, contents)?,
         None => match contents::decode(packing, reader, &id, parts.encoding, parts.length)? {
-            apart if contents.is_empty() => *contents = apart,
-            apart => contents.extend_from_slice(&apart),
+            overflow if contents.is_empty() => *contents = overflow,
+            overflow => contents.extend_from_slice(&overflow),
         },
     }
     Ok(Header {
@@ -242,7 +243,7 @@ pub fn into_document(
     mut bytes: Vec<u8>,
     id: DocumentId,
 ) -> Result<OwnedDocument, Error> {
-    if bytes.first() != Some(&(HERE | PLAIN)) {
+    if bytes.first() != Some(&(INLINE | PLAIN)) {
         return document(reader, packing, &bytes, id);
     }
     let header = header(&bytes, id)?;
@@ -286,24 +287,24 @@ mod tests {
     }
 
     fn packing(database: &Database, compression: Option<Compression>) -> Packing {
-        let apart = database.table("contents").unwrap();
+        let overflow = database.table("contents").unwrap();
         Packing {
-            apart,
+            overflow,
             compression,
-            names: crate::documents::names::Names::default(),
+            names: crate::documents::field_names::FieldNames::default(),
         }
     }
 
     /// Stores a document whose contents `before` stood apart, if they were long.
     fn store(database: &Database, packing: &Packing, before: usize, contents: &[u8]) -> Vec<u8> {
-        let (here, pieces) = pack(packing, Revision::with_id(7, contents), contents);
+        let (inline, pieces) = pack(packing, Revision::with_id(7, contents), contents);
         let mut pieces = Some(pieces);
         let put = |plan: &mut Plan<'_>| {
-            contents::replace(plan, packing.apart, ID, before, pieces.take().unwrap());
+            contents::replace(plan, packing.overflow, ID, before, pieces.take().unwrap());
             Ok::<_, Error>(())
         };
         database.transact(put).unwrap();
-        here
+        inline
     }
 
     fn read(database: &Database, packing: &Packing, bytes: &[u8]) -> Result<OwnedDocument, Error> {
@@ -395,7 +396,7 @@ mod tests {
     fn compressed_documents_are_errors_that_name_the_feature() {
         let (_store, database) = database();
         let packing = packing(&database, None);
-        let bytes = join(HERE | 4, Revision::new(b""), &[100, 0], b"...");
+        let bytes = join(INLINE | 4, Revision::new(b""), &[100, 0], b"...");
         let error = read(&database, &packing, &bytes).unwrap_err().to_string();
         assert!(error.contains("document `id`") && error.contains("feature `compression`"));
     }

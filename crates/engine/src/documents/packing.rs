@@ -11,7 +11,7 @@ use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::shown;
 use bonsaidb_store::{Scope, Snapshot, TableId};
 
-use super::names::Names;
+use super::field_names::FieldNames;
 use crate::compression::Compression;
 use crate::tables::{ABSENT, contents_name};
 use crate::{Error, compression};
@@ -26,20 +26,20 @@ pub(super) const PLAIN: u8 = 0;
 #[derive(Debug)]
 pub struct Packing {
     /// The table of [long contents](super::contents).
-    pub apart: TableId,
+    pub overflow: TableId,
     /// What is done to new ones.
     pub compression: Option<Compression>,
-    pub names: Names,
+    pub names: FieldNames,
 }
 
 impl Packing {
     /// For reading the documents of a collection without its schema.
     pub fn to_read(snapshot: &Snapshot, collection: &CollectionName) -> Self {
-        let apart = snapshot.find_table(&contents_name(collection), Scope::Replicated);
+        let overflow = snapshot.find_table(&contents_name(collection), Scope::Replicated);
         Self {
-            apart: apart.unwrap_or(ABSENT),
+            overflow: overflow.unwrap_or(ABSENT),
             compression: None,
-            names: Names::new(collection, |name| {
+            names: FieldNames::new(collection, |name| {
                 snapshot.find_table(name, Scope::Replicated)
             }),
         }

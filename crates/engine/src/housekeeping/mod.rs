@@ -50,7 +50,7 @@ pub struct Housekeeper {
 
 impl ChangeObserver for Housekeeper {
     fn written(self: Arc<Self>, count: u64) {
-        self.tidy_when_idle();
+        self.reclaim_when_idle();
         let before = self.written.fetch_add(count, Ordering::Relaxed);
         if before / TRIM_EVERY == (before + count) / TRIM_EVERY {
             return;
@@ -114,7 +114,7 @@ impl Housekeeper {
                 .is_ok_and(|bytes| bytes >= COMPACTED_BYTES_MIN)
         {
             // The last process may have ended right after its deletions.
-            self.tidy_when_idle();
+            self.reclaim_when_idle();
         } else {
             self.trim_at.store(TRIMMED_CHANGES_MIN, Ordering::Relaxed);
         }
@@ -149,7 +149,7 @@ impl Housekeeper {
     }
 
     /// Has the database tidied up when it is idle next.
-    pub fn tidy_when_idle(self: &Arc<Self>) {
+    pub fn reclaim_when_idle(self: &Arc<Self>) {
         let is_due = &self.is_due;
         if !is_due.load(Ordering::Relaxed) && !is_due.swap(true, Ordering::Relaxed) {
             self.wait_until_idle(Instant::now() + POSTPONED_MAX);
@@ -166,11 +166,11 @@ impl Housekeeper {
             is_due.store(false, Ordering::Relaxed);
             let changes = this.context.change_count();
             let trims = changes >= trim_at.load(Ordering::Relaxed);
-            this.tidy(trims);
+            this.reclaim_space(trims);
             if trims {
                 trim_at.store(changes + TRIMMED_CHANGES_MIN, Ordering::Relaxed);
                 // The pages of a replaced index become free a little later.
-                this.tidy_when_idle();
+                this.reclaim_when_idle();
                 this.after(
                     this.context
                         .options
@@ -178,7 +178,7 @@ impl Housekeeper {
                         .recent
                         .saturating_add(IDLE),
                     |this| {
-                        this.tidy(true);
+                        this.reclaim_space(true);
                     },
                 );
             }
@@ -197,7 +197,7 @@ impl Housekeeper {
     }
 
     /// Compacts the file if it is mostly free, after removing garbage if it `trims`.
-    fn tidy(self: &Arc<Self>, trims: bool) {
+    fn reclaim_space(self: &Arc<Self>, trims: bool) {
         if !matches!(self.context.store.snapshot_if_open(), Ok(Some(_))) {
             return;
         }
@@ -209,7 +209,7 @@ impl Housekeeper {
                 .warn_if_failed("trimming", this.remove_garbage());
         }
         let may_compact = lock(&self.failed_at).is_none_or(|at| at.elapsed() > BACKOFF);
-        let tidied = match this
+        let reclaimed = match this
             .context
             .store
             .drop_tombstones()
@@ -217,11 +217,11 @@ impl Housekeeper {
         {
             Ok(Some(_)) if may_compact => this.compact().inspect_err(|_| {
                 *lock(&self.failed_at) = Some(Instant::now());
-                self.after(BACKOFF, Self::tidy_when_idle);
+                self.after(BACKOFF, Self::reclaim_when_idle);
             }),
             other => other.map(drop).map_err(Error::from),
         };
-        self.context.warn_if_failed("giving space back", tidied);
+        self.context.warn_if_failed("giving space back", reclaimed);
     }
 
     /// Trims old records, and rebuilds the indexes whose documents are mostly gone.

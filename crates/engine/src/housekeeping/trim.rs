@@ -12,7 +12,7 @@ use crate::documents::changes::ChangePosition;
 use crate::index::Indexes;
 use crate::sync::lock;
 use crate::tables::continue_if;
-use crate::transactions::kept::{self, HISTORY_STRETCHES, STRETCHES, Stretch};
+use crate::transactions::retention::{self, HISTORY_SEGMENTS, SEGMENTS, Segment};
 use crate::write::once;
 
 /// How many records one transaction removes. The store writes a checkpoint after each, so there must not be many of
@@ -20,7 +20,7 @@ use crate::write::once;
 const TRIM_BATCH: usize = 65_536;
 
 /// From this length on it is told that no backup takes the history, and again when it has doubled.
-const HISTORY_TOLD_BYTES: u64 = 1 << 30;
+const HISTORY_WARNING_BYTES: u64 = 1 << 30;
 
 /// The garbage collector of a database's logs and auxiliary rows.
 pub struct Trimmer {
@@ -29,7 +29,7 @@ pub struct Trimmer {
     /// Held while trimming.
     trimming: Mutex<()>,
     /// The size of the history at the last warning.
-    history_told_bytes: AtomicU64,
+    history_warned_bytes: AtomicU64,
 }
 
 impl Trimmer {
@@ -38,7 +38,7 @@ impl Trimmer {
             context,
             indexes,
             trimming: Mutex::default(),
-            history_told_bytes: AtomicU64::new(0),
+            history_warned_bytes: AtomicU64::new(0),
         }
     }
 
@@ -69,8 +69,8 @@ impl Trimmer {
             return Ok(()); // The leader trims what is replicated.
         }
         self.trim_transactions()?;
-        self.trim_outcomes(kept::now_ms())?;
-        self.watch_history()
+        self.trim_outcomes(retention::now_ms())?;
+        self.warn_of_large_history()
     }
 
     /// Removes the outcomes of writes that clients do not repeat any more.
@@ -106,15 +106,15 @@ impl Trimmer {
     }
 
     fn trim_transactions(&self) -> Result<(), Error> {
-        let now_ms = kept::now_ms();
+        let now_ms = retention::now_ms();
         let newest = self.context.store.snapshot()?.sequence().as_u64();
-        let (stretches, rest_bytes) =
-            self.measure(self.context.transaction_log.table, STRETCHES, now_ms)?;
+        let (segments, rest_bytes) =
+            self.measure(self.context.transaction_log.table, SEGMENTS, now_ms)?;
         let first = self
             .context
             .options
             .transactions_kept
-            .first(&stretches, rest_bytes, newest, now_ms);
+            .first(&segments, rest_bytes, newest, now_ms);
         self.trim_range(
             self.context.transaction_log.table,
             &[],
@@ -123,8 +123,8 @@ impl Trimmer {
         // Last: as long as they are there, what a crash has left is removed the next time.
         self.trim_range(
             self.context.meta,
-            STRETCHES,
-            &Stretch::key_of(STRETCHES, first),
+            SEGMENTS,
+            &Segment::key_of(SEGMENTS, first),
         )
     }
 
@@ -134,23 +134,23 @@ impl Trimmer {
         records: TableId,
         prefix: &[u8],
         now_ms: u64,
-    ) -> Result<(Vec<Stretch>, u64), Error> {
+    ) -> Result<(Vec<Segment>, u64), Error> {
         let snapshot = self.context.store.snapshot()?;
-        let mut stretches = Stretch::read_all(&snapshot, self.context.meta, prefix)?;
-        let last = stretches.last().map_or(0, |stretch| stretch.last);
-        let (added, rest_bytes) = Stretch::measure(&snapshot, records, last, now_ms)?;
+        let mut segments = Segment::read_all(&snapshot, self.context.meta, prefix)?;
+        let last = segments.last().map_or(0, |segment| segment.last);
+        let (added, rest_bytes) = Segment::measure(&snapshot, records, last, now_ms)?;
         drop(snapshot);
         if !added.is_empty() {
             self.context.store.transact(|plan| {
-                for stretch in &added {
-                    let key = Stretch::key_of(prefix, stretch.last);
-                    plan.put(self.context.meta, key, stretch.value());
+                for segment in &added {
+                    let key = Segment::key_of(prefix, segment.last);
+                    plan.put(self.context.meta, key, segment.value());
                 }
                 Ok::<_, Error>(())
             })?;
-            stretches.extend(added);
+            segments.extend(added);
         }
-        Ok((stretches, rest_bytes))
+        Ok((segments, rest_bytes))
     }
 
     /// Removes the history up to a transaction: a backup has it.
@@ -163,18 +163,18 @@ impl Trimmer {
         else {
             return Ok(());
         };
-        self.history_told_bytes.store(0, Ordering::Relaxed);
+        self.history_warned_bytes.store(0, Ordering::Relaxed);
         self.trim_range(history, &[], &(last + 1).to_be_bytes())?;
-        let end = Stretch::key_of(HISTORY_STRETCHES, last + 1);
-        self.trim_range(self.context.meta, HISTORY_STRETCHES, &end)
+        let end = Segment::key_of(HISTORY_SEGMENTS, last + 1);
+        self.trim_range(self.context.meta, HISTORY_SEGMENTS, &end)
     }
 
     /// Tells of a history that grows because no backup takes it.
-    fn watch_history(&self) -> Result<(), Error> {
+    fn warn_of_large_history(&self) -> Result<(), Error> {
         let bytes = self.history_bytes()?;
-        let told_bytes = self.history_told_bytes.load(Ordering::Relaxed);
-        if bytes >= HISTORY_TOLD_BYTES.max(told_bytes * 2) {
-            self.history_told_bytes.store(bytes, Ordering::Relaxed);
+        let warned_bytes = self.history_warned_bytes.load(Ordering::Relaxed);
+        if bytes >= HISTORY_WARNING_BYTES.max(warned_bytes * 2) {
+            self.history_warned_bytes.store(bytes, Ordering::Relaxed);
             tracing::warn!(
                 db.namespace = %self.context.name,
                 bytes,
@@ -189,8 +189,9 @@ impl Trimmer {
         let Some(history) = self.context.transaction_log.history else {
             return Ok(0);
         };
-        let (stretches, rest_bytes) = self.measure(history, HISTORY_STRETCHES, kept::now_ms())?;
-        Ok(rest_bytes + stretches.iter().map(|stretch| stretch.bytes).sum::<u64>())
+        let (segments, rest_bytes) =
+            self.measure(history, HISTORY_SEGMENTS, retention::now_ms())?;
+        Ok(rest_bytes + segments.iter().map(|segment| segment.bytes).sum::<u64>())
     }
 
     fn trim_range(&self, table: TableId, start: &[u8], end: &[u8]) -> Result<(), Error> {
@@ -311,12 +312,12 @@ mod tests {
         let kept_ms = u64::try_from(WriteToken::REMEMBERED_FOR.as_millis()).unwrap();
         db.housekeeper
             .trimmer
-            .trim_outcomes(kept::now_ms() + kept_ms - 60_000)
+            .trim_outcomes(retention::now_ms() + kept_ms - 60_000)
             .unwrap();
         assert_eq!(rows(), 4);
         db.housekeeper
             .trimmer
-            .trim_outcomes(kept::now_ms() + kept_ms)
+            .trim_outcomes(retention::now_ms() + kept_ms)
             .unwrap();
         assert_eq!(rows(), 0);
         push(0, 1, 1);

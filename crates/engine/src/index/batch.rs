@@ -108,7 +108,7 @@ impl<S: AsMut<Cursor>> Batch<S> {
     /// Documents that changed, each once, in the order of their ids.
     fn changes(snapshot: &Snapshot, collection: &Collection, mut next: S) -> Result<Self, Error> {
         let mut ids = BTreeSet::new();
-        let mut found = Found::default();
+        let mut found = DocumentLoader::default();
         let mut is_last = true;
         let from = next.as_mut().next_change;
         changes::visit(snapshot, collection.changes, from, |at, id| {
@@ -143,16 +143,16 @@ impl<S: AsMut<Cursor>> Batch<S> {
 
 /// Reads the next documents that an index has left out, from the id `from` on, in the order of their ids. Returns them and
 /// the id with which it goes on, if there are more.
-pub fn read_left_out(
+pub fn read_skipped(
     snapshot: &Snapshot,
     collection: &Collection,
-    left_out: TableId,
+    skipped: TableId,
     from: &[u8],
 ) -> Result<(Vec<Changed>, Option<Vec<u8>>), Error> {
-    let mut found = Found::default();
+    let mut found = DocumentLoader::default();
     let mut next = None;
     let range = (Bound::Included(from), Bound::Unbounded);
-    for row in snapshot.range(left_out, range, Direction::Ascending)? {
+    for row in snapshot.range(skipped, range, Direction::Ascending)? {
         let (key, _) = row?;
         if found.is_full(collection) {
             found.read(snapshot, collection)?;
@@ -171,7 +171,7 @@ pub fn read_left_out(
 
 /// Documents that changed, while they are gathered.
 #[derive(Default)]
-struct Found {
+struct DocumentLoader {
     /// Those to be read next: several at a time, in the order in which they lie.
     ids: Vec<DocumentId>,
     documents: Vec<Changed>,
@@ -179,7 +179,7 @@ struct Found {
     bytes: usize,
 }
 
-impl Found {
+impl DocumentLoader {
     /// Whether it is time to read, so as not to exceed what fits a batch by much.
     fn is_full(&self, collection: &Collection) -> bool {
         let at_once = match self.documents.len() {

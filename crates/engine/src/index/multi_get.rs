@@ -92,10 +92,18 @@ mod tests {
         database.transact(plan).unwrap();
         let snapshot = database.snapshot().unwrap();
         let close = (100..300).collect::<Vec<_>>();
-        let apart = (0..3_200).step_by(97).collect::<Vec<_>>();
+        let overflow = (0..3_200).step_by(97).collect::<Vec<_>>();
         let both = [&close[..], &[2_999, 3_000, 4_000]].concat();
         let turning = [&close[..20], &[500, 900, 2_000, 2_001, 2_002]].concat();
-        for numbers in [close, apart, both, turning, vec![7], vec![6, 6_000], vec![]] {
+        for numbers in [
+            close,
+            overflow,
+            both,
+            turning,
+            vec![7],
+            vec![6, 6_000],
+            vec![],
+        ] {
             let keys = numbers.iter().map(|number| id(*number)).collect::<Vec<_>>();
             let values = values(&snapshot, table, &keys).unwrap();
             let expected = numbers.iter().map(|number| {

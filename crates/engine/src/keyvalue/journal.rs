@@ -58,7 +58,7 @@ impl Journal {
         Some(self.records.last()).filter(|last| *last > self.committed)
     }
 
-    pub fn note_committed(&mut self, number: u64) {
+    pub fn set_committed(&mut self, number: u64) {
         self.committed = self.committed.max(number);
     }
 }

@@ -4,16 +4,16 @@
 //! acknowledged. A thread of the storage
 //! [writes](write) what has changed, when the configuration says so, and removes what has expired.
 
+mod cache;
 mod command;
 mod entry;
+mod flush;
 mod journal;
-mod memory;
 mod snapshot;
 mod store;
 mod tables;
-mod together;
+mod transaction;
 mod verify;
-mod write;
 
 pub use entry::{Entry, row_key_of};
 pub use snapshot::Moment;

@@ -5,14 +5,14 @@ use std::ops::{Bound, ControlFlow};
 
 use bonsaidb_store::{Direction, Read, Snapshot, TableId};
 
-use super::memory::Key;
+use super::cache::Key;
 use crate::Error;
 use crate::tables::ABSENT;
 
 /// The entries of one moment.
 pub struct Moment<T> {
     /// Those that are not in the snapshot as they were.
-    pub(super) unwritten: BTreeMap<Key, Option<T>>,
+    pub(super) dirty: BTreeMap<Key, Option<T>>,
     pub snapshot: Snapshot,
     pub(super) keys: TableId,
 }
@@ -27,7 +27,7 @@ impl<T> Moment<T> {
     where
         T: Clone,
     {
-        match self.unwritten.get(key) {
+        match self.dirty.get(key) {
             Some(entry) => Ok(entry.clone()),
             None => self.stored(key, decode),
         }
@@ -50,7 +50,7 @@ impl<T> Moment<T> {
 
     /// The keys of the rows that are not in the snapshot as they were.
     pub fn unwritten_keys(&self) -> impl Iterator<Item = &[u8]> {
-        self.unwritten.keys().map(|key| &**key)
+        self.dirty.keys().map(|key| &**key)
     }
 
     /// Calls `visit` with each entry, or why it cannot be read, in the order of the keys of their rows, until that breaks.
@@ -62,14 +62,14 @@ impl<T> Moment<T> {
         mut visit: impl FnMut(&[u8], Result<&T, Error>) -> Result<ControlFlow<()>, Error>,
     ) -> Result<(), Error> {
         let range = (start, Bound::Unbounded);
-        let mut unwritten = self.unwritten.range::<[u8], _>(range).peekable();
+        let mut dirty = self.dirty.range::<[u8], _>(range).peekable();
         let mut flow = ControlFlow::Continue(());
         if self.keys != ABSENT {
             let mut rows =
                 self.snapshot
                     .range_past_damage(self.keys, range, Direction::Ascending)?;
             rows.visit_all(|key, value| {
-                while let Some((key, entry)) = unwritten.next_if(|(first, _)| ***first < *key) {
+                while let Some((key, entry)) = dirty.next_if(|(first, _)| ***first < *key) {
                     if let Some(entry) = entry {
                         flow = visit(key, Ok(entry))?;
                     }
@@ -77,7 +77,7 @@ impl<T> Moment<T> {
                         return Ok(flow);
                     }
                 }
-                if let Some((_, entry)) = unwritten.next_if(|(first, _)| ***first == *key) {
+                if let Some((_, entry)) = dirty.next_if(|(first, _)| ***first == *key) {
                     if let Some(entry) = entry {
                         flow = visit(key, Ok(entry))?;
                     }
@@ -94,7 +94,7 @@ impl<T> Moment<T> {
                 Ok::<_, Error>(flow)
             })?;
         }
-        for (key, entry) in unwritten {
+        for (key, entry) in dirty {
             if flow.is_break() {
                 break;
             }

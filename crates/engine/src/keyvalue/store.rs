@@ -9,16 +9,16 @@ use bonsaidb_core::circulate::flume;
 use bonsaidb_core::keyvalue::{Command, KeyOperation, KeyRange, Numeric, Output, Timestamp, Value};
 use bonsaidb_store::{self as store, Snapshot};
 
+use super::cache::{Cache, Key, Presence, STEP, Slot};
 use super::command::{self, Change};
 use super::entry::{Entry, SHORT_KEY_BYTES, row_key, row_key_of, short_row_key};
-use super::memory::{Key, Memory, Presence, STEP, Slot};
 use super::snapshot::Moment;
 use super::tables::{EXPIRATIONS_TABLE, KEYS_TABLE, KvTables};
 use crate::Error;
 use crate::context::Context;
 use crate::sync::{Latch, LatchGuard, lock};
 use crate::tables::{ABSENT, continue_if, has_rows, split_row_key};
-use crate::transactions::follow::Commits;
+use crate::transactions::notifier::Notifier;
 
 /// Stands for an entry that cannot be read, where a command does not look at it.
 pub(super) const DAMAGED: Entry = Entry {
@@ -32,16 +32,16 @@ pub struct KeyValueStore {
     /// The persistent part.
     pub tables: KvTables,
     /// Held for moments; entries are not read from the disk meanwhile.
-    pub(super) memory: Latch<Memory>,
+    pub(super) cache: Latch<Cache>,
     /// Told when a key is not busy any more.
     pub(super) released: Condvar,
     /// Held by the thread that writes.
-    pub(super) writing: Mutex<()>,
+    pub(super) flushing: Mutex<()>,
     /// Held from when changed entries are taken until they have their place in the order of writes, so that the last
     /// write of an entry is the newest.
     pub(super) planning: Mutex<()>,
     /// Wakes those who wait for a change.
-    pub(super) changes: Commits,
+    pub(super) changes: Notifier,
 }
 
 /// The time that expirations are compared with. Before 1970, nothing has expired.
@@ -56,8 +56,8 @@ impl KeyValueStore {
         self: &Arc<Self>,
         operation: &KeyOperation,
     ) -> Result<Option<Timestamp>, Error> {
-        let (mut memory, slot) = self.with_entry(&row_key(operation)?)?;
-        Ok(memory.get(slot).and_then(|entry| entry.expiration))
+        let (mut cache, slot) = self.with_entry(&row_key(operation)?)?;
+        Ok(cache.get(slot).and_then(|entry| entry.expiration))
     }
 
     pub fn new(context: &Arc<Context>, snapshot: &Snapshot) -> Self {
@@ -74,11 +74,11 @@ impl KeyValueStore {
                 keys,
                 expirations,
             },
-            memory: Latch::new(Memory::new(reservation)),
+            cache: Latch::new(Cache::new(reservation)),
             released: Condvar::new(),
-            writing: Mutex::default(),
+            flushing: Mutex::default(),
             planning: Mutex::default(),
-            changes: Commits::default(),
+            changes: Notifier::default(),
         }
     }
 
@@ -89,7 +89,7 @@ impl KeyValueStore {
             return Ok(());
         }
         if has_rows(&self.context.store.snapshot()?, self.tables.expirations)? {
-            self.attend(Instant::now());
+            self.schedule(Instant::now());
         }
         Ok(())
     }
@@ -105,9 +105,9 @@ impl KeyValueStore {
             &long
         };
         if !matches!(operation.command, Command::Get { delete: false }) {
-            self.make_way()?;
+            self.apply_back_pressure()?;
         }
-        let (mut memory, slot) = match self.with_entry(key) {
+        let (mut cache, slot) = match self.with_entry(key) {
             Err(error)
                 if error.is_damaged_value() && command::is_unconditional(&operation.command) =>
             {
@@ -115,7 +115,7 @@ impl KeyValueStore {
             }
             found => found?,
         };
-        let stored = memory.get(slot);
+        let stored = cache.get(slot);
         // Most do not expire, and need no clock.
         let before = stored.filter(|one| one.expiration.is_none() || !one.has_expired(now()));
         let has_expired = stored.is_some() && before.is_none();
@@ -134,10 +134,10 @@ impl KeyValueStore {
             };
         }
         if !only_expires {
-            memory.journal([(key, after.as_ref())])?;
+            cache.journal([(key, after.as_ref())])?;
         }
-        memory.change(slot, after);
-        self.changed(memory);
+        cache.change(slot, after);
+        self.changed(cache);
         Ok(output)
     }
 
@@ -147,14 +147,14 @@ impl KeyValueStore {
         if !self.is_writable() {
             return Err(store::Error::ReadOnly.into());
         }
-        let (mut memory, slot) = self.with_entry_read(key, |_| Ok(None))?;
+        let (mut cache, slot) = self.with_entry_read(key, |_| Ok(None))?;
         let after = change.into_entry();
-        if let Err(error) = memory.journal([(key, after.as_ref())]) {
-            memory.forget_stored(slot); // It must not pass for absent.
+        if let Err(error) = cache.journal([(key, after.as_ref())]) {
+            cache.remove_if_clean(slot); // It must not pass for absent.
             return Err(error);
         }
-        memory.change(slot, after);
-        self.changed(memory);
+        cache.change(slot, after);
+        self.changed(cache);
         Ok(output)
     }
 
@@ -164,14 +164,14 @@ impl KeyValueStore {
 
     /// Writes what has changed if that takes too much memory, or if the last write has failed. When it fails, nothing
     /// more can be changed: what is answered should not be lost for a reason that is known.
-    pub(super) fn make_way(self: &Arc<Self>) -> Result<(), Error> {
+    pub(super) fn apply_back_pressure(self: &Arc<Self>) -> Result<(), Error> {
         self.context.store.check_process()?;
         if self.context.store.is_replicated() && !self.context.options.read_only {
             // Its node does not run. A change in memory would never be written.
             let database = self.context.name.clone();
             return Err(store::Error::NotLeading { database }.into());
         }
-        if self.memory.lock().has_to_be_written() {
+        if self.cache.lock().needs_flush() {
             self.write_all()?;
         }
         Ok(())
@@ -180,8 +180,8 @@ impl KeyValueStore {
     /// Whether an operation may have to wait, for the disk or for a key.
     #[cfg(feature = "async")]
     pub fn may_wait(&self) -> bool {
-        let memory = self.memory.lock();
-        memory.has_claims() || memory.has_to_be_written() || self.context.store.is_replicated()
+        let cache = self.cache.lock();
+        cache.has_locks() || cache.needs_flush() || self.context.store.is_replicated()
     }
 
     /// Returns what receives something when entries have changed, or the database is gone. What is read after this call
@@ -192,55 +192,55 @@ impl KeyValueStore {
             return self.context.transaction_log.commits.next();
         }
         let next = self.changes.next();
-        if self.memory.lock().is_closed {
+        if self.cache.lock().is_closed {
             self.changes.notify();
         }
         next
     }
 
     /// Sees to it that changes are written when the configuration says so.
-    pub(super) fn changed(self: &Arc<Self>, memory: LatchGuard<'_, Memory>) {
-        let due = self.next_write(&memory);
-        drop(memory);
+    pub(super) fn changed(self: &Arc<Self>, cache: LatchGuard<'_, Cache>) {
+        let due = self.next_flush(&cache);
+        drop(cache);
         self.changes.notify();
         if let Some(due) = due {
-            self.attend(due);
+            self.schedule(due);
         }
     }
 
     /// Has a thread of the storage look after the store at some time, if none comes before.
-    pub(super) fn attend(self: &Arc<Self>, at: Instant) {
-        if !self.memory.lock().attend(at) {
+    pub(super) fn schedule(self: &Arc<Self>, at: Instant) {
+        if !self.cache.lock().schedule(at) {
             return;
         }
         let weak = Arc::downgrade(self);
         self.context.options.key_writer.spawn_at(at, move || {
             // One that is closed has written everything.
             if let Some(store) = weak.upgrade() {
-                store.memory.lock().attended(at);
-                store.tend();
+                store.cache.lock().unschedule(at);
+                store.run_due_work();
             }
         });
     }
 
     /// When the configuration wants what has changed to be written.
-    pub(super) fn next_write(&self, memory: &Memory) -> Option<Instant> {
+    pub(super) fn next_flush(&self, cache: &Cache) -> Option<Instant> {
         let wait = self
             .context
             .options
             .key_value_persistence
-            .wait_after(memory.changes());
+            .wait_after(cache.changes());
         // Early enough, so that no operation has to wait.
-        let wait = if memory.is_half_full() {
+        let wait = if cache.is_half_full() {
             Some(Duration::ZERO)
         } else {
             wait
         }?;
-        memory.last_write.checked_add(wait)
+        cache.last_flush.checked_add(wait)
     }
 
     /// Locks the entries when that of `key` is among them. Returns where it is.
-    pub(super) fn with_entry(&self, key: &[u8]) -> Result<(LatchGuard<'_, Memory>, Slot), Error> {
+    pub(super) fn with_entry(&self, key: &[u8]) -> Result<(LatchGuard<'_, Cache>, Slot), Error> {
         self.with_entry_read(key, |key| self.tables.read(key))
     }
 
@@ -249,37 +249,37 @@ impl KeyValueStore {
         &self,
         key: &[u8],
         read: impl FnOnce(&[u8]) -> Result<Option<Entry>, Error>,
-    ) -> Result<(LatchGuard<'_, Memory>, Slot), Error> {
+    ) -> Result<(LatchGuard<'_, Cache>, Slot), Error> {
         self.context.store.check_process()?;
-        let mut memory = self.memory.lock();
+        let mut cache = self.cache.lock();
         loop {
-            if memory.is_closed {
-                drop(memory);
+            if cache.is_closed {
+                drop(cache);
                 // It was closed or deleted, or is about to be.
                 return match self.context.store.snapshot() {
                     Ok(_) => Err(store::Error::Closed.into()),
                     Err(error) => Err(error.into()),
                 };
             }
-            match memory.presence(key) {
-                Presence::Here(slot) => return Ok((memory, slot)),
-                Presence::Busy => memory = memory.wait(&self.released),
+            match cache.presence(key) {
+                Presence::Cached(slot) => return Ok((cache, slot)),
+                Presence::Busy => cache = cache.wait(&self.released),
                 Presence::Missing => break,
             }
         }
         let key = Key::from(key);
-        let slot = memory.begin_loading(&key);
-        drop(memory);
+        let slot = cache.begin_loading(&key);
+        drop(cache);
         let read = read(&key);
-        let mut memory = self.memory.lock();
+        let mut cache = self.cache.lock();
         self.released.notify_all();
         match read {
             Ok(entry) => {
-                memory.loaded(slot, entry);
-                Ok((memory, slot))
+                cache.loaded(slot, entry);
+                Ok((cache, slot))
             }
             Err(error) => {
-                memory.forget(slot);
+                cache.remove(slot);
                 Err(error)
             }
         }
@@ -340,11 +340,11 @@ impl KeyValueStore {
     ) -> Result<Moment<T>, Error> {
         // A database with a snapshot has its file open. So the one below is taken without a file being opened.
         let _open = self.context.store.snapshot()?;
-        let memory = self.memory.lock();
-        let unwritten = memory.unwritten().filter(|(key, _)| is_wanted(key));
-        let unwritten = unwritten.map(|(key, entry)| (Arc::clone(key), entry.and_then(&take)));
+        let cache = self.cache.lock();
+        let dirty = cache.dirty().filter(|(key, _)| is_wanted(key));
+        let dirty = dirty.map(|(key, entry)| (Arc::clone(key), entry.and_then(&take)));
         Ok(Moment {
-            unwritten: unwritten.collect(),
+            dirty: dirty.collect(),
             // With the latch held, so that nothing is written between the two.
             snapshot: self.context.store.snapshot()?,
             keys: self.tables.keys,
@@ -355,30 +355,30 @@ impl KeyValueStore {
     pub fn whole_moment(&self) -> Result<Moment<Entry>, Error> {
         // Such a transaction is seen in snapshots before its keys are in memory. No other begins meanwhile.
         let _planning = lock(&self.planning);
-        let mut memory = self.memory.lock();
-        while memory.is_writing_claimed() {
-            memory = memory.wait(&self.released);
+        let mut cache = self.cache.lock();
+        while cache.is_writing_locked() {
+            cache = cache.wait(&self.released);
         }
-        drop(memory);
+        drop(cache);
         self.moment(|_| true, |entry| Some(entry.clone()))
     }
 
     /// Forgets entries that are only kept in case that they are of use, and closes the journal.
     pub fn release(&self) {
-        self.make_room(0);
+        self.evict(0);
         if let Err(error) = self.remove_journal() {
             tracing::warn!(%error, "the journal of keys stays");
         }
     }
 
     /// Forgets entries that are stored, and lets others go in between.
-    pub(super) fn make_room(&self, bytes_max: usize) {
+    pub(super) fn evict(&self, bytes_max: usize) {
         // Each is looked at twice at most: when it was used, and when it was not since.
-        let mut looks = 2 * self.memory.lock().clean();
-        while self.memory.lock().make_room(bytes_max) && looks > 0 {
-            looks = looks.saturating_sub(STEP);
+        let mut visits = 2 * self.cache.lock().clean();
+        while self.cache.lock().evict(bytes_max) && visits > 0 {
+            visits = visits.saturating_sub(STEP);
         }
-        self.memory.lock().shrink();
+        self.cache.lock().shrink();
     }
 }
 

@@ -9,11 +9,11 @@ use std::sync::Arc;
 use bonsaidb_core::keyvalue::{KeyTransaction, Output, Timestamp};
 use bonsaidb_store::{Plan, Read, Snapshot, TableId};
 
+use super::cache::{Changes, Key};
 use super::command::is_unconditional;
 use super::entry::{Entry, decode_time, encode_time};
-use super::memory::{Changes, Key};
 use super::store::{DAMAGED, damaged, now};
-use super::together::{evaluate, row_keys};
+use super::transaction::{evaluate, row_keys};
 use crate::Error;
 use crate::changeset::{Changeset, KEYS, key_of};
 use crate::context::Context;
@@ -68,7 +68,7 @@ impl KvTables {
         for written in rows {
             is_any = true;
             if self.context.transaction_log.history.is_some() {
-                self.note_former(plan, written.key, &mut former)?;
+                self.record_before_image(plan, written.key, &mut former)?;
             }
             let row = |time| expiration_row(time, written.key);
             let expiration = written.entry.and_then(|entry| entry.expiration);
@@ -102,7 +102,7 @@ impl KvTables {
     }
 
     /// Keeps what is stored of an entry, or that there is none.
-    fn note_former(
+    fn record_before_image(
         &self,
         plan: &mut Plan<'_>,
         key: &[u8],

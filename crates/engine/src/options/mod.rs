@@ -12,7 +12,7 @@ use crate::jobs::Jobs;
 use crate::progress::{
     CompactionProgress, IndexingProgress, ProgressListener, VerificationProgress,
 };
-use crate::transactions::kept::Retention;
+use crate::transactions::retention::Retention;
 
 /// The options of an [`Engine`](crate::Engine).
 #[derive(Clone)]

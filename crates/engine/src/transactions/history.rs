@@ -9,7 +9,7 @@ use std::ops::ControlFlow;
 use bonsaidb_store::{Database, Plan, Scope, Snapshot, TableId};
 
 use super::PIECE_BYTES;
-use super::kept::{HISTORY_STRETCHES, Stretch};
+use super::retention::{HISTORY_SEGMENTS, Segment};
 use crate::Error;
 use crate::changeset::{self, Changeset, State, key_of, split_key};
 use crate::tables::{META_TABLE, scan};
@@ -32,8 +32,8 @@ pub fn update(database: &Database, is_kept: bool) -> Result<(), Error> {
             return Ok(());
         }
         let meta = plan.table(META_TABLE, Scope::Replicated)?;
-        for stretch in Stretch::read_all(plan, meta, HISTORY_STRETCHES)? {
-            plan.delete(meta, Stretch::key_of(HISTORY_STRETCHES, stretch.last));
+        for segment in Segment::read_all(plan, meta, HISTORY_SEGMENTS)? {
+            plan.delete(meta, Segment::key_of(HISTORY_SEGMENTS, segment.last));
         }
         plan.drop_table(table).map_err(Error::from)
     })?;

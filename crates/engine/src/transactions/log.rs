@@ -11,7 +11,7 @@ use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::transaction::{Changes, Executed};
 use bonsaidb_store::{Direction, Read, Snapshot, TableId};
 
-use super::follow::Commits;
+use super::notifier::Notifier;
 use super::{NUMBERS_BYTES, changes, collections, next_record};
 use crate::Error;
 use crate::tables::ABSENT;
@@ -28,7 +28,7 @@ pub struct TransactionLog {
     /// The [epoch](super::epoch), from which transaction ids count.
     pub epoch: u64,
     /// Notified after each commit.
-    pub commits: Arc<Commits>,
+    pub commits: Arc<Notifier>,
 }
 
 impl TransactionLog {

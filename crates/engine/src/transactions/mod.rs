@@ -13,10 +13,10 @@
 //! sequence, 8 bytes big-endian; the others have their number after it, 4 bytes big-endian.
 
 pub mod epoch;
-pub mod follow;
 pub mod history;
-pub mod kept;
 mod log;
+pub mod notifier;
+pub mod retention;
 
 use std::collections::HashMap;
 use std::iter::Peekable;

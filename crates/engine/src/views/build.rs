@@ -24,8 +24,8 @@ use crate::views::entry::Layout;
 use crate::views::index::Tables;
 use crate::views::mapping::{Emissions, map_all, map_shares};
 use crate::views::update::Indexer;
-use crate::views::write::Changes;
-use crate::views::{State, ViewIndex, emitted, left_out};
+use crate::views::write::EntryWriter;
+use crate::views::{State, ViewIndex, emitted, skipped};
 
 /// Fewer documents are not worth the syncs that an import takes.
 pub(super) const IMPORTED_MIN: usize = 1_024;
@@ -38,7 +38,7 @@ impl Indexer<'_> {
         let tables = self.index.tables()?;
         let scan_from = state.cursor.scan_from.clone().unwrap_or_default();
         let is_left_over = has_emitted_from(&snapshot, tables, &scan_from)?;
-        let is_noting = self.index.touched()?.is_noting(&snapshot)?;
+        let is_tracking = self.index.dirty_log()?.is_tracking(&snapshot)?;
         let mut batch = Batch::read(&snapshot, self.collection, state)?;
         if is_left_over {
             batch.add_gone(&snapshot, tables.emitted, &scan_from)?;
@@ -47,7 +47,7 @@ impl Indexer<'_> {
             batch.next.cursor.scan_from.is_none() && batch.documents.len() < IMPORTED_MIN;
         // An import does not reach other nodes.
         let is_replicated = self.index.policy.is_eager() && self.context.store.is_replicated();
-        if is_left_over || is_noting || is_small || is_replicated {
+        if is_left_over || is_tracking || is_small || is_replicated {
             drop(snapshot);
             return self.write(&batch, is_left_over);
         }
@@ -70,7 +70,7 @@ impl Indexer<'_> {
             context.options.parallelization,
         )?;
         self.write_state(&batch.next, |plan| {
-            let mut changes = Changes::new(index, plan)?;
+            let mut changes = EntryWriter::new(index, plan)?;
             if is_left_over {
                 changes.rewrites = batch.next.format != super::state::EntryFormat::Compared;
                 changes.stale_from = batch.next.cursor.scan_from.as_deref();
@@ -193,12 +193,12 @@ impl Indexer<'_> {
             .index
             .tables()
             .is_ok_and(|tables| tables.entries == taken.table);
-        if layout == Layout::Shared || !is_entry {
+        if layout == Layout::NonUnique || !is_entry {
             return self.index.damaged_entry();
         }
         let source = |value: &[u8]| layout.source(&taken.key, value);
         match (source(&taken.first), source(&taken.second)) {
-            (Some(first), Some(second)) => self.index.taken(snapshot, &second, &first),
+            (Some(first), Some(second)) => self.index.unique_violation(snapshot, &second, &first),
             _ => self.index.damaged_entry(),
         }
     }
@@ -239,9 +239,9 @@ fn put_rows(
     }
     if let Some(unreadable) = emissions.unreadable() {
         rows.put(
-            tables.left_out,
+            tables.skipped,
             |bytes| bytes.extend_from_slice(id),
-            |bytes| left_out::push(unreadable, bytes),
+            |bytes| skipped::push(unreadable, bytes),
         );
     }
 }

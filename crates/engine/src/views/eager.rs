@@ -12,9 +12,9 @@ use bonsaidb_store::{Plan, Read};
 use crate::Error;
 use crate::context::Context;
 use crate::views::mapping::{Emissions, map};
-use crate::views::mends::check_mends;
-use crate::views::runs::Run;
-use crate::views::write::Changes;
+use crate::views::single_flight::FlightGuard;
+use crate::views::unique_repair::check_repairs;
+use crate::views::write::EntryWriter;
 use crate::views::{ViewIndex, emitted};
 
 /// The updates of one transaction to the eager views of one collection.
@@ -54,7 +54,7 @@ impl<'a> EagerUpdates<'a> {
                 self.unique.resize_with(self.views.len(), Vec::new);
                 self.unique[position].push((id.clone(), emissions));
             } else {
-                Changes::new(view, plan)?.replace(plan, id, &emissions)?;
+                EntryWriter::new(view, plan)?.replace(plan, id, &emissions)?;
             }
         }
         Ok(())
@@ -78,11 +78,11 @@ impl<'a> EagerUpdates<'a> {
 /// documents, `mends`, can do without: it may mend them, and must not break the view further. What it gets keeps others
 /// from adding to the index, and from changing its documents, until it is admitted. What changed documents emit is there
 /// when the view is built on, and may be anywhere.
-pub fn build_strict_views<'a>(
+pub fn build_eager_views<'a>(
     context: &Context,
     views: impl Iterator<Item = &'a Arc<ViewIndex>>,
-    mends: Option<&[Operation]>,
-) -> Result<Vec<Run<'a>>, Error> {
+    repairs: Option<&[Operation]>,
+) -> Result<Vec<FlightGuard<'a>>, Error> {
     let mut views = views.filter(|view| !view.is_complete()).collect::<Vec<_>>();
     if views.is_empty() {
         return Ok(Vec::new());
@@ -91,7 +91,7 @@ pub fn build_strict_views<'a>(
     loop {
         for view in &views {
             match view.build(context) {
-                Err(Error::Core(core::Error::UniqueKeyViolation { .. })) if mends.is_some() => {}
+                Err(Error::Core(core::Error::UniqueKeyViolation { .. })) if repairs.is_some() => {}
                 built => built?,
             }
         }
@@ -103,7 +103,7 @@ pub fn build_strict_views<'a>(
             .collect()
         {
             for view in incomplete {
-                check_mends(view, context, mends.unwrap_or_default())?;
+                check_repairs(view, context, repairs.unwrap_or_default())?;
             }
             return Ok(paused);
         }
@@ -139,16 +139,16 @@ fn plan_end_state(
         mapped.retain(|(id, _)| seen.insert(id.clone()));
         mapped.reverse();
     }
-    let mut changes = Changes::new(index, plan)?;
+    let mut changes = EntryWriter::new(index, plan)?;
     let before = mapped
         .iter()
         .map(|(id, _)| plan.get(changes.tables.emitted, id))
         .collect::<Result<Vec<_>, _>>()?;
-    let only_mends = before
+    let only_repairs = before
         .iter()
         .all(|row| row.as_deref().is_some_and(emitted::is_unreadable));
     changes.replace_all_keys(plan, &mapped, &before)?;
-    if !only_mends {
+    if !only_repairs {
         // An unreadable document may have any of the keys.
         index
             .skipped

@@ -40,7 +40,7 @@ const ESCAPE: u8 = 1;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Layout {
     /// Documents may share a key: the id is part of the entry's key.
-    Shared,
+    NonUnique,
     /// A key belongs to one document: two writers of it meet on the same row.
     Unique,
 }
@@ -63,7 +63,7 @@ impl Layout {
     /// Appends the stored key of what `document` emits under `key`.
     pub fn push_key(self, key: &[u8], document: &DocumentId, bytes: &mut Vec<u8>) {
         push_escaped(key, END, bytes);
-        if self == Self::Shared {
+        if self == Self::NonUnique {
             bytes.extend_from_slice(document);
         }
     }
@@ -387,7 +387,7 @@ mod tests {
 
     #[test]
     fn entries_read_back_in_both_layouts() {
-        for layout in [Layout::Shared, Layout::Unique] {
+        for layout in [Layout::NonUnique, Layout::Unique] {
             for (key, id) in KEYS.iter().flat_map(|key| KEYS.map(|id| (key, id))) {
                 for (length, compression) in [(5, None), (5, Some(Compression::Lz4)), (500, None)] {
                     assert_eq!(read_back(layout, key, id, length, compression)[3], 0);
@@ -433,7 +433,7 @@ mod tests {
             .iter()
             .flat_map(|key| {
                 KEYS.iter()
-                    .map(|id| Layout::Shared.entry_key(key, &DocumentId::try_from(*id).unwrap()))
+                    .map(|id| Layout::NonUnique.entry_key(key, &DocumentId::try_from(*id).unwrap()))
             })
             .collect::<Vec<_>>();
         assert!(entries.is_sorted());
@@ -445,7 +445,7 @@ mod tests {
             let range = EntryRange::of_key(key);
             for other in KEYS {
                 let last = DocumentId::try_from(&b"\xff\xff"[..]).unwrap();
-                let entry = Layout::Shared.entry_key(other, &last);
+                let entry = Layout::NonUnique.entry_key(other, &last);
                 assert_eq!(
                     RangeBounds::<[u8]>::contains(&range.bounds(), &entry[..]),
                     key == other
@@ -459,7 +459,7 @@ mod tests {
         use connection::Bound::{Excluded, Included, Unbounded};
         for bound in KEYS {
             for other in KEYS {
-                let entry = Layout::Shared.entry_key(other, &DocumentId::from_u32(0));
+                let entry = Layout::NonUnique.entry_key(other, &DocumentId::from_u32(0));
                 let key = || Bytes::from(bound);
                 for (start, end, expected) in [
                     (Included(key()), Unbounded, other >= bound),
@@ -492,7 +492,7 @@ mod tests {
         for length in 0..39 {
             decode(Layout::Unique, &entry.key, &entry.value[..length]);
         }
-        decode(Layout::Shared, b"a\x01\x03\0", &entry.value);
+        decode(Layout::NonUnique, b"a\x01\x03\0", &entry.value);
         let compressed = [&COMPRESSED, &entry.value[..39], &[5, 1, 2]].concat();
         decode(Layout::Unique, &entry.key, &compressed);
     }
@@ -528,7 +528,7 @@ mod tests {
                 .map(|one| one.value.to_vec())
                 .collect::<Vec<_>>()
         };
-        for layout in [Layout::Shared, Layout::Unique] {
+        for layout in [Layout::NonUnique, Layout::Unique] {
             let StoredEntry { key, value } = layout.encode(&mappings, Some(Compression::Lz4));
             assert_eq!(
                 values(&decoded(layout, &key, &value, Sort::Ascending).unwrap()),

@@ -16,15 +16,15 @@ use crate::sync::Latch;
 use crate::tables::ABSENT;
 use crate::views::State;
 use crate::views::entry::Layout;
-use crate::views::layout::Kind;
+use crate::views::migrate::TableRole;
 use crate::views::reduce::ReduceState;
-use crate::views::runs::Runs;
-use crate::views::snapshot::Last;
-use crate::views::summary::Touched;
+use crate::views::reduce_tree::DirtyLog;
+use crate::views::single_flight::SingleFlight;
+use crate::views::snapshot::PinnedSnapshot;
 use crate::views::unreadable::SkippedDocuments;
 
 /// How many times an index may be renewed while a snapshot is read.
-const RENEWED_MAX: usize = 64;
+const GENERATIONS_MAX: usize = 64;
 
 /// The index of one view.
 #[derive(Debug)]
@@ -46,13 +46,13 @@ pub struct ViewIndex {
     /// None in a read-only storage whose index is not the one this schema wants.
     tables: Option<Tables>,
     /// Those that took their places since, the newest last.
-    renewed: Latch<Vec<Tables>>,
+    rebuilt: Latch<Vec<Tables>>,
     /// The sequence after the last one at which the index is known to have been current, or 0.
     pub(super) current_before: AtomicU64,
     /// Whatever writes the entries of the view outside of transactions, and its summary.
-    pub(super) runs: Runs,
+    pub(super) updates: SingleFlight,
     /// The last consistent snapshot of a lazy view.
-    pub(super) last: Last,
+    pub(super) last: PinnedSnapshot,
     /// Set while a run waits for a background thread.
     pub(super) is_queued: AtomicBool,
     /// How often it still [follows](Self::follow_if_used) changes without a query.
@@ -74,11 +74,11 @@ pub struct Tables {
     pub entries: TableId,
     pub emitted: TableId,
     /// The documents that could not be read.
-    pub left_out: TableId,
+    pub skipped: TableId,
     /// Partial reductions of the entries; always derived.
-    pub summary: TableId,
+    pub reduce_tree: TableId,
     /// The entries that changed since the summary took them in; always derived.
-    pub touched: TableId,
+    pub dirty_log: TableId,
 }
 
 impl Tables {
@@ -86,33 +86,34 @@ impl Tables {
         [
             self.entries,
             self.emitted,
-            self.left_out,
-            self.summary,
-            self.touched,
+            self.skipped,
+            self.reduce_tree,
+            self.dirty_log,
         ]
     }
 
     /// Makes the tables of a lazy view whose index is begun anew.
     pub fn create(plan: &mut Plan<'_>, view: &ViewName, state: &State) -> Result<Self, Error> {
-        let mut create = |kind: Kind| plan.table(&kind.name(view, state), kind.scope(state));
+        let mut create = |kind: TableRole| plan.table(&kind.name(view, state), kind.scope(state));
         Ok(Self {
-            entries: create(Kind::Entries)?,
-            emitted: create(Kind::Emitted)?,
-            left_out: create(Kind::LeftOut)?,
-            summary: create(Kind::Summary)?,
-            touched: create(Kind::Touched)?,
+            entries: create(TableRole::Entries)?,
+            emitted: create(TableRole::Emitted)?,
+            skipped: create(TableRole::Skipped)?,
+            reduce_tree: create(TableRole::ReduceTree)?,
+            dirty_log: create(TableRole::DirtyLog)?,
         })
     }
 
     /// Finds the tables of an index. A read-only storage may lack those that an earlier version did not make.
     pub fn find(snapshot: &Snapshot, view: &ViewName, state: &State) -> Option<Self> {
-        let find = |kind: Kind| snapshot.find_table(&kind.name(view, state), kind.scope(state));
+        let find =
+            |kind: TableRole| snapshot.find_table(&kind.name(view, state), kind.scope(state));
         Some(Self {
-            entries: find(Kind::Entries)?,
-            emitted: find(Kind::Emitted)?,
-            left_out: find(Kind::LeftOut).unwrap_or(ABSENT),
-            summary: find(Kind::Summary).unwrap_or(ABSENT),
-            touched: find(Kind::Touched).unwrap_or(ABSENT),
+            entries: find(TableRole::Entries)?,
+            emitted: find(TableRole::Emitted)?,
+            skipped: find(TableRole::Skipped).unwrap_or(ABSENT),
+            reduce_tree: find(TableRole::ReduceTree).unwrap_or(ABSENT),
+            dirty_log: find(TableRole::DirtyLog).unwrap_or(ABSENT),
         })
     }
 }
@@ -137,17 +138,17 @@ impl ViewIndex {
             layout: if policy == ViewUpdatePolicy::Unique {
                 Layout::Unique
             } else {
-                Layout::Shared
+                Layout::NonUnique
             },
             kind: view.kind(),
             documents: collection.documents,
             compression: collection.packing.compression,
             encryption_key: collection.encryption_key.clone(),
             tables,
-            renewed: Latch::default(),
+            rebuilt: Latch::default(),
             current_before: AtomicU64::new(0),
-            runs: Runs::default(),
-            last: Last::default(),
+            updates: SingleFlight::default(),
+            last: PinnedSnapshot::default(),
             is_queued: AtomicBool::new(false),
             follows_left: AtomicU8::new(0),
             complete: AtomicBool::new(false),
@@ -164,10 +165,10 @@ impl ViewIndex {
     }
 
     /// The entries that changed.
-    pub(super) fn touched(&self) -> Result<Touched, Error> {
-        Ok(Touched {
+    pub(super) fn dirty_log(&self) -> Result<DirtyLog, Error> {
+        Ok(DirtyLog {
             tables: self.tables()?,
-            is_strict: self.policy.is_eager(),
+            is_eager: self.policy.is_eager(),
         })
     }
 
@@ -176,7 +177,12 @@ impl ViewIndex {
     }
 
     /// What is wrong where `document` has a key that `holder` has.
-    pub(super) fn taken(&self, reader: &impl Read, document: &Header, holder: &Header) -> Error {
+    pub(super) fn unique_violation(
+        &self,
+        reader: &impl Read,
+        document: &Header,
+        holder: &Header,
+    ) -> Error {
         let [conflicting_document, existing_document] = [document, holder].map(|header| {
             let mut header = Box::new(header.clone());
             // The violation matters more than a revision that cannot be read.
@@ -196,7 +202,7 @@ impl ViewIndex {
         if self.policy.is_eager() {
             return Ok(first);
         }
-        Ok(self.renewed.lock().last().copied().unwrap_or(first))
+        Ok(self.rebuilt.lock().last().copied().unwrap_or(first))
     }
 
     /// The tables of a moment: the oldest that are there. The next ones are made beside them.
@@ -205,8 +211,8 @@ impl ViewIndex {
         if self.policy.is_eager() || is_there(first.entries) {
             return Ok(first);
         }
-        let renewed = self.renewed.lock();
-        let found = renewed.iter().find(|tables| is_there(tables.entries));
+        let rebuilt = self.rebuilt.lock();
+        let found = rebuilt.iter().find(|tables| is_there(tables.entries));
         Ok(found.copied().unwrap_or(first))
     }
 
@@ -215,20 +221,20 @@ impl ViewIndex {
     }
 
     /// Has `tables` take the place of those of now as soon as these are dropped, which `replace` does.
-    pub(super) fn renew_tables(
+    pub(super) fn swap_tables(
         &self,
         tables: Tables,
         replace: impl FnOnce() -> Result<(), Error>,
     ) -> Result<(), Error> {
         {
-            let mut renewed = self.renewed.lock();
-            renewed.push(tables);
-            if renewed.len() > RENEWED_MAX {
-                renewed.remove(0);
+            let mut rebuilt = self.rebuilt.lock();
+            rebuilt.push(tables);
+            if rebuilt.len() > GENERATIONS_MAX {
+                rebuilt.remove(0);
             }
         }
         replace().inspect_err(|_| {
-            self.renewed.lock().pop();
+            self.rebuilt.lock().pop();
         })
     }
 }

@@ -12,15 +12,15 @@ use crate::description::{Description, view_row};
 use crate::index::{Index, IndexKind, StoredIndex, TableUpdate};
 use crate::tables::{ABSENT, has_rows};
 use crate::views::index::Tables;
-use crate::views::layout::{self, Wanted};
-use crate::views::{LAZY_VIEWS_TABLE, STRICT_VIEWS_TABLE, State, ViewIndex, stored_views};
+use crate::views::migrate::{self, ViewDefinition};
+use crate::views::{EAGER_VIEWS_TABLE, LAZY_VIEWS_TABLE, State, ViewIndex, stored_views};
 
 /// Map/reduce views, including those that `#[index]` declares.
 pub struct MapReduce;
 
 impl IndexKind for MapReduce {
     fn owns_table(&self, name: &str) -> bool {
-        layout::is_of_a_view(name)
+        migrate::is_view_table(name)
     }
 
     fn follows_changes(&self, schematic: &Schematic, collection: &CollectionName) -> bool {
@@ -29,9 +29,10 @@ impl IndexKind for MapReduce {
     }
 
     fn table_update(&self, schematic: Option<&Schematic>, is_replicated: bool) -> TableUpdate {
-        let wanted =
-            schematic.map_or_else(Vec::new, |schematic| Wanted::all(schematic, is_replicated));
-        Box::new(move |plan, scope| layout::update(plan, &wanted, scope))
+        let wanted = schematic.map_or_else(Vec::new, |schematic| {
+            ViewDefinition::all(schematic, is_replicated)
+        });
+        Box::new(move |plan, scope| migrate::update(plan, &wanted, scope))
     }
 
     fn open(&self, context: &Context, snapshot: &Snapshot) -> Result<Vec<Arc<dyn Index>>, Error> {
@@ -43,7 +44,7 @@ impl IndexKind for MapReduce {
             };
             let policy = view.update_policy();
             let states = if policy.is_eager() {
-                snapshot.find_table(STRICT_VIEWS_TABLE, Scope::Replicated)
+                snapshot.find_table(EAGER_VIEWS_TABLE, Scope::Replicated)
             } else {
                 snapshot.find_table(LAZY_VIEWS_TABLE, Scope::Node)
             };
@@ -87,17 +88,20 @@ impl IndexKind for MapReduce {
         entry: &bonsaidb_store::Entry,
         written: &[bonsaidb_store::TableId],
     ) -> Result<(), bonsaidb_store::Error> {
-        use layout::Kind::{Entries, Touched};
+        use migrate::TableRole::{DirtyLog, Entries};
         let tables = plan.tables().filter(|(_, table)| written.contains(table));
         let pairs = tables.filter_map(|(name, entries)| {
-            let touched = [Touched.prefix(), name.strip_prefix(Entries.prefix())?].concat();
-            Some((entries, plan.find_table(&touched, Scope::Node)?))
+            let dirty_log = [DirtyLog.prefix(), name.strip_prefix(Entries.prefix())?].concat();
+            Some((entries, plan.find_table(&dirty_log, Scope::Node)?))
         });
-        for (entries, touched) in pairs.collect::<Vec<_>>() {
-            if plan.get_guarded(touched, &super::summary::MARK)?.is_some() {
+        for (entries, dirty_log) in pairs.collect::<Vec<_>>() {
+            if plan
+                .get_guarded(dirty_log, &super::reduce_tree::MARK)?
+                .is_some()
+            {
                 entry.visit(|table, key, _| {
                     if table == entries {
-                        plan.append(touched, key, Vec::new());
+                        plan.append(dirty_log, key, Vec::new());
                     }
                 });
             }

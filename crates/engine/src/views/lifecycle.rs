@@ -66,7 +66,7 @@ impl Index for ViewIndex {
 
     fn wait_until_idle(&self) {
         if user_code::may_wait_for(&self.name).is_ok() {
-            drop(self.runs.begin());
+            drop(self.updates.begin());
         }
     }
 
@@ -97,17 +97,18 @@ impl Index for ViewIndex {
     fn trim(&self, context: &Context) -> Result<(), Error> {
         // The leader may lack a view of this program.
         let is_missing = context.store.is_replicated() && self.tables().is_err();
-        match self.runs.try_begin() {
-            Some(_run) if !is_missing => {
-                reduce::upkeep(self, context)?.trim(&context.store, &self.reduce_state.noted)
-            }
+        match self.updates.try_begin() {
+            Some(_flight) if !is_missing => reduce::maintainer(self, context)?
+                .trim(&context.store, &self.reduce_state.dirty_count),
             _ => Ok(()),
         }
     }
 
     fn count_remote_writes(&self, count: u64) {
         if self.is_eager() {
-            self.reduce_state.noted.fetch_add(count, Ordering::Relaxed);
+            self.reduce_state
+                .dirty_count
+                .fetch_add(count, Ordering::Relaxed);
         }
     }
 

@@ -172,7 +172,7 @@ fn map_changed(
         Changed::Gone(id) => Ok((id.clone(), Emissions::default())),
         Changed::Damaged(header) => {
             index.counters.add_error();
-            let emissions = index.skipped.leave_out_damaged(header);
+            let emissions = index.skipped.skip_damaged(header);
             Ok((header.id.clone(), emissions))
         }
         Changed::Present(document) => {
@@ -182,7 +182,7 @@ fn map_changed(
             };
             let emissions = map(view, &index.name, &document)
                 .inspect_err(|_| index.counters.add_error())
-                .or_else(|error| index.skipped.leave_out(view, &document, error))?;
+                .or_else(|error| index.skipped.skip(view, &document, error))?;
             // One document must not keep all others from being found.
             let emissions = match emissions.excess(index.layout, &document.header.id) {
                 Some(reason) => {

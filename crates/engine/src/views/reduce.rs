@@ -14,18 +14,18 @@ use crate::Error;
 use crate::context::Context;
 use crate::user_code;
 use crate::views::ReadOptions;
-use crate::views::summary::{Reader, Trials, Upkeep};
+use crate::views::reduce_tree::{Reader, RereduceChecks, TreeMaintainer};
 use crate::views::{Reads, ViewIndex};
 
 /// What came of a plan that is thrown away.
-enum Aside<T> {
+enum DryRun<T> {
     Answered(Result<T, Error>),
     /// It would have taken too long.
     Unanswered,
     Failed(Error),
 }
 
-impl<T> From<store::Error> for Aside<T> {
+impl<T> From<store::Error> for DryRun<T> {
     fn from(error: store::Error) -> Self {
         Self::Failed(error.into())
     }
@@ -42,9 +42,9 @@ pub(super) struct ReduceState {
     /// The same for the summary and the reduce function.
     is_reduce_checked: AtomicBool,
     /// When the reduce function was tried.
-    trials: Trials,
+    checks: RereduceChecks,
     /// About how many entries were noted as touched since they were counted last.
-    pub noted: AtomicU64,
+    pub dirty_count: AtomicU64,
 }
 
 impl ReduceState {
@@ -70,7 +70,7 @@ impl<'a> Reduction<'a> {
     /// Answers from the summary. At its first use after opening, a summary that another reduce function has made is discarded.
     pub fn answer<T>(&self, options: ReadOptions, answer: &Answer<'_, T>) -> Result<T, Error> {
         let checked = |reader: &Reader<'_>| {
-            if reader.has_summary()
+            if reader.has_reduce_tree()
                 && !self
                     .index
                     .reduce_state
@@ -88,13 +88,13 @@ impl<'a> Reduction<'a> {
             answer(reader).map(Some)
         };
         loop {
-            if let Some(answered) = self.answer_from_summary(options, &checked)? {
+            if let Some(answered) = self.answer_from_reduce_tree(options, &checked)? {
                 return Ok(answered);
             }
             tracing::info!(view = %self.index.name, "the reduce function answers something else than is stored: all is reduced again");
             user_code::may_wait_for(&self.index.name)?;
-            let _run = self.index.runs.begin();
-            upkeep(self.index, self.context)?
+            let _flight = self.index.updates.begin();
+            maintainer(self.index, self.context)?
                 .discard(&self.context.store)
                 .map_err(|error| self.index.explain(error))?;
             self.index
@@ -104,29 +104,33 @@ impl<'a> Reduction<'a> {
         }
     }
 
-    fn answer_from_summary<T>(
+    fn answer_from_reduce_tree<T>(
         &self,
         options: ReadOptions,
         answer: &Answer<'_, T>,
     ) -> Result<T, Error> {
-        let (upkeep, policy) = (upkeep(self.index, self.context)?, options.policy);
-        self.index
-            .with_snapshot(self.context, options, Reads::Summary(&upkeep), |snapshot| {
-                let then = upkeep.of(self.index.tables_at(&snapshot.index)?);
+        let (maintainer, policy) = (maintainer(self.index, self.context)?, options.policy);
+        self.index.with_snapshot(
+            self.context,
+            options,
+            Reads::ReduceTree(&maintainer),
+            |snapshot| {
+                let then = maintainer.of(self.index.tables_at(&snapshot.index)?);
                 if self.index.kind == bonsaidb_core::schema::view::ViewKind::Custom
-                    && self.index.reduce_state.trials.is_due()
+                    && self.index.reduce_state.checks.is_due()
                 {
-                    then.check_law(&snapshot.index)?;
+                    then.check_rereduce(&snapshot.index)?;
                 }
                 if let Some(reader) = then.reader(&snapshot.index)? {
                     return answer(&reader);
                 }
-                let answered = match self.answer_from_plan(policy, &upkeep, answer) {
+                let answered = match self.answer_from_plan(policy, &maintainer, answer) {
                     Err(error) if error.is_refused_write() => None,
                     answered => answered?,
                 };
                 answered.map_or_else(|| answer(&then.scanner(&snapshot.index)), Ok)
-            })
+            },
+        )
     }
 
     /// Takes in what was touched, and answers from the plan that does so. Returns nothing where that
@@ -134,80 +138,85 @@ impl<'a> Reduction<'a> {
     fn answer_from_plan<T>(
         &self,
         policy: AccessPolicy,
-        upkeep: &Upkeep<'_>,
+        maintainer: &TreeMaintainer<'_>,
         answer: &Answer<'_, T>,
     ) -> Result<Option<T>, Error> {
         if self.index.policy.is_eager() {
             user_code::may_wait_for(&self.index.name)?;
-            let _run = self.index.runs.begin();
-            begin_noting(self.context, upkeep)?;
-            return take_in(self.context, upkeep, answer).map(Some);
+            let _flight = self.index.updates.begin();
+            begin_tracking(self.context, maintainer)?;
+            return apply_dirty(self.context, maintainer, answer).map(Some);
         }
         if matches!(policy, AccessPolicy::UpdateBefore) {
             return Ok(None); // The view was refreshed, and yet has no summary: it cannot be stored.
         }
-        match self.index.runs.try_begin() {
-            Some(_run) => take_in(self.context, &upkeep.of(self.index.tables()?), answer).map(Some),
-            None => self.answer_aside(upkeep, answer),
+        match self.index.updates.try_begin() {
+            Some(_flight) => {
+                apply_dirty(self.context, &maintainer.of(self.index.tables()?), answer).map(Some)
+            }
+            None => self.answer_from_dry_run(maintainer, answer),
         }
     }
 
     /// Answers from a plan that takes in what was touched and is thrown away, if that is not too much.
-    fn answer_aside<T>(
+    fn answer_from_dry_run<T>(
         &self,
-        upkeep: &Upkeep<'_>,
+        maintainer: &TreeMaintainer<'_>,
         answer: &Answer<'_, T>,
     ) -> Result<Option<T>, Error> {
-        let aside = self.context.store.derive::<(), Aside<T>>(|plan| {
+        let dry_run = self.context.store.derive::<(), DryRun<T>>(|plan| {
             let answered = (|| {
                 let tables = self.index.tables_where(|table| plan.has_table(table))?;
-                let upkeep = upkeep.of(tables);
-                if !upkeep.is_near(plan)? || !upkeep.step(plan)? {
+                let maintainer = maintainer.of(tables);
+                if !maintainer.is_one_step_behind(plan)? || !maintainer.step(plan)? {
                     return Ok(None);
                 }
-                let reader = upkeep.reader(plan)?;
+                let reader = maintainer.reader(plan)?;
                 reader.map(|reader| answer(&reader)).transpose()
             })();
             Err(match answered {
-                Ok(Some(answer)) => Aside::Answered(Ok(answer)),
-                Ok(None) => Aside::Unanswered,
-                Err(error) => Aside::Answered(Err(error)),
+                Ok(Some(answer)) => DryRun::Answered(Ok(answer)),
+                Ok(None) => DryRun::Unanswered,
+                Err(error) => DryRun::Answered(Err(error)),
             })
         });
-        match aside {
-            Err(Aside::Answered(result)) => result.map(Some),
-            Err(Aside::Failed(error)) => Err(error),
-            Err(Aside::Unanswered) | Ok(()) => Ok(None),
+        match dry_run {
+            Err(DryRun::Answered(result)) => result.map(Some),
+            Err(DryRun::Failed(error)) => Err(error),
+            Err(DryRun::Unanswered) | Ok(()) => Ok(None),
         }
     }
 }
 
-pub(super) fn upkeep<'a>(index: &'a ViewIndex, context: &'a Context) -> Result<Upkeep<'a>, Error> {
-    Ok(Upkeep::new(
-        index.touched()?,
+pub(super) fn maintainer<'a>(
+    index: &'a ViewIndex,
+    context: &'a Context,
+) -> Result<TreeMaintainer<'a>, Error> {
+    Ok(TreeMaintainer::new(
+        index.dirty_log()?,
         index.layout,
         context.schematic.view_by_name(&index.name)?,
         &index.name,
         &index.reduce_state.warned_of_long_results,
-        &index.reduce_state.trials,
+        &index.reduce_state.checks,
     ))
 }
 
 /// Brings the summary up to date and answers from the plan that does the last of it.
-pub(super) fn take_in<T>(
+pub(super) fn apply_dirty<T>(
     context: &Context,
-    upkeep: &Upkeep<'_>,
+    maintainer: &TreeMaintainer<'_>,
     answer: &Answer<'_, T>,
 ) -> Result<T, Error> {
     loop {
         let check_open = || context.check_open();
         check_open()?;
-        upkeep.build(&context.store, &check_open)?;
+        maintainer.build(&context.store, &check_open)?;
         let answered = context.store.derive(|plan| {
-            if !upkeep.step(plan)? {
+            if !maintainer.step(plan)? {
                 return Ok(None);
             }
-            let reader = upkeep.reader(plan)?;
+            let reader = maintainer.reader(plan)?;
             // The answer may fail; what was taken in is right nevertheless.
             Ok::<_, Error>(reader.map(|reader| answer(&reader)))
         })?;
@@ -218,11 +227,11 @@ pub(super) fn take_in<T>(
 }
 
 /// Has transactions note what they touch in a strict view, before its summary is begun.
-fn begin_noting(context: &Context, upkeep: &Upkeep<'_>) -> Result<(), Error> {
+fn begin_tracking(context: &Context, maintainer: &TreeMaintainer<'_>) -> Result<(), Error> {
     let snapshot = context.store.snapshot()?;
-    if upkeep.has_mark(&snapshot)? {
+    if maintainer.has_mark(&snapshot)? {
         return Ok(());
     }
-    upkeep.try_function(&snapshot)?;
-    upkeep.begin_noting(&context.store)
+    maintainer.probe_function(&snapshot)?;
+    maintainer.begin_tracking(&context.store)
 }

@@ -18,7 +18,7 @@ use crate::views::{State, ViewIndex};
 /// How many documents are indexed anew in the time in which one that changed is replaced: random changes of
 /// the index go through the log and a memtable. The rows of the old index are removed later, which takes time,
 /// too.
-const ANEW_PER_CHANGE: usize = 10;
+const REBUILDS_PER_CHANGE: usize = 10;
 /// Up to this many change records are kept for a view, however few documents there are.
 const CHANGES_KEPT_MIN: usize = 16_384;
 
@@ -34,17 +34,17 @@ pub fn first_change_needed(
     if let Some(behind) = &state
         && is_far_behind(index, context, &snapshot, collection, behind)?
     {
-        state = give_up_changes(index, context)?;
+        state = schedule_rescan(index, context)?;
     }
     Ok(state.map(|state| state.cursor.next_change))
 }
 
 /// Has the view look at all documents next, unless it is being brought up to date. Returns the state.
-fn give_up_changes(index: &ViewIndex, context: &Context) -> Result<Option<State>, Error> {
-    let run = index.runs.try_begin();
+fn schedule_rescan(index: &ViewIndex, context: &Context) -> Result<Option<State>, Error> {
+    let flight = index.updates.try_begin();
     let snapshot = context.store.snapshot()?;
     let state = index.state(&snapshot)?;
-    if run.is_none() {
+    if flight.is_none() {
         return Ok(state);
     }
     let state = state.map(|state| state.rescan(&snapshot));
@@ -79,13 +79,13 @@ fn is_far_behind(
 }
 
 /// Whether it costs less to index all documents than to follow the changes that `state` has not looked at.
-pub(super) fn is_cheaper_anew(
+pub(super) fn is_rebuild_cheaper(
     snapshot: &Snapshot,
     collection: &Collection,
     state: &State,
 ) -> Result<bool, Error> {
     let changes = changes::count(snapshot, collection.changes, state.cursor.next_change)?;
-    let documents_max = changes.saturating_mul(ANEW_PER_CHANGE);
+    let documents_max = changes.saturating_mul(REBUILDS_PER_CHANGE);
     has_at_most(snapshot, collection.documents, documents_max)
 }
 
@@ -114,8 +114,10 @@ mod tests {
     struct Notes;
 
     impl CollectionMapReduce for Notes {
-        fn map<'doc>(&self, note: CollectionDocument<Note>) -> ViewMapResult<'doc, Self> {
-            note.header.emit_key_and_value(note.contents.0, 1)
+        fn map<'doc>(&self, record_dirty: CollectionDocument<Note>) -> ViewMapResult<'doc, Self> {
+            record_dirty
+                .header
+                .emit_key_and_value(record_dirty.contents.0, 1)
         }
 
         fn reduce(&self, counts: &[ViewMappedValue<'_, Self>], _: bool) -> ReduceResult<Self> {
@@ -197,7 +199,7 @@ mod tests {
                 }
             }
             if random.chance(50) {
-                give_up_changes(&view, &db).unwrap();
+                schedule_rescan(&view, &db).unwrap();
                 db.housekeeper.trimmer.trim().unwrap();
             }
             if random.chance(50) {

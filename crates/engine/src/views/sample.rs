@@ -62,7 +62,7 @@ impl Indexer<'_> {
                 index.tables()?.entries,
                 index.layout,
             )?);
-            stored.maps_otherwise(snapshot, self.view, &ids)
+            stored.map_differs(snapshot, self.view, &ids)
         };
         match compare() {
             // Whoever reads the damaged part gets the error.

@@ -21,7 +21,7 @@ use crate::context::Context;
 use crate::sync::Latch;
 use crate::user_code;
 use crate::views::ViewIndex;
-use crate::views::summary::Upkeep;
+use crate::views::reduce_tree::TreeMaintainer;
 
 /// How often an `#[index]` follows many changes after a query. For a longer bulk write, one rebuild is cheaper.
 const FOLLOWS: u8 = 16;
@@ -66,27 +66,27 @@ pub enum Reads<'a> {
     Mappings,
     /// Mappings and their documents, which must be those that were mapped.
     Documents,
-    Summary(&'a Upkeep<'a>),
+    ReduceTree(&'a TreeMaintainer<'a>),
 }
 
 /// The last consistent view snapshot.
 #[derive(Debug, Default)]
-pub(super) struct Last(Latch<State>);
+pub(super) struct PinnedSnapshot(Latch<State>);
 
 #[derive(Debug, Default)]
 enum State {
     #[default]
     None,
     /// With the number of changes when it was kept.
-    Kept(ViewSnapshot, u64),
+    Pinned(ViewSnapshot, u64),
     /// The database is closed.
     Closed,
 }
 
-impl Last {
+impl PinnedSnapshot {
     fn get(&self) -> Option<ViewSnapshot> {
         match &*self.0.lock() {
-            State::Kept(snapshot, _) => Some(snapshot.clone()),
+            State::Pinned(snapshot, _) => Some(snapshot.clone()),
             State::None | State::Closed => None,
         }
     }
@@ -97,10 +97,10 @@ impl Last {
         let is_newer = match &*state {
             State::Closed => false,
             State::None => true,
-            State::Kept(last, _) => last.documents.index() <= snapshot.documents.index(),
+            State::Pinned(last, _) => last.documents.index() <= snapshot.documents.index(),
         };
         if is_newer {
-            let kept = State::Kept(snapshot.clone(), context.change_count());
+            let kept = State::Pinned(snapshot.clone(), context.change_count());
             let before = std::mem::replace(&mut *state, kept);
             drop(state); // The end of a snapshot may take a while.
             drop(before);
@@ -110,7 +110,7 @@ impl Last {
     /// Releases what was kept before so many changes.
     pub fn release_before(&self, change_count: u64) {
         let mut state = self.0.lock();
-        if matches!(*state, State::Kept(_, kept) if kept < change_count) {
+        if matches!(*state, State::Pinned(_, kept) if kept < change_count) {
             let before = std::mem::replace(&mut *state, State::None);
             drop(state);
             drop(before);
@@ -136,7 +136,7 @@ impl ViewIndex {
             policy,
             skip_unreadable,
         } = options;
-        self.note_query();
+        self.record_query();
         let snapshot = self.snapshot(context, policy, reads)?;
         let checked = if skip_unreadable {
             Ok(())
@@ -151,7 +151,7 @@ impl ViewIndex {
         answered
     }
 
-    fn note_query(&self) {
+    fn record_query(&self) {
         if self.kind != ViewKind::Custom
             && !self.policy.is_eager()
             && self.follows_left.load(Ordering::Relaxed) != FOLLOWS
@@ -171,8 +171,8 @@ impl ViewIndex {
             return Ok(ViewSnapshot::of(context.store.snapshot()?, true));
         }
         match (policy, reads) {
-            (AccessPolicy::UpdateBefore, Reads::Summary(upkeep)) => {
-                self.refresh(context, Some(upkeep))
+            (AccessPolicy::UpdateBefore, Reads::ReduceTree(maintainer)) => {
+                self.refresh(context, Some(maintainer))
             }
             (AccessPolicy::UpdateBefore, _) => self.refresh(context, None),
             (_, Reads::Documents) => self.last_consistent(context, policy),
@@ -230,7 +230,7 @@ impl ViewIndex {
         };
         if state.version != context.schematic.view_by_name(&self.name)?.version()
             || state.cursor.scan_from.is_some()
-            || self.skipped.has_to_try_again(self, context, snapshot)?
+            || self.skipped.needs_retry(self, context, snapshot)?
         {
             return Ok(false);
         }
@@ -274,8 +274,8 @@ mod tests {
     struct Notes;
 
     impl CollectionMapReduce for Notes {
-        fn map<'doc>(&self, note: CollectionDocument<Note>) -> ViewMapResult<'doc, Self> {
-            note.header.emit_key(note.contents.0)
+        fn map<'doc>(&self, record_dirty: CollectionDocument<Note>) -> ViewMapResult<'doc, Self> {
+            record_dirty.header.emit_key(record_dirty.contents.0)
         }
     }
 

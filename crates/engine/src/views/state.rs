@@ -19,7 +19,7 @@ use crate::index::Cursor;
 pub const LAZY_VIEWS_TABLE: &str = "views/lazy";
 
 /// The states of strict views: written by transactions.
-pub const STRICT_VIEWS_TABLE: &str = "views/strict";
+pub const EAGER_VIEWS_TABLE: &str = "views/strict";
 
 const FORMAT: u8 = 6;
 const COMPARED: u8 = 7;

@@ -15,9 +15,9 @@ use crate::index::StoredIndex;
 use crate::tables::{scan, table_name};
 use crate::views::entry::Layout;
 use crate::views::index::Tables;
-use crate::views::layout::Kind;
+use crate::views::migrate::TableRole;
 use crate::views::verify::Difference;
-use crate::views::{LAZY_VIEWS_TABLE, STRICT_VIEWS_TABLE, State, revisions};
+use crate::views::{EAGER_VIEWS_TABLE, LAZY_VIEWS_TABLE, State, revisions};
 
 /// A view that has an index.
 pub struct StoredView {
@@ -30,7 +30,7 @@ pub struct StoredView {
 pub fn stored_views(snapshot: &Snapshot) -> Result<Vec<StoredView>, Error> {
     let mut views = Vec::new();
     for (table, scope) in [
-        (STRICT_VIEWS_TABLE, Scope::Replicated),
+        (EAGER_VIEWS_TABLE, Scope::Replicated),
         (LAZY_VIEWS_TABLE, Scope::Node),
     ] {
         let Some(states) = snapshot.find_table(table, scope) else {
@@ -60,7 +60,7 @@ impl StoredView {
     pub(super) const fn layout(&self) -> Layout {
         match self.state.policy {
             ViewUpdatePolicy::Unique => Layout::Unique,
-            _ => Layout::Shared,
+            _ => Layout::NonUnique,
         }
     }
 
@@ -72,8 +72,9 @@ impl StoredView {
         limit: usize,
     ) -> Result<Vec<Serialized>, Error> {
         let layout = self.layout();
-        let name = Kind::Entries.name(&self.name, &self.state);
-        let Some(entries) = snapshot.find_table(&name, Kind::Entries.scope(&self.state)) else {
+        let name = TableRole::Entries.name(&self.name, &self.state);
+        let Some(entries) = snapshot.find_table(&name, TableRole::Entries.scope(&self.state))
+        else {
             return Ok(Vec::new());
         };
         let from = from.map(|(key, document)| layout.entry_key(key, document));
@@ -150,7 +151,7 @@ impl StoredIndex for StoredView {
                 "{what}: with another `version` the view is built anew"
             ));
         }
-        if found.summary {
+        if found.reduce_tree {
             let detail = "its partial reductions are not those of its entries: with another `version` of the view they are made anew";
             problems.push(detail.to_owned());
         }

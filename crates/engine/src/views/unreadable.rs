@@ -17,15 +17,15 @@ use bonsaidb_store::{Plan, Read, Snapshot, TableId};
 
 use crate::Error;
 use crate::context::Context;
-use crate::index::batch::read_left_out;
+use crate::index::batch::read_skipped;
 use crate::sync::Latch;
 use crate::tables::{ABSENT, has_rows, scan};
 use crate::user_code;
 use crate::views::index::Tables;
 use crate::views::mapping::{Emissions, map_all};
 use crate::views::update::Indexer;
-use crate::views::write::Changes;
-use crate::views::{ViewIndex, ViewSnapshot, left_out};
+use crate::views::write::EntryWriter;
+use crate::views::{ViewIndex, ViewSnapshot, skipped};
 
 /// Of how many documents a view reports that they cannot be read, each time a database is open.
 const REPORTED_MAX: usize = 100;
@@ -34,9 +34,9 @@ const REASON_MAX: usize = 500;
 
 /// The documents of which it was said already that they cannot be read, as hashes of their headers.
 #[derive(Debug, Default)]
-pub(super) struct Reported(Latch<HashSet<u64>>);
+pub(super) struct LoggedDocuments(Latch<HashSet<u64>>);
 
-impl Reported {
+impl LoggedDocuments {
     /// Takes note of a document. Returns the number it has among those that are to be reported.
     fn add(&self, header: &Header) -> Option<usize> {
         let mut hasher = DefaultHasher::new();
@@ -54,29 +54,29 @@ const NAMED_MAX: usize = 100;
 #[derive(Debug)]
 pub(super) struct SkippedDocuments {
     name: ViewName,
-    reported: Reported,
+    reported: LoggedDocuments,
     /// Set once the table was seen empty.
     was_empty: AtomicBool,
     /// Set before this process adds a row to it.
-    has_left_out: AtomicBool,
+    has_skipped: AtomicBool,
     /// Set once the documents were mapped again that were left out when the database was opened.
-    tried_again: AtomicBool,
+    was_retried: AtomicBool,
 }
 
 impl SkippedDocuments {
     pub fn new(name: ViewName) -> Self {
         Self {
             name,
-            reported: Reported::default(),
+            reported: LoggedDocuments::default(),
             was_empty: false.into(),
-            has_left_out: false.into(),
-            tried_again: false.into(),
+            has_skipped: false.into(),
+            was_retried: false.into(),
         }
     }
 
     /// Leaves out a document that cannot be read; `error` is what came of mapping it. Fails with that if the document
     /// is not at fault.
-    pub(super) fn leave_out(
+    pub(super) fn skip(
         &self,
         view: &dyn view::Serialized,
         document: &BorrowedDocument<'_>,
@@ -90,7 +90,7 @@ impl SkippedDocuments {
     }
 
     /// Leaves out a document that is damaged.
-    pub(super) fn leave_out_damaged(&self, header: &Header) -> Emissions {
+    pub(super) fn skip_damaged(&self, header: &Header) -> Emissions {
         let reason = shown::damaged(&self.name.collection, &header.id);
         self.report(header, &reason)
     }
@@ -107,7 +107,7 @@ impl SkippedDocuments {
                 tracing::warn!(view = %self.name, "further documents that are left out are not reported");
             }
         }
-        self.has_left_out.store(true, Ordering::Release);
+        self.has_skipped.store(true, Ordering::Release);
         Emissions::of_unreadable(header.revision, reason)
     }
 
@@ -128,26 +128,26 @@ impl SkippedDocuments {
     }
 
     /// Whether documents are to be mapped again that were left out when the database was opened.
-    pub(super) fn has_to_try_again(
+    pub(super) fn needs_retry(
         &self,
         index: &ViewIndex,
         context: &Context,
         snapshot: &Snapshot,
     ) -> Result<bool, Error> {
         let is_the_leaders = index.policy.is_eager() && !context.store.takes_writes();
-        if context.options.read_only || is_the_leaders || self.tried_again.load(Ordering::Acquire) {
+        if context.options.read_only || is_the_leaders || self.was_retried.load(Ordering::Acquire) {
             return Ok(false);
         }
-        let has_any = has_rows(snapshot, index.tables_at(snapshot)?.left_out)?;
+        let has_any = has_rows(snapshot, index.tables_at(snapshot)?.skipped)?;
         if !has_any {
             // What comes later is left out by this program.
-            self.tried_again.store(true, Ordering::Release);
+            self.was_retried.store(true, Ordering::Release);
         }
         Ok(has_any)
     }
 
     fn is_certain(&self) -> bool {
-        self.was_empty.load(Ordering::Acquire) && !self.has_left_out.load(Ordering::Acquire)
+        self.was_empty.load(Ordering::Acquire) && !self.has_skipped.load(Ordering::Acquire)
     }
 
     /// Fails with [`core::Error::IncompleteView`] if the index of `snapshot` lacks documents.
@@ -169,7 +169,7 @@ impl SkippedDocuments {
             |header| {
                 is_empty = false;
                 snapshot.is_consistent
-                    || left_out::is_unchanged(&snapshot.documents, documents, header)
+                    || skipped::is_unchanged(&snapshot.documents, documents, header)
             },
         )?;
         if is_empty {
@@ -185,13 +185,13 @@ impl SkippedDocuments {
         tables: Tables,
         mut counts: impl FnMut(&Header) -> bool,
     ) -> Result<(), Error> {
-        if self.is_certain() || tables.left_out == ABSENT {
+        if self.is_certain() || tables.skipped == ABSENT {
             return Ok(());
         }
         let (mut count, mut documents) = (0, Vec::new());
-        let mut rows = scan(reader, tables.left_out)?;
+        let mut rows = scan(reader, tables.skipped)?;
         rows.visit(|id, row| {
-            let (revision, reason) = left_out::decode(&self.name, row)?;
+            let (revision, reason) = skipped::decode(&self.name, row)?;
             let header = Header {
                 id: DocumentId::try_from(id)?,
                 revision,
@@ -217,9 +217,9 @@ impl SkippedDocuments {
     }
 
     /// Notes that a strict view is built. Transactions leave no document out, so an empty table stays empty.
-    pub(super) fn note_built(&self, reader: &impl Read, left_out: TableId) -> Result<(), Error> {
-        if left_out == ABSENT || !has_rows(reader, left_out)? {
-            self.has_left_out.store(false, Ordering::Release);
+    pub(super) fn mark_built(&self, reader: &impl Read, skipped: TableId) -> Result<(), Error> {
+        if skipped == ABSENT || !has_rows(reader, skipped)? {
+            self.has_skipped.store(false, Ordering::Release);
             self.was_empty.store(true, Ordering::Release);
         }
         Ok(())
@@ -228,16 +228,16 @@ impl SkippedDocuments {
 
 impl Indexer<'_> {
     /// Maps the documents that were left out when the database was opened, and indexes those that can be read now.
-    pub fn try_again(&mut self) -> Result<(), Error> {
+    pub fn retry_skipped(&mut self) -> Result<(), Error> {
         let (index, context) = (self.index, self.context);
         let mut from = Some(Vec::new());
         while let Some(first) = from {
             let (snapshot, state) = self.next()?;
-            if !index.skipped.has_to_try_again(index, context, &snapshot)? {
+            if !index.skipped.needs_retry(index, context, &snapshot)? {
                 return Ok(());
             }
-            let left_out = index.tables()?.left_out;
-            let (documents, next) = read_left_out(&snapshot, self.collection, left_out, &first)?;
+            let skipped = index.tables()?.skipped;
+            let (documents, next) = read_skipped(&snapshot, self.collection, skipped, &first)?;
             let mut mapped = map_all(
                 self.view,
                 index,
@@ -247,13 +247,13 @@ impl Indexer<'_> {
             mapped.retain(|(_, emissions)| emissions.unreadable().is_none());
             if !mapped.is_empty() {
                 let replace =
-                    |plan: &mut Plan<'_>| Changes::new(index, plan)?.replace_all(plan, &mapped);
+                    |plan: &mut Plan<'_>| EntryWriter::new(index, plan)?.replace_all(plan, &mapped);
                 self.write_state(&state, replace)?;
                 context.count_changes(mapped.len() as u64);
             }
             from = next;
         }
-        index.skipped.tried_again.store(true, Ordering::Release);
+        index.skipped.was_retried.store(true, Ordering::Release);
         Ok(())
     }
 }
@@ -266,7 +266,7 @@ mod tests {
 
     #[test]
     fn a_document_is_reported_once_and_a_hundred_are() {
-        let reported = Reported::default();
+        let reported = LoggedDocuments::default();
         let header = |id| Header {
             id: DocumentId::from_u64(id),
             revision: Revision::new(b"?"),

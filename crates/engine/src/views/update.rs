@@ -19,11 +19,11 @@ use crate::index::Batch;
 use crate::progress::{IndexingProgress, ProgressReporter};
 use crate::user_code;
 use crate::views::mapping::map_all;
-use crate::views::reduce::take_in;
-use crate::views::rescan::is_cheaper_anew;
-use crate::views::runs::Run;
-use crate::views::summary::Upkeep;
-use crate::views::write::Changes;
+use crate::views::reduce::apply_dirty;
+use crate::views::reduce_tree::TreeMaintainer;
+use crate::views::rescan::is_rebuild_cheaper;
+use crate::views::single_flight::FlightGuard;
+use crate::views::write::EntryWriter;
 use crate::views::{State, ViewIndex, ViewSnapshot};
 
 /// Writes the index of one view, in a run.
@@ -69,13 +69,13 @@ impl<'a> Indexer<'a> {
             || self
                 .index
                 .skipped
-                .has_to_try_again(self.index, self.context, &snapshot)?
+                .needs_retry(self.index, self.context, &snapshot)?
         {
             // Deletions do not need the view. Those that were admitted are to be in what it is built from.
             self.context.store.transact(|_| Ok::<_, Error>(()))?;
         }
         drop(snapshot);
-        self.try_again()?;
+        self.retry_skipped()?;
         loop {
             let (snapshot, state) = self.next()?;
             if state.cursor.scan_from.is_some() {
@@ -83,7 +83,7 @@ impl<'a> Indexer<'a> {
             } else if !self.rescan_if_stale()? {
                 self.index
                     .skipped
-                    .note_built(&snapshot, self.index.tables()?.left_out)?;
+                    .mark_built(&snapshot, self.index.tables()?.skipped)?;
                 break;
             }
         }
@@ -99,25 +99,25 @@ impl<'a> Indexer<'a> {
     fn refresh(
         mut self,
         now: Option<ViewSnapshot>,
-        upkeep: Option<&Upkeep<'_>>,
+        maintainer: Option<&TreeMaintainer<'_>>,
     ) -> Result<ViewSnapshot, Error> {
         let snapshot = match now {
             Some(now) => now,
-            None => self.catch_up(upkeep)?,
+            None => self.catch_up(maintainer)?,
         };
         if !self.rescan_if_stale()? {
             return Ok(snapshot);
         }
         drop(snapshot);
-        self.catch_up(upkeep)
+        self.catch_up(maintainer)
     }
 
     /// Indexes all that a lazy view has not indexed yet, in batches so that writers get through.
     ///
     /// With `upkeep`, the last batch takes with it what it changes in the summary; whether that
     /// succeeds does not matter here.
-    fn catch_up(&mut self, upkeep: Option<&Upkeep<'_>>) -> Result<ViewSnapshot, Error> {
-        self.try_again()?;
+    fn catch_up(&mut self, maintainer: Option<&TreeMaintainer<'_>>) -> Result<ViewSnapshot, Error> {
+        self.retry_skipped()?;
         let mut is_first = true;
         loop {
             let (snapshot, state) = self.next()?;
@@ -125,21 +125,21 @@ impl<'a> Indexer<'a> {
             let may_renew = std::mem::take(&mut is_first);
             if let Some(from) = &state.cursor.scan_from {
                 let may_renew = may_renew && state.format != super::state::EntryFormat::Compared;
-                if may_renew && from.is_empty() && self.is_renewed(&snapshot)? {
+                if may_renew && from.is_empty() && self.needs_shadow_build(&snapshot)? {
                     drop(snapshot); // It takes space.
-                    self.renew(state)?;
+                    self.rebuild(state)?;
                 } else {
                     self.build_step(snapshot, state)?;
                 }
                 continue;
             }
             let batch = Batch::read(&snapshot, collection, state.clone())?;
-            if may_renew && !batch.is_last && is_cheaper_anew(&snapshot, collection, &state)? {
+            if may_renew && !batch.is_last && is_rebuild_cheaper(&snapshot, collection, &state)? {
                 drop(batch);
                 let state = state.rescan(&snapshot);
-                if self.is_renewed(&snapshot)? {
+                if self.needs_shadow_build(&snapshot)? {
                     drop(snapshot);
-                    self.renew(state)?;
+                    self.rebuild(state)?;
                 } else {
                     self.build_step(snapshot, state)?;
                 }
@@ -147,7 +147,7 @@ impl<'a> Indexer<'a> {
             }
             // A snapshot pins memtables, and writing may wait for a checkpoint.
             let last = batch.is_last.then_some(snapshot);
-            self.replace(&batch, upkeep.filter(|_| last.is_some()))?;
+            self.replace(&batch, maintainer.filter(|_| last.is_some()))?;
             if let Some(snapshot) = last {
                 return Ok(ViewSnapshot {
                     documents: snapshot,
@@ -169,26 +169,30 @@ impl<'a> Indexer<'a> {
     }
 
     /// Replaces what changed documents emitted before.
-    fn replace(&mut self, batch: &Batch<State>, upkeep: Option<&Upkeep<'_>>) -> Result<(), Error> {
+    fn replace(
+        &mut self,
+        batch: &Batch<State>,
+        maintainer: Option<&TreeMaintainer<'_>>,
+    ) -> Result<(), Error> {
         let (index, context) = (self.index, self.context);
         let documents = batch.documents.len() as u64;
         let threads = context.options.parallelization;
         let mapped = map_all(self.view, index, &batch.documents, threads)?;
         let state = batch.next.encode();
         let write = |plan: &mut Plan<'_>| {
-            Changes::new(index, plan)?.replace_all(plan, &mapped)?;
+            EntryWriter::new(index, plan)?.replace_all(plan, &mapped)?;
             plan.put(index.states, index.state_key.clone(), state.clone());
             Ok::<_, Error>(())
         };
         let tables = index.tables()?;
-        let with_summary = upkeep.is_some_and(|upkeep| {
+        let with_reduce_tree = maintainer.is_some_and(|maintainer| {
             let written = context.store.derive(|plan| {
                 write(plan)?;
-                upkeep.of(tables).advance(plan)
+                maintainer.of(tables).advance(plan)
             });
             written.is_ok()
         });
-        if !with_summary {
+        if !with_reduce_tree {
             context.store.derive(write)?;
         }
         context.count_changes(documents);
@@ -222,9 +226,9 @@ impl<'a> Indexer<'a> {
 
 /// A run that waits for a background thread. Where there is none, it is dropped, and the next query begins
 /// another one.
-struct Queued(Arc<ViewIndex>);
+struct QueuedRefresh(Arc<ViewIndex>);
 
-impl Drop for Queued {
+impl Drop for QueuedRefresh {
     fn drop(&mut self) {
         self.0.is_queued.store(false, Ordering::Release);
     }
@@ -236,17 +240,20 @@ impl ViewIndex {
     pub(super) fn refresh(
         &self,
         context: &Context,
-        upkeep: Option<&Upkeep<'_>>,
+        maintainer: Option<&TreeMaintainer<'_>>,
     ) -> Result<ViewSnapshot, Error> {
-        let has_summary = |snapshot: &ViewSnapshot| match upkeep {
-            Some(upkeep) => {
-                let upkeep = upkeep.of(self.tables_at(&snapshot.index)?);
-                Ok::<_, Error>(upkeep.reader(&snapshot.index)?.is_some())
+        let has_reduce_tree = |snapshot: &ViewSnapshot| match maintainer {
+            Some(maintainer) => {
+                let maintainer = maintainer.of(self.tables_at(&snapshot.index)?);
+                Ok::<_, Error>(maintainer.reader(&snapshot.index)?.is_some())
             }
             None => Ok(true),
         };
         let now = self.now(context)?;
-        if now.is_consistent && self.is_map_checked.load(Ordering::Acquire) && has_summary(&now)? {
+        if now.is_consistent
+            && self.is_map_checked.load(Ordering::Acquire)
+            && has_reduce_tree(&now)?
+        {
             return Ok(now);
         }
         let (needed, was_consistent) = (now.documents.index(), now.is_consistent);
@@ -254,27 +261,27 @@ impl ViewIndex {
         user_code::may_wait_for(&self.name)?;
         let mut reporter = context.options.progress.reporter();
         // What fails here is not the business of those who only wait for the index.
-        let mut summarized = Ok(());
-        let refreshed = self.runs.share(
-            |other| other.documents.index() >= needed && has_summary(other).unwrap_or(false),
+        let mut tree_result = Ok(());
+        let refreshed = self.updates.share(
+            |other| other.documents.index() >= needed && has_reduce_tree(other).unwrap_or(false),
             || {
                 let now = was_consistent.then(|| self.now(context)).transpose()?;
                 let mut snapshot = Indexer::new(self, context, &mut reporter)
                     .and_then(|indexer| {
-                        indexer.refresh(now.filter(|now| now.is_consistent), upkeep)
+                        indexer.refresh(now.filter(|now| now.is_consistent), maintainer)
                     })
                     .map_err(|error| self.explain(error))?;
-                if let Some(upkeep) = upkeep
-                    && !has_summary(&snapshot)?
+                if let Some(maintainer) = maintainer
+                    && !has_reduce_tree(&snapshot)?
                 {
-                    summarized = take_in(context, &upkeep.of(self.tables()?), &|_| Ok(()));
+                    tree_result = apply_dirty(context, &maintainer.of(self.tables()?), &|_| Ok(()));
                     snapshot.index = context.store.snapshot()?;
                 }
                 self.last.replace(&snapshot, context);
                 Ok(snapshot)
             },
         )?;
-        match summarized {
+        match tree_result {
             Err(error) if !error.is_refused_write() => Err(error),
             _ => Ok(refreshed),
         }
@@ -286,7 +293,7 @@ impl ViewIndex {
             return;
         }
         let (view, later) = (Arc::clone(self), Arc::clone(context));
-        let queued = Queued(Arc::clone(self));
+        let queued = QueuedRefresh(Arc::clone(self));
         context.options.jobs.spawn(move || {
             // What changes from here on is for the next one to index.
             drop(queued);
@@ -304,7 +311,7 @@ impl ViewIndex {
         }
         user_code::may_wait_for(&self.name)?;
         let mut reporter = context.options.progress.reporter();
-        let _run = self.runs.begin(); // It ends before the reporter does.
+        let _flight = self.updates.begin(); // It ends before the reporter does.
         if self.is_complete() {
             return Ok(());
         }
@@ -313,8 +320,8 @@ impl ViewIndex {
     }
 
     /// Keeps other threads from building a strict view, unless one is at it.
-    pub fn pause_building(&self) -> Option<Run<'_>> {
-        self.runs.try_begin()
+    pub fn pause_building(&self) -> Option<FlightGuard<'_>> {
+        self.updates.try_begin()
     }
 
     /// Whether a strict view holds what every document emits.

@@ -23,7 +23,7 @@ use crate::tables::{changes_name, continue_if, scan, table_name};
 use crate::views::entry::Layout;
 use crate::views::index::Tables;
 use crate::views::mapping::{Emissions, map};
-use crate::views::summary::{Touched, Trials, Upkeep, are_alike};
+use crate::views::reduce_tree::{DirtyLog, RereduceChecks, TreeMaintainer, approx_eq};
 use crate::views::{StoredView, emitted};
 
 /// How many documents are mapped, and how many bytes of them, before the next ones are read.
@@ -38,7 +38,7 @@ const CHANGED_MAX: usize = 16_384;
 #[derive(Debug, Default)]
 pub struct Differences {
     /// Whether the summary is not that of the entries.
-    pub summary: bool,
+    pub reduce_tree: bool,
     pub documents: BTreeMap<Difference, (u64, DocumentId)>,
 }
 
@@ -70,7 +70,7 @@ impl Differences {
 }
 
 /// An index and its documents at one moment.
-struct Compared<'a> {
+struct Verifier<'a> {
     view: &'a StoredView,
     snapshot: &'a Snapshot,
     layout: Layout,
@@ -90,44 +90,44 @@ impl StoredView {
         schematic: Option<&Schematic>,
         read: &mut dyn FnMut(u64),
     ) -> Result<Differences, Error> {
-        let mut compared = self.compared(snapshot)?;
-        compared.emitted(read)?;
+        let mut verifier = self.verifier(snapshot)?;
+        verifier.emitted(read)?;
         let view = schematic.and_then(|schematic| schematic.view_by_name(&self.name).ok());
         let view = view.filter(|view| {
             view.version() == self.state.version && view.update_policy() == self.state.policy
         });
         if let Some(view) = view {
-            compared.mapped(view, read)?;
-            compared.summary(view)?;
+            verifier.mapped(view, read)?;
+            verifier.reduce_tree(view)?;
         }
-        Ok(compared.found)
+        Ok(verifier.found)
     }
 
     /// Whether the map function emits something else than the index has for one of these documents.
-    pub(super) fn maps_otherwise(
+    pub(super) fn map_differs(
         &self,
         snapshot: &Snapshot,
         view: &dyn view::Serialized,
         ids: &BTreeSet<Vec<u8>>,
     ) -> Result<bool, Error> {
-        let mut compared = self.compared(snapshot)?;
+        let mut verifier = self.verifier(snapshot)?;
         let packing = Packing::to_read(snapshot, &self.name.collection);
         let mut bytes = 0;
         for id in ids {
             if bytes < BYTES_MAX
-                && compared.is_done(id)
-                && let Some(value) = snapshot.get(compared.documents, id)?
+                && verifier.is_done(id)
+                && let Some(value) = snapshot.get(verifier.documents, id)?
             {
                 let document =
                     packed::document(snapshot, &packing, &value, DocumentId::try_from(&id[..])?)?;
                 bytes += document.contents.len();
-                compared.map(view, document)?;
+                verifier.map(view, document)?;
             }
         }
-        Ok(!compared.found.documents.is_empty())
+        Ok(!verifier.found.documents.is_empty())
     }
 
-    fn compared<'a>(&'a self, snapshot: &'a Snapshot) -> Result<Compared<'a>, Error> {
+    fn verifier<'a>(&'a self, snapshot: &'a Snapshot) -> Result<Verifier<'a>, Error> {
         let documents = snapshot.find_table(&table_name(&self.name.collection), Scope::Replicated);
         let (Some(documents), Some(tables)) = (documents, self.tables(snapshot)) else {
             return Err(Error::damaged(format!(
@@ -135,7 +135,7 @@ impl StoredView {
                 self.name
             )));
         };
-        Ok(Compared {
+        Ok(Verifier {
             view: self,
             snapshot,
             layout: self.layout(),
@@ -183,7 +183,7 @@ impl StoredView {
     }
 }
 
-impl Compared<'_> {
+impl Verifier<'_> {
     /// Whether a document with this id is indexed, if the view is being built.
     fn is_done(&self, id: &[u8]) -> bool {
         self.view.state.cursor.has_scanned(id)
@@ -212,7 +212,7 @@ impl Compared<'_> {
     fn is_listed(&self, id: &[u8]) -> Result<bool, Error> {
         Ok(self
             .snapshot
-            .look_at(self.tables.left_out, id, &mut |_| ())?)
+            .look_at(self.tables.skipped, id, &mut |_| ())?)
     }
 
     /// Returns how many entries the document has.
@@ -383,7 +383,7 @@ impl Compared<'_> {
             is_same = values.iter().count() == mappings.len()
                 && values.iter().zip(mappings).all(|(value, mapping)| {
                     is_exact &= *value == *mapping.value;
-                    are_alike(value, &mapping.value, &[], &[])
+                    approx_eq(value, &mapping.value, &[], &[])
                 });
         }
         if is_same && !is_exact {
@@ -428,16 +428,16 @@ impl Compared<'_> {
         })
     }
 
-    fn summary(&mut self, view: &dyn view::Serialized) -> Result<(), Error> {
-        let touched = Touched {
+    fn reduce_tree(&mut self, view: &dyn view::Serialized) -> Result<(), Error> {
+        let dirty_log = DirtyLog {
             tables: self.tables,
-            is_strict: self.view.state.policy.is_eager(),
+            is_eager: self.view.state.policy.is_eager(),
         };
-        let (warned, trials) = (AtomicBool::new(true), Trials::default());
+        let (warned, checks) = (AtomicBool::new(true), RereduceChecks::default());
         let name = &self.view.name;
-        let upkeep = Upkeep::new(touched, self.layout, view, name, &warned, &trials);
+        let maintainer = TreeMaintainer::new(dirty_log, self.layout, view, name, &warned, &checks);
         // What is damaged is known, and what comes of other differences is no news.
-        self.found.summary = match upkeep.verify(self.snapshot) {
+        self.found.reduce_tree = match maintainer.verify(self.snapshot) {
             Err(error) if error.is_damaged_value() => false,
             is_whole => !is_whole? && self.found.documents.is_empty(),
         };

@@ -12,17 +12,17 @@ use crate::index::multi_get;
 use crate::views::entry::Layout;
 use crate::views::index::Tables;
 use crate::views::mapping::Emissions;
-use crate::views::summary::{Counts, Noting, Touched};
-use crate::views::{ViewIndex, emitted, left_out};
+use crate::views::reduce_tree::{Counts, DirtyLog, Tracking};
+use crate::views::{ViewIndex, emitted, skipped};
 
 /// The changes of one view's entries in one plan.
-pub(super) struct Changes<'a> {
+pub(super) struct EntryWriter<'a> {
     view: &'a ViewIndex,
     pub tables: Tables,
-    touched: Touched,
-    noting: Noting,
+    dirty_log: DirtyLog,
+    tracking: Tracking,
     /// How many touched entries were noted.
-    noted: u64,
+    dirty_count: u64,
     counts: Counts,
     /// Whether entries may be of another format, so that they are compared also where nothing has changed.
     pub rewrites: bool,
@@ -30,16 +30,16 @@ pub(super) struct Changes<'a> {
     pub stale_from: Option<&'a [u8]>,
 }
 
-impl<'a> Changes<'a> {
+impl<'a> EntryWriter<'a> {
     /// Begins to plan changes of this view's entries.
     pub(super) fn new(view: &'a ViewIndex, plan: &mut Plan<'_>) -> Result<Self, Error> {
-        let touched = view.touched()?;
+        let dirty_log = view.dirty_log()?;
         Ok(Self {
             view,
             tables: view.tables()?,
-            touched,
-            noting: touched.noting(plan)?,
-            noted: 0,
+            dirty_log,
+            tracking: dirty_log.tracking(plan)?,
+            dirty_count: 0,
             counts: Counts::default(),
             rewrites: false,
             stale_from: None,
@@ -97,7 +97,8 @@ impl<'a> Changes<'a> {
         for ((id, emissions), before) in mapped.iter().zip(before) {
             self.put_entries(plan, id, before.as_deref(), emissions)?;
         }
-        self.noted += std::mem::take(&mut self.counts).apply(plan, self.touched, self.noting)?;
+        self.dirty_count +=
+            std::mem::take(&mut self.counts).apply(plan, self.dirty_log, self.tracking)?;
         Ok(())
     }
 
@@ -127,7 +128,7 @@ impl<'a> Changes<'a> {
         for key in &before_keys {
             if !emissions.contains(key) {
                 let entry = self.view.layout.entry_key(key, id);
-                self.note(plan, &entry, -1);
+                self.record_dirty(plan, &entry, -1);
                 plan.delete(self.tables.entries, entry);
             }
         }
@@ -138,10 +139,10 @@ impl<'a> Changes<'a> {
         }
         if let Some(unreadable) = emissions.unreadable() {
             let mut row = Vec::new();
-            left_out::push(unreadable, &mut row);
-            plan.put(self.tables.left_out, id.to_vec(), row);
+            skipped::push(unreadable, &mut row);
+            plan.put(self.tables.skipped, id.to_vec(), row);
         } else if before.is_some_and(emitted::is_unreadable) {
-            plan.delete(self.tables.left_out, id.to_vec());
+            plan.delete(self.tables.skipped, id.to_vec());
         }
         Ok(())
     }
@@ -162,7 +163,9 @@ impl<'a> Changes<'a> {
             }
             let entry = layout.encode(mappings, self.view.compression);
             let is_compared = !is_new
-                && (self.rewrites || kind != ViewKind::Custom || self.noting != Noting::Nothing);
+                && (self.rewrites
+                    || kind != ViewKind::Custom
+                    || self.tracking != Tracking::Nothing);
             let stored = match is_compared.then(|| plan.get(self.tables.entries, &entry.key)) {
                 None | Some(Err(store::Error::Damaged { .. })) => None,
                 Some(stored) => stored?,
@@ -179,10 +182,12 @@ impl<'a> Changes<'a> {
                     // The scan maps it again later.
                     self.replace(plan, &holder.id, &Emissions::default())?;
                 } else if holder.id != *id {
-                    return Err(self.view.taken(plan, &mappings[0].source, &holder));
+                    return Err(self
+                        .view
+                        .unique_violation(plan, &mappings[0].source, &holder));
                 }
             }
-            if self.noting != Noting::Nothing {
+            if self.tracking != Tracking::Nothing {
                 // A new revision with the same value changes no reduction.
 
                 let values = stored
@@ -191,7 +196,7 @@ impl<'a> Changes<'a> {
                 if !values.is_some_and(|values| {
                     values.iter().eq(mappings.iter().map(|one| &one.value[..]))
                 }) {
-                    self.note(plan, &entry.key, is_new.into());
+                    self.record_dirty(plan, &entry.key, is_new.into());
                 }
             }
             plan.put(self.tables.entries, entry.key, entry.value);
@@ -200,12 +205,12 @@ impl<'a> Changes<'a> {
     }
 
     /// Tells the summary of an entry. `delta` is 1 if it is new, and -1 if it is removed.
-    fn note(&mut self, plan: &mut Plan<'_>, entry: &[u8], delta: i64) {
-        if let Noting::Counted(_) = self.noting {
+    fn record_dirty(&mut self, plan: &mut Plan<'_>, entry: &[u8], delta: i64) {
+        if let Tracking::Counted(_) = self.tracking {
             self.counts.add(entry, delta);
-        } else if self.noting != Noting::Nothing {
-            self.touched.note(plan, self.noting, entry);
-            self.noted += 1;
+        } else if self.tracking != Tracking::Nothing {
+            self.dirty_log.record(plan, self.tracking, entry);
+            self.dirty_count += 1;
         }
     }
 
@@ -215,11 +220,11 @@ impl<'a> Changes<'a> {
     }
 }
 
-impl Drop for Changes<'_> {
+impl Drop for EntryWriter<'_> {
     fn drop(&mut self) {
         self.view
             .reduce_state
-            .noted
-            .fetch_add(self.noted, Ordering::Relaxed);
+            .dirty_count
+            .fetch_add(self.dirty_count, Ordering::Relaxed);
     }
 }

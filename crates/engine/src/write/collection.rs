@@ -17,26 +17,26 @@ use bonsaidb_store::{LogIndex, Plan, Read, Snapshot, Value};
 use crate::Error;
 use crate::changeset::{Changeset, key_of};
 use crate::context::Context;
-use crate::documents::Ids;
+use crate::documents::IdAssigner;
 use crate::documents::changes::ChangeList;
 use crate::documents::{Collection, contents, packed};
 use crate::transactions::history;
 use crate::views::{EagerUpdates, ViewIndex};
 
 /// The part of a transaction that is on one collection.
-pub(super) struct CollectionWrites<'a> {
+pub(super) struct CollectionPlanner<'a> {
     context: &'a Context,
     pub collection: &'a Collection,
     pub eager: EagerUpdates<'a>,
-    pub ids: Ids,
+    pub ids: IdAssigner,
     changes: ChangeList,
     /// The field names, if this plan has needed more than are cached.
     names: Option<Dictionary>,
     /// What was there before, if that is kept.
-    former: Option<Changeset>,
+    before_images: Option<Changeset>,
 }
 
-impl<'a> CollectionWrites<'a> {
+impl<'a> CollectionPlanner<'a> {
     pub fn new(
         context: &'a Context,
         collection: &'a Collection,
@@ -46,10 +46,10 @@ impl<'a> CollectionWrites<'a> {
             context,
             collection,
             eager: EagerUpdates::new(eager),
-            ids: Ids::default(),
+            ids: IdAssigner::default(),
             changes: ChangeList::default(),
             names: None,
-            former: context
+            before_images: context
                 .transaction_log
                 .history
                 .map(|_| Changeset::default()),
@@ -62,14 +62,16 @@ impl<'a> CollectionWrites<'a> {
         self.changes.clear();
         self.names = None;
         self.eager.clear();
-        if let Some(former) = &mut self.former {
-            former.clear();
+        if let Some(before_images) = &mut self.before_images {
+            before_images.clear();
         }
     }
 
     /// What the documents were before the transaction.
-    pub fn former(&self) -> &[u8] {
-        self.former.as_ref().map_or(&[], |former| &former.bytes)
+    pub fn before_images(&self) -> &[u8] {
+        self.before_images
+            .as_ref()
+            .map_or(&[], |before_images| &before_images.bytes)
     }
 
     /// Plans what comes of all documents together.
@@ -82,7 +84,7 @@ impl<'a> CollectionWrites<'a> {
 
     /// Takes note that the transaction is committed.
     pub fn note(&self, index: LogIndex) {
-        self.collection.note_change(index);
+        self.collection.record_change(index);
     }
 
     /// Gives back the ids that were reserved for a transaction that failed.
@@ -119,9 +121,9 @@ impl<'a> CollectionWrites<'a> {
             }
             Command::Overwrite { id, contents } => match self.stored(plan, id) {
                 Err(error) if error.is_damaged_value() => {
-                    self.note_former(plan, id, Err(error))?;
-                    let apart = self.collection.packing.apart;
-                    let before = contents::length_of_pieces(plan, apart, id)?;
+                    self.record_before_image(plan, id, Err(error))?;
+                    let overflow = self.collection.packing.overflow;
+                    let before = contents::length_of_pieces(plan, overflow, id)?;
                     self.store(plan, id.clone(), first()?, contents, before)
                 }
                 stored => match stored? {
@@ -170,11 +172,17 @@ impl<'a> CollectionWrites<'a> {
         id: &DocumentId,
         stored: &Value,
     ) -> Result<(), Error> {
-        self.note_former(plan, id, Ok(Some(stored)))?;
+        self.record_before_image(plan, id, Ok(Some(stored)))?;
         plan.delete(self.collection.documents, id.to_vec());
         let before = packed::length_apart(stored, id)?;
-        contents::replace(plan, self.collection.packing.apart, id, before, Vec::new());
-        self.note_change(id);
+        contents::replace(
+            plan,
+            self.collection.packing.overflow,
+            id,
+            before,
+            Vec::new(),
+        );
+        self.record_change(id);
         self.eager.plan(plan, self.context, id, None)
     }
 
@@ -219,7 +227,7 @@ impl<'a> CollectionWrites<'a> {
         contents: &[u8],
     ) -> Result<OperationResult, Error> {
         self.ids.note(plan, self.collection, &id)?;
-        self.note_former(plan, &id, Ok(None))?;
+        self.record_before_image(plan, &id, Ok(None))?;
         self.store(plan, id, first, contents, 0)
     }
 
@@ -235,7 +243,7 @@ impl<'a> CollectionWrites<'a> {
         let before = packed::length_apart(stored, &id)?;
         let found = packed::revision(stored, &id)?;
         if found.sha256 == first.sha256
-            && contents::is_whole(plan, self.collection.packing.apart, &id, before)?
+            && contents::is_whole(plan, self.collection.packing.overflow, &id, before)?
         {
             return Ok(self.updated(Header {
                 id,
@@ -256,7 +264,7 @@ impl<'a> CollectionWrites<'a> {
                 })?,
             ..first
         };
-        self.note_former(plan, &id, Ok(Some(stored)))?;
+        self.record_before_image(plan, &id, Ok(Some(stored)))?;
         self.store(plan, id, revision, contents, before)
     }
 
@@ -270,8 +278,8 @@ impl<'a> CollectionWrites<'a> {
         before: usize,
     ) -> Result<OperationResult, Error> {
         let packing = &self.collection.packing;
-        let is_short = contents.len() <= contents::HERE_BYTES_MAX;
-        let (here, pieces) = match is_short.then(|| {
+        let is_short = contents.len() <= contents::INLINE_BYTES_MAX;
+        let (inline, pieces) = match is_short.then(|| {
             packing
                 .names
                 .strip(&self.context.store, plan, &mut self.names, contents)
@@ -282,9 +290,9 @@ impl<'a> CollectionWrites<'a> {
             ),
             _ => packed::pack(packing, revision, contents),
         };
-        plan.put(self.collection.documents, id.to_vec(), here);
-        contents::replace(plan, packing.apart, &id, before, pieces);
-        self.note_change(&id);
+        plan.put(self.collection.documents, id.to_vec(), inline);
+        contents::replace(plan, packing.overflow, &id, before, pieces);
+        self.record_change(&id);
         let header = Header { id, revision };
         if !self.eager.views.is_empty() {
             let document = BorrowedDocument {
@@ -298,13 +306,13 @@ impl<'a> CollectionWrites<'a> {
     }
 
     /// Keeps what a document was, or that there was none, if history is kept.
-    fn note_former(
+    fn record_before_image(
         &mut self,
         plan: &Plan<'_>,
         id: &DocumentId,
         stored: Result<Option<&Value>, Error>,
     ) -> Result<(), Error> {
-        let Some(former) = &mut self.former else {
+        let Some(before_images) = &mut self.before_images else {
             return Ok(());
         };
         let packing = &self.collection.packing;
@@ -313,11 +321,11 @@ impl<'a> CollectionWrites<'a> {
             Ok(document.transpose()?.map(|found| found.contents.into_vec()))
         });
         let key = key_of(&self.collection.name.encoded(), id);
-        history::note(former, &key, contents)
+        history::note(before_images, &key, contents)
     }
 
     /// Tells lazy views to look at the document.
-    fn note_change(&mut self, id: &DocumentId) {
+    fn record_change(&mut self, id: &DocumentId) {
         if self.collection.has_lazy_views {
             self.changes.push(id);
         }

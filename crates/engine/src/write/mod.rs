@@ -19,10 +19,10 @@ use bonsaidb_core::keyvalue::{AppliedWithKeys, Command::Get, KeyTransaction};
 use bonsaidb_core::schema::{CollectionName, ViewName};
 use bonsaidb_core::transaction::{Command, Operation, WriteToken};
 use bonsaidb_store::{Pending, Snapshot};
-use once::Once;
+use once::IdempotentWrite;
 pub use pending::PendingWrite;
 pub use restored::{IdCounters, Restored};
-use transaction::Writes;
+use transaction::TransactionPlanner;
 
 use crate::Error;
 use crate::context::Context;
@@ -99,11 +99,15 @@ impl Writer {
         })
     }
 
-    fn plan(&self, write: Write<'_>, mut once: Option<&mut Once<'_>>) -> Result<Submitted, Error> {
+    fn plan(
+        &self,
+        write: Write<'_>,
+        mut once: Option<&mut IdempotentWrite<'_>>,
+    ) -> Result<Submitted, Error> {
         let Write { operations, kv, .. } = write;
-        let mut writes = Writes::new(self, write.restored);
+        let mut writes = TransactionPlanner::new(self, write.restored);
         let steps = writes.prepare(operations)?;
-        let pending = writes.submit(mends(operations), |writes, plan| {
+        let pending = writes.submit(repairs(operations), |writes, plan| {
             if let Some(once) = &mut once
                 && let Some(applied) = once.find(plan)?
             {
@@ -122,7 +126,7 @@ impl Writer {
                 writes.changed += keys.len() as u64; // The cache counts its own writes.
             }
             if let Some(once) = &once {
-                once.keep(plan, &documents, &keys)?;
+                once.record(plan, &documents, &keys)?;
             }
             Ok((AppliedWithKeys { documents, keys }, locked))
         })?;
@@ -149,7 +153,7 @@ impl Writer {
         let mut once = self.once(write.token.ok_or(Error::InternalCommunication)?, write);
         let decided = self.context.store.submit(|plan| match once.find(plan)? {
             Some(applied) => Ok(Some(applied)),
-            None => once.keep_refusal(plan, error.as_ref()).map(|()| None),
+            None => once.record_refusal(plan, error.as_ref()).map(|()| None),
         })?;
         let error = error.map_or(Error::ConditionFailed, Error::Core);
         Ok(submitted(decided.map(|decided| decided?.0.ok_or(error))))
@@ -167,12 +171,12 @@ impl Writer {
         if ids.is_empty() {
             return Ok(PendingWrite::Done(Some(0)));
         }
-        let pending = Writes::new(self, None).delete_all(collection, ids, snapshot)?;
+        let pending = TransactionPlanner::new(self, None).delete_all(collection, ids, snapshot)?;
         Ok(PendingWrite::Submitted(pending))
     }
 
-    fn once<'a>(&self, token: &'a WriteToken, write: Write<'a>) -> Once<'a> {
-        Once::new(self.context.outcomes, token, write.operations, write.kv)
+    fn once<'a>(&self, token: &'a WriteToken, write: Write<'a>) -> IdempotentWrite<'a> {
+        IdempotentWrite::new(self.context.outcomes, token, write.operations, write.kv)
     }
 }
 
@@ -195,7 +199,7 @@ fn submitted(pending: Pending<AppliedWithKeys, Error>) -> Submitted {
 }
 
 /// The operations, if they change nothing but documents that are there.
-fn mends(operations: &[Operation]) -> Option<&[Operation]> {
+fn repairs(operations: &[Operation]) -> Option<&[Operation]> {
     let mut commands = operations.iter().map(|operation| &operation.command);
     let only_mend = commands.all(|command| {
         matches!(

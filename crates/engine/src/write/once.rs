@@ -26,7 +26,7 @@ use bonsaidb_store::{Direction, Plan, Read, Snapshot, TableId};
 use super::checksum::checksum;
 use crate::documents::contents;
 use crate::tables::{continue_if, scan};
-use crate::transactions::kept;
+use crate::transactions::retention;
 use crate::{Error, varint};
 
 /// The table of outcomes.
@@ -40,7 +40,7 @@ const CONDITION_FAILED: &[u8] =
     b"Pot\x01\x14\0\xcaOther\xa2\xccorigin\xe9key-value\xcaerror\xf9\x01a condition does not hold";
 
 /// A transaction that is applied once.
-pub(super) struct Once<'t> {
+pub(super) struct IdempotentWrite<'t> {
     outcomes: TableId,
     key: [u8; KEY_BYTES],
     token: &'t WriteToken,
@@ -48,10 +48,10 @@ pub(super) struct Once<'t> {
     keys: Option<&'t KeyTransaction>,
     checksum: u32,
     /// The length of what stands apart of the last outcome in the slot.
-    apart_before: usize,
+    previous_overflow: usize,
 }
 
-impl<'t> Once<'t> {
+impl<'t> IdempotentWrite<'t> {
     pub fn new(
         outcomes: TableId,
         token: &'t WriteToken,
@@ -68,19 +68,19 @@ impl<'t> Once<'t> {
             operations,
             keys,
             checksum: checksum(operations, keys),
-            apart_before: 0,
+            previous_overflow: 0,
         }
     }
 
     /// Returns what the transaction has come to if it was applied.
     pub fn find(&mut self, plan: &mut Plan<'_>) -> Result<Option<AppliedWithKeys>, Error> {
         let WriteToken { slot, number, .. } = *self.token;
-        self.apart_before = 0;
+        self.previous_overflow = 0;
         let Some(row) = plan.get_guarded(self.outcomes, &self.key)? else {
             return Ok(None);
         };
-        let last = Last::decode(&row)?;
-        self.apart_before = last.length_apart();
+        let last = SlotRecord::decode(&row)?;
+        self.previous_overflow = last.length_apart();
         match number.cmp(&last.number) {
             Ordering::Greater => return Ok(None),
             Ordering::Less => {
@@ -92,8 +92,8 @@ impl<'t> Once<'t> {
             }
             Ordering::Equal => {}
         }
-        let outcome = match self.apart_before {
-            0 => Some(Cow::Borrowed(last.here)),
+        let outcome = match self.previous_overflow {
+            0 => Some(Cow::Borrowed(last.inline)),
             length => contents::read(plan, self.outcomes, &self.key, length)?.map(Cow::Owned),
         };
         let outcome = outcome.ok_or_else(damaged)?;
@@ -113,7 +113,7 @@ impl<'t> Once<'t> {
     }
 
     /// Adds the outcome to the transaction.
-    pub fn keep(
+    pub fn record(
         &self,
         plan: &mut Plan<'_>,
         results: &[OperationResult],
@@ -128,7 +128,7 @@ impl<'t> Once<'t> {
     }
 
     /// Has all attempts that come later fail with this error, or with [`Error::ConditionFailed`] if there is none.
-    pub fn keep_refusal(
+    pub fn record_refusal(
         &self,
         plan: &mut Plan<'_>,
         error: Option<&bonsaidb_core::Error>,
@@ -143,43 +143,49 @@ impl<'t> Once<'t> {
     }
 
     fn put(&self, plan: &mut Plan<'_>, checksum: u32, outcome: &[u8]) {
-        let (here, apart) = if outcome.len() > contents::HERE_BYTES_MAX {
+        let (inline, overflow) = if outcome.len() > contents::INLINE_BYTES_MAX {
             (&[][..], outcome)
         } else {
             (outcome, &[][..])
         };
-        let last = Last {
+        let last = SlotRecord {
             number: self.token.number,
-            planned_at_ms: kept::now_ms(),
+            planned_at_ms: retention::now_ms(),
             checksum,
             length: outcome.len(),
-            here,
+            inline,
         };
         plan.put(self.outcomes, self.key.to_vec(), last.encode());
-        let pieces = contents::split(apart);
-        contents::replace(plan, self.outcomes, &self.key, self.apart_before, pieces);
+        let pieces = contents::split(overflow);
+        contents::replace(
+            plan,
+            self.outcomes,
+            &self.key,
+            self.previous_overflow,
+            pieces,
+        );
     }
 }
 
 /// The last write of a slot.
-struct Last<'r> {
+struct SlotRecord<'r> {
     number: u64,
     planned_at_ms: u64,
     checksum: u32,
     /// That of the outcome.
     length: usize,
     /// The outcome, unless it stands apart.
-    here: &'r [u8],
+    inline: &'r [u8],
 }
 
-impl<'r> Last<'r> {
+impl<'r> SlotRecord<'r> {
     fn encode(&self) -> Vec<u8> {
-        let mut row = Vec::with_capacity(24 + self.here.len());
+        let mut row = Vec::with_capacity(24 + self.inline.len());
         varint::push(self.number, &mut row);
         varint::push(self.planned_at_ms, &mut row);
         row.extend_from_slice(&self.checksum.to_le_bytes());
         varint::push(self.length as u64, &mut row);
-        row.extend_from_slice(self.here);
+        row.extend_from_slice(self.inline);
         row
     }
 
@@ -197,12 +203,12 @@ impl<'r> Last<'r> {
             planned_at_ms,
             checksum: u32::from_le_bytes(*checksum),
             length,
-            here: row,
+            inline: row,
         })
     }
 
     fn length_apart(&self) -> usize {
-        if self.length > contents::HERE_BYTES_MAX {
+        if self.length > contents::INLINE_BYTES_MAX {
             self.length
         } else {
             0
@@ -229,7 +235,7 @@ pub fn expired(
     let mut rows = snapshot.range(outcomes, range, Direction::Ascending)?;
     rows.visit(|key, row| {
         // Longer keys are those of pieces.
-        if key.len() == KEY_BYTES && Last::decode(row)?.is_expired(now_ms) {
+        if key.len() == KEY_BYTES && SlotRecord::decode(row)?.is_expired(now_ms) {
             keys.push(key.to_vec());
         }
         Ok::<_, Error>(continue_if(keys.len() < count))
@@ -247,7 +253,7 @@ pub fn remove_expired(
     let Some(row) = plan.get_guarded(outcomes, key)? else {
         return Ok(());
     };
-    let last = Last::decode(&row)?;
+    let last = SlotRecord::decode(&row)?;
     if last.is_expired(now_ms) {
         plan.delete(outcomes, key.to_vec());
         contents::replace(plan, outcomes, key, last.length_apart(), Vec::new());
@@ -262,7 +268,7 @@ pub fn verify(snapshot: &Snapshot, outcomes: TableId) -> Result<(), Error> {
         if key.len() == KEY_BYTES
             && let Ok(row) = row
         {
-            let length = Last::decode(row)?.length_apart();
+            let length = SlotRecord::decode(row)?.length_apart();
             if length > 0 && !contents::is_whole(snapshot, outcomes, key, length)? {
                 return Err(damaged());
             }

@@ -8,16 +8,16 @@ use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::transaction::{Command, Operation, OperationResult};
 use bonsaidb_store::{Pending, Plan, Snapshot};
 
-use super::collection::CollectionWrites;
+use super::collection::CollectionPlanner;
 use super::{Restored, Writer};
 use crate::Error;
 use crate::transactions::{COLLECTIONS_MAX, Record, history};
-use crate::views::build_strict_views;
+use crate::views::build_eager_views;
 
 /// What one transaction writes.
-pub(super) struct Writes<'a> {
+pub(super) struct TransactionPlanner<'a> {
     writer: &'a Writer,
-    collections: Vec<CollectionWrites<'a>>,
+    collections: Vec<CollectionPlanner<'a>>,
     record: Record,
     /// How many documents change.
     pub changed: u64,
@@ -34,7 +34,7 @@ pub(super) struct Step {
     natural_id: Option<Box<DocumentId>>,
 }
 
-impl<'a> Writes<'a> {
+impl<'a> TransactionPlanner<'a> {
     pub fn new(writer: &'a Writer, restored: Option<&'a Restored>) -> Self {
         Self {
             writer,
@@ -54,8 +54,8 @@ impl<'a> Writes<'a> {
             command,
         } in operations
         {
-            let place = self.place(collection)?;
-            let writes = &mut self.collections[place as usize];
+            let position = self.position(collection)?;
+            let writes = &mut self.collections[position as usize];
             let (id, contents) = match command {
                 Command::Insert { contents, id } => {
                     writes.ids.pushes += usize::from(id.is_none());
@@ -69,7 +69,7 @@ impl<'a> Writes<'a> {
                 .restored
                 .and_then(|restored| restored.revisions.get(steps.len()));
             steps.push(Step {
-                collection: place,
+                collection: position,
                 revision: contents
                     .map(|contents| Revision::with_id(number.copied().unwrap_or(0), contents)),
                 // A restore brings back what was there, also from before this was checked.
@@ -82,13 +82,13 @@ impl<'a> Writes<'a> {
     }
 
     /// Finds a collection among those of the transaction, or adds it.
-    fn place(&mut self, name: &CollectionName) -> Result<u32, Error> {
-        let is_it = |one: &CollectionWrites<'_>| one.collection.name == *name;
-        let place = if let Some(place) = self.collections.iter().rposition(is_it) {
-            place
+    fn position(&mut self, name: &CollectionName) -> Result<u32, Error> {
+        let is_it = |one: &CollectionPlanner<'_>| one.collection.name == *name;
+        let position = if let Some(position) = self.collections.iter().rposition(is_it) {
+            position
         } else {
             let collection = self.writer.context.collection(name)?;
-            let writes = CollectionWrites::new(
+            let writes = CollectionPlanner::new(
                 &self.writer.context,
                 collection,
                 self.writer.eager_views(name),
@@ -96,9 +96,9 @@ impl<'a> Writes<'a> {
             self.collections.push(writes);
             self.collections.len() - 1
         };
-        match u32::try_from(place) {
+        match u32::try_from(position) {
             // The record of the transaction has no numbers for more.
-            Ok(place) if self.collections.len() <= COLLECTIONS_MAX => Ok(place),
+            Ok(position) if self.collections.len() <= COLLECTIONS_MAX => Ok(position),
             _ => Err(Error::TransactionTooLarge),
         }
     }
@@ -152,11 +152,11 @@ impl<'a> Writes<'a> {
         ids: &[DocumentId],
         snapshot: &Snapshot,
     ) -> Result<Pending<u64, Error>, Error> {
-        let place = self.place(collection)?;
+        let position = self.position(collection)?;
         self.submit(Some(&[]), |writes, plan| {
             for id in ids {
-                if writes.collections[place as usize].delete_as_of(plan, snapshot, id)? {
-                    writes.note(place, id, true);
+                if writes.collections[position as usize].delete_as_of(plan, snapshot, id)? {
+                    writes.note(position, id, true);
                 }
             }
             writes.finish(plan)?;
@@ -168,11 +168,11 @@ impl<'a> Writes<'a> {
     /// [finishes](Self::finish) them.
     pub fn submit<T>(
         mut self,
-        mends: Option<&[Operation]>,
+        repairs: Option<&[Operation]>,
         mut plan_all: impl FnMut(&mut Self, &mut Plan<'_>) -> Result<T, Error>,
     ) -> Result<Pending<T, Error>, Error> {
         let views = self.collections.iter().flat_map(|one| one.eager.views);
-        let _paused = build_strict_views(&self.writer.context, views, mends)?;
+        let _paused = build_eager_views(&self.writer.context, views, repairs)?;
         let pending = self.writer.context.store.submit(|plan| {
             self.begin();
             for counters in self.restored.iter().flat_map(|restored| &restored.counters) {
@@ -215,8 +215,11 @@ impl<'a> Writes<'a> {
         let record = std::mem::take(&mut self.record);
         record.append_to(plan, self.writer.context.transaction_log.table);
         if let Some(history) = self.writer.context.transaction_log.history {
-            let former = self.collections.iter().map(CollectionWrites::former);
-            history::append(plan, history, &former.collect::<Vec<_>>().concat());
+            let before_images = self
+                .collections
+                .iter()
+                .map(CollectionPlanner::before_images);
+            history::append(plan, history, &before_images.collect::<Vec<_>>().concat());
         }
         Ok(())
     }

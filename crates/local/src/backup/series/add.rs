@@ -21,7 +21,7 @@ use crate::backup::missing::Missing;
 use crate::backup::source::Source;
 use crate::changeset::State;
 use crate::config::{BackupProgress, ProgressReporter};
-use crate::transactions::kept;
+use crate::transactions::retention;
 use crate::{Error, Storage};
 
 /// So many runs of about the same length are replaced by one. So there are few, and each change is copied a few times.
@@ -85,7 +85,7 @@ pub(super) fn add(
         storage: storage.unique_id().to_string(),
         epoch: Some(storage.epoch()),
         is_recorded: false,
-        made_at_ms: kept::now_ms(),
+        made_at_ms: retention::now_ms(),
         key,
         databases: copied,
         elsewhere,

@@ -35,7 +35,7 @@ use crate::storage::StorageId;
 use crate::storage::sessions::Sessions;
 use crate::storage::{Opening, found};
 use crate::sync::lock;
-use crate::transactions::kept::Retention;
+use crate::transactions::retention::Retention;
 #[cfg(feature = "encryption")]
 use crate::vault::Vault;
 

@@ -1,0 +1,169 @@
+//! The tables of a collection.
+
+use std::ops::ControlFlow;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::document::KeyId;
+use bonsaidb_core::schema::checked;
+use bonsaidb_core::schema::contents::Decode;
+use bonsaidb_core::schema::{CollectionName, Schematic};
+use bonsaidb_store::{LogIndex, Plan, Scope, Snapshot, TableId};
+
+use super::id_allocator::IdAllocator;
+use super::id_allocator::IdPartition;
+use crate::Error;
+use crate::compression::Compression;
+use crate::documents::Packing;
+use crate::documents::changes::{self, ChangePosition};
+use crate::documents::field_names::{FieldNames, field_names_table};
+use crate::tables::{
+    ABSENT, META_TABLE, changes_name, contents_name, has_rows, id_keys, table_name,
+};
+use crate::user_code;
+
+/// What the names of the tables began with that former versions had for the changes.
+const FORMER_CHANGES_PREFIX: &str = "changes/";
+
+/// Creates the tables of one scope that the collections of a schema do not have yet, and drops those that are
+/// not used any more.
+pub fn update(plan: &mut Plan<'_>, schematic: &Schematic, scope: Scope) -> Result<(), Error> {
+    let names: &[fn(&CollectionName) -> String] = match scope {
+        Scope::Replicated => &[table_name, contents_name, field_names_table],
+        Scope::Node => &[changes_name],
+    };
+    for collection in schematic.collections() {
+        let tables = [
+            META_TABLE,
+            &table_name(collection),
+            &field_names_table(collection),
+        ]
+        .map(|name| plan.find_table(name, scope));
+        if let [Some(meta), Some(documents), None] = tables
+            && has_rows(plan, documents).unwrap_or(true)
+        {
+            plan.put(
+                meta,
+                super::convert::unconverted_key(collection),
+                Vec::new(),
+            );
+        }
+        for name in names {
+            plan.table(&name(collection), scope)?;
+        }
+        if scope == Scope::Replicated {
+            FieldNames::new(collection, |name| plan.find_table(name, scope)).repair(plan);
+        }
+    }
+    let is_former = |name: &str| name.starts_with(FORMER_CHANGES_PREFIX);
+    let former = plan
+        .tables()
+        .filter(|(name, table)| is_former(name) && table.scope() == scope)
+        .map(|(_, table)| table)
+        .collect::<Vec<_>>();
+    for table in former {
+        plan.drop_table(table)?;
+    }
+    Ok(())
+}
+
+/// A collection of an open database.
+#[derive(Debug)]
+pub struct Collection {
+    pub name: CollectionName,
+    /// Document id -> stored document.
+    pub documents: TableId,
+    /// The meta table, which holds the id counters.
+    pub meta: TableId,
+    pub packing: Packing,
+    /// How many bytes of documents are indexed at once.
+    pub batch_bytes: usize,
+    /// The [index of changes](super::changes).
+    pub changes: TableId,
+    /// Whether there are lazy views, which read the change index; without, it is not written. A
+    /// view that is added later begins with all documents.
+    pub has_lazy_views: bool,
+    /// The index of the last transaction of this collection, as far as it was told.
+    last_change: AtomicU64,
+    /// The row of the meta table that holds the greatest id there ever was.
+    pub greatest_id_key: Vec<u8>,
+    /// The row of the meta table that holds the longest [gap](super::free_ids) between ids.
+    pub gap_key: Vec<u8>,
+    /// The row of the meta table that holds the last id that was assigned below the greatest.
+    pub free_id_key: Vec<u8>,
+    /// The key that the documents are to be encrypted with.
+    pub encryption_key: KeyId,
+    pub ids: IdAllocator,
+    /// Finds the natural id in contents, if the collection has one.
+    natural_id: Option<Decode>,
+}
+
+impl Collection {
+    /// Finds the tables.
+    pub fn open(
+        snapshot: &Snapshot,
+        name: &CollectionName,
+        schematic: &Schematic,
+        compression: Option<Compression>,
+        partition: Option<IdPartition>,
+        memory_bytes: usize,
+        has_lazy_views: bool,
+    ) -> Result<Self, Error> {
+        let [greatest_id_key, gap_key, free_id_key] = id_keys(name);
+        let table = |name: &str, scope| snapshot.find_table(name, scope).unwrap_or(ABSENT);
+        Ok(Self {
+            name: name.clone(),
+            documents: table(&table_name(name), Scope::Replicated),
+            meta: table(META_TABLE, Scope::Replicated),
+            packing: Packing {
+                compression,
+                ..Packing::to_read(snapshot, name)
+            },
+            batch_bytes: (memory_bytes / 128).clamp(256 << 10, 8 << 20),
+            changes: table(&changes_name(name), Scope::Node),
+            has_lazy_views,
+            encryption_key: schematic
+                .encryption_key_for_collection(name)
+                .cloned()
+                .unwrap_or(KeyId::None),
+            last_change: AtomicU64::new(0),
+            greatest_id_key,
+            gap_key,
+            free_id_key,
+            ids: IdAllocator::new(schematic.next_id_function(name)?).in_partition(partition),
+            natural_id: schematic.natural_id_function(name),
+        })
+    }
+
+    /// Returns the natural id in `contents`, unless it is known to be `id`. Bytes that do not decode have none.
+    pub fn natural_id(&self, id: Option<&DocumentId>, contents: &[u8]) -> Option<Box<DocumentId>> {
+        let decode = self.natural_id?;
+        if id.is_some_and(|id| checked::take(&self.name, id, contents)) {
+            return None;
+        }
+        user_code::call("deserialization", || decode(contents))
+            .ok()?
+            .map(Box::new)
+    }
+
+    /// Takes note of a committed transaction.
+    pub fn record_change(&self, index: LogIndex) {
+        self.last_change
+            .fetch_max(index.as_u64(), Ordering::Release);
+    }
+
+    /// Whether a document may have changed from a place of the change index on; if it says so for a
+    /// transaction that changed nothing, a look at the changes finds that out.
+    pub fn changed_since(&self, snapshot: &Snapshot, from: ChangePosition) -> Result<bool, Error> {
+        let known = LogIndex::from(self.last_change.load(Ordering::Acquire));
+        if known <= snapshot.index() && from.is_at_or_before(known) {
+            return Ok(true);
+        }
+        let mut has_changed = false;
+        changes::visit(snapshot, self.changes, from, |_, _| {
+            has_changed = true;
+            Ok(ControlFlow::Break(()))
+        })?;
+        Ok(has_changed)
+    }
+}

@@ -1,0 +1,205 @@
+//! The dictionary of a collection's field names: where it is stored, and its cache.
+//!
+//! Invariants:
+//! 1. It is extended by the transaction that writes the first document which needs that. So it is as durable, encrypted and replicated
+//!    as the documents.
+//! 2. It is stored twice, in front of the documents and behind them, so that one damaged page does not cost a whole collection.
+//! 3. Only committed states are cached. Each is a prefix of all later ones.
+
+use std::sync::{PoisonError, RwLock, RwLockReadGuard};
+
+use bonsaidb_core::schema::{CollectionName, Qualified, versions};
+use bonsaidb_pot::{Dictionary, Unstripped};
+use bonsaidb_store::{Database, Plan, Read, TableId, Value};
+
+use crate::Error;
+use crate::tables::META_TABLE;
+
+/// The name of the table with the second copy, and the key of both.
+pub(super) fn field_names_table(collection: &CollectionName) -> String {
+    format!("names/{}", collection.encoded())
+}
+
+#[derive(Debug, Default)]
+pub struct FieldNames {
+    /// Those of the two that exist.
+    tables: Vec<TableId>,
+    key: Vec<u8>,
+    cached: RwLock<Dictionary>,
+}
+
+impl FieldNames {
+    pub fn new(collection: &CollectionName, find_table: impl Fn(&str) -> Option<TableId>) -> Self {
+        let name = field_names_table(collection);
+        let tables = [META_TABLE, &name]
+            .into_iter()
+            .filter_map(find_table)
+            .collect();
+        Self {
+            tables,
+            key: name.into_bytes(),
+            cached: RwLock::default(),
+        }
+    }
+
+    fn cached(&self) -> RwLockReadGuard<'_, Dictionary> {
+        self.cached.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Reads the longer of the copies that are intact.
+    fn load(&self, reader: &impl Read) -> Result<Dictionary, Error> {
+        let (mut longest, mut damage) = (None, None);
+        for table in &self.tables {
+            match reader.get(*table, &self.key) {
+                Ok(copy) => longest = longest.max(copy),
+                Err(error) => damage = Some(error),
+            }
+        }
+        if let (None, Some(error)) = (&longest, damage) {
+            return Err(error.into());
+        }
+        let dictionary = Dictionary::from_bytes(longest.as_deref().unwrap_or_default());
+        let dictionary =
+            dictionary.ok_or_else(|| Error::damaged("the field names of a collection"))?;
+        let mut cached = self.cached.write().unwrap_or_else(PoisonError::into_inner);
+        if reader.is_committed() && cached.as_bytes().len() < dictionary.as_bytes().len() {
+            cached.clone_from(&dictionary);
+        }
+        Ok(dictionary)
+    }
+
+    /// Appends contents with their names. Returns false if they are damaged.
+    #[inline]
+    pub fn restore(
+        &self,
+        reader: &impl Read,
+        stripped: &[u8],
+        length: usize,
+        contents: &mut Vec<u8>,
+    ) -> Result<bool, Error> {
+        let is_restored = self.cached().restore(stripped, length, contents);
+        Ok(is_restored || self.load(reader)?.restore(stripped, length, contents))
+    }
+
+    /// Returns contents without their names, or `None` if they are stored as they are. `own` is the dictionary as this plan has it,
+    /// from its first document with unknown names on.
+    pub fn strip(
+        &self,
+        store: &Database,
+        plan: &mut Plan<'_>,
+        own: &mut Option<Dictionary>,
+        contents: &[u8],
+    ) -> Option<Vec<u8>> {
+        let start = contents.len() - versions::split(contents).1.len();
+        if own.is_none() {
+            match self.cached().strip(contents, start) {
+                Err(Unstripped::Unknown) if self.tables.len() == 2 => {}
+                stripped => return stripped.ok(),
+            }
+            let snapshot = store.snapshot().ok()?;
+            // Copies that differ would be replicated, and on another node the shorter one could replace the longer.
+            if !self
+                .tables
+                .iter()
+                .all(|table| is_writable(&snapshot.get(*table, &self.key)))
+            {
+                return None;
+            }
+            let committed = self.load(&snapshot).ok()?;
+            for table in &self.tables {
+                plan.guard(*table, &self.key);
+            }
+            // If the committed one is longer, the plan will conflict. Until then it must agree with the cache.
+            *own = [committed, self.load(plan).ok()?]
+                .into_iter()
+                .max_by_key(|one| one.as_bytes().len());
+        }
+        let dictionary = own.as_mut()?;
+        let before = dictionary.as_bytes().len();
+        let stripped = dictionary.learn(contents, start);
+        if dictionary.as_bytes().len() > before {
+            for table in &self.tables {
+                plan.put(*table, self.key.clone(), dictionary.as_bytes().to_vec());
+            }
+        }
+        stripped
+    }
+
+    /// Replaces a copy that is damaged or lost by the other one.
+    pub fn repair(&self, plan: &mut Plan<'_>) {
+        let Ok(dictionary) = self.load(plan) else {
+            return;
+        };
+        for table in &self.tables {
+            match plan.get_guarded(*table, &self.key) {
+                Ok(copy) if copy.as_deref().unwrap_or_default() == dictionary.as_bytes() => {}
+                copy if !is_writable(&copy) => {}
+                _ => plan.put(*table, self.key.clone(), dictionary.as_bytes().to_vec()),
+            }
+        }
+    }
+}
+
+/// Whether the page of a copy could be read. A write into any other would stop all checkpoints.
+const fn is_writable(copy: &Result<Option<Value>, bonsaidb_store::Error>) -> bool {
+    matches!(copy, Ok(_) | Err(bonsaidb_store::Error::Damaged { .. }))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use bonsaidb_store::{Options, Store};
+    use bonsaidb_testkit::disk::FaultyFolder;
+
+    use super::*;
+
+    #[derive(serde::Serialize)]
+    struct Note {
+        text: u8,
+    }
+
+    #[test]
+    fn nothing_is_learned_while_a_copy_is_in_a_damaged_page() {
+        let (disk, collection) = (FaultyFolder::new(0), CollectionName::private("notes"));
+        let open = || {
+            Store::open(Arc::new(disk.clone()), Options::default())
+                .unwrap()
+                .database("db")
+                .unwrap()
+        };
+        let store = open();
+        let tables =
+            [META_TABLE, &field_names_table(&collection)].map(|name| store.table(name).unwrap());
+        let separate = |plan: &mut Plan<'_>| {
+            plan.put(tables[1], vec![0], vec![0; 20_000]);
+            plan.put(tables[1], vec![1], b"a neighbour".to_vec());
+            Ok::<_, Error>(())
+        };
+        store.transact(separate).unwrap();
+        drop(store);
+        let mut file = disk.content("db/data.redb").unwrap();
+        let is_of_copy = |page: &&mut [u8]| page.windows(11).any(|bytes| bytes == b"a neighbour");
+        file.chunks_mut(4_096).find(is_of_copy).unwrap().fill(0);
+        disk.set_content("db/data.redb", file);
+
+        let store = open();
+        let names = FieldNames::new(&collection, |name| {
+            Some(tables[usize::from(name != META_TABLE)])
+        });
+        let mut first = Dictionary::default();
+        first
+            .learn(&bonsaidb_pot::to_vec(&(0..1)).unwrap(), 0)
+            .unwrap();
+        let put = |plan: &mut Plan<'_>| {
+            plan.put(tables[0], names.key.clone(), first.as_bytes().to_vec());
+            Ok::<_, Error>(())
+        };
+        store.transact(put).unwrap();
+        let contents = bonsaidb_pot::to_vec(&Note { text: 1 }).unwrap();
+        let (stripped, _) = store
+            .transact(|plan| Ok::<_, Error>(names.strip(&store, plan, &mut None, &contents)))
+            .unwrap();
+        assert_eq!(stripped, None);
+    }
+}

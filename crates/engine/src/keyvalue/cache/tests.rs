@@ -1,0 +1,102 @@
+//! Tests of the entries in memory.
+
+use bonsaidb_core::keyvalue::Value;
+
+use super::*;
+
+fn load(cache: &mut Cache, key: &str) -> Slot {
+    let slot = cache.begin_loading(&Key::from(key.as_bytes()));
+    cache.loaded(slot, None);
+    slot
+}
+
+fn entry(value: u64, expiration: Option<Timestamp>) -> Entry {
+    let value = Value::from(value);
+    Entry { value, expiration }
+}
+
+fn take(cache: &mut Cache) -> Batch {
+    cache.take_batch(&Changes::new(), Timestamp::MIN)
+}
+
+#[test]
+fn idle_databases_leave_room_for_the_changes_of_a_busy_one() {
+    let budget = bonsaidb_store::MemoryBudget::new(128 << 20);
+    let busy = Cache::new(budget.reserve(Usage::Entries));
+    let alone = busy.changed_bytes_max();
+    let idle = [(); 50].map(|()| budget.reserve(Usage::Entries));
+    for reservation in &idle {
+        reservation.resize(busy.clean_bytes_max());
+    }
+    assert!(busy.changed_bytes_max() > alone / 3);
+}
+
+#[test]
+fn what_got_no_place_is_part_of_the_next_batch() {
+    let mut cache =
+        Cache::new(bonsaidb_store::MemoryBudget::new(128 << 20).reserve(Usage::Entries));
+    let [first, second, third] = ["1", "2", "3"].map(|key| load(&mut cache, key));
+    cache.change(first, Some(entry(1, None)));
+    cache.change(second, Some(entry(2, None)));
+    let batch = take(&mut cache);
+    assert!(!cache.is_stored());
+    cache.change(third, Some(entry(3, None)));
+    cache.change(second, Some(entry(4, None)));
+    cache.withdrawn(&batch);
+    assert_eq!(cache.changes(), 4);
+
+    let mut batch = take(&mut cache);
+    let mut written = batch.entries.iter().map(|one| one.entry.clone());
+    assert!(
+        written
+            .by_ref()
+            .eq([1, 3, 4].map(|value| Some(entry(value, None))))
+    );
+    cache.submitted(&mut batch);
+    cache.applied(&batch, Changes::new());
+    assert!(cache.is_stored() && cache.changes() == 0);
+}
+
+/// A batch was committed before a refused one was put back, with one of two keys that had changed together.
+#[test]
+fn no_batch_is_taken_until_a_refused_one_is_put_back() {
+    let mut cache =
+        Cache::new(bonsaidb_store::MemoryBudget::new(128 << 20).reserve(Usage::Entries));
+    let [first, second] = ["1", "2"].map(|key| load(&mut cache, key));
+    cache.change(first, Some(entry(1, None)));
+    cache.change(second, Some(entry(1, None)));
+    assert!(cache.admit_batch(0));
+    let mut failed = take(&mut cache);
+    cache.submitted(&mut failed);
+    cache.change(first, Some(entry(2, None)));
+    assert!(cache.admit_batch(0), "both would be refused together");
+    assert!(!cache.admit_batch(1));
+    cache.failed(&failed, Instant::now());
+    assert!(cache.admit_batch(1));
+    assert_eq!(take(&mut cache).entries.len(), 2);
+}
+
+#[test]
+fn a_refused_batch_does_not_touch_the_key_that_has_a_slot_now() {
+    let mut cache =
+        Cache::new(bonsaidb_store::MemoryBudget::new(128 << 20).reserve(Usage::Entries));
+    let slot = load(&mut cache, "before");
+    cache.change(slot, Some(entry(1, None)));
+    let mut failed = take(&mut cache);
+    cache.submitted(&mut failed);
+    cache.change(slot, Some(entry(2, None)));
+    let mut written = take(&mut cache);
+    cache.submitted(&mut written);
+    cache.applied(&written, Changes::new());
+    cache.written(written.number, &written.entries);
+    cache.evict(0);
+    assert_eq!(cache.presence(b"before"), Presence::Missing);
+
+    let expiration = Some(Timestamp::MAX);
+    let now = cache.begin_loading(&Key::from(&b"now"[..]));
+    cache.loaded(now, Some(entry(3, expiration)));
+    assert_eq!(now, slot);
+    cache.failed(&failed, Instant::now());
+    assert_eq!(cache.stored_expiration(now), expiration);
+    assert!(cache.is_stored());
+}

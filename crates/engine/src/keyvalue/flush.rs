@@ -1,0 +1,297 @@
+//! Writing what has changed, and removing what has expired.
+
+use std::sync::{Arc, MutexGuard};
+use std::time::{Duration, Instant};
+
+use bonsaidb_core::keyvalue::Timestamp;
+use bonsaidb_store::{self as store, Pending, Plan, Read};
+
+use super::cache::{Batch, Changes, STEP};
+use super::entry::Entry;
+use super::store::{KeyValueStore, damaged, now};
+use super::tables::{EXPIRED_ROWS, Row};
+use crate::Error;
+use crate::changeset;
+use crate::keyvalue::journal::{COMMITTED_KEY, Journal};
+use crate::sync::lock;
+use crate::tables::ABSENT;
+
+/// How soon a write that failed is tried again.
+const RETRY_AFTER: Duration = Duration::from_secs(1);
+/// After how long the clock is looked at again, in case that it was set.
+const CLOCK_INTERVAL: Duration = Duration::from_secs(600);
+
+/// Entries that are part of a plan. Operations go on meanwhile, but no other write begins.
+pub struct PlannedBatch<'a> {
+    store: &'a KeyValueStore,
+    /// Until the plan has its place, or is dropped without one.
+    taken: Option<SubmittedBatch>,
+    _planning: MutexGuard<'a, ()>,
+}
+
+/// Entries that are being written.
+pub struct SubmittedBatch {
+    batch: Batch,
+    changes: Changes,
+}
+
+impl Drop for PlannedBatch<'_> {
+    fn drop(&mut self) {
+        if let Some(taken) = &self.taken {
+            self.store.cache.lock().withdrawn(&taken.batch);
+        }
+    }
+}
+
+impl KeyValueStore {
+    /// Writes all that has changed until now, and waits until it is durable.
+    pub fn write_all(self: &Arc<Self>) -> Result<(), Error> {
+        self.context.store.check_process()?;
+        let _writing = lock(&self.flushing);
+        // One batch has all of it. What comes meanwhile is not waited for: there may be no end of it.
+        if self.cache.lock().is_stored() {
+            return Ok(());
+        }
+        self.write_batch()
+    }
+
+    /// Refuses changes from now on, and writes those that there were.
+    pub fn close(self: &Arc<Self>) -> Result<(), Error> {
+        self.end();
+        if self.context.options.read_only {
+            return Ok(()); // What was replayed stays in the journal.
+        }
+        self.write_all()?;
+        self.remove_journal()
+    }
+
+    /// Refuses changes from now on: the database is deleted.
+    pub fn end(&self) {
+        self.cache.lock().is_closed = true;
+        self.changes.notify();
+    }
+
+    /// Writes what was changed in memory before the database was replicated, and takes no more changes there.
+    pub fn disable_cache(self: &Arc<Self>) -> Result<(), Error> {
+        self.close()?;
+        self.release();
+        Ok(())
+    }
+
+    /// Opens the journal, and replays what an earlier run has acknowledged and not committed.
+    pub(super) fn recover(self: &Arc<Self>) -> Result<(), Error> {
+        if self.tables.keys == ABSENT || self.context.meta == ABSENT {
+            return Ok(());
+        }
+        let committed = match self
+            .context
+            .store
+            .snapshot()?
+            .get(self.context.meta, COMMITTED_KEY)
+            .map_err(Error::from)
+        {
+            Err(error) if error.is_damaged_value() || error.is_damaged_page() => None,
+            row => row?.and_then(|row| row.first_chunk().copied()),
+        };
+        let committed = committed.map_or(0, u64::from_le_bytes);
+        let salt = crc32fast::hash(&self.context.transaction_log.epoch.to_le_bytes());
+        let (records, replayed) = store::Journal::open(&self.context.store, salt, committed)?;
+        let is_used = self.context.options.key_value_persistence.is_immediate();
+        self.cache.lock().journal = Some(Journal::new(records, committed, is_used));
+        for record in &replayed {
+            self.replay(record)?;
+        }
+        if !replayed.is_empty() && !self.context.options.read_only {
+            // No change is taken until these are written. If the disk is full, they can be read meanwhile.
+            self.cache.lock().is_failing = true;
+            if let Err(error) = self.write_all() {
+                tracing::warn!(db.namespace = %self.context.name, %error, "the keys of the journal are not written yet");
+            }
+        }
+        self.remove_journal()
+    }
+
+    fn replay(&self, mut record: &[u8]) -> Result<(), Error> {
+        let mut key = Vec::new();
+        while !record.is_empty() {
+            let value = changeset::take(&mut record, &mut key).ok_or_else(damaged)?;
+            let entry = value.map(|value| Entry::decode(&key, value)).transpose()?;
+            let read = |key: &[u8]| {
+                self.tables.read(key).or_else(|error| {
+                    if error.is_damaged_value() {
+                        Ok(None)
+                    } else {
+                        Err(error)
+                    }
+                })
+            };
+            let (mut cache, slot) = self.with_entry_read(&key, read)?;
+            cache.change(slot, entry);
+        }
+        Ok(())
+    }
+
+    /// Removes the files of the journal if all its records are committed. The next change makes new ones.
+    pub fn remove_journal(&self) -> Result<(), Error> {
+        match &mut self.cache.lock().journal {
+            Some(journal) if journal.uncommitted().is_none() => journal.remove(),
+            _ => Ok(()),
+        }
+    }
+
+    fn write_batch(self: &Arc<Self>) -> Result<(), Error> {
+        let pending = self
+            .context
+            .store
+            .submit(|plan| self.plan_batch(plan, Changes::new()))?;
+        let mut batch = None;
+        let pending = pending.map(|planned| planned.map(|(planned, _)| batch = Some(planned)));
+        self.commit_batch(batch, pending)
+    }
+
+    /// Waits for the transaction that contains `planned`, and updates the cache with its outcome.
+    pub(super) fn commit_batch<T>(
+        self: &Arc<Self>,
+        planned: Option<PlannedBatch<'_>>,
+        pending: Pending<T, Error>,
+    ) -> Result<T, Error> {
+        // The next batch can be planned as soon as `planned` is dropped.
+        let submitted = planned.and_then(|mut planned| {
+            let mut taken = planned.taken.take()?;
+            self.cache.lock().submitted(&mut taken.batch);
+            Some(taken)
+        });
+        let result = pending.wait();
+        if let Some(batch) = submitted {
+            self.finish_batch(batch, result.is_ok());
+        }
+        result
+    }
+
+    /// Plans to write all that has changed, and `changes` of claimed keys.
+    pub fn plan_batch<'a>(
+        &'a self,
+        plan: &mut Plan<'_>,
+        changes: Changes,
+    ) -> Result<PlannedBatch<'a>, Error> {
+        let planning = lock(&self.planning);
+        let undos = self.context.store.undos();
+        let mut cache = self.cache.lock();
+        while !cache.admit_batch(undos) {
+            cache = cache.wait(&self.released);
+        }
+        let batch = cache.take_batch(&changes, now());
+        drop(cache);
+        let planned = PlannedBatch {
+            store: self,
+            taken: Some(SubmittedBatch { batch, changes }),
+            _planning: planning,
+        };
+        if let Some(taken) = &planned.taken {
+            let rows = taken.batch.entries.iter().map(|one| Row {
+                key: &one.key,
+                entry: one.entry.as_ref(),
+                stored_expiration: one.stored_expiration,
+            });
+            self.tables.plan_entries(plan, rows)?;
+            if let Some(number) = taken.batch.journaled {
+                plan.put(
+                    self.context.meta,
+                    COMMITTED_KEY.to_vec(),
+                    number.to_le_bytes().to_vec(),
+                );
+            }
+        }
+        Ok(planned)
+    }
+
+    /// Takes note of what became of a batch that was submitted.
+    pub fn finish_batch(
+        self: &Arc<Self>,
+        SubmittedBatch { batch, changes }: SubmittedBatch,
+        is_written: bool,
+    ) {
+        if !is_written {
+            let retry_at = Instant::now() + RETRY_AFTER;
+            self.cache.lock().failed(&batch, retry_at);
+            self.released.notify_all();
+            return self.schedule(retry_at);
+        }
+        let entries = batch.entries.iter().filter_map(|one| one.entry.as_ref());
+        let expiration = entries.filter_map(|entry| entry.expiration).min();
+        self.cache.lock().applied(&batch, changes);
+        for entries in batch.entries.chunks(STEP) {
+            self.cache.lock().written(batch.number, entries);
+        }
+        self.released.notify_all();
+        // Keys that were claimed have changed now, and of others some have expired.
+        self.changes.notify();
+        let bytes_max = self.cache.lock().clean_bytes_max();
+        self.evict(bytes_max);
+        self.context.count_writes(batch.entries.len() as u64);
+        if let Some(due) = expiration.and_then(due_at) {
+            self.schedule(due);
+        }
+    }
+
+    /// Does what is due: writes what is to be written by now, and removes what has expired.
+    pub fn run_due_work(self: &Arc<Self>) {
+        let now = Instant::now();
+        let due = self.next_flush(&self.cache.lock());
+        let written = match due {
+            Some(due) if due <= now => self.write_all(),
+            _ => Ok(()),
+        };
+        // One does not keep the other from being done.
+        let expired = self.expire();
+        for done in [written.map(|()| None), expired] {
+            match done {
+                Ok(next) => next.into_iter().for_each(|next| self.schedule(next)),
+                Err(error) if self.context.check_open().is_err() || error.is_final() => return,
+                Err(error) => {
+                    tracing::warn!(db.namespace = %self.context.name, %error, "looking after keys failed");
+                    self.schedule(now + RETRY_AFTER);
+                }
+            }
+        }
+        let next = self.next_flush(&self.cache.lock());
+        if let Some(next) = next {
+            self.schedule(next);
+        }
+    }
+
+    /// Removes entries that have expired. Returns when the next one does.
+    fn expire(self: &Arc<Self>) -> Result<Option<Instant>, Error> {
+        if !self.is_writable() || self.context.store.is_replicated() {
+            return Ok(None);
+        }
+        loop {
+            let now = now();
+            let (rows, next) = self.tables.expired(&self.context.store.snapshot()?, now)?;
+            let is_last = rows.len() < EXPIRED_ROWS;
+            let mut orphans = Vec::new();
+            for (time, key) in rows {
+                let (mut cache, slot) = self.with_entry(&key)?;
+                if cache.get(slot).is_some_and(|entry| entry.has_expired(now)) {
+                    cache.change(slot, None);
+                } else if cache.stored_expiration(slot) != Some(time) {
+                    orphans.push((time, key));
+                }
+            }
+            if !orphans.is_empty() {
+                self.tables.remove_orphans(&orphans)?;
+            }
+            self.changes.notify();
+            if is_last {
+                return Ok(next.and_then(due_at));
+            }
+            self.write_all()?;
+        }
+    }
+}
+
+/// When to look at an entry that expires at `time`.
+fn due_at(time: Timestamp) -> Option<Instant> {
+    let wait = (time - now()).unwrap_or_default().min(CLOCK_INTERVAL);
+    Instant::now().checked_add(wait)
+}

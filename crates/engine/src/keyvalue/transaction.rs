@@ -1,0 +1,195 @@
+//! Changing several keys together.
+//!
+//! A thread *claims* the keys, in their order, so that two threads never wait for each other. Others that need one of
+//! them wait until it is released, and see all changes or none.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+
+use bonsaidb_core::keyvalue::Command;
+use bonsaidb_core::keyvalue::{KeyTransaction, Output, Timestamp, Value};
+use bonsaidb_store::{self as store, Pending, Plan};
+
+use super::cache::{Changes, Key};
+use super::command::{self, Change};
+use super::entry::{Entry, VALUE_BYTES_MAX, row_key, row_key_of};
+use super::flush::PlannedBatch;
+use super::store::{KeyValueStore, now};
+use crate::Error;
+use crate::limits::Budget;
+
+/// Keys that no other thread can use, with their entries.
+pub struct KeyLocks<'a> {
+    store: &'a KeyValueStore,
+    entries: Changes,
+}
+
+impl Drop for KeyLocks<'_> {
+    fn drop(&mut self) {
+        let mut cache = self.store.cache.lock();
+        for key in self.entries.keys() {
+            cache.release(key);
+        }
+        drop(cache);
+        self.store.released.notify_all();
+    }
+}
+
+/// Key-value changes that are planned together with documents. Their keys stay locked until the transaction is durable.
+pub struct LockedWrite<'a> {
+    // Dropped in this order.
+    batch: PlannedBatch<'a>,
+    locks: KeyLocks<'a>,
+}
+
+impl KeyValueStore {
+    /// Adds a key-value transaction to a plan. Fails with [`Error::ConditionFailed`] if a condition does not hold.
+    ///
+    /// An unreplicated store caches its entries, and returns locks that the caller passes to [`commit`](Self::commit). No user code may run until then.
+    pub fn plan(
+        &self,
+        plan: &mut Plan<'_>,
+        transaction: &KeyTransaction,
+    ) -> Result<(Vec<Output>, Option<Box<LockedWrite<'_>>>), Error> {
+        if self.context.store.is_replicated() {
+            let outputs = self.tables.plan(plan, transaction)?;
+            return Ok((outputs.ok_or(Error::ConditionFailed)?, None));
+        }
+        let locks = self.lock_keys(transaction)?;
+        let (outputs, changes) = locks.execute(transaction)?.ok_or(Error::ConditionFailed)?;
+        let batch = self.plan_batch(plan, changes)?;
+        Ok((outputs, Some(Box::new(LockedWrite { batch, locks }))))
+    }
+
+    /// Waits for the transaction of `write`, then updates the cache and unlocks the keys.
+    pub fn commit<T>(
+        self: &Arc<Self>,
+        write: LockedWrite<'_>,
+        pending: Pending<T, Error>,
+    ) -> Result<T, Error> {
+        let result = self.commit_batch(Some(write.batch), pending);
+        drop(write.locks);
+        result
+    }
+
+    /// Executes the operations of a transaction, or none of them.
+    pub fn execute_all(
+        self: &Arc<Self>,
+        transaction: &KeyTransaction,
+    ) -> Result<Option<Vec<Output>>, Error> {
+        self.apply_back_pressure()?;
+        let locks = self.lock_keys(transaction)?;
+        let Some((outputs, changes)) = locks.execute(transaction)? else {
+            return Ok(None);
+        };
+        let mut cache = self.cache.lock();
+        if cache.is_closed {
+            drop(cache); // The claims need it.
+            return Err(store::Error::Closed.into());
+        }
+        if !changes.is_empty()
+            && let Err(error) =
+                cache.journal(changes.iter().map(|(key, entry)| (&**key, entry.as_ref())))
+        {
+            drop(cache);
+            return Err(error);
+        }
+        for (key, entry) in changes {
+            cache.change_key(&key, entry);
+        }
+        drop(cache);
+        drop(locks);
+        self.changed(self.cache.lock());
+        Ok(Some(outputs))
+    }
+
+    /// Claims all keys of a transaction.
+    pub fn lock_keys(&self, transaction: &KeyTransaction) -> Result<KeyLocks<'_>, Error> {
+        let keys = row_keys(transaction)?;
+        let mut locks = KeyLocks {
+            store: self,
+            entries: Changes::new(),
+        };
+        for key in keys {
+            let (mut cache, slot) = self.with_entry(&key)?;
+            let entry = cache.lock_key(slot);
+            drop(cache);
+            locks.entries.insert(Key::from(key), entry);
+        }
+        Ok(locks)
+    }
+}
+
+impl KeyLocks<'_> {
+    /// Finds what the operations answer and change. Nothing has changed yet.
+    pub fn execute(
+        &self,
+        transaction: &KeyTransaction,
+    ) -> Result<Option<(Vec<Output>, Changes)>, Error> {
+        let Some((outputs, changes)) = evaluate(&self.entries, transaction, now())? else {
+            return Ok(None);
+        };
+        if !changes.is_empty() && !self.store.is_writable() {
+            return Err(store::Error::ReadOnly.into());
+        }
+        Ok(Some((outputs, changes)))
+    }
+}
+
+/// The rows of all keys of a transaction, in their order.
+pub(super) fn row_keys(transaction: &KeyTransaction) -> Result<Vec<Vec<u8>>, Error> {
+    let conditions = transaction.conditions.iter();
+    let conditions = conditions.map(|one| row_key_of(one.namespace.as_deref(), &one.key));
+    let keys = conditions.chain(transaction.operations.iter().map(row_key));
+    let mut keys = keys.collect::<Result<Vec<_>, _>>()?;
+    keys.sort_unstable();
+    keys.dedup();
+    Ok(keys)
+}
+
+/// Finds what a transaction answers and changes, given the entries of its keys. `None` if a condition does not hold.
+pub(super) fn evaluate(
+    entries: &Changes,
+    transaction: &KeyTransaction,
+    now: Timestamp,
+) -> Result<Option<(Vec<Output>, Changes)>, Error> {
+    let mut changes = Changes::new();
+    let current = |changes: &Changes, key: &[u8]| -> Option<Entry> {
+        let entry = changes.get(key).or_else(|| entries.get(key));
+        let entry = entry.and_then(Option::as_ref);
+        entry.filter(|entry| !entry.has_expired(now)).cloned()
+    };
+    for condition in &transaction.conditions {
+        let key = row_key_of(condition.namespace.as_deref(), &condition.key)?;
+        let value: Option<Value> = current(&changes, &key).map(|entry| entry.value);
+        if value != condition.value {
+            return Ok(None);
+        }
+    }
+    let mut outputs = Vec::with_capacity(transaction.operations.len());
+    let (mut seen, mut repeated) = (HashSet::new(), Budget::REPEATED);
+    for operation in &transaction.operations {
+        let key = row_key(operation)?;
+        let before = match (&operation.command, changes.get(&*key)) {
+            // A counter keeps the expiration that this transaction gave it, also one that is past.
+            (Command::Increment { .. } | Command::Decrement { .. }, Some(entry)) => entry.clone(),
+            _ => current(&changes, &key),
+        };
+        if !seen.insert(key.clone()) {
+            repeated.spend(before.as_ref().map_or(0, Entry::bytes))?;
+        }
+        let (output, change) =
+            command::execute(before.as_ref(), operation.command.clone(), || now)?;
+        outputs.push(output);
+        match change {
+            Change::None => {}
+            Change::Remove => _ = changes.insert(Key::from(key), None),
+            Change::Put(entry) => _ = changes.insert(Key::from(key), Some(entry)),
+        }
+    }
+    let bytes = changes.values().flatten().map(Entry::bytes).sum::<usize>();
+    if bytes > VALUE_BYTES_MAX {
+        return Err(Error::ValueTooLong { bytes });
+    }
+    Ok(Some((outputs, changes)))
+}

@@ -1,0 +1,197 @@
+//! How many executed transactions are kept: a number of them, and a number of bytes.
+//!
+//! Adding up the lengths of all records whenever some are to be trimmed would take too long. So what was
+//! added up is noted: a *stretch* of successive records has one row in the meta table, with its last
+//! sequence, its length and the time. Only what is behind the last stretch is read, also after reopening.
+//!
+//! The clock is asked when a stretch is noted and when it is decided what to remove. Both are ordinary writes to
+//! the log, which hold what came of it: applying them asks no clock.
+
+use std::ops::{Bound, ControlFlow};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use bonsaidb_store::{Direction, Read, TableId};
+
+use super::damaged;
+use crate::Error;
+
+/// What the keys of stretches begin with in the meta table; the last sequence follows, 8 bytes big-endian.
+pub const SEGMENTS: &[u8] = b"transactions/";
+/// The same for those of the [history](super::history), which is measured likewise.
+pub const HISTORY_SEGMENTS: &[u8] = b"history/";
+
+/// From this length on a stretch ends.
+const SEGMENT_BYTES: u64 = 1 << 20;
+
+/// How much of the record of executed transactions is kept.
+#[derive(Clone, Copy, Debug)]
+pub struct Retention {
+    pub count: u64,
+    pub bytes: u64,
+    pub recent: Duration,
+    pub recent_bytes: u64,
+}
+
+/// Successive records, and when they were added up.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Segment {
+    pub last: u64,
+    pub bytes: u64,
+    measured_at_ms: u64,
+}
+
+impl Retention {
+    /// The first sequence whose record is kept. `rest_bytes` is how much there is behind the last of the
+    /// stretches, `newest` the last sequence there is.
+    pub fn first(&self, segments: &[Segment], rest_bytes: u64, newest: u64, now_ms: u64) -> u64 {
+        let mut bytes = rest_bytes + segments.iter().map(|segment| segment.bytes).sum::<u64>();
+        let mut first = (newest + 1).saturating_sub(self.count);
+        for segment in segments {
+            let age = Duration::from_millis(now_ms.saturating_sub(segment.measured_at_ms));
+            let bytes_max = if age < self.recent {
+                self.bytes.max(self.recent_bytes)
+            } else {
+                self.bytes
+            };
+            if bytes <= bytes_max {
+                break;
+            }
+            bytes -= segment.bytes;
+            first = first.max(segment.last + 1);
+        }
+        first
+    }
+}
+
+impl Segment {
+    /// Reads those that were noted under keys that begin with `prefix`, the oldest first.
+    pub fn read_all(reader: &impl Read, meta: TableId, prefix: &[u8]) -> Result<Vec<Self>, Error> {
+        let range = (Bound::Included(prefix), Bound::Unbounded);
+        let mut segments = Vec::new();
+        let mut rows = reader.range(meta, range, Direction::Ascending)?;
+        rows.visit(|key, value| {
+            let Some(sequence) = key.strip_prefix(prefix) else {
+                return Ok::<_, Error>(ControlFlow::Break(()));
+            };
+            let segment = Self::decode(sequence, value).ok_or_else(damaged)?;
+            segments.push(segment);
+            Ok(ControlFlow::Continue(()))
+        })?;
+        Ok(segments)
+    }
+
+    /// Adds up the records after `last`. Returns the stretches they make, and the length of the rest.
+    pub fn measure(
+        reader: &impl Read,
+        transactions: TableId,
+        last: u64,
+        now_ms: u64,
+    ) -> Result<(Vec<Self>, u64), Error> {
+        let start = (last + 1).to_be_bytes();
+        let range = (Bound::Included(&start[..]), Bound::Unbounded);
+        let mut rows = reader.range(transactions, range, Direction::Ascending)?;
+        let mut segments = Vec::new();
+        let mut open = Self::default();
+        // One that is damaged does not keep the others from being trimmed.
+        rows.visit_all(|key, value| {
+            let (sequence, _) = key.split_first_chunk().ok_or_else(damaged)?;
+            let sequence = u64::from_be_bytes(*sequence);
+            // All pieces of a record are in the same stretch.
+            if open.bytes >= SEGMENT_BYTES && open.last < sequence {
+                segments.push(std::mem::take(&mut open));
+            }
+            open.last = sequence;
+            open.bytes += (key.len() + value.map_or(0, <[u8]>::len)) as u64;
+            open.measured_at_ms = now_ms;
+            Ok::<_, Error>(ControlFlow::Continue(()))
+        })?;
+        if open.bytes >= SEGMENT_BYTES {
+            segments.push(std::mem::take(&mut open));
+        }
+        Ok((segments, open.bytes))
+    }
+
+    /// The key of the stretch that ends with a sequence.
+    pub fn key_of(prefix: &[u8], last: u64) -> Vec<u8> {
+        [prefix, &last.to_be_bytes()].concat()
+    }
+
+    pub fn value(&self) -> Vec<u8> {
+        [self.bytes.to_le_bytes(), self.measured_at_ms.to_le_bytes()].concat()
+    }
+
+    fn decode(sequence: &[u8], value: &[u8]) -> Option<Self> {
+        let (bytes, measured_at_ms) = value.split_first_chunk()?;
+        Some(Self {
+            last: u64::from_be_bytes(sequence.try_into().ok()?),
+            bytes: u64::from_le_bytes(*bytes),
+            measured_at_ms: u64::from_le_bytes(measured_at_ms.try_into().ok()?),
+        })
+    }
+}
+
+/// The time, in milliseconds since 1970.
+pub fn now_ms() -> u64 {
+    let since = SystemTime::now().duration_since(UNIX_EPOCH);
+    since.map_or(0, |since| {
+        u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const KEPT: Retention = Retention {
+        count: 1_000,
+        bytes: 100,
+        recent: Duration::from_millis(50),
+        recent_bytes: 300,
+    };
+
+    /// Ten stretches of ten sequences and 40 bytes each, noted one per 10 ms.
+    fn segments() -> Vec<Segment> {
+        let segment = |number: u64| Segment {
+            last: number * 10,
+            bytes: 40,
+            measured_at_ms: number * 10,
+        };
+        (1..=10).map(segment).collect()
+    }
+
+    #[test]
+    fn what_is_recent_may_take_more_than_the_rest() {
+        // Five stretches are younger than 50 ms, and take 200 bytes.
+        assert_eq!(KEPT.first(&segments(), 0, 100, 101), 51);
+        // They and the rest would take more than 300.
+        assert_eq!(KEPT.first(&segments(), 150, 105, 101), 71);
+        // Of old ones, two fit into 100 bytes.
+        assert_eq!(KEPT.first(&segments(), 0, 100, 1_000), 81);
+        assert_eq!(KEPT.first(&segments(), 21, 100, 1_000), 91);
+        assert_eq!(KEPT.first(&segments()[8..], 0, 100, 1_000), 0);
+        // A clock that was set back makes nothing old.
+        assert_eq!(KEPT.first(&segments(), 0, 100, 0), 31);
+    }
+
+    #[test]
+    fn the_number_of_transactions_is_a_limit_of_its_own() {
+        let kept = Retention { count: 5, ..KEPT };
+        assert_eq!(kept.first(&segments(), 0, 107, 1_000), 103);
+        assert_eq!(kept.first(&[], 0, 3, 1_000), 0);
+        assert_eq!(KEPT.first(&segments(), 0, 2_000, 1_000), 1_001);
+    }
+
+    #[test]
+    fn stretches_read_back() {
+        let segment = Segment {
+            last: 7,
+            bytes: 1 << 40,
+            measured_at_ms: 1 << 41,
+        };
+        let key = Segment::key_of(SEGMENTS, 7);
+        let sequence = key.strip_prefix(SEGMENTS).unwrap();
+        assert_eq!(Segment::decode(sequence, &segment.value()), Some(segment));
+        assert_eq!(Segment::decode(sequence, &segment.value()[1..]), None);
+        assert_eq!(Segment::decode(&sequence[1..], &segment.value()), None);
+    }
+}

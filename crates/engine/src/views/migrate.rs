@@ -1,0 +1,237 @@
+//! The tables of views, and their update to a schema.
+//!
+//! The tables of a strict view are replicated, and so is its state. Those of a lazy view, and what
+//! helps to reduce any, belong to the node: each node brings its own in line.
+//!
+//! An index is *begun anew*, in tables of the next generation, when its view has another version or
+//! policy than its state, or other keys, or documents of another version, than are described beside it. The tables of a generation come and go with the state that names it, in
+//! one write set.
+
+use std::collections::HashSet;
+
+use bonsaidb_core::schema::view::{ViewKind, ViewUpdatePolicy};
+use bonsaidb_core::schema::{Schematic, ViewName};
+use bonsaidb_store::{Plan, Scope, TableId};
+
+use crate::Error;
+use crate::description::{Description, view_row};
+use crate::documents::changes::ChangePosition;
+use crate::index::Cursor;
+use crate::tables::{has_rows, scan, table_name};
+use crate::views::state::EntryFormat;
+use crate::views::{EAGER_VIEWS_TABLE, LAZY_VIEWS_TABLE, State};
+
+/// What a table of a view holds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum TableRole {
+    Entries,
+    Emitted,
+    Skipped,
+    ReduceTree,
+    DirtyLog,
+}
+
+impl TableRole {
+    const ALL: [Self; 5] = [
+        Self::Entries,
+        Self::Emitted,
+        Self::Skipped,
+        Self::ReduceTree,
+        Self::DirtyLog,
+    ];
+
+    pub const fn prefix(self) -> &'static str {
+        match self {
+            Self::Entries => "entries/",
+            Self::Emitted => "emitted/",
+            Self::Skipped => "left-out/",
+            Self::ReduceTree => "summary/",
+            Self::DirtyLog => "touched/",
+        }
+    }
+
+    /// The name of the table. Lazy and strict generations of a view are counted apart.
+    pub fn name(self, view: &ViewName, state: &State) -> String {
+        let (prefix, generation) = (self.prefix(), state.generation);
+        let lazy = if state.policy.is_eager() { "" } else { "/lazy" };
+        format!("{prefix}{view:#}/{generation}{lazy}")
+    }
+
+    pub fn scope(self, state: &State) -> Scope {
+        match self {
+            Self::Entries | Self::Emitted | Self::Skipped if state.policy.is_eager() => {
+                Scope::Replicated
+            }
+            _ => Scope::Node,
+        }
+    }
+}
+
+/// Whether a table belongs to a view, by its name.
+pub fn is_view_table(name: &str) -> bool {
+    TableRole::ALL
+        .iter()
+        .any(|kind| name.starts_with(kind.prefix()))
+}
+
+/// What a schema says of a view. Its functions run before anything is planned.
+pub struct ViewDefinition {
+    name: ViewName,
+    version: u64,
+    policy: ViewUpdatePolicy,
+    description: Description,
+    /// Whether its entries stay when the documents get a new version. Other nodes would not notice that a strict view is compared.
+    is_compared: bool,
+}
+
+impl ViewDefinition {
+    /// All views whose collections are part of the schema.
+    pub fn all(schematic: &Schematic, is_replicated: bool) -> Vec<Self> {
+        let collections = schematic.collections().collect::<HashSet<_>>();
+        let views = schematic.views().map(|view| Self {
+            name: view.view_name(),
+            version: view.version(),
+            policy: view.update_policy(),
+            description: Description::of_view(view, schematic),
+            is_compared: view.kind() != ViewKind::Custom
+                && !(is_replicated && view.update_policy().is_eager()),
+        });
+        views
+            .filter(|view| collections.contains(&view.name.collection))
+            .collect()
+    }
+
+    fn is_eager(&self) -> bool {
+        self.policy.is_eager()
+    }
+
+    /// The state of the index as it is to be: that which is stored, or one without entries.
+    fn state(
+        &self,
+        plan: &Plan<'_>,
+        states: TableId,
+        stored: Option<State>,
+    ) -> Result<State, Error> {
+        let generation = match stored {
+            Some(state) if state.version == self.version && state.policy == self.policy => {
+                let row = view_row(&State::key(&self.name));
+                if self.description.reads_stored(plan, states, &row)? {
+                    return Ok(state);
+                }
+                let documents =
+                    Description::read(plan, states, &row)?.and_then(|stored| stored.documents);
+                let otherwise = Description {
+                    documents,
+                    ..self.description.clone()
+                };
+                if self.is_compared
+                    && state.format == EntryFormat::Current
+                    && state.cursor.scan_from.is_none()
+                    && otherwise.reads_stored(plan, states, &row)?
+                {
+                    return Ok(State {
+                        cursor: Cursor::restart(plan.index()),
+                        format: EntryFormat::Compared,
+                        ..state
+                    });
+                }
+                tracing::info!(
+                    view = %self.name,
+                    "the view has other keys, values or documents than before: its index is built anew"
+                );
+                state.generation.wrapping_add(1)
+            }
+            Some(state) => state.generation.wrapping_add(1),
+            None => 0,
+        };
+        let table = table_name(&self.name.collection);
+        let has_documents = match plan.find_table(&table, Scope::Replicated) {
+            Some(documents) => has_rows(plan, documents)?,
+            None => false,
+        };
+        Ok(State {
+            version: self.version,
+            policy: self.policy,
+            generation,
+            cursor: Cursor {
+                scan_from: has_documents.then(Vec::new),
+                next_change: ChangePosition::after(plan.index()),
+            },
+            format: EntryFormat::Current,
+        })
+    }
+}
+
+/// Brings the tables of one scope, and the states in it, in line with the views that are wanted.
+/// Those of views that are no more are dropped.
+pub fn update(plan: &mut Plan<'_>, views: &[ViewDefinition], scope: Scope) -> Result<(), Error> {
+    let eager = plan.find_table(EAGER_VIEWS_TABLE, Scope::Replicated);
+    let states = match scope {
+        Scope::Replicated => plan.table(EAGER_VIEWS_TABLE, scope)?,
+        Scope::Node => plan.table(LAZY_VIEWS_TABLE, scope)?,
+    };
+    let mut wanted_states = HashSet::new();
+    let mut wanted_tables = HashSet::new();
+    for view in views {
+        let key = State::key(&view.name);
+        let is_here = view.is_eager() == (scope == Scope::Replicated);
+        let state = if is_here {
+            let stored = State::read(plan, states, &key)?;
+            let state = view.state(plan, states, stored.clone())?;
+            if stored.as_ref() != Some(&state) {
+                plan.put(states, key.clone(), state.encode());
+            }
+            let described = view_row(&key);
+            view.description.store(plan, states, described.clone())?;
+            wanted_states.extend([key, described]);
+            state
+        } else {
+            match eager
+                .map(|eager| State::read(plan, eager, &key))
+                .transpose()?
+            {
+                Some(Some(state)) if view.is_eager() => state,
+                _ => continue,
+            }
+        };
+        let kinds = TableRole::ALL
+            .into_iter()
+            .filter(|kind| kind.scope(&state) == scope);
+        for kind in kinds {
+            wanted_tables.insert(plan.table(&kind.name(&view.name, &state), scope)?);
+        }
+    }
+    drop_others(plan, scope, &wanted_tables)?;
+    delete_other_states(plan, states, &wanted_states)
+}
+
+/// Drops the tables of views that are not wanted.
+fn drop_others(plan: &mut Plan<'_>, scope: Scope, wanted: &HashSet<TableId>) -> Result<(), Error> {
+    let others = plan
+        .tables()
+        .filter(|(name, table)| table.scope() == scope && is_view_table(name))
+        .map(|(_, table)| table)
+        .filter(|table| !wanted.contains(table))
+        .collect::<Vec<_>>();
+    for table in others {
+        plan.drop_table(table)?;
+    }
+    Ok(())
+}
+
+/// Removes the states of views that are not wanted.
+fn delete_other_states(
+    plan: &mut Plan<'_>,
+    states: TableId,
+    wanted: &HashSet<Vec<u8>>,
+) -> Result<(), Error> {
+    let stored = scan(plan, states)?
+        .map(|row| row.map(|(key, _)| key))
+        .collect::<Result<Vec<_>, _>>()?;
+    for key in stored {
+        if !wanted.contains(&key) {
+            plan.delete(states, key);
+        }
+    }
+    Ok(())
+}

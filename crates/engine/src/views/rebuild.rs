@@ -1,0 +1,180 @@
+//! Building the index of a lazy view anew, beside the one that there is.
+//!
+//! It is built in tables of the next generation, which take the place of the present ones in one write set, with
+//! the state. Until then queries that want no update find the old index, also in snapshots that they hold longer.
+//! What a crash leaves of one that is not finished, or the end of the storage, is removed when the database is
+//! opened, and the view begins again.
+
+use bonsaidb_store::{Plan, Snapshot};
+
+use crate::Error;
+use crate::index::Batch;
+use crate::tables::has_at_most;
+use crate::views::State;
+use crate::views::build::{IMPORTED_MIN, has_emitted_from};
+use crate::views::index::Tables;
+use crate::views::state::EntryFormat;
+use crate::views::update::Indexer;
+
+impl Indexer<'_> {
+    /// Whether an index that is begun anew is built beside the present one, and not in its tables: they are
+    /// not empty, and there are or were many documents.
+    pub(super) fn needs_shadow_build(&self, snapshot: &Snapshot) -> Result<bool, Error> {
+        Ok(has_emitted_from(snapshot, self.index.tables()?, &[])?
+            && !(has_at_most(snapshot, self.collection.documents, IMPORTED_MIN)?
+                && has_at_most(snapshot, self.index.tables()?.emitted, IMPORTED_MIN)?))
+    }
+
+    /// Builds the index anew, for a view whose `state` begins with the first document. Where the disk has no room
+    /// for both, everything stays as it is.
+    pub fn rebuild(&mut self, mut state: State) -> Result<(), Error> {
+        let (index, store) = (self.index, &self.context.store);
+        let before = index.tables()?;
+        state.format = EntryFormat::Current;
+        state.generation = state.generation.wrapping_add(1);
+        let tables = store.derive(|plan| Tables::create(plan, &index.name, &state))?;
+        let rebuilt = self.fill(tables, state).and_then(|state| {
+            index.swap_tables(tables, || {
+                store.derive(|plan| {
+                    plan.put(index.states, index.state_key.clone(), state.encode());
+                    drop_all(plan, before)
+                })
+            })
+        });
+        let Err(error) = rebuilt else {
+            return Ok(());
+        };
+        // If this fails, the next opening does it.
+        let _ = store.derive(|plan| drop_all(plan, tables));
+        if error.is_refused_write() {
+            Ok(())
+        } else {
+            Err(error)
+        }
+    }
+
+    /// Indexes all documents in empty tables. Returns the state after that.
+    fn fill(&mut self, tables: Tables, mut state: State) -> Result<State, Error> {
+        while state.cursor.scan_from.is_some() {
+            self.context.check_open()?;
+            let snapshot = self.context.store.snapshot()?;
+            let batch = Batch::read(&snapshot, self.collection, state.clone())?;
+            let (done, outcome) = self.import(tables, snapshot, batch)?;
+            outcome?;
+            state = done.unwrap_or(state);
+        }
+        Ok(state)
+    }
+}
+
+fn drop_all(plan: &mut Plan<'_>, tables: Tables) -> Result<(), Error> {
+    for table in tables.all() {
+        plan.drop_table(table)?;
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Mutex;
+    use std::sync::atomic::{AtomicU64, Ordering};
+
+    use bonsaidb_core::connection::{AccessPolicy, SerializedQueryKey, Sort};
+    use bonsaidb_core::document::{CollectionDocument, Emit};
+    use bonsaidb_core::schema::{
+        Collection, CollectionMapReduce, ReduceResult, View, ViewMapResult, ViewMappedValue,
+        ViewSchema,
+    };
+    use serde::{Deserialize, Serialize};
+
+    use crate::limits::Room;
+    use crate::sync::lock;
+    use crate::testing::{TestDatabase, all};
+
+    /// More than a view takes in at once.
+    const NOTES: u64 = 10_000;
+
+    #[derive(Clone, Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "notes", views = [Notes])]
+    struct Note(u64);
+
+    #[derive(Clone, Debug, View, ViewSchema)]
+    #[view(collection = Note, key = u64, value = u64, name = "notes")]
+    struct Notes;
+
+    /// What is asked, once, while a note is mapped.
+    static MEANWHILE: Mutex<Option<Box<dyn FnOnce() + Send>>> = Mutex::new(None);
+    /// The content of a note that cannot be mapped.
+    static REFUSED: AtomicU64 = AtomicU64::new(u64::MAX);
+
+    impl CollectionMapReduce for Notes {
+        fn map<'doc>(&self, record_dirty: CollectionDocument<Note>) -> ViewMapResult<'doc, Self> {
+            let meanwhile = lock(&MEANWHILE).take();
+            if let Some(ask) = meanwhile {
+                ask();
+            }
+            assert_ne!(record_dirty.contents.0, REFUSED.load(Ordering::Relaxed));
+            record_dirty
+                .header
+                .emit_key_and_value(record_dirty.contents.0, 1)
+        }
+
+        fn reduce(&self, counts: &[ViewMappedValue<'_, Self>], _: bool) -> ReduceResult<Self> {
+            Ok(counts.iter().map(|count| count.value).sum())
+        }
+    }
+
+    /// Stores notes with the numbers from `first` on.
+    fn overwrite(db: &TestDatabase, first: u64) {
+        db.overwrite((0..NOTES).map(|id| (id, Note(first + id))));
+    }
+
+    fn check(db: &TestDatabase, policy: AccessPolicy, first: u64) {
+        assert!(
+            db.keys(&Notes, policy).into_iter().eq(first..first + NOTES),
+            "{first}"
+        );
+        let mut query = all(&Notes, policy);
+        assert_eq!(db.reduce::<Notes>(query.clone()), NOTES);
+        query.key = Some(SerializedQueryKey::Matches(
+            (first + 7).to_be_bytes().to_vec().into(),
+        ));
+        assert_eq!(db.reduce::<Notes>(query), 1);
+    }
+
+    #[test]
+    fn an_index_is_as_it_was_until_another_one_takes_its_place() {
+        let db = TestDatabase::open::<Note>();
+        overwrite(&db, 0);
+        check(&db, AccessPolicy::UpdateBefore, 0);
+        let tables = || {
+            let snapshot = db.store.snapshot().unwrap();
+            let tables = snapshot.tables().map(|(name, _)| name.to_owned());
+            tables.collect::<Vec<_>>()
+        };
+        let first_tables = tables();
+        for round in 1..4 {
+            let (before, now) = ((round - 1) * NOTES, round * NOTES);
+            let held = db.store.snapshot().unwrap();
+            overwrite(&db, now);
+            let before_renewal = tables();
+            REFUSED.store(now + NOTES - 1, Ordering::Relaxed);
+            assert!(db.query(&Notes, AccessPolicy::UpdateBefore).is_err());
+            REFUSED.store(u64::MAX, Ordering::Relaxed);
+            assert_eq!(tables(), before_renewal);
+            let asked = db.clone();
+            *lock(&MEANWHILE) = Some(Box::new(move || {
+                check(&asked, AccessPolicy::NoUpdate, before);
+            }));
+            check(&db, AccessPolicy::UpdateBefore, now);
+            assert!(lock(&MEANWHILE).is_none());
+            check(&db, AccessPolicy::NoUpdate, now);
+            assert_ne!(tables(), before_renewal);
+            assert_eq!(tables().len(), first_tables.len());
+            let view = db.view(&Notes.view_name()).unwrap();
+            let mut query = view.select(&held, None, Sort::Ascending, None).unwrap();
+            let found = view.mappings(&held, &mut query, &mut Room::endless(), |_| Ok(Some(0)));
+            assert_eq!(found.unwrap().len() as u64, NOTES);
+        }
+    }
+}

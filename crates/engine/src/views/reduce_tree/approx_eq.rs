@@ -1,0 +1,243 @@
+//! Comparing what a reduce function made of the same mappings in two groupings.
+//!
+//! Other bytes need not say anything else: sums of floats are rounded as they are added up, and sets and maps are written in
+//! any order. Where the format is not known, the bytes themselves have to tell, and what is in doubt counts as alike.
+
+use std::collections::VecDeque;
+
+use serde_json::{Number, Value};
+
+use crate::json;
+
+/// How far floats may be apart, relative to the greatest one that went into them: some roundings of an `f32`.
+const ROUNDING: f64 = 1e-5;
+
+/// How many times as far floats may be apart as results of the same parts in other orders are.
+const SPREAD: f64 = 32.0;
+
+/// Whether two serialized values say the same. `parts` are those that both were made of. `orders` are values that were made of
+/// the same parts in other orders: how far their floats are apart is what rounding does to such a value, however small a
+/// difference of large numbers it is.
+pub(in crate::views) fn approx_eq(
+    one: &[u8],
+    other: &[u8],
+    parts: &[&[u8]],
+    orders: &[&[u8]],
+) -> bool {
+    if one == other {
+        return true;
+    }
+    match (read(one), read(other)) {
+        (Some(one), Some(other)) => {
+            let [parts, orders] = [parts, orders].map(|values| {
+                let values = values.iter().filter_map(|value| read(value));
+                values.collect::<Vec<_>>()
+            });
+            let [parts, orders] = [&parts, &orders].map(|values| values.iter().collect::<Vec<_>>());
+            values(&one, &other, &parts, &orders)
+        }
+        _ => is_in_another_order(one, other) || is_rounded(one, other),
+    }
+}
+
+/// The JSON of a value, if it is Pot or JSON.
+pub(super) fn read(bytes: &[u8]) -> Option<Value> {
+    json::from_pot(bytes).or_else(|| serde_json::from_slice(bytes).ok())
+}
+
+/// Compares two values. `parts` and `orders` are the values at the same place.
+fn values(one: &Value, other: &Value, parts: &[&Value], orders: &[&Value]) -> bool {
+    match (one, other) {
+        (Value::Number(one), Value::Number(other)) if one.is_f64() || other.is_f64() => {
+            let numbers = parts.iter().filter_map(|part| part.as_f64());
+            let greatest = numbers.map(f64::abs).fold(0.0, f64::max);
+            let [one, other] = [one, other].map(Number::as_f64);
+            one.zip(other).is_some_and(|(one, other)| {
+                let orders = orders.iter().filter_map(|order| order.as_f64());
+                let spread = orders.map(|order| (order - one).abs()).fold(0.0, f64::max);
+                is_close(one, other, greatest) || (one - other).abs() <= spread * SPREAD
+            })
+        }
+        (Value::Array(one), Value::Array(other)) => elements(one, other, parts, orders),
+        (Value::Object(one), Value::Object(other)) => {
+            one.len() == other.len()
+                && one.iter().all(|(name, value)| {
+                    let [parts, orders] = [parts, orders].map(|values| {
+                        let values = values.iter().filter_map(|value| value.get(name));
+                        values.collect::<Vec<_>>()
+                    });
+                    let other = other.get(name);
+                    other.is_some_and(|other| values(value, other, &parts, &orders))
+                })
+        }
+        _ => one == other,
+    }
+}
+
+/// Compares elements in their order, then in any: nothing tells a set from a list.
+fn elements(one: &[Value], other: &[Value], parts: &[&Value], orders: &[&Value]) -> bool {
+    let parts = parts.iter().filter_map(|part| part.as_array()).flatten();
+    let parts = parts.collect::<Vec<_>>();
+    let mut pairs = one.iter().zip(other).enumerate();
+    if one.len() == other.len()
+        && pairs.all(|(place, (one, other))| {
+            let orders = orders.iter().filter_map(|order| order.get(place));
+            values(one, other, &parts, &orders.collect::<Vec<_>>())
+        })
+    {
+        return true;
+    }
+    let sorted = |elements: &[Value]| {
+        // So most of them are found at once.
+        let mut elements = elements.iter().cloned().collect::<VecDeque<_>>();
+        elements
+            .make_contiguous()
+            .sort_by_cached_key(Value::to_string);
+        elements
+    };
+    let mut left = sorted(other);
+    one.len() == other.len()
+        && sorted(one).iter().all(|element| {
+            let found = left
+                .iter()
+                .position(|one| values(element, one, &parts, &[]));
+            found.and_then(|at| left.remove(at)).is_some()
+        })
+}
+
+fn is_close(one: f64, other: f64, greatest: f64) -> bool {
+    let greatest = greatest.max(one.abs()).max(other.abs());
+    (one - other).abs() <= greatest * ROUNDING
+}
+
+fn is_in_another_order(one: &[u8], other: &[u8]) -> bool {
+    let [one, other] = [one, other].map(|bytes| {
+        let mut bytes = bytes.to_vec();
+        bytes.sort_unstable();
+        bytes
+    });
+    one == other
+}
+
+/// Whether all differing bytes belong to floats that may have been rounded.
+fn is_rounded(one: &[u8], other: &[u8]) -> bool {
+    let mut from = 0;
+    while let Some(at) = (from..one.len()).find(|at| one.get(*at) != other.get(*at)) {
+        let starts = at.saturating_sub(7)..=at;
+        let ends =
+            starts.filter_map(|start| rounded_end(one.get(start..)?, other.get(start..)?, start));
+        match ends.filter(|end| *end > at).max() {
+            Some(end) => from = end,
+            None => return false,
+        }
+    }
+    one.len() == other.len()
+}
+
+/// Where the float ends that begins at `start`, if both have one there that differs by rounding.
+fn rounded_end(one: &[u8], other: &[u8], start: usize) -> Option<usize> {
+    let is_close =
+        |one: f64, other: f64| one.is_normal() && other.is_normal() && is_close(one, other, 0.0);
+    if let (Some(one), Some(other)) = (one.first_chunk(), other.first_chunk())
+        && (is_close(f64::from_le_bytes(*one), f64::from_le_bytes(*other))
+            || is_close(f64::from_be_bytes(*one), f64::from_be_bytes(*other)))
+    {
+        return Some(start + 8);
+    }
+    let [one, other] = [one.first_chunk()?, other.first_chunk()?];
+    let is_close = |one: f32, other: f32| {
+        one.is_normal() && other.is_normal() && is_close(one.into(), other.into())
+    };
+    (is_close(f32::from_le_bytes(*one), f32::from_le_bytes(*other))
+        || is_close(f32::from_be_bytes(*one), f32::from_be_bytes(*other)))
+    .then_some(start + 4)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::{BTreeMap, HashMap, HashSet};
+
+    use serde::Serialize;
+
+    use super::*;
+
+    fn pot(value: &impl Serialize) -> Vec<u8> {
+        bonsaidb_core::serialization::to_vec(value).unwrap()
+    }
+
+    /// Compares in Pot, in JSON, and in the bytes of another format.
+    fn compare<T: Serialize>(one: &T, other: &T, parts: &[T]) -> [bool; 2] {
+        [pot, |value: &T| serde_json::to_vec(value).unwrap()].map(|write| {
+            let parts = parts.iter().map(write).collect::<Vec<_>>();
+            let parts = parts.iter().map(Vec::as_slice).collect::<Vec<_>>();
+            approx_eq(&write(one), &write(other), &parts, &[])
+        })
+    }
+
+    #[test]
+    fn floats_may_be_rounded_differently() {
+        let (one, other) = ((0.1_f64 + 0.2) + 0.3, 0.1_f64 + (0.2 + 0.3));
+        assert_ne!(one.to_bits(), other.to_bits());
+        assert_eq!(compare(&one, &other, &[]), [true; 2]);
+        assert_eq!(compare(&15.56_f32, &29.7, &[20.0]), [false; 2]);
+        // Of what is added up, nothing may be left but the rounding.
+        let rest = 0.1 + 0.2 - 0.3;
+        assert_eq!(compare(&rest, &0.0, &[0.1, 0.2, -0.3]), [true; 2]);
+        assert_eq!(compare(&rest, &0.0, &[]), [false; 2]);
+        assert_eq!(compare(&f64::NAN, &f64::NAN, &[]), [true; 2]);
+    }
+
+    #[test]
+    fn a_small_difference_of_large_numbers_may_be_as_far_off_as_in_another_order() {
+        let [one, other] = [0.25, 0.5].map(|variance| pot(&(1e9_f64, variance)));
+        let orders = [0.25, 0.26].map(|variance| pot(&(1e9_f64, variance)));
+        let orders = orders.each_ref().map(Vec::as_slice);
+        assert!(approx_eq(&one, &other, &[], &orders));
+        assert!(!approx_eq(&one, &other, &[], &orders[..1]));
+        assert!(!approx_eq(&one, &other, &[], &[]));
+    }
+
+    #[test]
+    fn a_large_number_beside_a_float_does_not_hide_that_it_differs() {
+        let part = (1_700_000_000_u64, 15.0);
+        let named = |(time, mean)| BTreeMap::from([("mean", mean), ("time", time)]);
+        let [one, other] = [named((1.7e9, 15.0)), named((1.7e9, 16.0))];
+        assert_eq!(compare(&one, &other, &[named((1.7e9, 14.0))]), [false; 2]);
+        assert_eq!(compare(&(part.0, 1), &(part.0 + 1, 1), &[]), [false; 2]);
+    }
+
+    #[test]
+    fn sets_and_maps_are_alike_in_any_order() {
+        let numbers = 0..1_000_u32;
+        for _ in 0..4 {
+            let [one, other] = [(); 2].map(|()| numbers.clone().collect::<HashSet<_>>());
+            assert_eq!(compare(&one, &other, &[]), [true; 2]);
+            let [one, other] = [(); 2].map(|()| {
+                let sums = numbers.clone().map(|number| (number, 0.1));
+                sums.collect::<HashMap<_, _>>()
+            });
+            assert_eq!(compare(&one, &other, &[]), [true; 2]);
+        }
+        assert_eq!(compare(&[1, 1, 2], &[1, 2, 2], &[]), [false; 2]);
+        assert_eq!(compare(&vec![1, 1], &vec![1], &[]), [false; 2]);
+        let [one, other] = [1, 2].map(|count| HashMap::from([("a", count)]));
+        assert_eq!(compare(&one, &other, &[]), [false; 2]);
+    }
+
+    #[test]
+    fn bytes_of_other_formats_are_alike_where_they_may_say_the_same() {
+        let row = |count: u64, sum: f64| [count.to_le_bytes(), sum.to_le_bytes()].concat();
+        let alike = |one: &[u8], other: &[u8]| approx_eq(one, other, &[], &[]);
+        assert!(alike(
+            &row(3, (0.1 + 0.2) + 0.3),
+            &row(3, 0.1 + (0.2 + 0.3))
+        ));
+        assert!(!alike(&row(3, 15.56), &row(3, 29.7)));
+        assert!(!alike(&row(3, 0.6), &row(2, 0.6)));
+        assert!(!alike(&row(3, 0.6), &row(3, 0.6)[..15]));
+        let [one, other] = [0.1_f32 + 0.2 + 0.3, 0.1 + (0.2_f32 + 0.3)];
+        assert!(alike(&one.to_be_bytes(), &other.to_be_bytes()));
+        assert!(alike(&[255, 1, 2], &[255, 2, 1]));
+        assert!(!alike(&[255, 1, 2], &[255, 2, 2]));
+    }
+}

@@ -1,0 +1,154 @@
+//! Counted summaries: those of lazy indexes that only count. A count can be subtracted from, so a change of a heavy key reads no entries.
+//!
+//! Invariants:
+//! 1. Heavy keys have no trees. The record of one has its exact count, since it is written together with the entries.
+//! 2. Each run has the sum of the runs below it.
+//!
+//! A key that is light, or becomes so, is noted as touched, as in any summary.
+
+use std::ops::Bound;
+
+use bonsaidb_store::{Direction, Plan, Read};
+
+use crate::Error;
+use crate::views::entry::{Layout, key_part};
+use crate::views::reduce_tree::record::{META, Meta, Record, Scope};
+use crate::views::reduce_tree::rows::{Rows, damaged};
+use crate::views::reduce_tree::{DirtyLog, Tracking};
+
+/// Keys with their terminators, or the starts of runs, and by how much their counts change.
+#[derive(Default)]
+pub struct Counts(Vec<(Vec<u8>, i64)>);
+
+/// The serialized `Count`.
+pub(super) fn value(count: u64) -> Option<Vec<u8>> {
+    bonsaidb_pot::to_vec(&count).ok()
+}
+
+fn plus(record: &Record, delta: i64) -> Result<Record, Error> {
+    let count = record.count.checked_add_signed(delta).ok_or_else(damaged)?;
+    Ok(Record {
+        height: record.height,
+        count,
+        value: value(count),
+    })
+}
+
+impl Counts {
+    pub fn add(&mut self, entry: &[u8], delta: i64) {
+        self.0
+            .extend(key_part(entry).map(|key| (key.to_vec(), delta)));
+    }
+
+    /// Writes the changes into the summary. Returns how many keys were noted as touched instead.
+    pub fn apply(
+        mut self,
+        plan: &mut Plan<'_>,
+        dirty_log: DirtyLog,
+        tracking: Tracking,
+    ) -> Result<u64, Error> {
+        if self.0.is_empty() {
+            return Ok(0);
+        }
+        let (tables, layout) = (dirty_log.tables, Layout::NonUnique);
+        let meta = Rows {
+            reader: plan,
+            tables,
+            layout,
+        }
+        .meta()?
+        .ok_or_else(damaged)?;
+        let (mut changed, mut dirty_count) = (Self::default(), 0);
+        self.0.sort_unstable();
+        for same in self.0.chunk_by_mut(|one, next| one.0 == next.0) {
+            let (key, delta) = (
+                std::mem::take(&mut same[0].0),
+                same.iter().map(|(_, delta)| delta).sum(),
+            );
+            let row = Scope::outer().row(1, &key);
+            if let Some(stored) = (Rows {
+                reader: plan,
+                tables,
+                layout,
+            })
+            .record(&row)?
+            .filter(Record::is_heavy)
+            {
+                let record = plus(&stored, delta)?;
+                if record.count >= meta.shape.heavy_min {
+                    plan.put(tables.reduce_tree, row, record.encode());
+                    changed.0.push((key, delta));
+                    continue;
+                }
+                // Without a value, it differs from whatever takes its place.
+                plan.put(
+                    tables.reduce_tree,
+                    row,
+                    Record {
+                        height: 0,
+                        value: None,
+                        ..stored
+                    }
+                    .encode(),
+                );
+            }
+            dirty_log.record(plan, tracking, &key);
+            dirty_count += 1;
+        }
+        changed
+            .propagate(plan, dirty_log, meta)
+            .map(|()| dirty_count)
+    }
+
+    /// Carries the changes of level 1, which ascend, up to the root.
+    fn propagate(
+        mut self,
+        plan: &mut Plan<'_>,
+        dirty_log: DirtyLog,
+        meta: Meta,
+    ) -> Result<(), Error> {
+        let (Some(root), outer, table) = (&meta.root, Scope::outer(), dirty_log.tables.reduce_tree)
+        else {
+            return Ok(());
+        };
+        for level in 2..root.height {
+            let mut above = Vec::new();
+            while let Some((last, _)) = self.0.last() {
+                let range = (
+                    Bound::Included(&[level][..]),
+                    Bound::Included(&outer.row(level, last)[..]),
+                );
+                let (row, stored) = plan
+                    .range(table, range, Direction::Descending)?
+                    .next()
+                    .ok_or_else(damaged)??;
+                let start = outer.item(&row).to_vec();
+                let first = self.0.partition_point(|(item, _)| *item < start);
+                let delta = self.0.drain(first..).map(|(_, delta)| delta).sum();
+                if delta != 0 {
+                    plan.put(
+                        table,
+                        row,
+                        plus(&Record::decode(&stored).ok_or_else(damaged)?, delta)?.encode(),
+                    );
+                    above.push((start, delta));
+                }
+            }
+            above.reverse();
+            self.0 = above;
+        }
+        let delta = self.0.iter().map(|(_, delta)| delta).sum();
+        if delta != 0 {
+            plan.put(
+                table,
+                META.to_vec(),
+                Meta {
+                    root: Some(plus(root, delta)?),
+                    ..meta
+                }
+                .encode(),
+            );
+        }
+        Ok(())
+    }
+}

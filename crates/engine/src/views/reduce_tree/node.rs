@@ -1,0 +1,153 @@
+//! A run while its items are gathered, and what differs from the runs that are stored.
+
+use crate::Error;
+use crate::views::entry_values::EntryValues;
+use crate::views::reduce_tree::hash::Shape;
+use crate::views::reduce_tree::record::{Record, Scope};
+use crate::views::reduce_tree::rows::Rows;
+use crate::views::reduce_tree::values::{Reducer, Values};
+
+/// Runs by their starts, ascending.
+pub(super) type Nodes = Vec<(Vec<u8>, Record)>;
+
+/// A run of which not all items are known yet.
+pub(super) struct Node {
+    pub start: Vec<u8>,
+    /// The items are values of one key, not results.
+    of_entries: bool,
+    count: u64,
+    values: Values,
+    /// The result of an item is not stored, so this run's cannot be either.
+    is_oversized: bool,
+}
+
+impl Node {
+    pub fn of_results(start: Vec<u8>) -> Self {
+        Self {
+            start,
+            of_entries: false,
+            count: 0,
+            values: Values::default(),
+            is_oversized: false,
+        }
+    }
+
+    pub fn of_entries(start: Vec<u8>) -> Self {
+        Self {
+            of_entries: true,
+            ..Self::of_results(start)
+        }
+    }
+
+    pub const fn is_empty(&self) -> bool {
+        self.count == 0
+    }
+
+    /// Appends an item: the smallest key it covers, with terminator, its entries and its value.
+    pub fn push<'v>(
+        &mut self,
+        key: &[u8],
+        count: u64,
+        value: Option<impl Into<EntryValues<'v>>>,
+    ) -> Result<(), Error> {
+        self.count += count;
+        match value {
+            _ if self.is_oversized => {}
+            Some(value) => self.values.push(key, value)?,
+            None => {
+                self.is_oversized = true;
+                self.values.clear();
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the run, with its start, and goes on with an empty one that begins at `start`.
+    pub fn finish(
+        &mut self,
+        start: Vec<u8>,
+        shape: &Shape,
+        reducer: &Reducer<'_>,
+    ) -> Result<(Vec<u8>, Record), Error> {
+        let value = if shape.is_counted {
+            super::counts::value(self.count)
+        } else if self.is_oversized {
+            None
+        } else {
+            let value = if self.of_entries {
+                reducer.first(&self.values)?
+            } else {
+                reducer.rereduce(&self.values)?
+            };
+            if value.len() as u64 > shape.value_bytes_max {
+                reducer.warn_of_long_results(value.len());
+                None
+            } else {
+                Some(value)
+            }
+        };
+        let (start, record) = self.finish_without_value(start);
+        Ok((start, Record { value, ..record }))
+    }
+
+    /// As [`finish`](Self::finish), where values do not matter.
+    pub fn finish_without_value(&mut self, start: Vec<u8>) -> (Vec<u8>, Record) {
+        let record = Record {
+            height: 0,
+            count: self.count,
+            value: None,
+        };
+        self.count = 0;
+        self.is_oversized = false;
+        self.values.clear();
+        (std::mem::replace(&mut self.start, start), record)
+    }
+}
+
+/// A run that differs from what is stored.
+pub(super) struct Difference {
+    pub start: Vec<u8>,
+    /// `None` if there is no such run any more.
+    pub record: Option<Record>,
+    /// What is stored is the record of a heavy key.
+    pub was_heavy: bool,
+}
+
+/// Compares the stored runs of `level` from `from` up to `to` with those that should be there.
+pub(super) fn differences(
+    rows: &Rows<'_>,
+    scope: &Scope,
+    level: u8,
+    (from, to): (&[u8], Option<&[u8]>),
+    nodes: Nodes,
+) -> Result<Vec<Difference>, Error> {
+    let end = to.map_or_else(|| scope.end(level), |to| scope.row(level, to));
+    let mut differences = Vec::new();
+    let mut nodes = nodes.into_iter().peekable();
+    for stored in rows.records(&scope.row(level, from), &end)? {
+        let (row, stored) = stored?;
+        let start = scope.item(&row);
+        while let Some((start, record)) = nodes.next_if(|(new, _)| **new < *start) {
+            differences.push(Difference {
+                start,
+                record: Some(record),
+                was_heavy: false,
+            });
+        }
+        let record = nodes.next_if(|(new, _)| **new == *start);
+        let record = record.map(|(_, record)| record);
+        if record.as_ref() != Some(&stored) {
+            differences.push(Difference {
+                start: start.to_vec(),
+                record,
+                was_heavy: stored.is_heavy(),
+            });
+        }
+    }
+    differences.extend(nodes.map(|(start, record)| Difference {
+        start,
+        record: Some(record),
+        was_heavy: false,
+    }));
+    Ok(differences)
+}

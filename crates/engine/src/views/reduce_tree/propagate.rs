@@ -1,0 +1,229 @@
+//! Carrying changes upwards: from the items of one level to the runs of the next, up to the root.
+
+use crate::Error;
+use crate::views::entry_values::EntryValues;
+use crate::views::reduce_tree::apply::TreeUpdate;
+use crate::views::reduce_tree::node::{Difference, Node, Nodes, differences};
+use crate::views::reduce_tree::record::{Record, Scope};
+
+impl TreeUpdate<'_, '_> {
+    /// Recomputes the runs over the items `touched`, which ascend, level by level.
+    ///
+    /// `height` is the level of the tree's root so far, or 0 if there was no tree. Returns nothing
+    /// if the root stays what it was, otherwise the new one, which is `None` without any items.
+    #[allow(clippy::option_option)] // what changed, and to what
+    pub fn propagate(
+        &mut self,
+        scope: &Scope,
+        height: u8,
+        mut dirty: Vec<Vec<u8>>,
+    ) -> Result<Option<Option<Record>>, Error> {
+        for level in scope.lowest_level().. {
+            if level >= height {
+                // Above what is stored: with more than one run the tree grows.
+                let (nodes, _) = self.nodes(scope, level, &[], |_, _| Ok(false))?;
+                if nodes.len() < 2 {
+                    return Ok(Some(rooted(nodes, level)));
+                }
+                for (start, record) in nodes {
+                    self.put(scope.row(level, &start), &record);
+                }
+                continue;
+            }
+            let found = self.level_differences(scope, level, &dirty)?;
+            if found.is_empty() {
+                return Ok(None);
+            }
+            let shrank = found.iter().any(|difference| difference.record.is_none());
+            dirty.clear();
+            for Difference { start, record, .. } in found {
+                let row = scope.row(level, &start);
+                match &record {
+                    Some(record) => self.put(row, record),
+                    None => self.delete(row),
+                }
+                dirty.push(start);
+            }
+            if shrank && let Some(nodes) = self.single_node(scope, level)? {
+                self.drop_levels(scope, level, height)?;
+                return Ok(Some(rooted(nodes, level)));
+            }
+        }
+        Ok(None)
+    }
+
+    /// What differs on a stored level after the items `touched` of the level below changed.
+    fn level_differences(
+        &self,
+        scope: &Scope,
+        level: u8,
+        dirty: &[Vec<u8>],
+    ) -> Result<Vec<Difference>, Error> {
+        let mut found = Vec::new();
+        let mut rest = dirty;
+        while let Some(first) = rest.first() {
+            let start = self.node_of(scope, level, first)?;
+            let (nodes, stop) = self.nodes(scope, level, &start, |apply, start| {
+                rest = &rest[rest.partition_point(|dirty| **dirty < *start)..];
+                if rest.first().is_some_and(|dirty| **dirty == *start) {
+                    return Ok(false);
+                }
+                // What is not touched and begins a run began one before, and all after it is as
+                // it was. Only of entries more can have changed than is known yet.
+                Ok(level > 1 || apply.rows().has_record(&scope.row(level, start))?)
+            })?;
+            if stop.is_none() {
+                rest = &[];
+            }
+            debug_assert!(rest.first() != Some(first), "S5: a run was not passed");
+            let bounds = (&start[..], stop.as_deref());
+            found.extend(differences(&self.rows(), scope, level, bounds, nodes)?);
+        }
+        Ok(found)
+    }
+
+    /// Where to begin with a touched item: at the item, if it began a run and still does, or else
+    /// at the last run before it.
+    fn node_of(&self, scope: &Scope, level: u8, item: &[u8]) -> Result<Vec<u8>, Error> {
+        let rows = self.rows();
+        if self.shape.cuts_in(scope, item, level)
+            && rows.has_record(&scope.row(level, item))?
+            && self.has_item(scope, level - 1, item)?
+        {
+            return Ok(item.to_vec());
+        }
+        let before = rows.start_before(scope, level, item)?;
+        Ok(before.unwrap_or_default())
+    }
+
+    fn has_item(&self, scope: &Scope, level: u8, item: &[u8]) -> Result<bool, Error> {
+        if level == 0 {
+            self.rows().has_entry(&scope.hashed(item))
+        } else {
+            self.rows().has_record(&scope.row(level, item))
+        }
+    }
+
+    /// The runs of `level` from the one that begins at `from` on, until one begins for which
+    /// `stop` answers true. Returns them and that start, if there is one.
+    fn nodes(
+        &self,
+        scope: &Scope,
+        level: u8,
+        from: &[u8],
+        mut stop: impl FnMut(&Self, &[u8]) -> Result<bool, Error>,
+    ) -> Result<(Nodes, Option<Vec<u8>>), Error> {
+        let mut nodes = Vec::new();
+        let mut stopped = None;
+        let mut node = if level == 1 {
+            Node::of_entries(from.to_vec())
+        } else {
+            Node::of_results(from.to_vec())
+        };
+        self.items(scope, level - 1, from, |item, count, value| {
+            if *item != *node.start && self.shape.cuts_in(scope, item, level) {
+                if node.is_empty() {
+                    node.start = item.to_vec();
+                } else {
+                    nodes.push(node.finish(item.to_vec(), self.shape, &self.reducer)?);
+                }
+                if stop(self, item)? {
+                    stopped = Some(item.to_vec());
+                    return Ok(false);
+                }
+            }
+            let value = value.filter(|_| !self.shape.is_counted);
+            match item {
+                _ if scope.is_inner() => node.push(scope.key(), count, value)?,
+                [] => node.push(&self.sentinel_key(level - 1)?, count, value)?,
+                start => node.push(start, count, value)?,
+            }
+            Ok(true)
+        })?;
+        if !node.is_empty() {
+            nodes.push(node.finish(Vec::new(), self.shape, &self.reducer)?);
+        }
+        Ok((nodes, stopped))
+    }
+
+    /// The key that stands for the run without a start. If its entries are gone and the summary is told of that later, the view's
+    /// first key may lie behind the next run. The reduce function gets keys in order all the same.
+    fn sentinel_key(&self, level: u8) -> Result<Vec<u8>, Error> {
+        let (rows, outer) = (self.rows(), Scope::outer());
+        let first = rows.first_key()?;
+        let mut earlier = rows.records(&outer.row(level, &[0]), &outer.row(level, &first))?;
+        let next = earlier.next().transpose()?;
+        Ok(next.map_or(first, |(row, _)| outer.item(&row).to_vec()))
+    }
+
+    /// Calls `each` with the items of `level` from `from` on: the runs of a level, or of level 0
+    /// of a heavy key's tree its entries. Ends when it answers false.
+    fn items(
+        &self,
+        scope: &Scope,
+        level: u8,
+        from: &[u8],
+        mut each: impl FnMut(&[u8], u64, Option<EntryValues<'_>>) -> Result<bool, Error>,
+    ) -> Result<(), Error> {
+        let rows = self.rows();
+        let key = scope.key();
+        if level == 0 {
+            for entry in rows.entries(&[key, from].concat(), None)? {
+                let (entry, stored) = entry?;
+                let Some(document) = entry.strip_prefix(key) else {
+                    break;
+                };
+                if !each(document, 1, Some(rows.values(&stored)?))? {
+                    break;
+                }
+            }
+        } else {
+            for node in rows.records(&scope.row(level, from), &scope.end(level))? {
+                let (row, record) = node?;
+                if !each(
+                    scope.item(&row),
+                    record.count,
+                    record.value.as_deref().map(Into::into),
+                )? {
+                    break;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// The runs of `level`, if there is at most one.
+    fn single_node(&self, scope: &Scope, level: u8) -> Result<Option<Nodes>, Error> {
+        let rows = self.rows();
+        let nodes = rows
+            .records(&scope.row(level, &[]), &scope.end(level))?
+            .take(2)
+            .map(|node| node.map(|(row, record)| (scope.item(&row).to_vec(), record)))
+            .collect::<Result<Vec<_>, _>>()?;
+        Ok((nodes.len() < 2).then_some(nodes))
+    }
+
+    /// Removes the rows of the levels from `from` up to before `to`.
+    fn drop_levels(&mut self, scope: &Scope, from: u8, to: u8) -> Result<(), Error> {
+        for level in from..to {
+            let rows = self
+                .rows()
+                .records(&scope.row(level, &[]), &scope.end(level))?
+                .map(|node| Ok(node?.0))
+                .collect::<Result<Vec<_>, Error>>()?;
+            for row in rows {
+                self.delete(row);
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The only run of a level as the root of its tree.
+fn rooted(nodes: Nodes, level: u8) -> Option<Record> {
+    let (_, record) = nodes.into_iter().next()?;
+    Some(Record {
+        height: level,
+        ..record
+    })
+}

@@ -1,0 +1,65 @@
+//! Comparing a summary with the entries that it is of, with a run for each level in memory.
+
+use bonsaidb_store::{Direction, Read};
+
+use crate::Error;
+use crate::views::entry::bounds;
+use crate::views::reduce_tree::approx_eq::approx_eq;
+use crate::views::reduce_tree::build::{Row, TreeBuilder};
+use crate::views::reduce_tree::maintain::TreeMaintainer;
+use crate::views::reduce_tree::record::{META, Record};
+
+impl TreeMaintainer<'_> {
+    /// Whether the summary is what the entries come to. One that has something to take in, or is stale, is not looked at: the next
+    /// reduce does that.
+    pub fn verify(&self, reader: &dyn Read) -> Result<bool, Error> {
+        if self.dirty_log.tables.reduce_tree == crate::tables::ABSENT {
+            return Ok(true); // A node makes its own tables when it opens the database.
+        }
+        let rows = self.rows(reader);
+        let Some(meta) = rows.meta()? else {
+            return Ok(true);
+        };
+        if !self.is_current(reader, &meta)? {
+            return Ok(true);
+        }
+        let (mut count, mut are_same) = (0_u64, true);
+        let mut take = |(row, record): Row| {
+            count += 1;
+            let stored = rows.record(&row)?;
+            are_same &= stored.is_some_and(|stored| is_same(&stored, &record));
+            Ok(())
+        };
+        let root = TreeBuilder {
+            shape: &meta.shape,
+            reducer: self.reducer,
+            take: &mut take,
+        }
+        .run(&rows)?;
+        let is_root = match (&root, &meta.root) {
+            (Some(root), Some(stored)) => is_same(stored, root),
+            (root, stored) => root.is_some() == stored.is_some(),
+        };
+        let nodes = bounds(&[META[0] + 1], None);
+        let nodes = reader.range(
+            self.dirty_log.tables.reduce_tree,
+            nodes,
+            Direction::Ascending,
+        )?;
+        let mut stored = 0;
+        for node in nodes {
+            node?;
+            stored += 1;
+        }
+        Ok(are_same && is_root && stored == count)
+    }
+}
+
+/// Whether two records say the same. Reductions of floats may have been rounded in another way by another build.
+fn is_same(one: &Record, other: &Record) -> bool {
+    (one.height, one.count) == (other.height, other.count)
+        && match (&one.value, &other.value) {
+            (Some(one), Some(other)) => approx_eq(one, other, &[], &[]),
+            (one, other) => one.is_some() == other.is_some(),
+        }
+}

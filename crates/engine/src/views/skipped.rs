@@ -1,0 +1,88 @@
+//! The table of documents that an index leaves out, written together with that of what documents [emitted](super::emitted).
+//!
+//! One row per document: its revision, or one of zeros if that is damaged, then the reason. So what is left out is found without reading anything else.
+
+use std::ops::ControlFlow;
+
+use bonsaidb_core::document::{DocumentId, Header, Revision};
+use bonsaidb_core::schema::ViewName;
+use bonsaidb_store::{Read, Scope, Snapshot, TableId};
+
+use crate::Error;
+use crate::documents::{packed, push_revision, split_revision};
+use crate::tables::{scan, table_name};
+use crate::views::StoredView;
+use crate::views::migrate::TableRole;
+
+/// Appends the row of a document.
+pub(super) fn push((revision, reason): (Revision, &str), bytes: &mut Vec<u8>) {
+    push_revision(revision, bytes);
+    bytes.extend_from_slice(reason.as_bytes());
+}
+
+/// The revision and the reason in a row.
+pub(super) fn decode(view: &ViewName, row: &[u8]) -> Result<(Revision, String), Error> {
+    let (revision, reason) = split_revision(row)
+        .ok_or_else(|| Error::damaged(format!("what view `{view}` leaves out")))?;
+    Ok((revision, String::from_utf8_lossy(reason).into_owned()))
+}
+
+/// Whether a document that was left out still has that revision, or is still damaged.
+pub(super) fn is_unchanged(
+    snapshot: &Snapshot,
+    documents: TableId,
+    Header { id, revision }: &Header,
+) -> bool {
+    match snapshot.get(documents, id) {
+        Ok(Some(document)) => {
+            packed::revision(&document, id).is_ok_and(|stored| stored == *revision)
+        }
+        Ok(None) => false,
+        Err(error) => Error::from(error).is_damaged_value(),
+    }
+}
+
+impl StoredView {
+    /// Returns the documents that the index leaves out, with the reasons, in the order of their ids. Those that have changed
+    /// since are not among them, though a lazy view may not have looked at them yet.
+    pub fn left_out(&self, snapshot: &Snapshot) -> Result<Vec<(Header, String)>, Error> {
+        let mut found = Vec::new();
+        let skipped = TableRole::Skipped.name(&self.name, &self.state);
+        let skipped = snapshot.find_table(&skipped, TableRole::Skipped.scope(&self.state));
+        let documents = snapshot.find_table(&table_name(&self.name.collection), Scope::Replicated);
+        let (Some(skipped), Some(documents)) = (skipped, documents) else {
+            return Ok(found);
+        };
+        let mut rows = scan(snapshot, skipped)?;
+        rows.visit(|id, row| {
+            let (revision, reason) = decode(&self.name, row)?;
+            let header = Header {
+                id: DocumentId::try_from(id)?,
+                revision,
+            };
+            if is_unchanged(snapshot, documents, &header) {
+                found.push((header, reason));
+            }
+            Ok::<_, Error>(ControlFlow::Continue(()))
+        })?;
+        Ok(found)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rows_read_back() {
+        let revision = Revision::new(b"?");
+        let mut row = Vec::new();
+        push((revision, "a reason"), &mut row);
+        let view = "private.notes.by-text".parse().unwrap();
+        assert_eq!(
+            decode(&view, &row).unwrap(),
+            (revision, "a reason".to_owned())
+        );
+        assert!(decode(&view, &row[..20]).is_err());
+    }
+}
