@@ -1,21 +1,19 @@
-//! Changesets: what has become of documents and keys, as bytes. Backups consist of them, and so does the
-//! [history](crate::transactions::history) of a database.
+//! The changeset format: prefix-compressed writes of documents and key-value entries. Backups, the
+//! [history](crate::transactions::history) and the key-value journal use it.
 //!
-//! A *key* is the encoded name of a collection, `00`, and the id of a document; or [`KEYS`], `00`, and the key of a row of the
-//! key-value store. Each change is a key and its value, or that it has none:
+//! A *key* is an encoded collection name, `00` and a document id; or [`KEYS`], `00` and a key-value row key. Each
+//! change has:
 //!
-//! | | |
-//! |---|---|
-//! | varint | how many bytes the key has in common with the one before it |
-//! | varint; that many | how many others it has; these |
-//! | varint; that many | 0 if it has no value, or the length of that and 1; the value |
+//! 1. the length of the prefix shared with the previous key (varint);
+//! 2. the length of the remaining suffix (varint), and the suffix;
+//! 3. 0 for no value, or the value's length + 1 (varint), and the value.
 
 use crate::varint;
 
-/// Stands in the place of a collection, and after all of them.
+/// The container name of key-value entries, which sorts after all collections.
 pub const KEYS: &str = "~keys";
 
-/// What there was under a key at some moment.
+/// The state of a key at one point in time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum State<T> {
     Nothing,
@@ -40,7 +38,7 @@ impl<T> From<Option<T>> for State<T> {
     }
 }
 
-/// Returns the key of what has an id in a container.
+/// Returns the key for an id in a container.
 pub fn key_of(container: &str, id: &[u8]) -> Vec<u8> {
     [container.as_bytes(), &[0], id].concat()
 }
@@ -51,7 +49,7 @@ pub fn split_key(key: &[u8]) -> Option<(&str, &[u8])> {
     Some((std::str::from_utf8(&key[..end]).ok()?, &key[end + 1..]))
 }
 
-/// Changes that are being put together.
+/// The builder of a changeset.
 #[derive(Debug, Default)]
 pub struct Changeset {
     pub bytes: Vec<u8>,
@@ -86,7 +84,8 @@ fn push(bytes: &mut Vec<u8>, common: usize, rest: &[u8], value: Option<&[u8]>) {
     bytes.extend_from_slice(value.unwrap_or_default());
 }
 
-/// Takes a change off the front of a changeset, and returns its value. `key` is the one before it, and becomes that of the change.
+/// Decodes the next change and returns its value, or `None` if it is corrupt. Updates `key` from the previous key to
+/// this one.
 #[allow(clippy::option_option)] // whether it can be read, and whether there is a value
 pub fn take<'b>(rest: &mut &'b [u8], key: &mut Vec<u8>) -> Option<Option<&'b [u8]>> {
     let common = usize::try_from(varint::split(rest)?).ok()?;

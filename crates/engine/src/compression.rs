@@ -1,22 +1,21 @@
-//! Compressing what is stored, and back: LZ4 blocks. How many bytes are in one is kept beside it.
+//! LZ4 block compression of stored values. The caller stores the uncompressed length.
 //!
-//! The configuration governs what is written. Reading needs the feature `compression` alone; without it, what is compressed is an
-//! error that names it.
+//! The configuration governs only writes. Reads need just the feature `compression`, and fail without it.
 
 use crate::Error;
 
-/// How what is stored is compressed.
+/// The compression algorithm for stored values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Compression {
-    /// LZ4: little work. What has fewer than 128 bytes, or hardly gets shorter, stays as it is.
+    /// The LZ4 block format. A value stays uncompressed if it has fewer than 128 bytes, or shrinks by less than 1/16.
     Lz4 = 1,
 }
 
-/// Shorter bytes stay as they are.
+/// Shorter values are not compressed.
 #[cfg(feature = "compression")]
 const BYTES_MIN: usize = 128;
 
-/// One byte of a block becomes this many at most.
+/// The greatest compression ratio of the LZ4 block format.
 #[cfg(feature = "compression")]
 const RATIO_MAX: usize = 255;
 
@@ -30,11 +29,11 @@ impl Compression {
             return None;
         }
         let block = lz4_flex::block::compress(bytes);
-        // Less is not worth the time that every reading takes.
+        // A smaller saving does not pay for decompression on every read.
         (block.len() <= bytes.len() - bytes.len() / 16).then_some(block)
     }
 
-    /// No configuration asks for it.
+    /// Without the feature, nothing is compressed.
     #[cfg(not(feature = "compression"))]
     #[allow(clippy::unused_self)]
     #[doc(hidden)]
@@ -43,7 +42,7 @@ impl Compression {
     }
 }
 
-/// Appends the `length` bytes that are in a block to others. `name` says what they are, for errors.
+/// Decompresses a block to `length` bytes, and appends them. `name` names the value in errors.
 #[cfg(feature = "compression")]
 pub fn decompress(
     block: &[u8],
@@ -63,7 +62,7 @@ pub fn decompress(
     Err(Error::damaged(name()))
 }
 
-/// Says what would be needed.
+/// Fails with an error that names the missing feature.
 #[cfg(not(feature = "compression"))]
 pub fn decompress(
     _: &[u8],
@@ -101,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_short_or_does_not_get_shorter_stays_as_it_is() {
+    fn short_or_incompressible_values_stay_plain() {
         assert_eq!(Compression::Lz4.compress(&[7; 127]), None);
         assert!(Compression::Lz4.compress(&[7; 128]).is_some());
         let mut number = 1_u64;
@@ -126,7 +125,7 @@ mod tests {
         for length in 0..block.len() {
             read(&block[..length], bytes.len()).unwrap_err();
         }
-        // Some flipped bits are other bytes of the same length: checksums find those. None may do harm.
+        // Some bit flips decode to other bytes, which checksums detect. None may panic.
         for bit in 0..block.len() * 8 {
             let mut damaged = block.clone();
             damaged[bit / 8] ^= 1 << (bit % 8);

@@ -1,7 +1,7 @@
-//! The stored description of a database's collections and views, so that they are read without the program's types, and
-//! a changed key type is noticed. One row each, in JSON.
+//! The stored descriptions of collections and views, one JSON row each. They let tools read a database without the
+//! program's types, and reveal a changed key type.
 //!
-//! The rows of collections stay as long as their documents: also when the schema does not have them.
+//! A collection's description stays as long as its documents, even if the schema drops it.
 
 use bonsaidb_core as core;
 use bonsaidb_core::key::KeyLayout;
@@ -13,17 +13,17 @@ use serde::{Deserialize, Serialize};
 use crate::Error;
 use crate::tables::{META_TABLE, has_rows, id_keys, table_name};
 
-/// What the keys of a collection or view are, and in which format what they lead to is.
+/// The key type and value format of a collection or view.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Description {
     pub key: KeyLayout,
-    /// `pot`, or another name for people.
+    /// `pot`, or the display name of another format.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub format: Option<String>,
-    /// The version of the documents, or of those that a view was made of, from the second on.
+    /// The version of the documents, or of a view's source documents. `None` for version 1.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub documents: Option<u16>,
-    /// How the values of a view are shown, unless as they are.
+    /// The presentation of a view's values. `None` for plain values.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shape: Option<Shape>,
 }
@@ -38,7 +38,7 @@ impl Description {
         }
     }
 
-    /// What a database says of one of its collections.
+    /// Reads the description of a collection.
     pub fn of_stored(
         snapshot: &Snapshot,
         collection: &CollectionName,
@@ -49,15 +49,15 @@ impl Description {
         }
     }
 
-    /// Reads a description. Files of earlier versions have none, and one of a later version may say what
-    /// this version does not understand.
+    /// Reads a description. Returns `None` if an earlier version wrote none, or a later version wrote one that does not
+    /// parse.
     pub fn read(reader: &impl Read, table: TableId, row: &[u8]) -> Result<Option<Self>, Error> {
         let stored = reader.get(table, row)?;
         Ok(stored.and_then(|json| serde_json::from_slice(&json).ok()))
     }
 
-    /// Whether the index that is described in `row` is what this describes. Any change of the key type counts: even a new variant may
-    /// take over documents, by `#[serde(alias)]` or `#[serde(other)]`.
+    /// Whether the description in `row` matches this one. Any change of the key type counts: even a new variant may
+    /// capture documents, by `#[serde(alias)]` or `#[serde(other)]`.
     pub fn reads_stored(
         &self,
         reader: &impl Read,
@@ -69,7 +69,7 @@ impl Description {
         Ok(stored.is_none_or(|stored| *self == Self { shape, ..stored }))
     }
 
-    /// Stores the description, unless it is there.
+    /// Stores the description if it has changed.
     pub fn store(&self, plan: &mut Plan<'_>, table: TableId, row: Vec<u8>) -> Result<(), Error> {
         let json = serde_json::to_vec(self).map_err(core::Error::internal)?;
         if plan.get(table, &row)?.as_deref() != Some(&*json) {
@@ -109,7 +109,8 @@ fn changed_version(schematic: &Schematic, collection: &CollectionName) -> Option
     version.filter(|version| *version > 1)
 }
 
-/// Refuses documents that have keys of another type than the schema says, and warns of those that are newer than the program.
+/// Fails if stored documents have another key type than the schema, and warns if their version is newer than the
+/// program's.
 pub fn check_keys(database: &str, snapshot: &Snapshot, schematic: &Schematic) -> Result<(), Error> {
     for (collection, wanted) in wanted(schematic) {
         let documents = table_name(collection);
@@ -144,7 +145,7 @@ pub fn update(plan: &mut Plan<'_>, meta: TableId, schematic: &Schematic) -> Resu
         let row = collection_row(collection);
         let former = Description::read(plan, meta, &row)?;
         if former.is_some_and(|former| !wanted.key.reads(&former.key)) {
-            // There are no documents, but there may have been: their ids are no keys of this type.
+            // The collection is empty, but its id counters may hold ids of the old key type.
             for key in id_keys(collection) {
                 plan.delete(meta, key);
             }

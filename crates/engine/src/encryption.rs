@@ -4,8 +4,7 @@ use bonsaidb_core::document::KeyId;
 
 use crate::Error;
 
-/// Refuses the documents of a collection that asks for a key which cannot be had: rather nothing at all than in the clear
-/// what was to be kept secret.
+/// Fails if `key` is unavailable, so that documents meant to be encrypted are never stored in plaintext.
 pub fn check_key(key: &KeyId) -> Result<(), Error> {
     match key {
         KeyId::None => Ok(()),

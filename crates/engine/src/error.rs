@@ -1,4 +1,4 @@
-//! The errors of the embedded database.
+//! The error type of the engine, which `bonsaidb-local` shares and re-exports.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -22,13 +22,13 @@ pub enum Error {
     /// A record could not be serialized or deserialized.
     #[error("serialization: {0}")]
     Serialization(#[from] core::serialization::Error),
-    /// A part of the storage went away while it was needed.
+    /// An internal thread or channel has stopped.
     #[error("a part of the storage has stopped working: open it again")]
     InternalCommunication,
     /// A transaction names more than 65,536 collections.
     #[error("the transaction names more than 65,536 collections")]
     TransactionTooLarge,
-    /// A write came under a number that its client has gone on from: it was answered before.
+    /// A retry arrived after a later write in the same slot had replaced its idempotency record.
     #[error(
         "write {number} of slot {slot} was followed by write {last} already, and its answer is gone"
     )]
@@ -37,10 +37,10 @@ pub enum Error {
         slot: u16,
         /// The number of the write.
         number: u64,
-        /// That of the last write in the slot.
+        /// The number of the last write in the slot.
         last: u64,
     },
-    /// Two different transactions came under the same token.
+    /// Two different transactions used the same idempotency token.
     #[error(
         "write {number} of slot {slot} was another transaction: each one needs a number of its own"
     )]
@@ -56,42 +56,42 @@ pub enum Error {
         /// The length of the key and its namespace.
         bytes: usize,
     },
-    /// A value of the key-value store is too long, or those of a transaction together are.
+    /// A key-value entry, or all entries of a transaction together, exceed 256 MiB.
     #[error("a value, or the values of a transaction, have {bytes} bytes and may have 268,435,456")]
     ValueTooLong {
         /// The length of the values.
         bytes: usize,
     },
-    /// Bytes in the key-value store were to be changed as a number.
+    /// An increment or decrement met a key that holds bytes.
     #[error("the key holds bytes, which cannot be counted up or down: set it by `set_numeric_key`")]
     NotANumber,
     /// A condition of a key-value transaction does not hold. It aborts the plan; callers get `None`.
     #[doc(hidden)]
     #[error("a condition does not hold")]
     ConditionFailed,
-    /// Too many logins have failed from one address, or wait for an answer: of one account, or of all.
+    /// A login was rate-limited, after too many failed or queued attempts.
     #[error("too many logins have failed or are waiting; try again in a minute")]
     TooManyLogins,
     /// A view's function failed.
     #[error("{0}")]
     View(#[from] view::Error),
-    /// Encrypted data cannot be used, or its keys.
+    /// The vault failed.
     #[cfg(feature = "encryption")]
     #[error("{0}")]
     Vault(#[from] VaultError),
-    /// A collection asks to be encrypted, which this build cannot do.
+    /// A collection requires encryption, and this build lacks the feature.
     #[error("the collection is to be encrypted, which takes the feature `encryption`")]
     EncryptionDisabled,
-    /// Something is compressed, which this build cannot read.
+    /// A value is compressed, and this build lacks the feature.
     #[error("{what} is compressed: turn on the feature `compression` of `bonsaidb`")]
     CompressionDisabled {
-        /// What it is.
+        /// The name of the value.
         what: String,
     },
-    /// An operation failed as it does on every connection.
+    /// An error that is common to all kinds of connection.
     #[error(transparent)]
     Core(#[from] core::Error),
-    /// A blocking task did not come back.
+    /// A blocking task panicked or was cancelled.
     #[cfg(feature = "async")]
     #[error("a task did not finish: {0}")]
     TaskJoin(#[from] tokio::task::JoinError),
@@ -101,13 +101,13 @@ pub enum Error {
     /// A background job failed; every thread that waited for it gets this error.
     #[error("{0}")]
     Job(Arc<Error>),
-    /// A place for backups has failed.
+    /// A backup location failed.
     #[error("{0}")]
     Backup(Box<dyn core::AnyError>),
     /// A command could not read a password.
     #[error("password: {0}")]
     CommandLinePassword(#[from] ReadPasswordError),
-    /// There is nothing in the place that a backup is to be restored from.
+    /// The backup location is empty.
     #[error(
         "there is no backup in this place: give the folder that one was made to, and not one above or below it"
     )]
@@ -117,7 +117,7 @@ pub enum Error {
         "this place has a series of backups: restore it with `BackupSeries::restore`, or the command `backups restore`"
     )]
     IsBackupSeries,
-    /// A backup ended before it was whole: the program or the machine stopped, or its place failed.
+    /// The backup was interrupted.
     #[error(
         "the backup was not finished: make it again, or restore another one. To restore what it has all the same, remove the \
          object `databases` in `_backup` of database `_admin` from it"
@@ -126,9 +126,9 @@ pub enum Error {
     /// A backup does not have a database that is to be restored from it.
     #[error("the backup has no database `{database}`: it has {}", stored.join(", "))]
     NotInBackup {
-        /// The database that was asked for.
+        /// The requested database.
         database: String,
-        /// Those that the backup has.
+        /// The databases in the backup.
         stored: Vec<String>,
     },
     /// Something is damaged in the storage that a backup was made of: documents, keys, records or databases. The backup is there, and has
@@ -138,9 +138,9 @@ pub enum Error {
          `Storage::verify` lists what is damaged in a storage. The first: {first}"
     )]
     IncompleteBackup {
-        /// How many are damaged or missing.
+        /// The number of damaged or missing items.
         count: u64,
-        /// What is wrong with the first one.
+        /// The description of the first problem.
         first: String,
     },
     /// No backup of a series has what a database was after a transaction.
@@ -154,7 +154,7 @@ pub enum Error {
         /// The id of the transaction.
         transaction: u64,
     },
-    /// A database that is there already cannot take in so much at once.
+    /// A restore into an existing database exceeds the 1 GiB of one transaction.
     #[error(
         "database `{database}` is there already, and takes no more than 1 GiB of a backup, since that is one transaction: delete \
          it before, or restore it under another name by `Storage::restore_with`"
@@ -169,16 +169,16 @@ pub enum Error {
         /// The file.
         path: PathBuf,
     },
-    /// A database was created, and its files are not there.
+    /// The catalog lists a database whose files are missing.
     #[error("the database in {} is missing: put its file back, or delete the database and then restore it from a backup", path.display())]
     MissingDatabase {
         /// The folder of the database.
         path: PathBuf,
     },
-    /// This takes the files of a database, and other nodes of the cluster have them.
+    /// The operation needs the files of a database, and this node has no replica.
     #[error("this node does not have database `{0}`: `cluster status` says which nodes do")]
     Elsewhere(String),
-    /// Databases are there, and the administration database, which lists them, is not.
+    /// Databases exist, but the admin database with their catalog is missing.
     #[error(
         "{} is missing, which lists the databases of the storage, and there are databases: {}. Put it back \
          from a backup, or have the list made anew by `Storage::recover`",
@@ -188,10 +188,10 @@ pub enum Error {
     MissingList {
         /// The folder of the administration database.
         path: PathBuf,
-        /// The databases that are there.
+        /// The databases on disk.
         databases: Vec<String>,
     },
-    /// A database was being recovered, and is not whole yet.
+    /// The recovery of a database was interrupted.
     #[error(
         "the recovery of database `{database}` was interrupted: recover it again (`Storage::recover_database`, with the feature `recovery`)"
     )]
@@ -199,7 +199,7 @@ pub enum Error {
         /// The database.
         database: String,
     },
-    /// There is a database of the name with documents, which the storage does not list.
+    /// A database of this name has documents on disk, but is not in the catalog.
     #[error(
         "{} has documents, but is not on the list of databases: put it there by `Storage::recover`, or move \
          the folder away",
@@ -209,7 +209,7 @@ pub enum Error {
         /// The folder of the database.
         path: PathBuf,
     },
-    /// The schema of a database that is not on the list cannot be told from its file.
+    /// The schema of a database outside of the catalog cannot be inferred from its file.
     #[error(
         "{} does not say which schema it has, and not exactly one of those registered has its collections: \
          register the one that it was made with",
@@ -240,9 +240,9 @@ pub enum Error {
         database: String,
         /// The collection.
         collection: CollectionName,
-        /// What the keys of the documents are.
+        /// The stored key type.
         former: Box<KeyLayout>,
-        /// What the keys are by the schema.
+        /// The key type in the schema.
         wanted: Box<KeyLayout>,
     },
     /// A view is not up to date, and the storage was opened read-only. With
@@ -257,45 +257,45 @@ pub enum Error {
         /// The view.
         view: ViewName,
     },
-    /// There is nothing of this name.
+    /// No entity has this name.
     #[error("there is no {kind} `{name}`")]
     NameNotFound {
-        /// What was looked for, such as a group.
+        /// The kind of entity, such as a group.
         kind: &'static str,
         /// The name.
         name: String,
     },
-    /// There is something of this name already.
+    /// An entity with this name exists already.
     #[error("there is a {kind} `{name}` already")]
     NameTaken {
-        /// What was to be created, such as a group.
+        /// The kind of entity, such as a group.
         kind: &'static str,
         /// The name.
         name: String,
     },
-    /// A stored record does not have the form it was written in.
+    /// A stored record does not decode.
     #[error("a record of {what} is damaged: `Storage::verify` tells what else is")]
     Damaged {
-        /// What the record belongs to.
+        /// The owner of the record.
         what: String,
     },
 }
 
-/// Why encrypted data, or the keys for it, cannot be used.
+/// An error of the vault, which holds the encryption keys.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 #[cfg(feature = "encryption")]
 pub enum VaultError {
-    /// A key does not fit, or cannot be used.
+    /// A key is wrong or unusable.
     #[error("the vault cannot be used: {0}")]
     Encryption(String),
-    /// The place of the vault key failed.
+    /// The vault key storage failed.
     #[error("the vault key cannot be read or written: {0}")]
     VaultKeyStorage(String),
     /// The vault could not be made, or a file of it is missing.
     #[error("the vault cannot be opened: {0}")]
     Initializing(String),
-    /// There is no vault key for this storage where it should be.
+    /// The vault key storage has no key for this storage.
     #[error(
         "there is no vault key for this storage: give the configuration the `vault_key_storage` that it was made with"
     )]
@@ -308,14 +308,14 @@ pub enum VaultError {
     VaultKeyBeside,
 }
 
-/// Why there is no password.
+/// An error of reading a password from the terminal.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum ReadPasswordError {
     /// Escape or Ctrl+C was pressed, or the input ended.
     #[error("no password was entered")]
     Cancelled,
-    /// The second one was another.
+    /// The confirmation differs from the password.
     #[error("the passwords are not the same")]
     PasswordConfirmationFailed,
     /// The terminal failed.
@@ -328,7 +328,7 @@ impl Error {
     #[must_use]
     pub fn folder_in_use(&self) -> Option<&Path> {
         match self {
-            // The path is that of the file which is locked.
+            // The path is that of the lock file.
             Self::Store(store::Error::InUse { path }) => path.parent(),
             _ => None,
         }
@@ -345,7 +345,7 @@ impl Error {
         )
     }
 
-    /// Whether a transaction did not happen because this node does not lead its database, or did not for a moment.
+    /// Whether a transaction was not applied because this node is not, or was not, the leader.
     #[doc(hidden)]
     pub fn is_displaced(&self) -> bool {
         matches!(
@@ -354,7 +354,7 @@ impl Error {
         )
     }
 
-    /// A file or folder that cannot be used.
+    /// Returns an I/O error that names `path`.
     #[doc(hidden)]
     pub fn io_at(path: &Path, error: &io::Error) -> Self {
         let text = format!("{}: {error}", path.display());
@@ -372,7 +372,7 @@ impl Error {
         )
     }
 
-    /// Whether trying again is of no use.
+    /// Whether the database is closed or deleted, so that a retry is futile.
     #[doc(hidden)]
     pub const fn is_final(&self) -> bool {
         matches!(
@@ -381,7 +381,7 @@ impl Error {
         )
     }
 
-    /// Whether there is no next id, as the last possible one was reached.
+    /// Whether the id space is exhausted.
     #[doc(hidden)]
     pub const fn is_last_id(&self) -> bool {
         matches!(
@@ -427,7 +427,7 @@ impl Error {
         Self::Core(core::Error::other("password hashing", error))
     }
 
-    /// A record of `what` that cannot be read.
+    /// Returns the error for an unreadable record of `what`.
     #[doc(hidden)]
     pub fn damaged(what: impl Into<String>) -> Self {
         Self::Damaged { what: what.into() }

@@ -1,4 +1,4 @@
-//! Background work: a bounded number of threads, started when first needed. Work may be due later.
+//! A bounded thread pool for immediate and delayed background jobs. Threads start on demand.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -17,13 +17,13 @@ pub type Job = Box<dyn FnOnce() + Send>;
 
 const THREAD_NAME: &str = "bonsaidb-job";
 
-/// Begins a thread that jobs may wait for, and which therefore does not wait for jobs.
+/// Spawns a thread that jobs may wait for. [`Jobs::stop`] therefore never blocks on such a thread.
 pub fn spawn_thread(work: Job) -> io::Result<JoinHandle<()>> {
     let thread = thread::Builder::new().name(THREAD_NAME.to_owned());
     thread.spawn(work)
 }
 
-/// The threads that work in the background of one storage.
+/// A thread pool, with one extra thread for long jobs.
 #[derive(Default)]
 pub struct Jobs {
     pool: Arc<Pool>,
@@ -35,7 +35,7 @@ pub struct Jobs {
 struct Pool {
     /// Set once the storage is being closed.
     is_stopping: AtomicBool,
-    /// Of the jobs that are due, the latest runs first.
+    /// Whether the newest due job runs first.
     is_lifo: bool,
     state: Latch<PoolState>,
     changed: Condvar,
@@ -43,7 +43,7 @@ struct Pool {
 
 #[derive(Default)]
 struct PoolState {
-    /// The jobs by the time when they are due, and then in the order of their numbers.
+    /// The jobs by due time, then by submission order.
     queue: BTreeMap<(Instant, u64), Job>,
     last_number: u64,
     threads: usize,
@@ -59,7 +59,7 @@ impl Jobs {
         }
     }
 
-    /// Returns threads that take the latest job first, so that a burst does not delay the jobs behind it.
+    /// Returns a pool that runs the newest job first, so that a burst does not delay later jobs.
     pub fn lifo(threads_max: usize) -> Self {
         let pool = Pool {
             is_lifo: true,
@@ -71,8 +71,7 @@ impl Jobs {
         }
     }
 
-    /// Fails once the storage is being closed. Work that takes long asks between its steps, in
-    /// whatever thread it runs.
+    /// Fails once the pool is stopping. Long work on any thread calls this between its steps.
     pub fn check_open(&self) -> Result<(), Error> {
         if self.pool.is_stopping() {
             return Err(store::Error::Closed.into());
@@ -80,7 +79,7 @@ impl Jobs {
         Ok(())
     }
 
-    /// Runs `job` when a thread is free. After [`stop`](Self::stop) nothing is run any more.
+    /// Runs `job` when a thread is free, or drops it after [`stop`](Self::stop).
     pub fn spawn(&self, job: impl FnOnce() + Send + 'static) {
         self.spawn_at(Instant::now(), job);
     }
@@ -95,7 +94,7 @@ impl Jobs {
         self.long.enqueue(due, Box::new(job), 1);
     }
 
-    /// Whether so many jobs are due that have not begun.
+    /// Whether at least `count` due jobs are queued.
     pub fn has_waiting(&self, count: usize) -> bool {
         let due = ..=(Instant::now(), u64::MAX);
         self.pool.state.lock().queue.range(due).take(count).count() == count
@@ -109,8 +108,7 @@ impl Jobs {
         }
     }
 
-    /// Drops what has not begun, and waits until what has begun is done or has
-    /// [asked](Self::check_open).
+    /// Drops queued jobs, and waits for running ones, which [`check_open`](Self::check_open) cuts short.
     pub fn stop(&self) {
         self.pool.stop();
         self.long.stop();
@@ -130,8 +128,8 @@ impl Pool {
             let pool = Arc::clone(self);
             match spawn_thread(Box::new(move || pool.work())) {
                 Ok(_) => state.threads += 1,
-                // Without a thread the job waits for one of the others; without any, it is
-                // dropped: whatever runs here is caught up by the next query or open.
+                // The job waits for an existing thread. Without any it is dropped, and the next query or opening does
+                // its work.
                 Err(error) => {
                     tracing::warn!(%error, "no thread for background work");
                     if state.threads == 0 {
@@ -147,13 +145,13 @@ impl Pool {
     fn stop(&self) {
         let mut state = self.state.lock();
         self.is_stopping.store(true, Ordering::Release);
-        // Jobs may hold handles whose end takes this lock.
+        // Dropping a job may drop a handle that takes this lock.
         let dropped = std::mem::take(&mut state.queue);
         self.changed.notify_all();
         drop(state);
         drop(dropped);
         if thread::current().name() == Some(THREAD_NAME) {
-            return; // The last handle went with a job: its thread cannot wait for itself.
+            return; // A job dropped the last handle, and its thread cannot wait for itself.
         }
         let mut state = self.state.lock();
         while state.threads > 0 {
@@ -252,7 +250,7 @@ mod tests {
         jobs.spawn(move || sender.send(()).unwrap());
         drop(release);
         jobs.stop();
-        // Either it ran before the stop, or it was dropped: in no case it is still there.
+        // The job either ran or was dropped.
         assert!(matches!(
             receiver.try_recv(),
             Ok(()) | Err(mpsc::TryRecvError::Disconnected)

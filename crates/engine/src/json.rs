@@ -1,4 +1,4 @@
-//! Values as JSON, without their types.
+//! The conversion of Pot values and keys to JSON, without their types.
 //!
 //! The module `inspect` of `bonsaidb-local` documents the mapping.
 
@@ -10,10 +10,10 @@ use bonsaidb_core::schema::reductions::Shape;
 use bonsaidb_core::serialization::Value as Stored;
 use serde_json::{Number, Value, json};
 
-/// The names of the fields that stand for other values.
+/// The reserved field names, which encode values that JSON lacks.
 const FORMS: [&str; 4] = ["$bytes", "$map", "$number", "$some"];
 
-/// The JSON of what was serialized as Pot, or `None` if `bytes` are something else.
+/// Converts a Pot value. Returns `None` if `bytes` are not Pot.
 pub fn from_pot(bytes: &[u8]) -> Option<Value> {
     Stored::from_slice(bytes).ok().map(from_value)
 }
@@ -42,12 +42,12 @@ pub fn from_value(value: Stored) -> Value {
     }
 }
 
-/// The JSON of bytes that nothing is known of.
+/// Converts opaque bytes.
 pub fn bytes(bytes: &[u8]) -> Value {
     json!({ "$bytes": core::hex::encode(bytes) })
 }
 
-/// The JSON of the result of a reduction, from that of its state. A state of another shape stays as it is.
+/// Converts the state of a reduction to its result. A state of another shape is returned unchanged.
 pub fn result(shape: &Shape, state: Value) -> Value {
     let found = match (shape, state.as_array().map(Vec::as_slice)) {
         (Shape::FloatSum, Some([value, _])) | (Shape::Choice, Some([value])) => Some(value.clone()),
@@ -98,7 +98,7 @@ fn long_number(number: impl Display) -> Value {
     json!({ "$number": number.to_string() })
 }
 
-/// An object, if all keys are text, no two are the same, and it is not taken for another form.
+/// Returns an object if the keys are distinct strings and not a reserved form; otherwise a `$map`.
 fn map(entries: Vec<(Value, Value)>) -> Value {
     let names = entries.iter().filter_map(|(key, _)| key.as_str());
     let names = names.collect::<HashSet<_>>();

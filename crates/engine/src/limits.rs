@@ -14,7 +14,7 @@ pub struct Budget {
 }
 
 impl Budget {
-    /// For what a request reads more than once: a short request could ask for any amount of that.
+    /// The limit for documents or keys that one request reads repeatedly, which prevents amplification.
     pub const REPEATED: Self = Self {
         left: 16 << 20,
         excess: "the request names the same documents or keys too often: more than 16 MiB would be repeated",
@@ -39,20 +39,20 @@ impl Budget {
     }
 }
 
-/// How much a page still takes.
+/// The remaining capacity of a response page.
 #[derive(Debug)]
 pub struct Room {
     pub bytes: usize,
     is_empty: bool,
     pub is_full: bool,
-    /// The length of the buffer, if the reader takes [flat](Page::flat) documents.
+    /// The buffer size, if the reader accepts [flat](core::connection::Page::flat) documents.
     pub flat_bytes: Option<usize>,
-    /// Whether the page is one of very many, which should not flush the cache.
+    /// Whether the page belongs to a long scan, which bypasses the cache.
     pub is_of_scan: bool,
 }
 
 impl Room {
-    /// Returns room for everything.
+    /// Returns an unlimited capacity.
     pub const fn endless() -> Self {
         Self::of(usize::MAX)
     }
@@ -75,12 +75,12 @@ impl Room {
         }
     }
 
-    /// Whether everything fits into an empty page.
+    /// Whether the capacity is unlimited. Valid only while the page is empty.
     pub const fn is_endless(&self) -> bool {
         self.bytes == usize::MAX
     }
 
-    /// Takes an item of this length, and returns whether it fits. The first one always does.
+    /// Charges an item of `bytes`, and returns whether it fits. The first item always fits.
     #[inline]
     pub fn take(&mut self, bytes: usize) -> bool {
         let is_first = mem::take(&mut self.is_empty);
@@ -91,7 +91,7 @@ impl Room {
         !self.is_full
     }
 
-    /// Takes the item that did not fit all the same. Returns true.
+    /// Admits the item that did not fit, and exhausts the capacity. Returns true.
     pub const fn take_anyway(&mut self) -> bool {
         (self.bytes, self.is_full) = (0, false);
         true

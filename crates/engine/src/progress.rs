@@ -1,4 +1,4 @@
-//! Telling programs how far something is that takes long: the building of a view, reading or copying all of a database, a backup.
+//! Progress events and listeners for index builds, verification, compaction and backups.
 
 use std::fmt::{self, Debug};
 use std::ops::ControlFlow;
@@ -14,7 +14,7 @@ use crate::jobs::Job;
 use crate::watch::{self, Watch};
 use crate::{Error, jobs};
 
-/// How far the building of a view is: a new one, or one whose version changed.
+/// The progress of building a new or changed view.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct IndexingProgress {
@@ -22,46 +22,45 @@ pub struct IndexingProgress {
     pub database: String,
     /// The view.
     pub view: ViewName,
-    /// How many documents were mapped since the building was begun or, after the storage was
-    /// reopened, continued.
+    /// The number of documents mapped since the build started, or resumed after reopening.
     pub documents: u64,
     /// Whether all documents are mapped now.
     pub is_complete: bool,
 }
 
-/// How far `Storage::verify` or `Database::verify` is with a database.
+/// The progress of verifying one database.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct VerificationProgress {
     /// The database.
     pub database: String,
-    /// How many rows were read. Each is read several times: by itself, then with what belongs to it.
+    /// The number of rows read. A row counts several times: once for its checksum, and again in cross-checks.
     pub rows: u64,
-    /// Whether all was read.
+    /// Whether the database is done.
     pub is_complete: bool,
 }
 
-/// How far `Storage::backup` or `Storage::restore` is with a database.
+/// The progress of backing up or restoring one database.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct BackupProgress {
     /// The database that is copied.
     pub database: String,
-    /// How many documents of it were copied, and keys of the key-value store.
+    /// The number of documents and key-value entries copied.
     pub copied: u64,
-    /// Whether this is all of the database.
+    /// Whether the database is done.
     pub is_complete: bool,
 }
 
-/// How far a database is copied into a fresh file: compacted, or encrypted because the configuration asks for it.
+/// The progress of copying a database into a new file, to compact or encrypt it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct CompactionProgress {
     /// The database.
     pub database: String,
-    /// How many rows were copied: documents, entries of views, records.
+    /// The number of rows copied, of all tables.
     pub rows: u64,
-    /// Whether all was copied.
+    /// Whether the copy is done.
     pub is_complete: bool,
 }
 
@@ -87,9 +86,9 @@ impl BackupProgress {
     }
 }
 
-/// Something that is told of progress.
+/// A progress event.
 pub trait Progress: Debug + Send + 'static {
-    /// The database, and how much of it is done.
+    /// Returns the database, and the amount of work done in it.
     fn position(&self) -> (&str, u64);
 }
 
@@ -111,7 +110,7 @@ progress! {
 }
 
 impl ProgressListener<CompactionProgress> {
-    /// Tells how far `copy` is, which is given what to call with the number of rows.
+    /// Runs `copy` with a callback that reports its row count, and breaks on cancellation.
     pub fn follow<E>(
         &self,
         database: &str,
@@ -131,22 +130,21 @@ impl ProgressListener<CompactionProgress> {
             last = rows;
             tell(rows, false)
         })?;
-        let _ = tell(last, true); // There is nothing left to end.
+        let _ = tell(last, true); // Too late to cancel.
         Ok(())
     }
 }
 
-/// The function of a program that is told how far something is.
+/// An optional progress callback of the program.
 pub struct ProgressListener<P>(Option<Arc<Listener<P>>>);
 
 type Listener<P> = dyn Fn(&P) + Send + Sync;
 
-/// Tells the listener about one run, in a thread of its own: a listener that stores a document may have
-/// to wait for the view which it is told about. It has been told everything when this is dropped, which
-/// must be after the run.
+/// The reporter of one operation. It calls the listener on a separate thread, because a listener that writes may wait
+/// for the very view that is being built. Dropping it waits for all calls, so it must outlive the operation.
 pub struct ProgressReporter<P> {
     listener: ProgressListener<P>,
-    /// What follows this run alone.
+    /// The watch of this operation.
     watch: Option<Watch>,
     thread: Option<(Sender<Job>, JoinHandle<()>)>,
 }
@@ -178,7 +176,7 @@ impl<P: Progress> ProgressListener<P> {
 }
 
 impl<P: Progress> ProgressReporter<P> {
-    /// Whether to go on.
+    /// Breaks if the operation is cancelled.
     pub fn flow(&self) -> ControlFlow<()> {
         match &self.watch {
             Some(watch) if watch.is_cancelled() => ControlFlow::Break(()),
@@ -186,7 +184,7 @@ impl<P: Progress> ProgressReporter<P> {
         }
     }
 
-    /// Fails if the run is to end.
+    /// Fails if the operation is cancelled.
     pub fn check(&self) -> Result<(), Error> {
         match self.flow() {
             ControlFlow::Continue(()) => Ok(()),
@@ -194,7 +192,7 @@ impl<P: Progress> ProgressReporter<P> {
         }
     }
 
-    /// Tells the listener.
+    /// Reports to the watch and the listener.
     pub fn tell(&mut self, progress: P) {
         if let Some(watch) = &self.watch {
             let (database, count) = progress.position();
@@ -207,7 +205,7 @@ impl<P: Progress> ProgressReporter<P> {
             self.thread = spawn_listener_thread();
         }
         if let Some((sender, _)) = &self.thread {
-            // Fails if the thread is gone, which it is not before this is dropped.
+            // The thread lives until this reporter is dropped.
             let _ = sender.send(Box::new(move || call(&*listener, &progress)));
         }
     }
@@ -226,15 +224,15 @@ impl<P> Drop for ProgressReporter<P> {
 fn spawn_listener_thread() -> Option<(Sender<Job>, JoinHandle<()>)> {
     let (sender, calls) = mpsc::channel::<Job>();
     let thread = jobs::spawn_thread(Box::new(move || calls.into_iter().for_each(|call| call())));
-    let thread = thread
-        .inspect_err(|error| tracing::warn!(%error, "no thread for the listener for progress"));
+    let thread =
+        thread.inspect_err(|error| tracing::warn!(%error, "no thread for the progress listener"));
     Some((sender, thread.ok()?))
 }
 
 /// Calls the listener. Its panic is logged, and does not end the operation.
 fn call<P: Debug>(listener: &Listener<P>, progress: &P) {
     if catch_unwind(AssertUnwindSafe(|| listener(progress))).is_err() {
-        tracing::error!(?progress, "the listener for progress panicked");
+        tracing::error!(?progress, "the progress listener panicked");
     }
 }
 

@@ -1,24 +1,24 @@
-//! An open database whose tables other nodes change.
+//! The detection of table changes and writes that arrive by replication.
 //!
-//! [`Engine`] holds the ids of tables. When the leader makes or drops some, or a copy takes the place of the files, it is *outdated*, and the
-//! storage opens a successor. Handles find that by [`Engine::newest`].
+//! An engine holds table ids. It is *outdated* once the leader creates or drops a table, or a Raft snapshot replaces
+//! the file.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use bonsaidb_store::{Database, Scope, Snapshot, TableId};
 
-/// What was last seen of the writes of other nodes.
+/// The last observed state of a replicated database.
 pub struct ReplicaState {
     tables: Tables,
     is_outdated: AtomicBool,
-    /// How many commits there were when the tables were compared.
+    /// The commit count at the last comparison of the tables.
     compared_at: AtomicU64,
-    /// How many writes of others there were when this node brought the tables in line with its schema, and when it counted them.
+    /// The number of remote writes at the last schema migration, and at the last count.
     prepared_at: AtomicU64,
     counted_at: AtomicU64,
 }
 
-/// How many replicated tables there are, and the newest. No id is used twice, so any change shows.
+/// The number of replicated tables, and the greatest id. Ids are never reused, so every change shows.
 type Tables = (usize, Option<TableId>);
 
 const NEVER: u64 = u64::MAX;
@@ -42,7 +42,7 @@ impl ReplicaState {
         }
     }
 
-    /// Whether the database has to be opened anew.
+    /// Whether the engine must be reopened.
     #[inline]
     pub fn is_outdated(&self, store: &Database) -> bool {
         store.is_replicated() && (store.is_replaced() || self.has_other_tables(store))

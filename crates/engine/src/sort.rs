@@ -1,4 +1,4 @@
-//! Sorting for paths that are not hot.
+//! A stable sort for cold paths that saves code size.
 //!
 //! The standard library compiles its sort, about 25 kB of code, anew for each element type and comparison. This one sorts indices, and
 //! is compiled once.

@@ -4,27 +4,27 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use bonsaidb_core::schema::ViewName;
 
-/// Up to how many documents that a view does not have are counted.
+/// The limit up to which the lag of a view is counted, in documents.
 pub const BEHIND_MAX: u64 = 100_000;
 
-/// What was counted of one view.
+/// The statistics of one view.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct ViewStatistics {
     /// The name.
     pub name: ViewName,
-    /// How many documents were stored or changed that its index does not have, up to [`BEHIND_MAX`]. A lazy view takes them in when it is
-    /// queried.
+    /// The number of stored or changed documents that are not indexed yet, up to [`BEHIND_MAX`]. A lazy view catches up
+    /// when it is queried.
     pub behind_documents: u64,
-    /// How often a document could not be mapped: it was left out, or the query or transaction has failed.
+    /// The number of failures to map a document. Each skipped the document, or failed a query or transaction.
     pub errors: u64,
 }
 
-/// What is counted of each view.
+/// The live counters of one index.
 #[derive(Debug, Default)]
 pub struct ViewCounters {
     errors: AtomicU64,
-    /// What was found last, for as long as the database is not in use.
+    /// The last measured lag, which is reported while the database is idle.
     behind: AtomicU64,
 }
 

@@ -1,7 +1,7 @@
-//! Locks, and the rule about them: no code that users wrote runs under one. Such code may take a lock
-//! of the program that another thread holds while it waits for ours.
+//! Mutex helpers, and a debug check that no user code runs under a latch. User code may take the program's own locks,
+//! and so could deadlock.
 //!
-//! A panic does not spoil a lock: its holder leaves what it guards whole at every step.
+//! Poisoning is ignored: every holder keeps the guarded state valid at each step.
 
 use std::cell::Cell;
 use std::ops::{Deref, DerefMut};
@@ -9,20 +9,20 @@ use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 thread_local! {
-    /// How many latches this thread holds; counted in debug builds.
+    /// The number of latches that this thread holds, in debug builds.
     static HELD: Cell<usize> = const { Cell::new(0) };
 }
 
-/// Locks `mutex`, whatever happened to its last holder.
+/// Locks `mutex`, ignoring poisoning.
 pub fn lock<T: ?Sized>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// A mutex that is held for moments, and never while code of users runs.
+/// A mutex that is held briefly, and never while user code runs.
 #[derive(Debug, Default)]
 pub struct Latch<T>(Mutex<T>);
 
-/// A latch that is held.
+/// The guard of a [`Latch`].
 #[derive(Debug)]
 pub struct LatchGuard<'a, T> {
     guard: MutexGuard<'a, T>,
@@ -57,7 +57,7 @@ impl<T> LatchGuard<'_, T> {
 }
 
 impl<T> LatchGuard<'_, T> {
-    /// Releases the latch until `condition` is notified, or a time is over if there is one.
+    /// Releases the latch until `condition` is notified, or the optional timeout elapses.
     pub fn wait_for(self, condition: &Condvar, time: Option<Duration>) -> Self {
         let Some(time) = time else {
             return self.wait(condition);
@@ -70,9 +70,9 @@ impl<T> LatchGuard<'_, T> {
     }
 }
 
-/// Tests, in debug builds, that this thread holds no latch.
+/// Asserts, in debug builds, that this thread holds no latch.
 pub fn assert_unlatched() {
-    debug_assert_eq!(HELD.get(), 0, "code of users is called under a latch");
+    debug_assert_eq!(HELD.get(), 0, "user code is called under a latch");
 }
 
 impl<T> Deref for LatchGuard<'_, T> {

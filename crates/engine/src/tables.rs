@@ -7,13 +7,13 @@ use bonsaidb_store::{self as store, Direction, Entries, Read, Snapshot, TableId}
 
 use crate::{Error, varint};
 
-/// Id high-water marks of collections, and whatever else is one row.
+/// The table of single-row records, such as id high-water marks.
 pub const META_TABLE: &str = "meta";
 
-/// What the names of tables with documents begin with.
+/// The name prefix of document tables.
 const DOCUMENTS_PREFIX: &str = "documents/";
 
-/// What stands for a table that a read-only storage does not have.
+/// The placeholder for a table that a read-only database or a new replica lacks.
 pub const ABSENT: TableId = TableId::new(u32::MAX);
 
 /// The name of the table that holds the documents of a collection.
@@ -21,12 +21,12 @@ pub fn table_name(collection: &CollectionName) -> String {
     format!("{DOCUMENTS_PREFIX}{}", collection.encoded())
 }
 
-/// The name of the table that holds the long contents of documents.
+/// The name of the overflow table, which holds long contents.
 pub fn contents_name(collection: &CollectionName) -> String {
     format!("contents/{}", collection.encoded())
 }
 
-/// The name of the table that holds the [index of changes](super::changes).
+/// The name of the table with the [change log](crate::documents::changes).
 pub fn changes_name(collection: &CollectionName) -> String {
     format!("changed/{}", collection.encoded())
 }
@@ -52,7 +52,7 @@ pub fn collection_of(table: &str) -> Option<CollectionName> {
     table.strip_prefix(DOCUMENTS_PREFIX)?.parse().ok()
 }
 
-/// Whether there is anything in a table.
+/// Whether a table is not empty.
 pub fn has_rows(reader: &impl Read, table: TableId) -> Result<bool, Error> {
     let mut rows = scan(reader, table)?;
     Ok(rows.next().transpose()?.is_some())
@@ -75,7 +75,7 @@ pub fn count_rows(snapshot: &Snapshot, table: TableId, rows_max: usize) -> Resul
     Ok(count)
 }
 
-/// The namespace and the key of a row.
+/// Splits the row key of a key-value entry into namespace and key.
 pub fn split_row_key(mut row: &[u8]) -> Option<(&str, &str)> {
     let length = usize::try_from(varint::split(&mut row)?).ok()?;
     let (namespace, key) = row.split_at_checked(length)?;

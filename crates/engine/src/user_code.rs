@@ -1,7 +1,7 @@
-//! The one way into functions that users wrote: `map` and `reduce` of views, and the next value of a
-//! key. They run with no lock held ([`sync`](crate::sync)), and a panic fails the call, nothing else.
+//! The wrapper around all calls of user code: `map`, `reduce`, deserializers and `next_value`. It runs without
+//! [latches](crate::sync), and a panic fails only the call.
 //!
-//! Such a function may read the database, but not wait for a view: that could be waiting for it.
+//! User code may read the database. It must not wait for a view, which could deadlock.
 
 use std::cell::Cell;
 use std::fmt::Display;
@@ -14,12 +14,11 @@ use crate::Error;
 use crate::sync::assert_unlatched;
 
 thread_local! {
-    /// Whether this thread is inside of a user's function.
+    /// Whether this thread is running user code.
     static IS_INSIDE: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Calls `function`, which `what` names; so do its errors without a variant of their own, and the one that a panic
-/// becomes.
+/// Calls `function`, and turns a panic into an error. `what` names the function in error messages.
 pub fn call<T, E: Into<core::Error>>(
     what: impl Display,
     function: impl FnOnce() -> Result<T, E>,
@@ -39,7 +38,7 @@ pub fn call<T, E: Into<core::Error>>(
     }
 }
 
-/// Fails inside of a user's function, which must not wait for `view`.
+/// Fails within user code, which must not wait for `view`.
 pub fn may_wait_for(view: &ViewName) -> Result<(), Error> {
     if !IS_INSIDE.get() {
         return Ok(());

@@ -1,6 +1,6 @@
-//! Following one call that takes long from another thread, and ending it early.
+//! Progress tracking and cancellation of one long call from another thread.
 //!
-//! The call is made within [`Watch::during`], in whose thread everything begins that tells of progress.
+//! [`Watch::during`] installs the watch in a thread-local, where progress reporters find it.
 
 use std::cell::RefCell;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -22,22 +22,22 @@ struct State {
     position: Mutex<Position>,
 }
 
-/// How far something is.
+/// The progress of a watched call.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Position {
-    /// The database that it is at; empty at the beginning.
+    /// The current database; empty at the start.
     pub database: String,
-    /// How much of this database is done: documents and keys that were copied, or rows that were read.
+    /// The work done in this database: documents and keys copied, or rows read.
     pub count: u64,
-    /// How much was done of those before.
+    /// The work done in earlier databases, in the same unit.
     pub count_before: u64,
 }
 
 impl Watch {
-    /// Does `work`, a call of this crate, and follows it. What the call has other threads do is not followed.
+    /// Runs `work` under this watch. Work that it delegates to other threads is not tracked.
     pub fn during<T>(&self, work: impl FnOnce() -> T) -> T {
-        /// Also if `work` panics.
+        /// Restores the previous watch, even after a panic.
         struct Former(Option<Watch>);
 
         impl Drop for Former {
@@ -50,18 +50,18 @@ impl Watch {
         work()
     }
 
-    /// Has the call fail soon. What it has copied until then is no whole backup, and no database has changed.
+    /// Cancels the call, which fails soon. A cancelled backup is incomplete, and no database has changed.
     pub fn cancel(&self) {
         self.0.is_cancelled.store(true, Ordering::Relaxed);
     }
 
-    /// Whether it is to fail.
+    /// Returns whether [`cancel`](Self::cancel) was called.
     #[must_use]
     pub fn is_cancelled(&self) -> bool {
         self.0.is_cancelled.load(Ordering::Relaxed)
     }
 
-    /// Returns how far it is.
+    /// Returns the progress so far.
     #[must_use]
     pub fn position(&self) -> Position {
         lock(&self.0.position).clone()
@@ -77,7 +77,7 @@ impl Watch {
     }
 }
 
-/// What follows the calls of this thread.
+/// Returns the watch of this thread.
 pub(crate) fn current() -> Option<Watch> {
     CURRENT.with_borrow(Clone::clone)
 }

@@ -1,4 +1,4 @@
-//! Databases whose schema the program does not have, as they describe themselves. They can be read, and not written.
+//! Read-only schemas derived from a database's stored descriptions, for programs that lack its types.
 
 use bonsaidb_core as core;
 use bonsaidb_core::document::BorrowedDocument;
@@ -13,10 +13,10 @@ use crate::description::Description;
 use crate::tables::collection_of;
 use crate::views::stored_views;
 
-/// The format that is known by its name.
+/// The only format that can be decoded without types.
 const POT: &str = "pot";
 
-/// Makes a schema of what a database says of its collections and views.
+/// Builds a schema from the stored descriptions of collections and views.
 pub fn schematic(name: SchemaName, snapshot: &Snapshot) -> Result<Schematic, Error> {
     let names = snapshot
         .tables()

@@ -198,13 +198,13 @@ impl Engine {
         self.views.values()
     }
 
-    /// This, or what took its place.
+    /// Returns the current engine of the database: this one or a successor.
     pub fn newest(self: &Arc<Self>) -> Arc<Self> {
         let newest = lock(&self.in_use).upgrade();
         newest.unwrap_or_else(|| Arc::clone(self))
     }
 
-    /// Brings the tables in line with the schema of this node, which leads. That may leave this outdated.
+    /// Migrates the tables to the schema of this node, which must lead. This may leave the engine outdated.
     pub fn prepare(&self) -> Result<(), Error> {
         if !self.store.takes_writes() {
             let database = self.name.clone();
@@ -224,7 +224,7 @@ impl Engine {
         Ok(())
     }
 
-    /// Counts what other nodes have written as changes, so that this node trims its own records.
+    /// Counts the writes of other nodes as changes, so that this node trims its node-local logs.
     pub fn count_writes_of_others(&self) {
         let count = self.replica.take_remote_writes(&self.store);
         if count > 0 {

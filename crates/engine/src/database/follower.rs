@@ -1,7 +1,7 @@
-//! What a node of a cluster does for itself when it takes in what another has written.
+//! The node-local effects of a replicated log entry on a follower.
 //!
-//! Documents, and the entries of strict views, come as rows. What helps this node to answer queries is its own: which documents lazy views have
-//! to look at, and which entries the summaries of strict views do not know of.
+//! Documents and eager views arrive as rows. Each node derives its own change logs, and the auxiliary rows of its
+//! indexes.
 
 use std::collections::BTreeMap;
 
@@ -12,16 +12,12 @@ use super::kinds::KINDS;
 use crate::documents::changes::ChangeList;
 use crate::tables::{changes_name, collection_of};
 
-/// Adds to an entry of another node what belongs to this one.
-///
-/// # Errors
-///
-/// Those of reading.
+/// Adds the node-local rows to an entry from another leader.
 pub fn note_entry(plan: &mut Plan<'_>, entry: &Entry) -> Result<(), store::Error> {
     let mut changed = BTreeMap::<TableId, Vec<DocumentId>>::new();
     entry.visit(|table, key, _| {
         let ids = changed.entry(table).or_default();
-        ids.extend(DocumentId::try_from(key).ok()); // It is no document otherwise.
+        ids.extend(DocumentId::try_from(key).ok()); // A key that is no valid id belongs to another table.
     });
     let mut followed = Vec::new();
 

@@ -10,8 +10,8 @@ use crate::transactions::{TRANSACTIONS_TABLE, epoch};
 use crate::write::once::OUTCOMES_TABLE;
 use crate::{Error, description, documents};
 
-/// Creates the tables that a schema needs, and brings those of its views in line: first what is
-/// replicated, then what belongs to this node. Writes nothing where there is nothing to do.
+/// Creates and drops tables to match a schema: first the replicated ones, then the node-local ones. Writes nothing if
+/// they match already.
 pub fn update_tables(store: &store::Database, schematic: &Schematic) -> Result<(), Error> {
     update_replicated_tables(store, schematic)?;
     update_own_tables(store, schematic)
@@ -44,7 +44,7 @@ pub(super) fn update_replicated_tables(
     Ok(())
 }
 
-/// The same for the tables that belong to this node.
+/// Migrates the node-local tables.
 pub(super) fn update_own_tables(
     store: &store::Database,
     schematic: &Schematic,

@@ -1,4 +1,4 @@
-//! Which schema a database has, as its own file says.
+//! The schema name that is stored in each database.
 
 use bonsaidb_core::schema::{Qualified, SchemaName};
 use bonsaidb_store::{Plan, Read, Scope, Snapshot, TableId};
@@ -9,7 +9,7 @@ use crate::tables::META_TABLE;
 /// The row of the meta table with the name of the schema.
 const SCHEMA_KEY: &[u8] = b"schema";
 
-/// The schema that a database was opened with last. Files of earlier versions do not know.
+/// Returns the name of the schema that last opened the database. Files of earlier versions lack it.
 pub fn stored_schema(snapshot: &Snapshot, database: &str) -> Result<Option<SchemaName>, Error> {
     let Some(meta) = snapshot.find_table(META_TABLE, Scope::Replicated) else {
         return Ok(None);
@@ -24,7 +24,7 @@ pub fn stored_schema(snapshot: &Snapshot, database: &str) -> Result<Option<Schem
     name.map(Some).ok_or_else(damaged)
 }
 
-/// Takes note of the schema, so that the list of databases can be made anew from their files.
+/// Stores the schema name, so that the catalog can be rebuilt from the database files.
 pub(super) fn store(plan: &mut Plan<'_>, meta: TableId, name: &SchemaName) -> Result<(), Error> {
     let name = name.encoded().into_bytes();
     if plan.get(meta, SCHEMA_KEY)?.as_deref() != Some(&*name) {

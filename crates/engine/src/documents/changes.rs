@@ -1,9 +1,7 @@
-//! The change index of a collection: which documents transactions have changed, for lazy views to
-//! follow.
+//! The change log of a collection: the ids that each transaction changed, which lazy indexes follow.
 //!
-//! Index of the transaction, 8 bytes big-endian ‖ number of the piece, 4 bytes big-endian -> for each
-//! changed document: length of its id, varint ‖ id. One row for each document would take as long to write
-//! as the documents themselves, when they are small.
+//! Log index, 8 bytes big-endian ‖ piece number, 4 bytes big-endian -> for each document, id length (varint) ‖ id. A
+//! row for each id would double the write cost of small documents.
 
 use std::ops::{Bound, ControlFlow};
 
@@ -12,25 +10,25 @@ use bonsaidb_store::{Direction, LogIndex, Plan, Read, Snapshot, TableId};
 
 use crate::{Error, varint};
 
-/// From this length on a piece ends, so that none of them is long.
+/// The size at which a piece ends.
 const PIECE_BYTES: usize = 32_000;
 
-/// A place in a change index.
+/// A position in a change log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ChangePosition {
     index: u64,
     piece: u32,
-    /// How many changes of the piece are before this one.
+    /// The offset within the piece, in changes.
     change: u32,
 }
 
 impl ChangePosition {
-    /// The place of the first change after `index`.
+    /// The position of the first change after `index`.
     pub fn after(index: LogIndex) -> Self {
         Self::of(index.as_u64().saturating_add(1))
     }
 
-    /// The place of the first change of a transaction.
+    /// The position of the first change of a transaction.
     pub fn of(index: u64) -> Self {
         Self {
             index,
@@ -38,7 +36,7 @@ impl ChangePosition {
         }
     }
 
-    /// Whether it is the place of a transaction, or before it.
+    /// Whether the position is in or before the transaction at `index`.
     pub fn is_at_or_before(self, index: LogIndex) -> bool {
         self.index <= index.as_u64()
     }
@@ -85,7 +83,7 @@ impl ChangeList {
         }
     }
 
-    /// Adds the rows to the transaction, and begins an empty list.
+    /// Adds the rows to the transaction, and clears the list.
     pub fn append_to(&mut self, plan: &mut Plan<'_>, changes: TableId) {
         for (number, piece) in (0_u32..).zip(self.pieces.drain(..)) {
             plan.append(changes, &number.to_be_bytes(), piece);
@@ -102,7 +100,7 @@ fn push_id(id: &DocumentId, piece: &mut Vec<u8>) {
     piece.extend_from_slice(id);
 }
 
-/// Calls `visit` with each change from a place on, until that breaks.
+/// Calls `visit` with each change at or after `from`, until it breaks.
 pub fn visit(
     snapshot: &Snapshot,
     changes: TableId,
@@ -113,7 +111,7 @@ pub fn visit(
     let range = (Bound::Included(&first[..]), Bound::Unbounded);
     let mut rows = snapshot.range(changes, range, Direction::Ascending)?;
     rows.visit(|key, mut ids| {
-        let damaged = || Error::damaged("the index of changes");
+        let damaged = || Error::damaged("the change log");
         let (index, piece) = key.split_first_chunk().ok_or_else(damaged)?;
         let mut at = ChangePosition {
             index: u64::from_be_bytes(*index),
@@ -134,7 +132,7 @@ pub fn visit(
     })
 }
 
-/// How many changes there are from a place on.
+/// Counts the changes at or after `from`.
 pub fn count(snapshot: &Snapshot, changes: TableId, from: ChangePosition) -> Result<usize, Error> {
     let mut count = 0;
     visit(snapshot, changes, from, |_, _| {
@@ -153,7 +151,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn changes_are_found_from_every_place_on() {
+    fn a_scan_starts_at_any_position() {
         let store = Store::open(Arc::new(MemoryFolder::new()), Options::default()).unwrap();
         let database = store.database("test").unwrap();
         let (replicated, changes) = database

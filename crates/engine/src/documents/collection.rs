@@ -1,4 +1,4 @@
-//! The tables of a collection.
+//! An open collection, and the creation of its tables.
 
 use std::ops::ControlFlow;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -22,11 +22,10 @@ use crate::tables::{
 };
 use crate::user_code;
 
-/// What the names of the tables began with that former versions had for the changes.
+/// The name prefix of the change logs of earlier versions.
 const FORMER_CHANGES_PREFIX: &str = "changes/";
 
-/// Creates the tables of one scope that the collections of a schema do not have yet, and drops those that are
-/// not used any more.
+/// Creates the missing collection tables of one scope, and drops obsolete change logs.
 pub fn update(plan: &mut Plan<'_>, schematic: &Schematic, scope: Scope) -> Result<(), Error> {
     let names: &[fn(&CollectionName) -> String] = match scope {
         Scope::Replicated => &[table_name, contents_name, field_names_table],
@@ -76,14 +75,14 @@ pub struct Collection {
     /// The meta table, which holds the id counters.
     pub meta: TableId,
     pub packing: Packing,
-    /// How many bytes of documents are indexed at once.
+    /// The size of an indexing batch, in bytes of documents.
     pub batch_bytes: usize,
-    /// The [index of changes](super::changes).
+    /// The [change log](super::changes).
     pub changes: TableId,
-    /// Whether there are lazy views, which read the change index; without, it is not written. A
-    /// view that is added later begins with all documents.
+    /// Whether a lazy index reads the change log. Otherwise it is not written; an index added later starts with a full
+    /// scan.
     pub has_lazy_views: bool,
-    /// The index of the last transaction of this collection, as far as it was told.
+    /// The log index of the last transaction on this collection that this engine planned.
     last_change: AtomicU64,
     /// The row of the meta table that holds the greatest id there ever was.
     pub greatest_id_key: Vec<u8>,
@@ -146,14 +145,13 @@ impl Collection {
             .map(Box::new)
     }
 
-    /// Takes note of a committed transaction.
+    /// Records the log index of a transaction on this collection.
     pub fn record_change(&self, index: LogIndex) {
         self.last_change
             .fetch_max(index.as_u64(), Ordering::Release);
     }
 
-    /// Whether a document may have changed from a place of the change index on; if it says so for a
-    /// transaction that changed nothing, a look at the changes finds that out.
+    /// Whether a document may have changed at or after `from`. False positives are possible.
     pub fn changed_since(&self, snapshot: &Snapshot, from: ChangePosition) -> Result<bool, Error> {
         let known = LogIndex::from(self.last_change.load(Ordering::Acquire));
         if known <= snapshot.index() && from.is_at_or_before(known) {

@@ -1,8 +1,7 @@
-//! Long contents of documents, and long outcomes of writes: they stand apart, in pieces.
+//! Overflow rows: long document contents and idempotency records, split into pieces.
 //!
-//! Id ‖ number of the piece, 4 bytes big-endian -> the piece. A leaf of the tree holds neighbours in the order
-//! of their keys, and is read as a whole: beside a document of 100 MB, looking for the next one would take as
-//! long as reading that.
+//! Id ‖ piece number, 4 bytes big-endian -> the piece. A B-tree leaf is read as a whole, so a large inline document
+//! would slow down the reads of its neighbours.
 
 use std::borrow::Cow;
 
@@ -11,34 +10,34 @@ use bonsaidb_store::{self as store, Plan, Read, TableId, VALUE_BYTES_MAX};
 use super::packing::{PLAIN, Packing, damaged};
 use crate::Error;
 
-/// Longer contents stand apart.
+/// Longer contents go to overflow rows.
 pub(crate) const INLINE_BYTES_MAX: usize = 32_000;
 
 /// The length of a piece, with which a row takes 16 pages of the file unless the id is long.
 const PIECE_BYTES: usize = 65_000;
 
-/// For so many pieces memory is taken without looking whether they are there.
+/// The most pieces for which memory is allocated before checking that they exist.
 const UNCHECKED_PIECES: usize = 16;
 
 fn key(id: &[u8], piece: usize) -> Vec<u8> {
-    #[allow(clippy::cast_possible_truncation)] // of what fits into a transaction
+    #[allow(clippy::cast_possible_truncation)] // bounded by the size of a transaction
     let number = (piece as u32).to_be_bytes();
     [id, &number].concat()
 }
 
-/// How many pieces contents of this length have.
+/// Returns the number of pieces for contents of this length.
 pub const fn piece_count(length: usize) -> usize {
     length.div_ceil(PIECE_BYTES)
 }
 
-/// The pieces of contents that are stored as they are.
+/// Splits contents into uncompressed pieces.
 pub(crate) fn split(contents: &[u8]) -> Vec<Vec<u8>> {
     contents.chunks(PIECE_BYTES).map(<[u8]>::to_vec).collect()
 }
 
-/// The pieces of a document's contents as they are stored, and the bits of its form that say how.
+/// Encodes contents as pieces, and returns the union of their encoding bits.
 ///
-/// If these are not [`PLAIN`], each piece begins with a byte of its own: some may have become shorter, and others not.
+/// Unless that is [`PLAIN`], each piece starts with its own encoding byte, because some may not compress.
 pub(crate) fn encode(packing: &Packing, contents: &[u8]) -> (u8, Vec<Vec<u8>>) {
     let pieces = contents.chunks(PIECE_BYTES);
     let pieces = pieces.map(|piece| packing.encode(piece));
@@ -51,7 +50,7 @@ pub(crate) fn encode(packing: &Packing, contents: &[u8]) -> (u8, Vec<Vec<u8>>) {
     (encodings, pieces.into_iter().map(stored).collect())
 }
 
-/// Replaces contents of the length `before`, 0 if there were none apart.
+/// Replaces overflow contents of length `before`, which is 0 if there were none.
 pub(crate) fn replace(
     plan: &mut Plan<'_>,
     table: TableId,
@@ -82,7 +81,7 @@ pub(crate) fn is_whole(
     Ok(true)
 }
 
-/// The greatest length that contents may have had of which the pieces alone are known.
+/// Returns an upper bound of the length of contents, from their pieces alone.
 pub(crate) fn length_of_pieces(
     reader: &impl Read,
     table: TableId,
@@ -110,7 +109,7 @@ fn find(reader: &impl Read, table: TableId, id: &[u8], number: usize) -> Result<
     }
 }
 
-/// Reads the contents of a document, which [`encode`] has made pieces of.
+/// Reads contents that [`encode`] has split.
 pub(crate) fn decode(
     packing: &Packing,
     reader: &impl Read,
@@ -137,7 +136,7 @@ pub(crate) fn decode(
     contents.ok_or_else(|| damaged(id))
 }
 
-/// Reads contents of a known length that are stored as they are; returns nothing if they are not there.
+/// Reads uncompressed contents of a known length. Returns `None` if they are incomplete.
 pub(crate) fn read(
     reader: &impl Read,
     table: TableId,
@@ -151,7 +150,7 @@ pub(crate) fn read(
     Ok(contents.filter(|contents| contents.len() == length))
 }
 
-/// Calls `append` with each piece, the length of what is in it, and the contents so far. Returns nothing if a piece is missing.
+/// Calls `append` with each piece, its decoded length, and the output. Returns `None` if a piece is missing.
 fn read_pieces(
     reader: &impl Read,
     table: TableId,
@@ -160,7 +159,7 @@ fn read_pieces(
     mut append: impl FnMut(&[u8], usize, &mut Vec<u8>) -> Result<(), Error>,
 ) -> Result<Option<Vec<u8>>, Error> {
     let count = piece_count(length);
-    // A damaged length takes no memory: with the last piece, there is something to take it for.
+    // A damaged length must not cause a large allocation, so the last piece must exist.
     if length > VALUE_BYTES_MAX
         || count > UNCHECKED_PIECES && matches!(find(reader, table, id, count - 1)?, Piece::Missing)
     {

@@ -1,7 +1,7 @@
-//! Conversion of documents that an earlier version stored with their field names.
+//! The background conversion of documents that an earlier version stored with inline field names.
 //!
-//! A row of the meta table says where it goes on, and is written with each batch. Contents and revisions stay the same, so a batch is
-//! no executed transaction.
+//! Each batch updates a cursor in the meta table. Contents and revisions do not change, so the transaction log gets no
+//! record.
 
 use std::ops::{Bound, ControlFlow};
 
@@ -11,7 +11,7 @@ use bonsaidb_store::{Database, Direction, Plan, Read};
 use super::{Collection, packed};
 use crate::Error;
 
-/// A batch is small, since each write to one of its documents has it planned again.
+/// Batches are small, because a concurrent write to any of their documents forces a retry.
 const BATCH_BYTES: usize = 256 << 10;
 
 /// The row of the meta table with the first id that is not converted.
@@ -44,7 +44,7 @@ impl Collection {
                 next = Some(id.to_vec());
                 return Ok::<_, Error>(ControlFlow::Break(()));
             }
-            // What cannot be read stays as it is.
+            // Unreadable documents stay as they are.
             let stored = stored.unwrap_or_default();
             bytes += id.len() + stored.len();
             if packed::has_names(stored) {

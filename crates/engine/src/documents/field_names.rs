@@ -1,9 +1,9 @@
-//! The dictionary of a collection's field names: where it is stored, and its cache.
+//! The dictionary of a collection's field names, and its cache.
 //!
 //! Invariants:
-//! 1. It is extended by the transaction that writes the first document which needs that. So it is as durable, encrypted and replicated
-//!    as the documents.
-//! 2. It is stored twice, in front of the documents and behind them, so that one damaged page does not cost a whole collection.
+//! 1. The transaction that first uses a name adds it. The dictionary is thus as durable, encrypted and replicated as
+//!    the documents.
+//! 2. It is stored twice, before and after the documents, so that one damaged page does not lose the collection.
 //! 3. Only committed states are cached. Each is a prefix of all later ones.
 
 use std::sync::{PoisonError, RwLock, RwLockReadGuard};
@@ -22,7 +22,7 @@ pub(super) fn field_names_table(collection: &CollectionName) -> String {
 
 #[derive(Debug, Default)]
 pub struct FieldNames {
-    /// Those of the two that exist.
+    /// The tables of the copies that exist.
     tables: Vec<TableId>,
     key: Vec<u8>,
     cached: RwLock<Dictionary>,
@@ -81,8 +81,8 @@ impl FieldNames {
         Ok(is_restored || self.load(reader)?.restore(stripped, length, contents))
     }
 
-    /// Returns contents without their names, or `None` if they are stored as they are. `own` is the dictionary as this plan has it,
-    /// from its first document with unknown names on.
+    /// Returns the contents without field names, or `None` if they must be stored verbatim. `own` is the plan's private
+    /// dictionary, created at the first unknown name.
     pub fn strip(
         &self,
         store: &Database,
@@ -140,7 +140,7 @@ impl FieldNames {
     }
 }
 
-/// Whether the page of a copy could be read. A write into any other would stop all checkpoints.
+/// Whether the page of a copy is readable. A write to a damaged page would stop all checkpoints.
 const fn is_writable(copy: &Result<Option<Value>, bonsaidb_store::Error>) -> bool {
     matches!(copy, Ok(_) | Err(bonsaidb_store::Error::Damaged { .. }))
 }

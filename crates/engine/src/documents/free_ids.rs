@@ -1,11 +1,10 @@
-//! Where the ids of new documents go on once the last possible one was stored: in the longest gap.
+//! Id assignment after the greatest possible id is taken: it continues in the longest gap.
 //!
-//! A user may store a document under any id, also the last one there is. What is between two greatest ids that came
-//! one after the other was never the id of a document, so the longest of these gaps is noted when it comes to be.
-//! It is where ids are assigned from when none is left above the greatest: upwards, over those that are taken, and
-//! from the first possible id on again when the end is reached. Only then are ids of deleted documents assigned anew.
+//! The ids between two consecutive high-water marks were never used, and the longest such gap is stored. Assignment
+//! starts there, skips existing documents, and wraps around at the end. Only this mode can reuse the ids of deleted
+//! documents.
 //!
-//! Transactions that are planned at the same time find the same id, and all but one are planned again.
+//! Concurrent transactions pick the same id, and all but one retry.
 
 use std::cmp::Ordering;
 
@@ -15,17 +14,17 @@ use bonsaidb_store::{Plan, Read};
 use super::Collection;
 use crate::Error;
 
-/// Ids that no document ever had, between two that were the greatest.
+/// The never-used ids between two consecutive high-water marks.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Gap {
-    /// How far the ids around it are apart.
+    /// The distance between the two marks.
     length: Vec<u8>,
-    /// The id in front of it, if there was any.
+    /// The lower mark, if any.
     before: Option<DocumentId>,
 }
 
 impl Gap {
-    /// The gap that comes to be when `id` is stored and `greatest` was the greatest one: nothing if no id is between them.
+    /// Returns the gap between `greatest` and `id`, or `None` if they are adjacent.
     pub fn new(
         collection: &Collection,
         greatest: Option<&DocumentId>,
@@ -68,10 +67,10 @@ impl Gap {
     }
 }
 
-/// The last id that was assigned below the greatest one. Places come in the order in which ids are tried.
+/// The last id assigned below the high-water mark. Cursors sort in assignment order.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct FreeIdCursor {
-    /// How often the last possible id was passed.
+    /// The number of wrap-arounds.
     round: u64,
     id: Option<DocumentId>,
 }
@@ -95,7 +94,7 @@ impl FreeIdCursor {
         plan.raise(collection.meta, collection.free_id_key.clone(), row);
     }
 
-    /// Moves on to the next id that no document has. Returns nothing if all are taken.
+    /// Advances to the next unused id. Returns `None` if all are taken.
     pub fn advance(
         &mut self,
         plan: &Plan<'_>,
@@ -107,7 +106,7 @@ impl FreeIdCursor {
         };
         loop {
             match collection.ids.id_after(self.id.clone()) {
-                // A type of the program's own may have a next value that is not above.
+                // The successor of a user's key type need not be greater.
                 Ok(next) if self.id.as_ref() < Some(&next) => self.id = Some(next),
                 Ok(_) => self.begin_again(),
                 Err(_) if self.id.is_none() => return Ok(None),
@@ -140,8 +139,8 @@ fn damaged(collection: &Collection) -> Error {
     Error::damaged(format!("the free ids of `{}`", collection.name))
 }
 
-/// How far `high` is above `low`, both taken as digits behind a point, so that it is right for numbers of one length
-/// and a measure for all others. Nothing if it is not above, or the next number.
+/// Returns `high - low`, with both read as base-256 fractions: exact for integers of equal length, and a heuristic
+/// otherwise. Returns `None` if `high` is not greater, or is adjacent.
 fn distance(low: &[u8], high: &[u8]) -> Option<Vec<u8>> {
     if low.cmp(high) != Ordering::Less {
         return None;

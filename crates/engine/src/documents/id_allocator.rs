@@ -1,12 +1,10 @@
-//! Assigning ids to new documents.
+//! The in-memory allocator of document ids.
 //!
-//! The greatest id there ever was in a collection is a row of its own, raised by every
-//! transaction that stores a greater one. Above it, this allocator remembers in memory what it
-//! has handed out to transactions that are not committed yet, so that concurrent pushes never
-//! plan with the same id. Ids of aborted transactions are gaps.
+//! A row stores each collection's greatest id ever. Above that high-water mark, the allocator reserves ids for
+//! uncommitted transactions, so that concurrent pushes never conflict. Aborted transactions may leave gaps.
 //!
-//! Which id comes next is said by the type of the primary key, which a user may have written. It is
-//! asked with nothing locked; the ids are taken if no other transaction took some meanwhile.
+//! The successor of an id comes from the key type, which may be user code. It runs without a lock, and the reservation
+//! is then a compare-and-swap.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -19,7 +17,7 @@ use crate::Error;
 use crate::sync::Latch;
 use crate::user_code;
 
-/// How many ids in a row a shard skips. Only a key whose next values repeat gets that far.
+/// The most consecutive ids of other partitions that are skipped. Only a key type whose values cycle reaches this.
 const SKIPPED_MAX: usize = 1 << 16;
 
 /// A hash partition of the id space: the ids for which [`DocumentId::shard`] returns `number`.
@@ -31,32 +29,31 @@ pub struct IdPartition {
     pub count: u16,
 }
 
-/// Hands out the ids of one collection.
+/// The id allocator of one collection.
 #[derive(Debug)]
 pub struct IdAllocator {
     next_id: NextId,
-    /// A shard skips the ids that belong to the others.
+    /// Ids outside of the partition are skipped.
     partition: Option<IdPartition>,
-    /// The greatest id handed out since the database was opened.
+    /// The greatest id reserved since opening.
     last: Latch<Option<DocumentId>>,
     /// The greatest id that was planned without a reservation since then.
     unreserved: Latch<Option<DocumentId>>,
-    /// Set once the type of the ids has said that it has no next values.
+    /// Set once the key type is known to have no successors.
     has_no_next: AtomicBool,
 }
 
-/// The ids a transaction may use for a collection, in order. They stay reserved when the
-/// transaction has to be planned again.
+/// The ids reserved for one transaction and collection, in order. They stay reserved across retries.
 #[derive(Debug, Default)]
 pub struct Reservation {
     ids: Vec<DocumentId>,
     used: usize,
-    /// What was handed out before the first of them.
+    /// The allocator's greatest id before this reservation.
     before: Option<DocumentId>,
 }
 
 impl Reservation {
-    /// Begins another attempt at the transaction.
+    /// Restarts for another attempt of the transaction.
     pub fn rewind(&mut self) {
         self.used = 0;
     }
@@ -87,8 +84,8 @@ impl IdAllocator {
         Self { partition, ..self }
     }
 
-    /// Whether assigned ids have to be greater than this one: not if none can be assigned, nor if it
-    /// is not a primary key. Ids are bytes, and programs may store documents under any.
+    /// Whether `id` raises the high-water mark. It does not if the key type has no successors, or if `id` does not
+    /// decode: programs may store documents under any bytes.
     pub fn is_followed(&self, id: &DocumentId) -> bool {
         if self.has_no_next.load(Ordering::Relaxed) {
             return false;
@@ -103,7 +100,7 @@ impl IdAllocator {
         }
     }
 
-    /// The id after this one, or the first one, whether or not it is in use.
+    /// Returns the next id of the partition, or its first one, whether or not it is in use.
     pub fn id_after(&self, mut id: Option<DocumentId>) -> Result<DocumentId, Error> {
         let Some(IdPartition { number, count }) = self.partition else {
             return self.next_value(id);
@@ -123,7 +120,7 @@ impl IdAllocator {
         user_code::call("finding the next id of a document", || (self.next_id)(id))
     }
 
-    /// Notes a new document's id that does not come from this allocator.
+    /// Records the id of a new document that this allocator did not assign.
     pub fn record_unreserved(&self, id: &DocumentId) {
         let mut greatest = self.unreserved.lock();
         if greatest.as_ref() < Some(id) {
@@ -131,14 +128,13 @@ impl IdAllocator {
         }
     }
 
-    /// Returns the next reserved id that no document of this process can have had, also if later pushes have overtaken it.
+    /// Returns the next reserved id above all unreserved ones, even if later pushes have overtaken it.
     pub fn next_reserved(&self, reservation: &mut Reservation) -> Option<DocumentId> {
         reservation.next_above(self.unreserved.lock().as_ref())
     }
 
-    /// Returns the id for the next of `count` pushes: above everything stored or planned so far
-    /// (`floor`), and reserved by no other transaction. The ids for the pushes after it are reserved
-    /// with it, so that they are consecutive.
+    /// Returns an unused id above `floor`, the greatest stored or planned id. Reserves `count` ids at once, so that the
+    /// pushes of a transaction are consecutive.
     pub fn next(
         &self,
         reservation: &mut Reservation,
@@ -160,7 +156,7 @@ impl IdAllocator {
             .ok_or(Error::InternalCommunication)
     }
 
-    /// Reserves `ids`, unless others were handed out since `last` was the greatest.
+    /// Reserves `ids` if `last` is still the greatest reserved id.
     fn reserve(
         &self,
         reservation: &mut Reservation,
@@ -173,7 +169,7 @@ impl IdAllocator {
         }
         *now = ids.last().cloned();
         if reservation.ids.is_empty() || reservation.ids.last() != last.as_ref() {
-            // Others were handed out since, and must not be again.
+            // Other transactions reserved ids in between, which a release must not free.
             reservation.before = last;
         }
         reservation.ids = ids;
@@ -193,14 +189,14 @@ impl IdAllocator {
             match self.id_after(ids.last().or(greatest).cloned()) {
                 Ok(id) => ids.push(id),
                 Err(error) if ids.is_empty() => return Err(error),
-                // The pushes that still get an id come first, and so do their errors.
+                // Earlier pushes report their own errors first.
                 Err(_) => break,
             }
         }
         Ok(ids)
     }
 
-    /// Takes back the ids of a transaction that failed, unless others were handed out since.
+    /// Releases the ids of a failed transaction, unless greater ones have been reserved since.
     pub fn release(&self, reservation: Reservation) {
         let mut last = self.last.lock();
         if last.as_ref() == reservation.ids.last() && !reservation.ids.is_empty() {
@@ -221,13 +217,13 @@ mod tests {
     }
 
     #[test]
-    fn what_others_were_given_meanwhile_is_not_given_again() {
+    fn a_release_keeps_the_ids_of_other_transactions_reserved() {
         let ids = IdAllocator::new(next_id);
         let id = DocumentId::from_u64;
         let (mut first, mut second) = (Reservation::default(), Reservation::default());
         assert_eq!(ids.next(&mut first, 2, Some(&id(4))).unwrap(), id(5));
         assert_eq!(ids.next(&mut second, 1, Some(&id(4))).unwrap(), id(7));
-        // The first has stored a document with an id of its own, and needs another one.
+        // The first transaction has stored an explicit id, and needs a greater one.
         assert_eq!(ids.next(&mut first, 1, Some(&id(9))).unwrap(), id(10));
         ids.release(first);
         let next = ids.next(&mut Reservation::default(), 1, Some(&id(4)));
@@ -235,7 +231,7 @@ mod tests {
     }
 
     #[test]
-    fn ids_of_a_transaction_that_failed_are_given_again_when_nobody_came_between() {
+    fn the_latest_reservation_is_reused_after_a_failure() {
         let ids = IdAllocator::new(next_id);
         let mut failed = Reservation::default();
         ids.next(&mut failed, 3, None).unwrap();
@@ -245,10 +241,9 @@ mod tests {
         let next = ids.next(&mut Reservation::default(), 1, None).unwrap();
         assert_eq!(next, DocumentId::from_u64(0));
     }
-    /// The next value of a key was asked for under the lock of the allocator. One that took a lock
-    /// of the program, whose holder was storing a document, waited for ever.
+    /// Regression: `next_value` ran under the allocator's lock, and deadlocked with a lock of the program.
     #[test]
-    fn others_are_given_ids_while_the_next_one_is_found() {
+    fn next_value_runs_without_the_lock() {
         static IDS: IdAllocator = IdAllocator::new(after_another_push);
         static IS_PUSHED: AtomicBool = AtomicBool::new(false);
 

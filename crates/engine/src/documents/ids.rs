@@ -1,7 +1,6 @@
-//! The ids of new documents in one collection, while a transaction is planned.
+//! The assignment of document ids within one transaction and collection.
 //!
-//! The next id is the one after the greatest there ever was. Where that is the last possible one, ids go on
-//! [below it](super::free_ids).
+//! A new id follows the high-water mark, or fills a [gap](super::free_ids) once no greater id exists.
 
 use std::ops::{Bound, ControlFlow};
 
@@ -16,22 +15,22 @@ use crate::Error;
 #[derive(Default)]
 pub(crate) struct IdAssigner {
     reservation: Reservation,
-    /// How many documents are pushed without an id.
+    /// The number of insertions without an id.
     pub pushes: usize,
-    /// How many of them have one by now.
+    /// The number of ids assigned in this attempt.
     pushed: usize,
     /// Whether an earlier plan has assigned ids.
     is_retry: bool,
     attempt: Attempt,
 }
 
-/// What is known of one plan.
+/// The state of one attempt.
 #[derive(Default)]
 struct Attempt {
-    /// The greatest that was stored when the plan began, once that was read.
+    /// The stored high-water mark, once it is read.
     stored: Option<DocumentId>,
     is_stored_read: bool,
-    /// The greatest that the plan has given to a document.
+    /// The greatest id that this attempt has inserted.
     greatest: Option<DocumentId>,
     /// The longest gap, once a document may have made a longer one.
     gap: Option<Gap>,
@@ -40,7 +39,7 @@ struct Attempt {
 }
 
 impl IdAssigner {
-    /// Begins another plan.
+    /// Starts another attempt.
     pub fn rewind(&mut self) {
         self.reservation.rewind();
         self.is_retry |= self.pushed > 0;
@@ -48,7 +47,7 @@ impl IdAssigner {
         self.attempt = Attempt::default();
     }
 
-    /// Gives back what was reserved for a transaction that failed.
+    /// Releases the ids of a failed transaction.
     pub fn release(self, collection: &Collection) {
         collection.ids.release(self.reservation);
     }
@@ -61,12 +60,12 @@ impl IdAssigner {
         is_replicated: bool,
     ) -> Result<DocumentId, Error> {
         if self.pushed == 0 {
-            // No id is taken out of a gap that comes to be meanwhile: it would be assigned twice.
+            // Conflict with a concurrent new gap, whose ids would otherwise be assigned twice.
             plan.guard(collection.meta, &collection.gap_key);
         }
         let count = self.pushes.saturating_sub(self.pushed);
         let greatest = self.attempt.greatest_ever(plan, collection)?;
-        // A retry keeps its ids, so that it leaves no gap. Another leader may have assigned them.
+        // A retry keeps its ids to leave no gap, except under replication, where another leader may have assigned them.
         let kept = (self.is_retry && !is_replicated)
             .then(|| collection.ids.next_reserved(&mut self.reservation));
         let next = kept.flatten().map_or_else(
@@ -89,7 +88,7 @@ impl IdAssigner {
         Ok(id)
     }
 
-    /// Takes note of a new document's id.
+    /// Records the id of a new document.
     pub fn note(
         &mut self,
         plan: &mut Plan<'_>,
@@ -111,7 +110,7 @@ impl IdAssigner {
         Ok(())
     }
 
-    /// Plans what is stored of the ids themselves.
+    /// Plans the updates of the id counters.
     pub fn finish(&self, plan: &mut Plan<'_>, collection: &Collection) {
         if let Some(greatest) = &self.attempt.greatest {
             let key = collection.greatest_id_key.clone();
@@ -124,7 +123,7 @@ impl IdAssigner {
 }
 
 impl Attempt {
-    /// The greatest id there ever was.
+    /// Returns the high-water mark.
     fn greatest_ever(
         &mut self,
         plan: &mut Plan<'_>,
@@ -141,7 +140,7 @@ impl Attempt {
         Ok(self.greatest.as_ref().max(self.stored.as_ref()))
     }
 
-    /// Takes note of the gap between the greatest id so far and a greater one, if it is the longest.
+    /// Stores the gap between `greatest` and `id` if it is the longest so far.
     fn record_gap(
         &mut self,
         plan: &mut Plan<'_>,
@@ -157,7 +156,7 @@ impl Attempt {
             None => self.gap.insert(Gap::read(plan, collection)?),
         };
         if gap.is_longer_than(longest) {
-            // Other transactions may be taking ids out of it.
+            // Conflict with transactions that assign ids within the gap.
             plan.guard(collection.meta, &collection.greatest_id_key);
             plan.guard(collection.meta, &collection.gap_key);
             gap.store(plan, collection);
@@ -180,7 +179,7 @@ impl Attempt {
     }
 }
 
-/// The id of the last document, if new ones follow it. The greatest id is noted with the first document, but may be lost with a damaged file.
+/// Returns the last document's id, as the fallback for a high-water mark that was lost to damage.
 fn last_followed(plan: &Plan<'_>, collection: &Collection) -> Result<Option<DocumentId>, Error> {
     let all = (Bound::Unbounded, Bound::Unbounded);
     let mut last = None;

@@ -1,4 +1,4 @@
-//! Documents of a collection: how they are stored, read and changed.
+//! The documents of a collection: row format, reads, id assignment and the change log.
 
 pub mod changes;
 mod collection;

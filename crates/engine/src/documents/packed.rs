@@ -1,15 +1,13 @@
-//! A document as it is stored: its form, its revision and its contents in one value.
+//! The row format of documents: form, revision and contents.
 //!
-//! Form, 1 byte ‖ revision counter, 4 bytes little-endian ‖ SHA-256, 32 bytes ‖ what the form says:
+//! Form, 1 byte ‖ revision counter, 4 bytes little-endian ‖ SHA-256, 32 bytes ‖ payload. The payload depends on the
+//! form:
 //!
-//! | form | |
-//! |---|---|
-//! | `01` | the contents |
-//! | `01` and bits of their [encoding](super::packing) | their length, 2 bytes little-endian ‖ the encoded contents |
-//! | `02`, or with such bits | their length, 8 bytes little-endian: they are long, and stand [apart](super::contents) |
-//! | `09`, or with such bits | their length, varint ‖ if they are encoded, that without [names](super::names), varint ‖ the contents without names |
-//!
-//! In the last form, the counter is a varint.
+//! - `01`: the contents.
+//! - `01` with [encoding](super::packing) bits: their length, 2 bytes little-endian ‖ the encoded contents.
+//! - `02`, with or without such bits: the length of the [overflow](super::contents) contents, 8 bytes little-endian.
+//! - `09`, with or without such bits: their length, varint ‖ if encoded, their length without [field
+//!   names](super::field_names), varint ‖ the contents without field names. In this form, the counter is a varint.
 
 use bonsaidb_core::document::{DocumentId, Header, OwnedDocument, Revision};
 use bonsaidb_store::Read;
@@ -21,16 +19,16 @@ use crate::{Error, varint};
 /// The contents are in the value.
 const INLINE: u8 = 1;
 
-/// They are in another table.
+/// The contents are in overflow rows.
 const OVERFLOW: u8 = 2;
 
-/// They are stored without their names.
+/// The field names are stripped.
 const STRIPPED: u8 = 8;
 
-/// What stands before contents that are stored as they are.
+/// The size of the header before verbatim contents.
 const HEADER_BYTES: usize = 1 + REVISION_BYTES;
 
-/// How many bytes a revision takes, here and in view entries.
+/// The size of a stored revision, here and in view entries.
 pub const REVISION_BYTES: usize = 4 + 32;
 
 /// The placeholder for a revision that is unreadable, or that an index entry does not store.
@@ -39,7 +37,7 @@ pub const UNKNOWN: Revision = Revision {
     sha256: [0; 32],
 };
 
-/// Returns the stored form of a document, and the pieces of its contents if they stand apart.
+/// Returns the row of a document, and its overflow pieces.
 pub(crate) fn pack(
     packing: &Packing,
     revision: Revision,
@@ -51,7 +49,7 @@ pub(crate) fn pack(
         return (join(OVERFLOW | encodings, revision, &length, &[]), pieces);
     }
     let (encoding, bytes) = packing.encode(contents);
-    #[allow(clippy::cast_possible_truncation)] // at most HERE_BYTES_MAX
+    #[allow(clippy::cast_possible_truncation)] // at most INLINE_BYTES_MAX
     let length = (contents.len() as u16).to_le_bytes();
     let length = if encoding == PLAIN { &[][..] } else { &length };
     let inline = join(INLINE | encoding, revision, length, &bytes);
@@ -78,7 +76,7 @@ pub(crate) fn pack_stripped(
     bytes
 }
 
-/// Whether a stored document has its contents in it, with their names.
+/// Whether a row has inline contents with field names.
 pub(crate) fn has_names(bytes: &[u8]) -> bool {
     bytes
         .first()
@@ -98,14 +96,14 @@ fn join(form: u8, revision: Revision, length: &[u8], contents: &[u8]) -> Vec<u8>
 struct Parts<'b> {
     revision: Revision,
     encoding: u8,
-    /// That of the contents.
+    /// The decoded length of the contents.
     length: usize,
-    /// The stored contents, unless they stand apart.
+    /// The inline contents, or `None` for overflow.
     inline: Option<&'b [u8]>,
     is_stripped: bool,
 }
 
-/// Takes a stored document apart; `id` is for the error.
+/// Parses a row. `id` is for the error.
 #[inline]
 fn split<'b>(bytes: &'b [u8], id: &[u8]) -> Result<Parts<'b>, Error> {
     split_form(bytes).ok_or_else(|| damaged(id))
@@ -154,13 +152,13 @@ fn split_form(bytes: &[u8]) -> Option<Parts<'_>> {
     })
 }
 
-/// The length of the contents that stand apart, 0 if none do.
+/// Returns the length of the overflow contents, or 0.
 pub fn length_apart(bytes: &[u8], id: &[u8]) -> Result<usize, Error> {
     let parts = split(bytes, id)?;
     Ok(parts.inline.map_or(parts.length, |_| 0))
 }
 
-/// How many bytes a document and its id take in memory.
+/// Returns the size of the decoded document and its id.
 #[inline]
 pub(crate) fn length(bytes: &[u8], id: &[u8]) -> Result<usize, Error> {
     Ok(id.len() + HEADER_BYTES + split(bytes, id)?.length)
@@ -184,7 +182,7 @@ pub fn header(bytes: &[u8], id: DocumentId) -> Result<Header, Error> {
     Ok(Header { id, revision })
 }
 
-/// Makes a document of a stored value.
+/// Decodes a document row.
 pub fn document(
     reader: &impl Read,
     packing: &Packing,
@@ -236,7 +234,7 @@ pub(crate) fn append_contents(
     })
 }
 
-/// Turns a stored value into a document, moving the contents if they are in it as they are.
+/// Decodes a document row, reusing its buffer for verbatim contents.
 pub fn into_document(
     reader: &impl Read,
     packing: &Packing,
@@ -295,7 +293,7 @@ mod tests {
         }
     }
 
-    /// Stores a document whose contents `before` stood apart, if they were long.
+    /// Stores a document over one with `before` bytes of overflow.
     fn store(database: &Database, packing: &Packing, before: usize, contents: &[u8]) -> Vec<u8> {
         let (inline, pieces) = pack(packing, Revision::with_id(7, contents), contents);
         let mut pieces = Some(pieces);
@@ -312,7 +310,7 @@ mod tests {
         document(&database.snapshot().unwrap(), packing, bytes, id)
     }
 
-    /// As long as one likes, and shorter when it is compressed.
+    /// Returns compressible bytes.
     fn text(length: usize) -> Vec<u8> {
         let words = (0_u32..).flat_map(|number| format!("word {}, ", number % 97).into_bytes());
         words.take(length).collect()
@@ -337,7 +335,7 @@ mod tests {
                 assert_eq!(bytes[0], if before > 0 { 2 } else { 1 } | encoding);
                 let revision = Revision::with_id(7, &contents);
                 assert_eq!(super::revision(&bytes, ID).unwrap(), revision);
-                // Reading does not depend on what new documents get.
+                // Reads do not depend on the configured compression.
                 let packing = super::tests::packing(&database, None);
                 let copied = read(&database, &packing, &bytes).unwrap();
                 assert_eq!(copied.header.revision, revision);
@@ -408,7 +406,7 @@ mod tests {
         for length in [0, 1_000, 40_000] {
             let contents = text(length);
             let (bytes, _) = pack(&packing, Revision::new(&contents), &contents);
-            // What is stored as it is has no length.
+            // Verbatim contents have no stored length.
             let whole = if bytes[0] == 1 {
                 HEADER_BYTES
             } else {

@@ -1,8 +1,7 @@
-//! From contents to stored bytes, and back: what is done to them is told here, and nowhere else.
+//! The encoding of document contents: plain or compressed.
 //!
-//! [`packed`](super::packed) keeps what [`encode`](Packing::encode) says in the form of a document, and
-//! [`contents`](super::contents) in that of each piece of long ones. [`decode`](Packing::decode) goes by it, whatever the
-//! configuration says by then.
+//! Each [row](super::packed) and [overflow piece](super::contents) stores its encoding bits, so decoding does not
+//! depend on the configuration.
 
 use std::borrow::Cow;
 
@@ -16,24 +15,24 @@ use crate::compression::Compression;
 use crate::tables::{ABSENT, contents_name};
 use crate::{Error, compression};
 
-/// A bit of a form: the bytes are compressed.
+/// The encoding bit of compressed bytes.
 const COMPRESSED: u8 = 4;
 
-/// What a form says of bytes that are stored as they are.
+/// The encoding of verbatim bytes.
 pub(super) const PLAIN: u8 = 0;
 
-/// How the documents of a collection are stored. Made when the database is opened.
+/// The codec of one collection's documents.
 #[derive(Debug)]
 pub struct Packing {
     /// The table of [long contents](super::contents).
     pub overflow: TableId,
-    /// What is done to new ones.
+    /// The compression of new documents.
     pub compression: Option<Compression>,
     pub names: FieldNames,
 }
 
 impl Packing {
-    /// For reading the documents of a collection without its schema.
+    /// Returns a codec that reads a collection without its schema.
     pub fn to_read(snapshot: &Snapshot, collection: &CollectionName) -> Self {
         let overflow = snapshot.find_table(&contents_name(collection), Scope::Replicated);
         Self {
@@ -45,7 +44,7 @@ impl Packing {
         }
     }
 
-    /// Returns what is stored of contents or a piece of them, and the bits of the form that say how.
+    /// Encodes contents or one piece, and returns the encoding bits with the bytes.
     pub(super) fn encode<'b>(&self, bytes: &'b [u8]) -> (u8, Cow<'b, [u8]>) {
         match self.compression.and_then(|how| how.compress(bytes)) {
             Some(block) => (COMPRESSED, Cow::Owned(block)),
@@ -53,8 +52,7 @@ impl Packing {
         }
     }
 
-    /// Appends the contents, or the piece of them, that [`encode`](Self::encode) has stored; they have `length` bytes. `id` is
-    /// that of the document.
+    /// Decodes `stored` to `length` bytes, and appends them. `id` is for the error.
     #[allow(clippy::unused_self)]
     pub(super) fn decode(
         &self,
@@ -73,7 +71,7 @@ impl Packing {
     }
 }
 
-/// What errors call a document.
+/// Names a document for errors.
 fn name(id: &[u8]) -> String {
     let id = DocumentId::try_from(id).map_or_else(
         |_| "of an impossible id".to_owned(),

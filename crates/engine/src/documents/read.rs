@@ -1,4 +1,4 @@
-//! Reading documents from one snapshot.
+//! Point reads, range scans and counts of documents in one snapshot.
 
 use std::ops::{Bound, ControlFlow};
 
@@ -21,13 +21,13 @@ pub struct Documents<'a, R> {
     pub collection: &'a Collection,
 }
 
-/// The documents that a list is of. What was read is taken out of it.
+/// The cursor of a range scan: the documents that remain to be read.
 #[derive(Debug)]
 pub struct List {
     ids: Range<DocumentId>,
     order: Sort,
     limit: usize,
-    /// Whether a damaged page ends it, instead of being a single damaged document in it.
+    /// Whether a damaged page fails the scan, instead of appearing as one damaged document.
     ends_at_damaged_pages: bool,
 }
 
@@ -42,13 +42,13 @@ impl List {
         }
     }
 
-    /// Has a damaged page be an error of the whole list.
+    /// Makes a damaged page fail the scan.
     pub fn ending_at_damaged_pages(mut self) -> Self {
         self.ends_at_damaged_pages = true;
         self
     }
 
-    /// Takes out the first `count` documents; `next` is the one that follows them.
+    /// Advances past `count` documents, to `next`.
     fn pass(&mut self, count: usize, next: DocumentId) {
         let next = connection::Bound::Included(next);
         match self.order {
@@ -68,7 +68,7 @@ impl<R: Read> Documents<'_, R> {
         packed::document(self.reader, &self.collection.packing, bytes, id)
     }
 
-    /// Returns the header of a document, and how many bytes that takes.
+    /// Returns the header and the decoded size of a document.
     pub fn outline(&self, id: &DocumentId) -> Result<Option<(Header, usize)>, Error> {
         self.look_at(id, |bytes, id| {
             let length = packed::length(bytes, &id)?;
@@ -92,7 +92,7 @@ impl<R: Read> Documents<'_, R> {
         decoded.transpose()
     }
 
-    /// Present documents in the order of their ids; an id given twice is answered twice.
+    /// Returns the existing documents in id order, once for each occurrence of their id.
     pub fn get_multiple(
         &self,
         ids: &[DocumentId],
@@ -111,7 +111,7 @@ impl<R: Read> Documents<'_, R> {
         Ok(documents)
     }
 
-    /// Returns the next documents of a list, as many as there is room for, also those that are damaged.
+    /// Returns the next page of a scan, including its damaged documents.
     pub fn list(&self, list: &mut List, room: &mut Room) -> Result<Page, Error> {
         let mut page = Page::default();
         let is_flat = room.flat_bytes.is_some();
@@ -140,7 +140,7 @@ impl<R: Read> Documents<'_, R> {
         Ok(page)
     }
 
-    /// Adds what came of reading a document to a page.
+    /// Adds a document, or its damage, to a page.
     fn add(
         &self,
         page: &mut Page,
@@ -171,7 +171,7 @@ impl<R: Read> Documents<'_, R> {
         Ok(())
     }
 
-    /// Returns the next headers of a list, as many as there is room for.
+    /// Returns the next page of headers.
     pub fn headers(&self, list: &mut List, room: &mut Room) -> Result<Vec<Header>, Error> {
         let mut headers = Vec::new();
         let length = |_: &[u8], id: &[u8]| Ok(REVISION_BYTES + id.len());
@@ -198,8 +198,7 @@ impl<R: Read> Documents<'_, R> {
         Ok(count)
     }
 
-    /// Calls `add` with what is stored of each of the next documents of a list, and its id, as long as there is room. A
-    /// damaged one takes none.
+    /// Calls `add` with each row and its id until the page is full. A damaged row counts as empty.
     fn scan(
         &self,
         list: &mut List,
@@ -245,7 +244,7 @@ impl<R: Read> Documents<'_, R> {
 }
 
 impl Documents<'_, store::Snapshot> {
-    /// Returns present documents, whose ids ascend, also those that are damaged.
+    /// Returns the existing documents for sorted `ids`, including damaged ones.
     pub fn get_all(&self, ids: &[DocumentId]) -> Result<Page, Error> {
         let mut page = Page::default();
         if self.collection.documents != ABSENT {
@@ -263,7 +262,7 @@ impl Documents<'_, store::Snapshot> {
     }
 }
 
-/// Says which documents of a collection are damaged together, by the ids of those beside them.
+/// Describes the documents of a damaged page by the ids of their neighbours.
 pub fn lost(collection: &CollectionName, keys: &Between) -> String {
     let ids = [&keys.after, &keys.before].map(|key| DocumentId::try_from(key.as_deref()?).ok());
     shown::lost(collection, [ids[0].as_ref(), ids[1].as_ref()])

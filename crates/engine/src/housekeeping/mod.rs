@@ -1,4 +1,4 @@
-//! Background work of a database: building indexes and converting documents after opening, and giving space back when it is idle.
+//! The background work of a database: index builds, format conversion, trimming, and compaction when idle.
 
 mod trim;
 
@@ -16,7 +16,7 @@ use crate::sync::lock;
 
 /// A database without commits for this long is idle.
 const IDLE: Duration = Duration::from_secs(3);
-/// A database that is never idle is tidied up after this long.
+/// The longest time that a busy database postpones reclaiming space.
 const POSTPONED_MAX: Duration = Duration::from_secs(120);
 /// The backoff after a failure: each attempt to compact may fill the disk for a while.
 const BACKOFF: Duration = Duration::from_secs(60 * 60);
@@ -24,10 +24,10 @@ const BACKOFF: Duration = Duration::from_secs(60 * 60);
 const TRIMMED_CHANGES_MIN: u64 = 1_024;
 /// Closing waits for a compaction that copies up to this much.
 const COPIED_AT_CLOSE_MAX: u64 = 128 << 20;
-/// A shorter file is not compacted unasked.
+/// A smaller file is never compacted automatically.
 const COMPACTED_BYTES_MIN: u64 = 8 << 20;
 
-/// After how many changed documents old records are trimmed.
+/// The number of changed documents between two trims.
 const TRIM_EVERY: u64 = 16_384;
 
 /// The scheduler of a database's background work.
@@ -44,7 +44,7 @@ pub struct Housekeeper {
     is_due: AtomicBool,
     /// The [number of changes](Context::change_count) from which garbage is removed again.
     trim_at: AtomicU64,
-    /// When a compaction has last failed.
+    /// The time of the last failed compaction.
     failed_at: Mutex<Option<Instant>>,
 }
 
@@ -104,7 +104,7 @@ impl Housekeeper {
         this
     }
 
-    /// Begins what has to be done after opening.
+    /// Starts the index builds and conversions that are due after opening.
     pub fn start(self: &Arc<Self>) {
         if !self.context.options.read_only
             && self
@@ -130,7 +130,7 @@ impl Housekeeper {
         if indexes.is_empty() && !self.needs_conversion() {
             return;
         }
-        // Writes wait for strict views.
+        // Eager indexes go first, because writes wait for them.
         crate::sort::sort_by(&mut indexes, |one, other| {
             other.is_eager().cmp(&one.is_eager())
         });
@@ -148,7 +148,7 @@ impl Housekeeper {
             });
     }
 
-    /// Has the database tidied up when it is idle next.
+    /// Schedules space reclamation for the next idle period.
     pub fn reclaim_when_idle(self: &Arc<Self>) {
         let is_due = &self.is_due;
         if !is_due.load(Ordering::Relaxed) && !is_due.swap(true, Ordering::Relaxed) {
@@ -221,7 +221,7 @@ impl Housekeeper {
             }),
             other => other.map(drop).map_err(Error::from),
         };
-        self.context.warn_if_failed("giving space back", reclaimed);
+        self.context.warn_if_failed("reclaiming space", reclaimed);
     }
 
     /// Trims old records, and rebuilds the indexes whose documents are mostly gone.
@@ -246,12 +246,12 @@ impl Housekeeper {
             .sparse_bytes()
             .is_ok_and(|used| used.is_some_and(|used| used <= COPIED_AT_CLOSE_MAX))
         {
-            // Closing reports a failure that matters.
+            // A failure that matters also fails the close.
             let _ = self.context.store.compact();
         }
     }
 
-    /// Removes what is not needed any more, and copies the rest into a new file. It ends early when the storage is closed.
+    /// Removes garbage, and copies the live rows into a new file. Stops early when the storage closes.
     pub fn compact(&self) -> Result<(), Error> {
         self.remove_garbage()?;
         self.context

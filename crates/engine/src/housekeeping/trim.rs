@@ -1,4 +1,4 @@
-//! Removing records that are not needed any more, beside everything else.
+//! Background trimming of the change logs, the transaction log, the history and idempotency records.
 
 use std::ops::Bound;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -15,11 +15,11 @@ use crate::tables::continue_if;
 use crate::transactions::retention::{self, HISTORY_SEGMENTS, SEGMENTS, Segment};
 use crate::write::once;
 
-/// How many records one transaction removes. The store writes a checkpoint after each, so there must not be many of
-/// them; and other transactions wait for its sync, so it must not be large.
+/// The most rows that one transaction deletes. Small batches cause many checkpoints; large ones delay the syncs of
+/// other transactions.
 const TRIM_BATCH: usize = 65_536;
 
-/// From this length on it is told that no backup takes the history, and again when it has doubled.
+/// The size of the history that triggers the first warning. Each doubling triggers another.
 const HISTORY_WARNING_BYTES: u64 = 1 << 30;
 
 /// The garbage collector of a database's logs and auxiliary rows.
@@ -46,8 +46,7 @@ impl Trimmer {
         matches!(self.trimming.try_lock(), Err(TryLockError::WouldBlock))
     }
 
-    /// Removes changes that every lazy view has seen or given up, what summaries of views do not need any
-    /// more, and executed transactions over what is to be kept.
+    /// Deletes changes that no index needs, obsolete auxiliary rows of indexes, and records past their retention.
     pub fn trim(&self) -> Result<(), Error> {
         let _trimming = lock(&self.trimming);
         let index = self.context.store.snapshot()?.index();
@@ -66,14 +65,14 @@ impl Trimmer {
             index.trim(&self.context)?;
         }
         if self.context.is_follower() {
-            return Ok(()); // The leader trims what is replicated.
+            return Ok(()); // The leader trims the replicated tables.
         }
         self.trim_transactions()?;
         self.trim_outcomes(retention::now_ms())?;
         self.warn_of_large_history()
     }
 
-    /// Removes the outcomes of writes that clients do not repeat any more.
+    /// Deletes expired idempotency records.
     fn trim_outcomes(&self, now_ms: u64) -> Result<(), Error> {
         let mut after = Vec::new();
         loop {
@@ -120,7 +119,7 @@ impl Trimmer {
             &[],
             &first.to_be_bytes(),
         )?;
-        // Last: as long as they are there, what a crash has left is removed the next time.
+        // The segments go last, so that the next trim finishes the work after a crash.
         self.trim_range(
             self.context.meta,
             SEGMENTS,
@@ -128,7 +127,7 @@ impl Trimmer {
         )
     }
 
-    /// Adds up how long the records of a table are. Returns stretches of them, which are noted under `prefix`, and the length of the rest.
+    /// Measures a log. Returns its segments, which are stored under `prefix`, and the bytes after the last one.
     fn measure(
         &self,
         records: TableId,
@@ -153,7 +152,7 @@ impl Trimmer {
         Ok((segments, rest_bytes))
     }
 
-    /// Removes the history up to a transaction: a backup has it.
+    /// Deletes the history up to and including transaction `last`, once a backup holds it.
     pub fn trim_history(&self, last: u64) -> Result<(), Error> {
         let Some(history) = self
             .context
@@ -169,7 +168,7 @@ impl Trimmer {
         self.trim_range(self.context.meta, HISTORY_SEGMENTS, &end)
     }
 
-    /// Tells of a history that grows because no backup takes it.
+    /// Warns if the history grows because no backup consumes it.
     fn warn_of_large_history(&self) -> Result<(), Error> {
         let bytes = self.history_bytes()?;
         let warned_bytes = self.history_warned_bytes.load(Ordering::Relaxed);
@@ -184,7 +183,7 @@ impl Trimmer {
         Ok(())
     }
 
-    /// How much history there is that no backup has.
+    /// Returns the size of the history that is not backed up.
     fn history_bytes(&self) -> Result<u64, Error> {
         let Some(history) = self.context.transaction_log.history else {
             return Ok(0);
@@ -221,7 +220,7 @@ impl Trimmer {
                 Scope::Replicated => self.context.store.transact(trim).map(drop)?,
                 Scope::Node => self.context.store.derive(trim)?,
             }
-            // From there on, so that the removed ones are not passed again.
+            // Resume after the last key, to skip the tombstones.
             start = Bound::Excluded(last);
         }
     }
@@ -246,13 +245,12 @@ mod tests {
     #[collection(name = "texts")]
     struct Text(String);
 
-    /// While one thread trimmed, every other of the background came to wait for it, and no view was brought
-    /// up to date.
+    /// Regression: all pool threads queued behind a running trim, so no view was updated.
     #[test]
-    fn threads_of_the_background_do_not_wait_for_the_one_that_trims() {
+    fn pool_threads_do_not_queue_behind_a_running_trim() {
         let db = TestDatabase::open_with::<Item>(|options| options.jobs = Arc::new(Jobs::new(1)));
         let _trimming = lock(&db.housekeeper.trimmer.trimming);
-        db.push([Item]); // The first change begins to trim.
+        db.push([Item]); // The first write triggers a trim.
         let (sender, receiver) = mpsc::channel();
         db.options.jobs.spawn(move || sender.send(()).unwrap());
         receiver.recv().unwrap();
@@ -265,7 +263,7 @@ mod tests {
         for length in 1..=5 {
             db.overwrite([(1, Text("t".repeat(800_000 - length)))]);
         }
-        // Twice, as the stretches are noted the first time.
+        // Twice, because the first call stores the segments.
         for _ in 0..2 {
             let bytes = db.housekeeper.trimmer.history_bytes().unwrap();
             assert!((4_050_000..4_200_000).contains(&bytes), "{bytes}");
@@ -278,9 +276,9 @@ mod tests {
         assert!((790_000..810_000).contains(&bytes), "{bytes}");
     }
 
-    /// What a client may still repeat is remembered; rows of pieces go with their outcome.
+    /// Records stay while a client may retry, and their overflow rows go with them.
     #[test]
-    fn writes_of_clients_that_are_gone_are_forgotten() {
+    fn expired_idempotency_records_are_trimmed() {
         let db = TestDatabase::open::<Item>();
         let push = |slot, number, count| {
             let operation = || Operation::push_serialized::<Item>(&Item).unwrap();

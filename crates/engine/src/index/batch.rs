@@ -1,4 +1,4 @@
-//! Batches of documents to index: bounded in number and in bytes, whatever the collection holds.
+//! Batches of documents to index, bounded in count and in bytes.
 
 use std::collections::BTreeSet;
 use std::ops::{Bound, ControlFlow};
@@ -17,24 +17,24 @@ fn documents_max(collection: &Collection) -> usize {
     (collection.batch_bytes / 256).min(8_192)
 }
 
-/// How many changed documents are read at once; fewer if they are large.
+/// The most documents in one multi-get.
 const AT_ONCE_MAX: usize = 1_024;
-/// The same, as long as it is not known how large they are.
+/// The size of the first multi-get, while document sizes are unknown.
 const AT_ONCE_MIN: usize = 16;
 
-/// Documents to map, and where the next batch begins.
+/// Documents to index. `S` is the index's stored state, which contains its cursor.
 #[derive(Debug)]
 pub struct Batch<S> {
     /// The documents, in id order.
     pub documents: Vec<Changed>,
     /// The state of the index after this batch.
     pub next: S,
-    /// Nothing is left in the snapshot after this batch.
+    /// Whether the index is current with the snapshot after this batch.
     pub is_last: bool,
 }
 
 impl<S: AsMut<Cursor>> Batch<S> {
-    /// Reads the next batch of what `state` has not indexed yet.
+    /// Reads the next batch after the cursor of `state`.
     pub fn read(snapshot: &Snapshot, collection: &Collection, mut state: S) -> Result<Self, Error> {
         match state.as_mut().scan_from.clone() {
             Some(from) => Self::scan(snapshot, collection, state, &from),
@@ -42,7 +42,7 @@ impl<S: AsMut<Cursor>> Batch<S> {
         }
     }
 
-    /// Documents that were there before the view, in the order of their ids.
+    /// Reads the next documents of a build's scan.
     fn scan(
         snapshot: &Snapshot,
         collection: &Collection,
@@ -69,13 +69,13 @@ impl<S: AsMut<Cursor>> Batch<S> {
         Ok(Self {
             documents,
             next,
-            // Changes since the scan began are looked at next.
+            // The changes since the start of the scan follow.
             is_last: false,
         })
     }
 
-    /// Adds the documents that have emitted something, are gone, and lie among those of the batch, which
-    /// began at `from`.
+    /// Adds the deleted documents in the batch's id range, which starts at `from`. `emitted` is a table keyed by
+    /// indexed ids.
     pub fn add_gone(
         &mut self,
         snapshot: &Snapshot,
@@ -105,7 +105,7 @@ impl<S: AsMut<Cursor>> Batch<S> {
         Ok(())
     }
 
-    /// Documents that changed, each once, in the order of their ids.
+    /// Reads the next documents of the change log, each once.
     fn changes(snapshot: &Snapshot, collection: &Collection, mut next: S) -> Result<Self, Error> {
         let mut ids = BTreeSet::new();
         let mut found = DocumentLoader::default();
@@ -141,8 +141,8 @@ impl<S: AsMut<Cursor>> Batch<S> {
     }
 }
 
-/// Reads the next documents that an index has left out, from the id `from` on, in the order of their ids. Returns them and
-/// the id with which it goes on, if there are more.
+/// Reads a batch of the documents whose ids are keys of `skipped`, starting at `from`. Also returns the next id, if
+/// any.
 pub fn read_skipped(
     snapshot: &Snapshot,
     collection: &Collection,
@@ -169,18 +169,18 @@ pub fn read_skipped(
     Ok((found.documents, next))
 }
 
-/// Documents that changed, while they are gathered.
+/// A reader of documents by id, in sorted groups.
 #[derive(Default)]
 struct DocumentLoader {
-    /// Those to be read next: several at a time, in the order in which they lie.
+    /// The ids of the next group.
     ids: Vec<DocumentId>,
     documents: Vec<Changed>,
-    /// The contents that were read.
+    /// The size of the contents read so far.
     bytes: usize,
 }
 
 impl DocumentLoader {
-    /// Whether it is time to read, so as not to exceed what fits a batch by much.
+    /// Whether the group must be read now, so that the batch stays near its size limit.
     fn is_full(&self, collection: &Collection) -> bool {
         let at_once = match self.documents.len() {
             0 => AT_ONCE_MIN,
@@ -217,7 +217,7 @@ impl DocumentLoader {
     }
 }
 
-/// Makes a document of what is stored of it.
+/// Decodes a document row.
 fn read(
     snapshot: &Snapshot,
     collection: &Collection,
@@ -243,7 +243,7 @@ fn read(
     }
 }
 
-/// A document that changed: what it holds now, or that it is damaged or gone.
+/// The current state of a document to index.
 #[derive(Debug)]
 pub enum Changed {
     Present(OwnedDocument),
@@ -260,7 +260,7 @@ impl Changed {
         }
     }
 
-    /// How many bytes there are to map.
+    /// Returns the size of the contents.
     pub fn length(&self) -> usize {
         match self {
             Self::Present(document) => document.contents.len(),

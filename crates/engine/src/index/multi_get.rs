@@ -1,5 +1,4 @@
-//! Reading the values of many keys: in one go where they lie close together, which they do when
-//! documents were inserted one after the other, and one by one where they do not.
+//! Multi-get of sorted keys: one scan while the keys are dense, and point reads otherwise.
 
 use std::cmp::Ordering;
 use std::ops::Bound;
@@ -9,7 +8,7 @@ use bonsaidb_store::{Direction, Read, TableId, Value};
 
 use crate::Error;
 
-/// How many rows may be passed for nothing, beside as many as were of use.
+/// The number of rows that the scan may skip, beyond one for each key served.
 const PASSED_MAX: usize = 16;
 
 /// The values of `keys`, which ascend, in the same order.
@@ -28,7 +27,7 @@ pub fn values(
     Ok(values)
 }
 
-/// Reads values by passing over all rows, as long as that pays.
+/// Reads values with one scan, until it skips too many rows.
 fn read_along(
     reader: &impl Read,
     table: TableId,

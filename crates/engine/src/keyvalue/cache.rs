@@ -1,15 +1,15 @@
-//! Entries in memory: those that are not written yet, and some that were used lately.
+//! The write-back cache of the key-value store, with CLOCK eviction of clean entries.
 //!
-//! Each has a [`Slot`], so that its key is looked up once for an operation, and not at all when it is written.
+//! Each entry has a [`Slot`], so an operation hashes its key once, and a flush not at all.
 //!
 //! Invariants:
-//! 1. An entry that is in memory is as the last operation left it.
-//! 2. An entry that is not in memory is in the last snapshot of the database.
-//! 3. `changed` has each entry once that is `Changed`, in the order in which they changed first.
-//! 4. `clean` has each entry once that is `Clean`, and maybe others.
-//! 5. The entry of a claimed key stays as it is, for all but the thread that has claimed it.
-//! 6. Only an entry that is `Clean` or `Loading` loses its slot.
-//! 7. No batch is taken while an earlier one was refused and is not put back: it may rest on entries of that one.
+//! 1. A cached entry reflects the last operation on it.
+//! 2. An uncached entry is current in the latest snapshot.
+//! 3. `changed` lists each `Changed` entry once, in the order of first change.
+//! 4. `clean` lists each `Clean` entry once, and may list others.
+//! 5. Only the holder of a key's lock changes its entry.
+//! 6. Only a `Clean` or `Loading` entry loses its slot.
+//! 7. No batch starts until an earlier failed one is requeued, because it may depend on that one's entries.
 
 use crate::keyvalue::journal::Journal;
 
@@ -23,18 +23,18 @@ use foldhash::fast::RandomState;
 
 use super::entry::Entry;
 
-/// The entries of all databases take one in so many bytes of the memory budget.
+/// The divisor of the memory budget that gives the size of all key-value caches together.
 const SHARE: usize = 4;
-/// One database may take this much whatever the others do.
+/// The guaranteed cache size of each database.
 const BYTES_MIN: usize = 64 << 10;
-/// What an entry takes beside the bytes of its key and its value.
+/// The overhead of an entry, beyond its key and value.
 const ENTRY_BYTES: usize = 200;
-/// How many entries are looked at under one latch, where others can go in between.
+/// The most entries processed before the latch is released.
 pub(super) const STEP: usize = 1_000;
 
 pub type Key = Arc<[u8]>;
 
-/// Where the entry of a key is, as long as the latch is held.
+/// The position of an entry; valid while the latch is held.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Slot(usize);
 
@@ -49,26 +49,26 @@ pub(super) struct Cache {
     clean: VecDeque<Slot>,
     clean_bytes: usize,
     reservation: Reservation,
-    /// How many changes there were since the last write.
+    /// The number of changes since the last flush.
     changes: usize,
-    /// Whether a batch was taken that has no place in the order of writes yet.
+    /// Whether a batch is being planned, and is not admitted yet.
     is_planning: bool,
-    /// When what had changed was last written.
+    /// The time of the last flush.
     pub last_flush: Instant,
-    /// When a thread will look after the store.
+    /// The due times of scheduled background jobs.
     scheduled_at: BTreeSet<Instant>,
-    /// How many batches have their place and are not known to be durable.
+    /// The number of admitted batches that are not known to be durable.
     in_flight: usize,
-    /// How often the database had taken transactions back when those were planned.
+    /// The store's rollback count when those batches were planned.
     undos: u64,
-    /// How many keys are claimed.
+    /// The number of locked keys.
     locked: usize,
-    /// Whether the last write has failed.
+    /// Whether the last flush failed.
     pub is_failing: bool,
-    /// Whether nothing can be changed any more.
+    /// Whether the cache refuses operations.
     pub is_closed: bool,
     batches: u64,
-    /// Set when the store is opened. It is here so that changes reach it in the order in which they are made.
+    /// Set at opening. It is under the cache's latch, so that its order is that of the changes.
     pub journal: Option<Journal>,
 }
 
@@ -97,12 +97,12 @@ impl Cache {
         }
     }
 
-    /// How much the entries may take that are not written.
+    /// Returns the size limit of dirty entries.
     fn changed_bytes_max(&self) -> usize {
         self.bytes_max(SHARE)
     }
 
-    /// Reserves what the entries take, and returns half of what other databases leave of one in `share` bytes of the budget.
+    /// Updates the reservation, and returns half of what other databases leave of `budget / share`.
     fn bytes_max(&self, share: usize) -> usize {
         let (own, budget) = (
             self.changed_bytes + self.clean_bytes,
@@ -116,7 +116,8 @@ impl Cache {
             / 2
     }
 
-    /// How much those may take that are only cached. Idle databases keep them, so half of the share is left for changes.
+    /// Returns the size limit of clean entries. Idle databases keep theirs, so half of the share is left for dirty
+    /// ones.
     pub fn clean_bytes_max(&self) -> usize {
         self.bytes_max(2 * SHARE)
     }
@@ -127,13 +128,13 @@ struct CacheEntry {
     key: Key,
     entry: Option<Entry>,
     status: Status,
-    /// When the entry expires as it is stored: that has a row of its own.
+    /// The expiration of the stored entry, which has a row in the expiration index.
     stored_expiration: Option<Timestamp>,
-    /// Whether it was used since the clock passed it.
+    /// The reference bit of the CLOCK algorithm.
     was_used: bool,
     /// Whether `clean` has the entry.
     is_queued: bool,
-    /// Whether a thread has it for itself, to change it together with others.
+    /// Whether a transaction has locked the key.
     is_locked: bool,
 }
 
@@ -141,29 +142,29 @@ struct CacheEntry {
 enum Status {
     /// A thread is reading it.
     Loading,
-    /// As it is stored.
+    /// Equal to the stored entry.
     Clean,
     Changed,
     /// Part of a batch that is being written.
     Writing(u64),
 }
 
-/// Whether an entry can be used.
+/// The result of a cache lookup.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Presence {
     Cached(Slot),
-    /// Another thread reads it or has claimed it.
+    /// Another thread is loading it, or has locked it.
     Busy,
     Missing,
 }
 
-/// Changed entries that are to be written together.
+/// The entries of one flush.
 #[derive(Debug)]
 pub(super) struct Batch {
     pub number: u64,
-    /// How many of the entries have changed in memory. They come first.
+    /// The number of dirty entries, which come first.
     changed: usize,
-    /// How many changes had made them so.
+    /// The number of changes that they contain.
     changes: usize,
     pub entries: Vec<BatchEntry>,
     /// The last record of the journal that is in it, unless that was committed before.
@@ -176,13 +177,13 @@ pub(super) struct BatchEntry {
     slot: Slot,
     pub key: Key,
     pub entry: Option<Entry>,
-    /// When it expires as it is stored until then.
+    /// The expiration of the entry that it replaces.
     pub stored_expiration: Option<Timestamp>,
-    /// Whether the entry was stored as it was when a claimed key was changed.
+    /// Whether the entry of a locked key was clean before this batch.
     was_clean: bool,
 }
 
-/// Keys and the entries they are to have.
+/// Row keys and their entries; `None` means absent.
 pub type Changes = BTreeMap<Key, Option<Entry>>;
 
 impl CacheEntry {
@@ -190,7 +191,7 @@ impl CacheEntry {
         ENTRY_BYTES + self.key.len() + self.entry.as_ref().map_or(0, Entry::bytes)
     }
 
-    /// What is to be written when the key is to have `entry`.
+    /// Returns the write that stores `entry`.
     fn to_write(&self, slot: Slot, entry: Option<&Entry>, now: Timestamp) -> BatchEntry {
         BatchEntry {
             slot,
@@ -201,7 +202,7 @@ impl CacheEntry {
         }
     }
 
-    /// Takes note that the entry is part of a batch.
+    /// Marks the entry as part of a batch.
     fn begin_writing(&mut self, batch: u64, written: &BatchEntry) {
         self.status = Status::Writing(batch);
         self.stored_expiration = written.entry.as_ref().and_then(|entry| entry.expiration);
@@ -209,7 +210,7 @@ impl CacheEntry {
 }
 
 impl Cache {
-    /// Whether the entry of a key is in memory, and where.
+    /// Looks a key up.
     pub fn presence(&self, key: &[u8]) -> Presence {
         let Some(slot) = self.slots.get(key) else {
             return Presence::Missing;
@@ -230,7 +231,7 @@ impl Cache {
         self.entries.get_mut(slot.0)?.as_mut()
     }
 
-    /// Takes note that this thread reads an entry, which is missing.
+    /// Allocates a slot for a missing entry, which the caller then loads.
     pub fn begin_loading(&mut self, key: &Key) -> Slot {
         let cached = Some(CacheEntry {
             key: Arc::clone(key),
@@ -250,9 +251,9 @@ impl Cache {
         slot
     }
 
-    /// Keeps the entry that was read.
+    /// Stores a loaded entry.
     pub fn loaded(&mut self, slot: Slot, entry: Option<Entry>) {
-        self.evict(self.clean_bytes_max()); // Not after: it is needed now.
+        self.evict(self.clean_bytes_max()); // Evict first, so that the new entry stays.
         if let Some(cached) = self.cached_mut(slot) {
             cached.stored_expiration = entry.as_ref().and_then(|entry| entry.expiration);
             cached.entry = entry;
@@ -275,7 +276,7 @@ impl Cache {
         }
     }
 
-    /// Forgets an entry: one that could not be read, or is stored.
+    /// Removes an entry that is clean, or failed to load.
     pub fn remove(&mut self, slot: Slot) {
         if let Some(cached) = self.entries.get_mut(slot.0).and_then(Option::take) {
             self.slots.remove(&cached.key);
@@ -283,7 +284,7 @@ impl Cache {
         }
     }
 
-    /// Forgets an entry unless it has changed, so that it is read again.
+    /// Removes an entry if it is clean, so that it is loaded again.
     pub fn remove_if_clean(&mut self, slot: Slot) {
         if let Some(cached) = self
             .cached(slot)
@@ -295,14 +296,14 @@ impl Cache {
         }
     }
 
-    /// An entry, which is used.
+    /// Returns an entry, and sets its reference bit.
     pub fn get(&mut self, slot: Slot) -> Option<&Entry> {
         let cached = self.cached_mut(slot)?;
         cached.was_used = true;
         cached.entry.as_ref()
     }
 
-    /// Appends changes to the journal. They may be made when this succeeds.
+    /// Appends changes to the journal. The caller applies them only after success.
     #[inline]
     pub fn journal<'a>(
         &mut self,
@@ -340,28 +341,28 @@ impl Cache {
         self.changes += 1;
     }
 
-    /// How many changes there were since the last write.
+    /// The number of changes since the last flush.
     pub fn changes(&self) -> usize {
         self.changes
     }
 
-    /// Whether a thread has yet to be told to look after the store at some time. Takes note that it is.
+    /// Registers a background job at `due`. Returns false if one is scheduled by then already.
     pub fn schedule(&mut self, due: Instant) -> bool {
         let first = self.scheduled_at.first();
         first.is_none_or(|first| due < *first) && self.scheduled_at.insert(due)
     }
 
-    /// Takes note that a thread that was told to come has come.
+    /// Unregisters a background job that has started.
     pub fn unschedule(&mut self, due: Instant) {
         self.scheduled_at.remove(&due);
     }
 
-    /// Whether changes take so much memory, or have been refused, that they are to be written before others come.
+    /// Whether further writes must wait for a flush: the dirty limit is exceeded, or the last flush failed.
     pub fn needs_flush(&self) -> bool {
         self.changed_bytes > self.changed_bytes_max() || self.is_failing
     }
 
-    /// Whether changes take half of the memory that they may.
+    /// Whether dirty entries exceed half of their limit.
     pub fn is_half_full(&self) -> bool {
         self.changed_bytes > self.changed_bytes_max() / 2
     }
@@ -371,20 +372,20 @@ impl Cache {
         self.changed.is_empty() && !self.is_planning && self.in_flight == 0
     }
 
-    /// Whether claimed keys are being written, which are in memory as they were.
+    /// Whether locked keys are being committed while the cache still has their old entries.
     pub fn is_writing_locked(&self) -> bool {
         let mut entries = self.entries.iter().flatten();
         self.locked > 0
             && entries.any(|one| one.is_locked && matches!(one.status, Status::Writing(_)))
     }
 
-    /// Whether a key is claimed: an operation may have to wait for it.
+    /// Whether any key is locked, so that an operation may block.
     #[cfg(feature = "async")]
     pub fn has_locks(&self) -> bool {
         self.locked > 0
     }
 
-    /// Whether a batch may be taken, given how often the database has taken transactions back. Takes note of that, if so.
+    /// Whether a batch may start, given the store's rollback count (invariant 7).
     pub fn admit_batch(&mut self, undos: u64) -> bool {
         if self.in_flight == 0 {
             self.undos = undos;
@@ -392,10 +393,10 @@ impl Cache {
         self.undos == undos
     }
 
-    /// Takes all that is to be written, with `changes` of claimed keys. No other batch is taken until this one is
+    /// Takes all dirty entries, plus the `changes` of locked keys. No other batch starts until this one is
     /// [submitted](Self::submitted) or [withdrawn](Self::withdrawn).
     ///
-    /// It is all, because entries that have changed together have to be written together.
+    /// A partial flush could tear a transaction.
     pub fn take_batch(&mut self, changes: &Changes, now: Timestamp) -> Batch {
         self.batches += 1;
         let number = self.batches;
@@ -403,13 +404,13 @@ impl Cache {
         let mut entries = Vec::with_capacity(slots.len() + changes.len());
         for slot in slots {
             if let Some(cached) = self.cached_mut(slot) {
-                // Few are claimed, and only they are looked up.
+                // Only the few locked keys need a lookup.
                 let locked = cached.is_locked.then(|| changes.get(&cached.key));
                 let entry = locked.flatten().unwrap_or(&cached.entry);
                 let written = cached.to_write(slot, entry.as_ref(), now);
                 cached.begin_writing(number, &written);
                 if written.entry.is_none() && !cached.is_locked {
-                    cached.entry = None; // It may have expired, and is not to come back.
+                    cached.entry = None; // An expired entry must not reappear.
                 }
                 entries.push(written);
             }
@@ -434,13 +435,13 @@ impl Cache {
         }
     }
 
-    /// Takes note that a batch has its place in the order of writes.
+    /// Records that a batch is admitted.
     pub fn submitted(&mut self, batch: &mut Batch) {
         self.is_planning = false;
         self.in_flight += 1;
         self.changes -= batch.changes.min(self.changes);
         self.last_flush = Instant::now();
-        // Until now, others may have been writing them.
+        // An earlier batch may have been writing these until now.
         for written in &mut batch.entries[batch.changed..] {
             if let Some(cached) = self
                 .entries
@@ -456,15 +457,15 @@ impl Cache {
         }
     }
 
-    /// Takes note that a batch got no place: what had changed is still to be written.
+    /// Requeues a batch that was not admitted.
     pub fn withdrawn(&mut self, batch: &Batch) {
         self.is_planning = false;
         let changes = self.changes;
         self.requeue(batch, batch.changed);
-        self.changes = changes; // They were never taken off.
+        self.changes = changes; // They were never subtracted.
     }
 
-    /// Takes note that a batch is durable, and with it `changes` of claimed keys.
+    /// Records that a batch is durable, and applies the `changes` of locked keys.
     pub fn applied(&mut self, batch: &Batch, changes: Changes) {
         if let Some((journal, number)) = self.journal.as_mut().zip(batch.journaled) {
             journal.set_committed(number);
@@ -480,7 +481,7 @@ impl Cache {
         }
     }
 
-    /// Takes note that entries of a batch are durable.
+    /// Marks durable entries as clean, unless they have changed again.
     pub fn written(&mut self, batch: u64, entries: &[BatchEntry]) {
         for written in entries {
             if self.is_writing(written.slot, batch) {
@@ -489,10 +490,10 @@ impl Cache {
         }
     }
 
-    /// Takes note that a batch was not written: what had changed is still to be.
+    /// Requeues a batch whose commit failed.
     pub fn failed(&mut self, batch: &Batch, retry_at: Instant) {
         self.in_flight = self.in_flight.saturating_sub(1);
-        self.last_flush = retry_at; // The next one waits at least until then.
+        self.last_flush = retry_at; // Delays the next flush.
         self.is_failing = true;
         self.requeue(batch, batch.entries.len());
     }
@@ -508,7 +509,7 @@ impl Cache {
                 continue; // It was written by a later batch, and another key has the slot.
             }
             cached.stored_expiration = failed.stored_expiration;
-            // What an earlier batch was writing may have been refused, too.
+            // The earlier batch with this entry may have failed too.
             if is_unchanged && !failed.was_clean {
                 cached.status = Status::Changed;
                 self.changed_bytes += cached.bytes();
@@ -520,12 +521,12 @@ impl Cache {
         }
     }
 
-    /// When an entry expires as it is stored.
+    /// Returns the expiration of the stored entry.
     pub fn stored_expiration(&self, slot: Slot) -> Option<Timestamp> {
         self.cached(slot)?.stored_expiration
     }
 
-    /// Claims a key, and returns its entry.
+    /// Locks a key, and returns its entry.
     pub fn lock_key(&mut self, slot: Slot) -> Option<Entry> {
         let cached = self.cached_mut(slot)?;
         cached.is_locked = true;
@@ -535,7 +536,7 @@ impl Cache {
         entry
     }
 
-    /// Lets others have a key again.
+    /// Unlocks a key.
     pub fn release(&mut self, key: &[u8]) {
         if let Some(slot) = self.slots.get(key).copied()
             && let Some(cached) = self.cached_mut(slot)
@@ -545,7 +546,7 @@ impl Cache {
         }
     }
 
-    /// The entries that may not be stored as they are, with their keys.
+    /// Returns the entries that may differ from the stored ones.
     pub fn dirty(&self) -> impl Iterator<Item = (&Key, Option<&Entry>)> {
         let entries = self.entries.iter().flatten();
         let dirty =
@@ -569,13 +570,12 @@ impl Cache {
         }
     }
 
-    /// How many entries are there only because they may be used again.
+    /// Returns the length of the eviction queue.
     pub fn clean(&self) -> usize {
         self.clean.len()
     }
 
-    /// Forgets entries that are stored and were not used lately, but not too many at once. Returns whether there is more
-    /// to forget.
+    /// Evicts clean entries toward `bytes_max`, for at most [`STEP`] steps. Returns whether more work remains.
     pub fn evict(&mut self, bytes_max: usize) -> bool {
         for _ in 0..STEP {
             if self.clean_bytes <= bytes_max {

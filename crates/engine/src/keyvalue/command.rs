@@ -8,7 +8,7 @@ use bonsaidb_core::keyvalue::{
 use super::entry::{Entry, VALUE_BYTES_MAX};
 use crate::Error;
 
-/// What becomes of an entry.
+/// The effect of a command on an entry.
 #[derive(Debug, PartialEq)]
 pub(super) enum Change {
     None,
@@ -26,7 +26,7 @@ impl Change {
     }
 }
 
-/// Whether a command does the same whatever the key has, so that it can be damaged.
+/// Whether a command ignores the current entry, and so works on a damaged one.
 pub(super) const fn is_unconditional(command: &Command) -> bool {
     match command {
         Command::Delete => true,
@@ -37,7 +37,7 @@ pub(super) const fn is_unconditional(command: &Command) -> bool {
     }
 }
 
-/// Executes a command on what the key has now. When it fails, nothing changes.
+/// Evaluates a command on the current entry, without side effects.
 pub(super) fn execute(
     before: Option<&Entry>,
     command: Command,
@@ -101,7 +101,7 @@ fn execute_set(before: Option<&Entry>, set: SetCommand) -> Result<(Output, Chang
     Ok((output, Change::Put(Entry { value, expiration })))
 }
 
-/// The same time with less than a second of nanoseconds: times are compared as they stand.
+/// Carries excess nanoseconds into seconds, because timestamps are compared field by field.
 fn normal(time: Timestamp) -> Timestamp {
     let start = Timestamp {
         seconds: time.seconds,

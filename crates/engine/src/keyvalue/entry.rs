@@ -1,10 +1,11 @@
-//! Entries as they are stored.
+//! The row format of key-value entries.
 //!
-//! Key: length of the namespace, varint ‖ namespace ‖ key. So the keys of a namespace lie together, in order.
+//! Key: namespace length (varint) ‖ namespace ‖ key. The keys of a namespace are thus contiguous and sorted.
 //!
-//! Value: `00` bytes, `01` signed, `02` unsigned or `03` floating-point number, 4 more if the entry expires, 8 more if the bytes
-//! are compressed ‖ its expiration if there is one: seconds, 8 bytes, and nanoseconds, 4, both big-endian ‖ the bytes, or their length,
-//! varint, and a [block](crate::compression), or the number, 8 bytes little-endian.
+//! Value: tag ‖ optional expiration ‖ payload. The tag is `00` for bytes, `01` signed, `02` unsigned or `03` float,
+//! plus 4 with an expiration and 8 with compression. The expiration has seconds (8 bytes) and nanoseconds (4),
+//! big-endian. The payload is the bytes, or their length (varint) and a [block](crate::compression), or the number (8
+//! bytes, little-endian).
 
 use std::time::Duration;
 
@@ -14,31 +15,30 @@ use crate::compression::Compression;
 use crate::tables::split_row_key;
 use crate::{Error, compression, varint};
 
-/// The longest namespace and key together. Bytes of keys are part of keys of the database, twice.
+/// The most bytes of a namespace and key together. They are part of the row keys of both tables.
 pub(super) const KEY_BYTES_MAX: usize = 1 << 19;
 
-/// The longest value, and the longest values of a transaction together. All that has changed is written in one
-/// transaction of the store.
+/// The most bytes of a value, or of all values of a transaction. A flush must fit in one store transaction.
 pub(super) const VALUE_BYTES_MAX: usize = 256 << 20;
 
-/// How far what a node knows of the leader's clock may be off.
+/// The assumed error of a follower's estimate of the leader's clock.
 const CLOCK_MARGIN: Duration = Duration::from_secs(1);
 
 const EXPIRES: u8 = 4;
 
 const COMPRESSED: u8 = 8;
 
-/// What a key has.
+/// The value and expiration of a key.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct Entry {
     pub value: Value,
     pub expiration: Option<Timestamp>,
 }
 
-/// The longest key of a row that needs no allocation to be looked up.
+/// The longest row key that is built on the stack.
 pub(super) const SHORT_KEY_BYTES: usize = 96;
 
-/// The key of the row of an operation's entry in `buffer`, if it is short.
+/// Builds the row key of an operation in `buffer`, if it fits.
 pub(super) fn short_row_key<'a>(
     operation: &KeyOperation,
     buffer: &'a mut [u8; SHORT_KEY_BYTES],
@@ -56,12 +56,12 @@ pub(super) fn short_row_key<'a>(
     Some(row)
 }
 
-/// The key of the row of an operation's entry.
+/// Returns the row key of an operation.
 pub(super) fn row_key(operation: &KeyOperation) -> Result<Vec<u8>, Error> {
     row_key_of(operation.namespace.as_deref(), &operation.key)
 }
 
-/// The key of the row of a key in a namespace.
+/// Returns the row key for a key in a namespace.
 pub fn row_key_of(namespace: Option<&str>, key: &str) -> Result<Vec<u8>, Error> {
     let namespace = namespace.unwrap_or_default();
     let bytes = namespace.len() + key.len();
@@ -76,7 +76,7 @@ pub fn row_key_of(namespace: Option<&str>, key: &str) -> Result<Vec<u8>, Error> 
 }
 
 impl Entry {
-    /// About how much memory it takes beside the key.
+    /// Returns the heap size of the value.
     pub fn bytes(&self) -> usize {
         match &self.value {
             Value::Bytes(bytes) => bytes.len(),
@@ -84,7 +84,7 @@ impl Entry {
         }
     }
 
-    /// Whether only the leader can tell if the entry is still there.
+    /// Whether the expiration is so close that only the leader can decide it.
     pub fn expires_soon(&self, now: Timestamp) -> bool {
         self.has_expired(now + CLOCK_MARGIN)
     }
@@ -162,7 +162,7 @@ impl Entry {
     }
 }
 
-/// What errors call the entry of a row.
+/// Names an entry for errors.
 fn name(row: &[u8]) -> String {
     let key = split_row_key(row).map_or("of an impossible name", |(_, key)| key);
     format!("the value of key `{key}`")
@@ -178,7 +178,7 @@ fn split(bytes: &[u8]) -> Option<(u8, Option<Timestamp>, &[u8])> {
     Some((kind & !EXPIRES, Some(decode_time(time)), rest))
 }
 
-/// A time as bytes that sort as times do.
+/// Encodes a timestamp in an order-preserving way.
 pub(super) fn encode_time(time: Timestamp) -> [u8; 12] {
     let mut bytes = [0; 12];
     bytes[..8].copy_from_slice(&time.seconds.to_be_bytes());

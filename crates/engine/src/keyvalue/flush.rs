@@ -1,4 +1,4 @@
-//! Writing what has changed, and removing what has expired.
+//! The flush of the key-value cache, the replay of its journal, and the deletion of expired entries.
 
 use std::sync::{Arc, MutexGuard};
 use std::time::{Duration, Instant};
@@ -16,20 +16,20 @@ use crate::keyvalue::journal::{COMMITTED_KEY, Journal};
 use crate::sync::lock;
 use crate::tables::ABSENT;
 
-/// How soon a write that failed is tried again.
+/// The delay before a failed flush is retried.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
-/// After how long the clock is looked at again, in case that it was set.
+/// The longest sleep until an expiration, in case the wall clock jumps.
 const CLOCK_INTERVAL: Duration = Duration::from_secs(600);
 
-/// Entries that are part of a plan. Operations go on meanwhile, but no other write begins.
+/// A batch that is being planned. Operations continue, but no other batch starts.
 pub struct PlannedBatch<'a> {
     store: &'a KeyValueStore,
-    /// Until the plan has its place, or is dropped without one.
+    /// `None` once the plan is admitted.
     taken: Option<SubmittedBatch>,
     _planning: MutexGuard<'a, ()>,
 }
 
-/// Entries that are being written.
+/// A batch whose commit is in flight.
 pub struct SubmittedBatch {
     batch: Batch,
     changes: Changes,
@@ -44,41 +44,41 @@ impl Drop for PlannedBatch<'_> {
 }
 
 impl KeyValueStore {
-    /// Writes all that has changed until now, and waits until it is durable.
+    /// Flushes all dirty entries, and waits until they are durable.
     pub fn write_all(self: &Arc<Self>) -> Result<(), Error> {
         self.context.store.check_process()?;
         let _writing = lock(&self.flushing);
-        // One batch has all of it. What comes meanwhile is not waited for: there may be no end of it.
+        // One batch suffices. Waiting for later changes too might never end.
         if self.cache.lock().is_stored() {
             return Ok(());
         }
         self.write_batch()
     }
 
-    /// Refuses changes from now on, and writes those that there were.
+    /// Refuses further operations, and flushes.
     pub fn close(self: &Arc<Self>) -> Result<(), Error> {
         self.end();
         if self.context.options.read_only {
-            return Ok(()); // What was replayed stays in the journal.
+            return Ok(()); // Replayed changes stay in the journal.
         }
         self.write_all()?;
         self.remove_journal()
     }
 
-    /// Refuses changes from now on: the database is deleted.
+    /// Refuses further operations, without flushing.
     pub fn end(&self) {
         self.cache.lock().is_closed = true;
         self.changes.notify();
     }
 
-    /// Writes what was changed in memory before the database was replicated, and takes no more changes there.
+    /// Flushes and disables the cache, once the database is replicated.
     pub fn disable_cache(self: &Arc<Self>) -> Result<(), Error> {
         self.close()?;
         self.release();
         Ok(())
     }
 
-    /// Opens the journal, and replays what an earlier run has acknowledged and not committed.
+    /// Opens the journal, and replays its uncommitted records.
     pub(super) fn recover(self: &Arc<Self>) -> Result<(), Error> {
         if self.tables.keys == ABSENT || self.context.meta == ABSENT {
             return Ok(());
@@ -102,10 +102,10 @@ impl KeyValueStore {
             self.replay(record)?;
         }
         if !replayed.is_empty() && !self.context.options.read_only {
-            // No change is taken until these are written. If the disk is full, they can be read meanwhile.
+            // Writes wait until these entries are flushed. Reads work even if the disk is full.
             self.cache.lock().is_failing = true;
             if let Err(error) = self.write_all() {
-                tracing::warn!(db.namespace = %self.context.name, %error, "the keys of the journal are not written yet");
+                tracing::warn!(db.namespace = %self.context.name, %error, "flushing the replayed key-value journal failed");
             }
         }
         self.remove_journal()
@@ -168,7 +168,7 @@ impl KeyValueStore {
         result
     }
 
-    /// Plans to write all that has changed, and `changes` of claimed keys.
+    /// Plans the write of all dirty entries, plus the `changes` of locked keys.
     pub fn plan_batch<'a>(
         &'a self,
         plan: &mut Plan<'_>,
@@ -205,7 +205,7 @@ impl KeyValueStore {
         Ok(planned)
     }
 
-    /// Takes note of what became of a batch that was submitted.
+    /// Updates the cache with the outcome of a batch.
     pub fn finish_batch(
         self: &Arc<Self>,
         SubmittedBatch { batch, changes }: SubmittedBatch,
@@ -224,7 +224,7 @@ impl KeyValueStore {
             self.cache.lock().written(batch.number, entries);
         }
         self.released.notify_all();
-        // Keys that were claimed have changed now, and of others some have expired.
+        // Locked keys have changed, and others may have expired.
         self.changes.notify();
         let bytes_max = self.cache.lock().clean_bytes_max();
         self.evict(bytes_max);
@@ -234,7 +234,7 @@ impl KeyValueStore {
         }
     }
 
-    /// Does what is due: writes what is to be written by now, and removes what has expired.
+    /// The background job: flushes if that is due, and deletes expired entries.
     pub fn run_due_work(self: &Arc<Self>) {
         let now = Instant::now();
         let due = self.next_flush(&self.cache.lock());
@@ -242,14 +242,14 @@ impl KeyValueStore {
             Some(due) if due <= now => self.write_all(),
             _ => Ok(()),
         };
-        // One does not keep the other from being done.
+        // Expiry runs even if the flush failed.
         let expired = self.expire();
         for done in [written.map(|()| None), expired] {
             match done {
                 Ok(next) => next.into_iter().for_each(|next| self.schedule(next)),
                 Err(error) if self.context.check_open().is_err() || error.is_final() => return,
                 Err(error) => {
-                    tracing::warn!(db.namespace = %self.context.name, %error, "looking after keys failed");
+                    tracing::warn!(db.namespace = %self.context.name, %error, "key-value flush or expiry failed");
                     self.schedule(now + RETRY_AFTER);
                 }
             }
@@ -260,7 +260,7 @@ impl KeyValueStore {
         }
     }
 
-    /// Removes entries that have expired. Returns when the next one does.
+    /// Deletes expired entries, and returns the time of the next check.
     fn expire(self: &Arc<Self>) -> Result<Option<Instant>, Error> {
         if !self.is_writable() || self.context.store.is_replicated() {
             return Ok(None);
@@ -290,7 +290,7 @@ impl KeyValueStore {
     }
 }
 
-/// When to look at an entry that expires at `time`.
+/// Returns the time of the next check for an entry that expires at `time`.
 fn due_at(time: Timestamp) -> Option<Instant> {
     let wait = (time - now()).unwrap_or_default().min(CLOCK_INTERVAL);
     Instant::now().checked_add(wait)

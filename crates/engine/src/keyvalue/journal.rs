@@ -21,7 +21,7 @@ pub(super) struct Journal {
     records: store::Journal,
     /// The number of the last record that is known to be durable in the database.
     committed: u64,
-    /// Whether changes are appended. Lazy persistence only replays what an earlier run has left.
+    /// Whether changes are appended. Lazy persistence only replays an existing journal.
     is_used: bool,
 }
 

@@ -1,8 +1,8 @@
-//! The key-value store of a database: entries in memory over rows of the database.
+//! The key-value store of a database: a write-back cache over two tables.
 //!
-//! Operations are executed in memory, one after the other, or several [`together`]. A [`journal`] has each change before it is
-//! acknowledged. A thread of the storage
-//! [writes](write) what has changed, when the configuration says so, and removes what has expired.
+//! Operations run in the [`cache`], singly or as a [`transaction`]. The [`journal`] records each change before it is
+//! acknowledged. A background thread [flushes](flush) dirty entries by the persistence policy, and deletes expired
+//! ones. A replicated database bypasses the cache, and uses the [`tables`] directly.
 
 mod cache;
 mod command;

@@ -9,9 +9,9 @@ use super::cache::Key;
 use crate::Error;
 use crate::tables::ABSENT;
 
-/// The entries of one moment.
+/// A snapshot of the key-value store.
 pub struct Moment<T> {
-    /// Those that are not in the snapshot as they were.
+    /// The entries that override those in `snapshot`.
     pub(super) dirty: BTreeMap<Key, Option<T>>,
     pub snapshot: Snapshot,
     pub(super) keys: TableId,
@@ -33,7 +33,7 @@ impl<T> Moment<T> {
         }
     }
 
-    /// Returns an entry as it is stored, whatever it is now.
+    /// Returns the stored entry, ignoring dirty ones.
     pub fn stored(
         &self,
         key: &[u8],
@@ -48,13 +48,13 @@ impl<T> Moment<T> {
         }
     }
 
-    /// The keys of the rows that are not in the snapshot as they were.
+    /// Returns the row keys of the dirty entries.
     pub fn unwritten_keys(&self) -> impl Iterator<Item = &[u8]> {
         self.dirty.keys().map(|key| &**key)
     }
 
-    /// Calls `visit` with each entry, or why it cannot be read, in the order of the keys of their rows, until that breaks.
-    /// `decode` reads the stored one of a row; it returns nothing if that counts as absent.
+    /// Calls `visit` with each entry or its read error, in key order, until it breaks. `decode` parses a stored row,
+    /// and returns `None` to omit it.
     pub fn visit(
         &self,
         start: Bound<&[u8]>,

@@ -1,4 +1,4 @@
-//! Executing single operations, and listing keys.
+//! The key-value store's single-key operations and key listing.
 
 use std::ops::{Bound, ControlFlow};
 use std::sync::{Arc, Condvar, Mutex};
@@ -20,7 +20,7 @@ use crate::sync::{Latch, LatchGuard, lock};
 use crate::tables::{ABSENT, continue_if, has_rows, split_row_key};
 use crate::transactions::notifier::Notifier;
 
-/// Stands for an entry that cannot be read, where a command does not look at it.
+/// The placeholder for a damaged entry that a command overwrites without reading.
 pub(super) const DAMAGED: Entry = Entry {
     value: Value::Numeric(Numeric::UnsignedInteger(0)),
     expiration: None,
@@ -31,16 +31,15 @@ pub struct KeyValueStore {
     pub(super) context: Arc<Context>,
     /// The persistent part.
     pub tables: KvTables,
-    /// Held for moments; entries are not read from the disk meanwhile.
+    /// Never held while an entry is read from disk.
     pub(super) cache: Latch<Cache>,
-    /// Told when a key is not busy any more.
+    /// Notified when a key is loaded or unlocked, or a batch ends.
     pub(super) released: Condvar,
-    /// Held by the thread that writes.
+    /// Held during a flush.
     pub(super) flushing: Mutex<()>,
-    /// Held from when changed entries are taken until they have their place in the order of writes, so that the last
-    /// write of an entry is the newest.
+    /// Held from taking a batch until its admission, so that batches commit in order.
     pub(super) planning: Mutex<()>,
-    /// Wakes those who wait for a change.
+    /// Notified after each change.
     pub(super) changes: Notifier,
 }
 
@@ -82,7 +81,7 @@ impl KeyValueStore {
         }
     }
 
-    /// Replays the journal, and has what has expired removed, if anything expires.
+    /// Replays the journal, and schedules the deletion of expired entries.
     pub fn begin(self: &Arc<Self>) -> Result<(), Error> {
         self.recover()?;
         if self.tables.expirations == ABSENT || self.context.options.read_only {
@@ -120,14 +119,14 @@ impl KeyValueStore {
         let before = stored.filter(|one| one.expiration.is_none() || !one.has_expired(now()));
         let has_expired = stored.is_some() && before.is_none();
         let (output, change) = command::execute(before, operation.command, now)?;
-        // What has expired must not come back when the clock is set back.
+        // An expired entry is deleted, so that it does not reappear if the clock is set back.
         let only_expires = matches!(change, Change::None);
         if only_expires && !has_expired {
             return Ok(output);
         }
         let after = change.into_entry();
         if !self.is_writable() {
-            // A read-only storage has no need to forget what has expired.
+            // A read-only storage keeps expired entries.
             return match (has_expired, after) {
                 (true, None) => Ok(output),
                 _ => Err(store::Error::ReadOnly.into()),
@@ -150,7 +149,7 @@ impl KeyValueStore {
         let (mut cache, slot) = self.with_entry_read(key, |_| Ok(None))?;
         let after = change.into_entry();
         if let Err(error) = cache.journal([(key, after.as_ref())]) {
-            cache.remove_if_clean(slot); // It must not pass for absent.
+            cache.remove_if_clean(slot); // The damaged entry must not be cached as absent.
             return Err(error);
         }
         cache.change(slot, after);
@@ -162,12 +161,12 @@ impl KeyValueStore {
         self.tables.keys != ABSENT && !self.context.options.read_only
     }
 
-    /// Writes what has changed if that takes too much memory, or if the last write has failed. When it fails, nothing
-    /// more can be changed: what is answered should not be lost for a reason that is known.
+    /// Flushes if dirty entries exceed their limit, or the last flush failed. An error refuses the write, so that no
+    /// write is acknowledged that is known to be at risk.
     pub(super) fn apply_back_pressure(self: &Arc<Self>) -> Result<(), Error> {
         self.context.store.check_process()?;
         if self.context.store.is_replicated() && !self.context.options.read_only {
-            // Its node does not run. A change in memory would never be written.
+            // The cluster node is stopped, so a cached change would never be flushed.
             let database = self.context.name.clone();
             return Err(store::Error::NotLeading { database }.into());
         }
@@ -184,8 +183,8 @@ impl KeyValueStore {
         cache.has_locks() || cache.needs_flush() || self.context.store.is_replicated()
     }
 
-    /// Returns what receives something when entries have changed, or the database is gone. What is read after this call
-    /// has all changes that it does not tell of.
+    /// Returns a receiver that fires at the next change, or when the database closes. Subscribe first and then read, to
+    /// miss no change.
     #[cfg(feature = "async")]
     pub fn next_change(&self) -> flume::Receiver<()> {
         if self.context.store.is_replicated() {
@@ -198,7 +197,7 @@ impl KeyValueStore {
         next
     }
 
-    /// Sees to it that changes are written when the configuration says so.
+    /// Notifies waiters of a change, and schedules its flush.
     pub(super) fn changed(self: &Arc<Self>, cache: LatchGuard<'_, Cache>) {
         let due = self.next_flush(&cache);
         drop(cache);
@@ -208,14 +207,14 @@ impl KeyValueStore {
         }
     }
 
-    /// Has a thread of the storage look after the store at some time, if none comes before.
+    /// Schedules the background job, unless it runs earlier anyway.
     pub(super) fn schedule(self: &Arc<Self>, at: Instant) {
         if !self.cache.lock().schedule(at) {
             return;
         }
         let weak = Arc::downgrade(self);
         self.context.options.key_writer.spawn_at(at, move || {
-            // One that is closed has written everything.
+            // A closed store has flushed everything.
             if let Some(store) = weak.upgrade() {
                 store.cache.lock().unschedule(at);
                 store.run_due_work();
@@ -223,14 +222,14 @@ impl KeyValueStore {
         });
     }
 
-    /// When the configuration wants what has changed to be written.
+    /// Returns the due time of the next flush.
     pub(super) fn next_flush(&self, cache: &Cache) -> Option<Instant> {
         let wait = self
             .context
             .options
             .key_value_persistence
             .wait_after(cache.changes());
-        // Early enough, so that no operation has to wait.
+        // Flush early, to avoid back-pressure.
         let wait = if cache.is_half_full() {
             Some(Duration::ZERO)
         } else {
@@ -239,12 +238,12 @@ impl KeyValueStore {
         cache.last_flush.checked_add(wait)
     }
 
-    /// Locks the entries when that of `key` is among them. Returns where it is.
+    /// Loads the entry of `key`, and returns the latched cache and the slot.
     pub(super) fn with_entry(&self, key: &[u8]) -> Result<(LatchGuard<'_, Cache>, Slot), Error> {
         self.with_entry_read(key, |key| self.tables.read(key))
     }
 
-    /// Does what [`with_entry`](Self::with_entry) does, and has `read` find an entry that is not in memory.
+    /// Like [`with_entry`](Self::with_entry), with `read` as the loader.
     pub(super) fn with_entry_read(
         &self,
         key: &[u8],
@@ -285,9 +284,9 @@ impl KeyValueStore {
         }
     }
 
-    /// Returns the entry that an operation is about, also if it has expired.
+    /// Returns the committed entry for the key of `operation`, even if it has expired.
     pub fn committed(self: &Arc<Self>, operation: &KeyOperation) -> Result<Option<Entry>, Error> {
-        self.write_all()?; // Nothing, but right after the database became replicated.
+        self.write_all()?; // A no-op, except just after replication was enabled.
         self.tables.read(&row_key(operation)?)
     }
 
@@ -296,7 +295,7 @@ impl KeyValueStore {
         self.list_at(range, now())
     }
 
-    /// Lists the keys that have not expired at some time.
+    /// Lists the keys that have not expired at `now`.
     pub fn list_at(&self, range: &KeyRange, now: Timestamp) -> Result<Vec<String>, Error> {
         let row = |key| row_key_of(range.namespace.as_deref(), key);
         let (prefix, after) = (row(&range.prefix)?, range.after.as_deref().map(row));
@@ -331,14 +330,14 @@ impl KeyValueStore {
         Ok(keys)
     }
 
-    /// Takes the state of this moment. Of entries that are not written yet, it has those whose keys are `wanted`, as
-    /// what `take` makes of them: nothing for one that counts as absent.
+    /// Takes a snapshot. It includes the dirty entries that pass `is_wanted`, converted by `take`, for which `None`
+    /// means absent.
     pub fn moment<T>(
         &self,
         is_wanted: impl Fn(&[u8]) -> bool,
         take: impl Fn(&Entry) -> Option<T>,
     ) -> Result<Moment<T>, Error> {
-        // A database with a snapshot has its file open. So the one below is taken without a file being opened.
+        // This opens the file, so that the snapshot under the latch does no I/O.
         let _open = self.context.store.snapshot()?;
         let cache = self.cache.lock();
         let dirty = cache.dirty().filter(|(key, _)| is_wanted(key));
@@ -351,9 +350,10 @@ impl KeyValueStore {
         })
     }
 
-    /// Returns the state of this moment, which has all or nothing of a transaction on documents and keys.
+    /// Takes a snapshot of all entries that is consistent with its documents.
     pub fn whole_moment(&self) -> Result<Moment<Entry>, Error> {
-        // Such a transaction is seen in snapshots before its keys are in memory. No other begins meanwhile.
+        // A transaction on documents and keys is visible before it updates the cache. Wait for that, and block new
+        // ones.
         let _planning = lock(&self.planning);
         let mut cache = self.cache.lock();
         while cache.is_writing_locked() {
@@ -363,17 +363,17 @@ impl KeyValueStore {
         self.moment(|_| true, |entry| Some(entry.clone()))
     }
 
-    /// Forgets entries that are only kept in case that they are of use, and closes the journal.
+    /// Evicts all clean entries, and closes the journal.
     pub fn release(&self) {
         self.evict(0);
         if let Err(error) = self.remove_journal() {
-            tracing::warn!(%error, "the journal of keys stays");
+            tracing::warn!(%error, "removing the key-value journal failed");
         }
     }
 
-    /// Forgets entries that are stored, and lets others go in between.
+    /// Evicts clean entries down to `bytes_max`, releasing the latch between steps.
     pub(super) fn evict(&self, bytes_max: usize) {
-        // Each is looked at twice at most: when it was used, and when it was not since.
+        // CLOCK visits each entry at most twice.
         let mut visits = 2 * self.cache.lock().clean();
         while self.cache.lock().evict(bytes_max) && visits > 0 {
             visits = visits.saturating_sub(STEP);

@@ -1,7 +1,7 @@
-//! The keys of a replicated database. None is kept in memory, since other nodes change them: they are planned like documents, and
-//! answered after their commit.
+//! The tables of the key-value store: entries, and their index by expiration time.
 //!
-//! Only the leader's clock counts. A key expires by a write, so no later leader brings it back.
+//! A replicated database has no cache, because other nodes write too. Its key-value transactions are planned here, with
+//! optimistic concurrency. Only the leader's clock counts, and expiry is a write, so no later leader revives a key.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -23,21 +23,20 @@ use crate::transactions::{KeyRecord, history};
 /// The table of entries.
 pub const KEYS_TABLE: &str = "keys";
 
-/// The table that has the entries which expire in the order in which they do: expiration, 12 bytes
-/// big-endian ‖ key of the entry -> nothing.
+/// The expiration index: expiration, 12 bytes big-endian ‖ row key -> nothing.
 pub const EXPIRATIONS_TABLE: &str = "expirations";
 
-/// How many expired entries are removed at once.
+/// The most expired entries deleted in one batch.
 pub(super) const EXPIRED_ROWS: usize = 1_024;
 
-/// When an entry expires as it is stored, and its key.
+/// An expiration time and a row key.
 type ExpirationRow = (Timestamp, Vec<u8>);
 
-/// What is to be stored under a key.
+/// The write of one entry.
 pub(super) struct Row<'r> {
     pub key: &'r [u8],
     pub entry: Option<&'r Entry>,
-    /// When the entry expires that is stored until then.
+    /// The expiration of the entry that it replaces.
     pub stored_expiration: Option<Timestamp>,
 }
 
@@ -101,14 +100,14 @@ impl KvTables {
         Ok(())
     }
 
-    /// Keeps what is stored of an entry, or that there is none.
+    /// Adds the before-image of an entry to the history.
     fn record_before_image(
         &self,
         plan: &mut Plan<'_>,
         key: &[u8],
         former: &mut Changeset,
     ) -> Result<(), Error> {
-        // Guarded: a transaction that waited for another one to write the key began with an older state.
+        // In the read set, because a transaction that waited for the key's lock may have an older snapshot.
         let stored = plan.get_guarded(self.keys, key).map_err(Error::from);
         let entry = stored.and_then(|stored| {
             let entry = stored.map(|stored| Entry::decode(key, &stored));
@@ -118,7 +117,7 @@ impl KvTables {
         history::note(former, &key_of(KEYS, key), entry)
     }
 
-    /// The first rows of the expirations that are over, and the time of the row after them.
+    /// Returns a batch of due rows of the expiration index, and the time of the next row.
     pub(super) fn expired(
         &self,
         snapshot: &Snapshot,
@@ -139,7 +138,7 @@ impl KvTables {
         Ok((expired, next))
     }
 
-    /// Removes rows of expirations that their entries do not have. There are some when writes have failed.
+    /// Deletes rows of the expiration index that match no entry. Failed flushes leave such rows.
     pub(super) fn remove_orphans(&self, rows: &[ExpirationRow]) -> Result<(), Error> {
         let removed = self.context.store.submit(|plan| {
             for (time, key) in rows {
@@ -156,7 +155,7 @@ impl KvTables {
         Ok(())
     }
 
-    /// Plans a transaction. Returns `None` if a condition does not hold.
+    /// Plans a transaction without the cache. Returns `None` if a condition does not hold.
     pub fn plan(
         &self,
         plan: &mut Plan<'_>,
@@ -209,7 +208,7 @@ impl KvTables {
         self.plan_entries(plan, rows)
     }
 
-    /// Removes what has expired, on the leader. A database whose file is closed stays so.
+    /// Deletes expired entries on the leader, without opening the file of an idle database.
     pub fn remove_expired(&self) -> Result<(), Error> {
         let now = now();
         while self.expirations != ABSENT
@@ -231,7 +230,7 @@ impl KvTables {
     }
 }
 
-/// The row that an entry expires by.
+/// Returns the key of a row in the expiration index.
 pub(super) fn expiration_row(time: Timestamp, key: &[u8]) -> Vec<u8> {
     [&encode_time(time)[..], key].concat()
 }

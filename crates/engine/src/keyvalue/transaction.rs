@@ -1,7 +1,7 @@
-//! Changing several keys together.
+//! Multi-key transactions of the key-value store.
 //!
-//! A thread *claims* the keys, in their order, so that two threads never wait for each other. Others that need one of
-//! them wait until it is released, and see all changes or none.
+//! A transaction locks its keys in sorted order, which prevents deadlock. Other operations on those keys wait, and so
+//! see all changes or none.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -18,7 +18,7 @@ use super::store::{KeyValueStore, now};
 use crate::Error;
 use crate::limits::Budget;
 
-/// Keys that no other thread can use, with their entries.
+/// The locked keys of a transaction, with their entries.
 pub struct KeyLocks<'a> {
     store: &'a KeyValueStore,
     entries: Changes,
@@ -84,7 +84,7 @@ impl KeyValueStore {
         };
         let mut cache = self.cache.lock();
         if cache.is_closed {
-            drop(cache); // The claims need it.
+            drop(cache); // Unlocking the keys takes this latch.
             return Err(store::Error::Closed.into());
         }
         if !changes.is_empty()
@@ -103,7 +103,7 @@ impl KeyValueStore {
         Ok(Some(outputs))
     }
 
-    /// Claims all keys of a transaction.
+    /// Locks all keys of a transaction.
     pub fn lock_keys(&self, transaction: &KeyTransaction) -> Result<KeyLocks<'_>, Error> {
         let keys = row_keys(transaction)?;
         let mut locks = KeyLocks {
@@ -121,7 +121,7 @@ impl KeyValueStore {
 }
 
 impl KeyLocks<'_> {
-    /// Finds what the operations answer and change. Nothing has changed yet.
+    /// Computes the outputs and changes, without applying them.
     pub fn execute(
         &self,
         transaction: &KeyTransaction,
@@ -136,7 +136,7 @@ impl KeyLocks<'_> {
     }
 }
 
-/// The rows of all keys of a transaction, in their order.
+/// Returns the sorted, distinct row keys of a transaction.
 pub(super) fn row_keys(transaction: &KeyTransaction) -> Result<Vec<Vec<u8>>, Error> {
     let conditions = transaction.conditions.iter();
     let conditions = conditions.map(|one| row_key_of(one.namespace.as_deref(), &one.key));
@@ -147,7 +147,8 @@ pub(super) fn row_keys(transaction: &KeyTransaction) -> Result<Vec<Vec<u8>>, Err
     Ok(keys)
 }
 
-/// Finds what a transaction answers and changes, given the entries of its keys. `None` if a condition does not hold.
+/// Computes the outputs and changes of a transaction from the entries of its keys. Returns `None` if a condition does
+/// not hold.
 pub(super) fn evaluate(
     entries: &Changes,
     transaction: &KeyTransaction,

@@ -1,4 +1,4 @@
-//! Whether the entries that are stored can be read, and will expire when they should.
+//! The verification of key-value entries and their expiration index.
 
 use std::ops::ControlFlow;
 
@@ -9,13 +9,13 @@ use super::tables::expiration_row;
 use crate::Error;
 use crate::tables::{scan, split_row_key};
 
-/// The row by which the entry that is stored as `value` expires, if it does.
+/// Returns the key in the expiration index for a stored entry, if it expires.
 pub fn expiration(row: &[u8], value: &[u8]) -> Result<Option<Vec<u8>>, Error> {
     let expiration = Entry::decode(row, value)?.expiration;
     Ok(expiration.map(|time| expiration_row(time, row)))
 }
 
-/// Calls `found` with what is wrong with an entry. Damaged values are told by the store.
+/// Calls `found` with each problem. The store itself reports checksum failures.
 pub fn verify(
     snapshot: &Snapshot,
     keys: TableId,

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-/// When changes of the key-value store are written to the disk.
+/// The policy for flushing the key-value store to disk.
 ///
-/// They are visible at once, and no operation waits for the disk. By default, each change is in a journal before it
-/// is acknowledged, so only a loss of power can cost the last ones. [Lazy](Self::lazy) persistence has no journal, and is several times
-/// faster: what is not written yet is lost unless the storage is closed or dropped.
+/// Changes are visible at once, and no operation waits for a sync. By default, each change is journaled before it is
+/// acknowledged, so only a power loss can cost the last ones. [Lazy](Self::lazy) persistence has no journal and is
+/// several times faster, but loses unflushed changes unless the storage is closed or dropped.
 #[derive(Clone, Debug, Default)]
 #[must_use]
 pub struct KeyValuePersistence(Option<Vec<PersistenceThreshold>>);
@@ -15,27 +15,26 @@ pub struct KeyValuePersistence(Option<Vec<PersistenceThreshold>>);
 #[derive(Copy, Clone, Debug)]
 #[must_use]
 pub struct PersistenceThreshold {
-    /// How many changes there must be.
+    /// The minimum number of unflushed changes.
     pub number_of_changes: usize,
-    /// How long the last write must be ago.
+    /// The minimum time since the last flush.
     pub duration: Duration,
 }
 
 impl KeyValuePersistence {
-    /// Changes survive the end of the process, and writes to the disk begin as soon as something has changed.
+    /// Journals each change, so that it survives a crash of the process, and starts a flush at once.
     pub const fn immediate() -> Self {
         Self(None)
     }
 
-    /// Changes are written when one of `rules` holds. Without any, they are written when the storage is
-    /// closed, or take much memory.
+    /// Flushes when one of `rules` holds, when the storage closes, or under memory pressure.
     pub fn lazy<II: IntoIterator<Item = PersistenceThreshold>>(rules: II) -> Self {
         let mut rules = rules.into_iter().collect::<Vec<_>>();
         rules.sort_by_key(|rule| rule.number_of_changes);
         Self(Some(rules))
     }
 
-    /// Returns whether so many changes are to be written so long after the last write.
+    /// Returns whether a flush is due.
     pub fn should_commit(
         &self,
         number_of_changes: usize,
@@ -49,7 +48,7 @@ impl KeyValuePersistence {
         self.0.is_none()
     }
 
-    /// How long after the last write so many changes are to be written, if ever.
+    /// Returns the delay from the last flush to the next, or `None` if no rule applies.
     pub(crate) fn wait_after(&self, number_of_changes: usize) -> Option<Duration> {
         if number_of_changes == 0 {
             return None;
@@ -65,7 +64,7 @@ impl KeyValuePersistence {
 }
 
 impl PersistenceThreshold {
-    /// After so many changes, however soon.
+    /// Returns a threshold of `number_of_changes`, without a delay.
     pub const fn after_changes(number_of_changes: usize) -> Self {
         Self {
             number_of_changes,
@@ -73,7 +72,7 @@ impl PersistenceThreshold {
         }
     }
 
-    /// Not before so long after the last write.
+    /// Sets the minimum time since the last flush.
     pub const fn and_duration(mut self, duration: Duration) -> Self {
         self.duration = duration;
         self

@@ -1,7 +1,7 @@
-//! The epoch of a database: the time of its creation, from which its transaction ids count on.
+//! The epoch of a database: its creation time, from which its transaction ids count.
 //!
-//! A database that is restored or created again gets another epoch, so it never repeats an id of its predecessor. A follower or a page
-//! token of another history is then recognized, and not continued at an unrelated place.
+//! A restored or recreated database gets a new epoch, so it never repeats an id of its predecessor. A change feed
+//! position or page token of the predecessor is thus detected.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 

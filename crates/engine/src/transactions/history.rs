@@ -1,8 +1,7 @@
-//! What documents and keys were before transactions changed them. With it and a later state, a series of backups restores the state after any
-//! transaction.
+//! The history: an undo log of before-images, with which incremental backups restore to any transaction.
 //!
-//! It is kept if the configuration says so, until a backup has it. Each transaction has a [changeset](crate::changeset) of the former values, under the sequence of its
-//! [record](super) and in pieces like that.
+//! It is optional, and retained until a backup holds it. Each transaction has one [changeset](crate::changeset), keyed
+//! and split like its [log record](super).
 
 use std::ops::ControlFlow;
 
@@ -17,7 +16,7 @@ use crate::tables::{META_TABLE, scan};
 /// The table of the history.
 pub const HISTORY_TABLE: &str = "history";
 
-/// Stands in front of the key of what could not be read.
+/// The key prefix that marks an unreadable before-image.
 const DAMAGED: &str = "~damaged";
 
 /// Creates the table if history is to be kept, and drops it if not.
@@ -44,7 +43,7 @@ pub fn find(snapshot: &Snapshot) -> Option<TableId> {
     snapshot.find_table(HISTORY_TABLE, Scope::Replicated)
 }
 
-/// Notes what there was under a key before a transaction, or that it is damaged.
+/// Adds the before-image of a key, or a marker that it is damaged.
 pub fn note<T: AsRef<[u8]>>(
     former: &mut Changeset,
     key: &[u8],
@@ -57,7 +56,8 @@ pub fn note<T: AsRef<[u8]>>(
     Ok(())
 }
 
-/// Adds a changeset to a transaction whose record was added last. An empty one says that nothing is missing.
+/// Appends the before-images, after the transaction's log record. An empty changeset is stored too, so that gaps are
+/// detectable.
 pub fn append(plan: &mut Plan<'_>, history: TableId, changes: &[u8]) {
     let (first, others) = changes.split_at(changes.len().min(PIECE_BYTES));
     plan.append_part(history, &[], first.to_vec());
@@ -66,7 +66,7 @@ pub fn append(plan: &mut Plan<'_>, history: TableId, changes: &[u8]) {
     }
 }
 
-/// Calls `visit` with each transaction and its changeset, or why that cannot be read, in their order.
+/// Calls `visit` with each transaction id and its changeset or read error, in order.
 pub fn visit(
     snapshot: &Snapshot,
     history: TableId,
@@ -95,15 +95,15 @@ pub fn visit(
                 (Err(_), _) => {}
             }
         }
-        // Others are the rest of what is being trimmed.
+        // Other pieces belong to a partly trimmed record.
     }
     last.map_or(Ok(()), |(transaction, changes)| visit(transaction, changes))
 }
 
-/// A key, and what there was under it.
+/// A key and its before-image.
 type Former<'a> = (Vec<u8>, State<&'a [u8]>);
 
-/// Returns what there was under the keys of a changeset, in the order of the changes.
+/// Decodes the before-images of a changeset, in order.
 pub fn read(mut changes: &[u8]) -> Result<Vec<Former<'_>>, Error> {
     let mut read = Vec::new();
     let mut key = Vec::new();

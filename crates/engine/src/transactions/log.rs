@@ -16,7 +16,7 @@ use super::{NUMBERS_BYTES, changes, collections, next_record};
 use crate::Error;
 use crate::tables::ABSENT;
 
-/// How long the records are together that are listed at once, but for the last one.
+/// The size after which a listing ends.
 const LISTED_BYTES_MAX: usize = 16 << 20;
 
 /// The executed transactions of one database.

@@ -1,16 +1,13 @@
-//! Executed transactions: one record each. [`kept`] says for how long.
+//! The record format of the transaction log, which lists the ids and keys that each transaction changed.
 //!
-//! `03` ‖ number of collections, varint ‖ the numbers of their document tables, 4 bytes little-endian
-//! each ‖ for each changed document: position of its collection × 2 + 1, and 1 more if deleted, varint ‖ length of
-//! its id, varint ‖ id. A *run* is `00` and a number, varint: so many further documents changed likewise, each with the next id.
-//! After `01` there are no runs, and the first number is 1 less.
+//! Documents: `03` ‖ collection count, varint ‖ their table ids, 4 bytes little-endian each ‖ for each document:
+//! collection position × 2 + 1, plus 1 if deleted, varint ‖ id length, varint ‖ id. A *run*, `00` ‖ count (varint),
+//! repeats the last change for that many consecutive ids. The older format `01` has no runs, and omits the + 1.
 //!
-//! After `02`, keys of the key-value store have changed; for each: length of its row's key × 2 + 1 if deleted,
-//! varint ‖ that key.
+//! Key-value entries: `02` ‖ for each: row key length × 2, plus 1 if deleted, varint ‖ row key.
 //!
-//! A long record is stored in pieces, a row each: a value as long as the transaction would have to be in
-//! memory several times whenever something beside it is written. The key of the first piece is the
-//! sequence, 8 bytes big-endian; the others have their number after it, 4 bytes big-endian.
+//! A long record is split into pieces, because writes to neighbouring rows would copy it repeatedly. The first piece's
+//! key is the transaction id, 8 bytes big-endian; the others append their number, 4 bytes big-endian.
 
 pub mod epoch;
 pub mod history;
@@ -43,7 +40,7 @@ const RUN_MAX: u64 = 16_383;
 /// A record of changed keys.
 const KEYS: u8 = 2;
 
-/// What a changed document usually takes beside its id.
+/// The typical overhead of a changed document, beyond its id.
 const NUMBERS_BYTES: usize = 2;
 
 /// The length of a piece, with which a row takes eight pages of the file.
@@ -52,19 +49,19 @@ const PIECE_BYTES: usize = 32_000;
 /// The greatest number of distinct collections in one transaction.
 pub const COLLECTIONS_MAX: usize = 1 << 16;
 
-/// What a transaction changes, in the order of its operations.
+/// The builder of a record of changed documents, in operation order.
 #[derive(Debug, Default)]
 pub struct Record {
     tables: Vec<TableId>,
     documents: Vec<u8>,
-    /// The first number of the last document, and its id.
+    /// The tag and id of the last document.
     last: (u64, DocumentId),
-    /// How many documents are in the run that is not written yet.
+    /// The length of the open run.
     run: u64,
 }
 
 impl Record {
-    /// Notes a changed document of the collection with this table.
+    /// Adds a changed document of the collection with this table.
     pub fn push(&mut self, documents: TableId, id: &DocumentId, deleted: bool) {
         let position = self.tables.iter().rposition(|table| *table == documents);
         let position = position.unwrap_or_else(|| {
@@ -119,7 +116,7 @@ fn successor(id: &[u8]) -> Option<DocumentId> {
         .ok()
 }
 
-/// Changes of the key-value store that were written together.
+/// The builder of a record of changed key-value entries.
 #[derive(Debug)]
 pub struct KeyRecord(Vec<u8>);
 
@@ -130,7 +127,7 @@ impl Default for KeyRecord {
 }
 
 impl KeyRecord {
-    /// Notes a change of the entry with this key in its table.
+    /// Adds a changed entry.
     pub fn push(&mut self, row_key: &[u8], deleted: bool) {
         varint::push(row_key.len() as u64 * 2 + u64::from(deleted), &mut self.0);
         self.0.extend_from_slice(row_key);
@@ -155,7 +152,7 @@ fn append(plan: &mut Plan<'_>, transactions: TableId, record: Vec<u8>) {
     }
 }
 
-/// Whether all records can be read.
+/// Fails if a record is unreadable.
 pub fn verify(snapshot: &Snapshot, transactions: TableId) -> Result<(), Error> {
     let collections = collections(snapshot);
     let rows = scan(snapshot, transactions)?;
@@ -172,7 +169,7 @@ fn collections(snapshot: &Snapshot) -> HashMap<TableId, CollectionName> {
     collections.collect()
 }
 
-/// What a record says.
+/// Decodes a record.
 fn changes(
     record: &[u8],
     collections: &HashMap<TableId, CollectionName>,
@@ -187,7 +184,7 @@ fn changes(
     changes.ok_or_else(damaged)
 }
 
-/// Puts the next record together.
+/// Reassembles the next record from its pieces.
 fn next_record(rows: &mut Peekable<Entries<'_>>) -> Result<Option<(u64, Vec<u8>)>, Error> {
     while let Some(row) = rows.next() {
         let (key, value) = row?;
@@ -295,7 +292,7 @@ mod tests {
             .map(|(name, document)| (name.name.as_ref(), document.id.len(), document.deleted))
             .collect::<Vec<_>>();
         assert_eq!(seen, [("a", 8, false), ("b", 0, true), ("a", 8, true)]);
-        // Cut anywhere but between two documents, it is an error and not half a record.
+        // Truncation within a document is an error.
         for length in 0..10 {
             assert!(decode(&bytes[..length], &names).is_none(), "{length}");
         }

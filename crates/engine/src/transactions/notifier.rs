@@ -1,4 +1,4 @@
-//! Following the executed transactions: what is new after an id, and being told when there is more.
+//! One-shot change notifications, for long polls of the change feed and the key-value store.
 
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -7,7 +7,7 @@ use bonsaidb_core::circulate::flume::{self, Receiver, Sender};
 
 use crate::sync::lock;
 
-/// Wakes those who wait for the next commit.
+/// The waiters for the next commit or change.
 #[derive(Debug, Default)]
 pub struct Notifier {
     has_waiting: AtomicBool,
@@ -15,7 +15,7 @@ pub struct Notifier {
 }
 
 impl Notifier {
-    /// Returns what receives something after the next commit. A reader that looks for changes after this call misses none.
+    /// Returns a receiver that fires at the next notification. Subscribe first and then read, to miss no change.
     pub fn next(&self) -> Receiver<()> {
         let (sender, receiver) = flume::bounded(1);
         let mut waiting = lock(&self.waiting);
@@ -23,12 +23,12 @@ impl Notifier {
             waiting.retain(|sender: &Sender<()>| !sender.is_disconnected());
         }
         waiting.push(sender);
-        // A commit takes a lock of the store after it and before looking here, as reading does.
+        // A lock of the store orders this flag: the subscriber's read and the commit both take it.
         self.has_waiting.store(true, Ordering::Release);
         receiver
     }
 
-    /// Takes note of a commit that readers see.
+    /// Wakes all waiters. The change must be visible already.
     pub fn notify(&self) {
         if !self.has_waiting.load(Ordering::Acquire) {
             return;
@@ -39,7 +39,7 @@ impl Notifier {
             std::mem::take(&mut *waiting)
         };
         for sender in waiting {
-            let _ = sender.try_send(()); // It may have gone.
+            let _ = sender.try_send(()); // The receiver may be gone.
         }
     }
 }

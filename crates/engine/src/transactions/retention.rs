@@ -1,11 +1,9 @@
-//! How many executed transactions are kept: a number of them, and a number of bytes.
+//! The retention of the transaction log, by count and by size.
 //!
-//! Adding up the lengths of all records whenever some are to be trimmed would take too long. So what was
-//! added up is noted: a *stretch* of successive records has one row in the meta table, with its last
-//! sequence, its length and the time. Only what is behind the last stretch is read, also after reopening.
+//! Measuring the whole log at each trim would be slow. So the meta table has a row for each measured *segment* of
+//! consecutive records, with its last id, size and time. A trim reads only the records after the last segment.
 //!
-//! The clock is asked when a stretch is noted and when it is decided what to remove. Both are ordinary writes to
-//! the log, which hold what came of it: applying them asks no clock.
+//! The clock is read only while planning, so replay is deterministic.
 
 use std::ops::{Bound, ControlFlow};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -15,15 +13,15 @@ use bonsaidb_store::{Direction, Read, TableId};
 use super::damaged;
 use crate::Error;
 
-/// What the keys of stretches begin with in the meta table; the last sequence follows, 8 bytes big-endian.
+/// The key prefix of segments in the meta table. The last id follows, 8 bytes big-endian.
 pub const SEGMENTS: &[u8] = b"transactions/";
-/// The same for those of the [history](super::history), which is measured likewise.
+/// The key prefix of the segments of the [history](super::history).
 pub const HISTORY_SEGMENTS: &[u8] = b"history/";
 
-/// From this length on a stretch ends.
+/// The size at which a segment ends.
 const SEGMENT_BYTES: u64 = 1 << 20;
 
-/// How much of the record of executed transactions is kept.
+/// The retention policy of the transaction log.
 #[derive(Clone, Copy, Debug)]
 pub struct Retention {
     pub count: u64,
@@ -32,7 +30,7 @@ pub struct Retention {
     pub recent_bytes: u64,
 }
 
-/// Successive records, and when they were added up.
+/// A measured range of consecutive records.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Segment {
     pub last: u64,
@@ -41,8 +39,8 @@ pub struct Segment {
 }
 
 impl Retention {
-    /// The first sequence whose record is kept. `rest_bytes` is how much there is behind the last of the
-    /// stretches, `newest` the last sequence there is.
+    /// Returns the first id to retain. `rest_bytes` is the size of the records after the last segment, and `newest` is
+    /// the last id.
     pub fn first(&self, segments: &[Segment], rest_bytes: u64, newest: u64, now_ms: u64) -> u64 {
         let mut bytes = rest_bytes + segments.iter().map(|segment| segment.bytes).sum::<u64>();
         let mut first = (newest + 1).saturating_sub(self.count);
@@ -64,7 +62,7 @@ impl Retention {
 }
 
 impl Segment {
-    /// Reads those that were noted under keys that begin with `prefix`, the oldest first.
+    /// Reads the segments under `prefix`, oldest first.
     pub fn read_all(reader: &impl Read, meta: TableId, prefix: &[u8]) -> Result<Vec<Self>, Error> {
         let range = (Bound::Included(prefix), Bound::Unbounded);
         let mut segments = Vec::new();
@@ -80,7 +78,7 @@ impl Segment {
         Ok(segments)
     }
 
-    /// Adds up the records after `last`. Returns the stretches they make, and the length of the rest.
+    /// Measures the records after `last`. Returns the complete segments, and the size of the rest.
     pub fn measure(
         reader: &impl Read,
         transactions: TableId,
@@ -92,11 +90,11 @@ impl Segment {
         let mut rows = reader.range(transactions, range, Direction::Ascending)?;
         let mut segments = Vec::new();
         let mut open = Self::default();
-        // One that is damaged does not keep the others from being trimmed.
+        // A damaged record must not prevent trimming.
         rows.visit_all(|key, value| {
             let (sequence, _) = key.split_first_chunk().ok_or_else(damaged)?;
             let sequence = u64::from_be_bytes(*sequence);
-            // All pieces of a record are in the same stretch.
+            // A segment never splits a record.
             if open.bytes >= SEGMENT_BYTES && open.last < sequence {
                 segments.push(std::mem::take(&mut open));
             }
@@ -111,7 +109,7 @@ impl Segment {
         Ok((segments, open.bytes))
     }
 
-    /// The key of the stretch that ends with a sequence.
+    /// The key of the segment that ends with id `last`.
     pub fn key_of(prefix: &[u8], last: u64) -> Vec<u8> {
         [prefix, &last.to_be_bytes()].concat()
     }
@@ -149,7 +147,7 @@ mod tests {
         recent_bytes: 300,
     };
 
-    /// Ten stretches of ten sequences and 40 bytes each, noted one per 10 ms.
+    /// Ten segments of ten ids and 40 bytes each, measured 10 ms apart.
     fn segments() -> Vec<Segment> {
         let segment = |number: u64| Segment {
             last: number * 10,
@@ -160,8 +158,8 @@ mod tests {
     }
 
     #[test]
-    fn what_is_recent_may_take_more_than_the_rest() {
-        // Five stretches are younger than 50 ms, and take 200 bytes.
+    fn recent_records_have_a_higher_size_limit() {
+        // Five segments are younger than 50 ms, and take 200 bytes.
         assert_eq!(KEPT.first(&segments(), 0, 100, 101), 51);
         // They and the rest would take more than 300.
         assert_eq!(KEPT.first(&segments(), 150, 105, 101), 71);
@@ -182,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn stretches_read_back() {
+    fn segments_read_back() {
         let segment = Segment {
             last: 7,
             bytes: 1 << 40,

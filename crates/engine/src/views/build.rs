@@ -1,16 +1,12 @@
-//! Building an index from the documents that were there before it, in the order of their ids.
+//! The initial build of a view, which scans all documents in id order.
 //!
-//! Where there are many, what they emit is gathered up to a number of bytes, sorted and
-//! [imported](bonsaidb_store::Database::import): it goes neither through the log nor through
-//! memtables, since it can be made again.
+//! A large build sorts its rows in bounded chunks and [bulk-loads](bonsaidb_store::Database::import) them, bypassing
+//! the WAL and memtables.
 //!
-//! 1. The entries of a document, the row of what it emitted and the one that says that it was left out come in
-//!    one write set or import, so at every moment the three tables say the same.
-//! 2. The state says that documents are done only when they are. What a crash leaves of an import
-//!    whose state it took back, and what there is of a view that looks at all documents
-//!    [again](super::rescan), is known by rows at or behind the scan position; those documents are
-//!    indexed like changed ones, since they may have changed.
-//! 3. Nothing is imported while what is touched is noted for a summary.
+//! 1. A document's rows in the entries, emitted and skipped tables are written atomically.
+//! 2. The cursor never passes an unindexed document. A crash or a [rescan](super::rescan) can leave rows at or beyond
+//!    the cursor; their documents are indexed as changed ones.
+//! 3. No bulk load happens while a reduce tree tracks dirty entries.
 
 use std::ops::Bound;
 use std::thread;
@@ -29,11 +25,11 @@ use crate::views::{State, ViewIndex, emitted, skipped};
 
 /// Fewer documents are not worth the syncs that an import takes.
 pub(super) const IMPORTED_MIN: usize = 1_024;
-/// All builds together gather one in so many bytes of the memory budget, before they import them.
+/// The divisor of the memory budget that gives the buffer size of all builds together.
 const GATHERED_SHARE: usize = 5;
 
 impl Indexer<'_> {
-    /// Indexes the next of the documents that `state` has not done, as they are in `snapshot`.
+    /// Indexes the next unscanned documents of `snapshot`.
     pub fn build_step(&mut self, snapshot: Snapshot, state: State) -> Result<(), Error> {
         let tables = self.index.tables()?;
         let scan_from = state.cursor.scan_from.clone().unwrap_or_default();
@@ -45,7 +41,7 @@ impl Indexer<'_> {
         }
         let is_small =
             batch.next.cursor.scan_from.is_none() && batch.documents.len() < IMPORTED_MIN;
-        // An import does not reach other nodes.
+        // A bulk load is not replicated.
         let is_replicated = self.index.policy.is_eager() && self.context.store.is_replicated();
         if is_left_over || is_tracking || is_small || is_replicated {
             drop(snapshot);
@@ -59,7 +55,7 @@ impl Indexer<'_> {
         outcome
     }
 
-    /// Writes what the documents of one batch emit, with the state.
+    /// Commits the entries of one batch together with the state.
     fn write(&mut self, batch: &Batch<State>, is_left_over: bool) -> Result<(), Error> {
         let (index, context) = (self.index, self.context);
         let documents = batch.documents.len() as u64;
@@ -83,16 +79,15 @@ impl Indexer<'_> {
         Ok(())
     }
 
-    /// Imports what the documents of `batch` emit, and those after it. Returns the state after that, if there
-    /// was any, and what went wrong with the next document.
+    /// Bulk-loads `batch`, and further batches while memory lasts. Returns the state after the last loaded batch, and
+    /// the error that stopped the next one.
     pub fn import(
         &mut self,
         tables: Tables,
         mut snapshot: Snapshot,
         mut batch: Batch<State>,
     ) -> Result<(Option<State>, Result<(), Error>), Error> {
-        // Nothing is gathered that cannot be written; and what the state says is never older than
-        // one import.
+        // Fail early if writes fail, and keep the durable cursor at most one bulk load behind.
         self.context.store.settle()?;
         let mut rows = Import::default();
         let memory = self.context.store.memory();
@@ -105,7 +100,7 @@ impl Indexer<'_> {
             }
             let (state, following) = match self.gather(tables, &mut rows, &snapshot, batch) {
                 Ok(gathered) => gathered,
-                // What comes before a document that cannot be mapped is not mapped again.
+                // Keep the batches before the failure, so that they are not mapped again.
                 Err(error) => break Err(error),
             };
             done = Some(state);
@@ -125,8 +120,7 @@ impl Indexer<'_> {
         }
     }
 
-    /// Adds what the documents of a batch emit, while the batch that follows is read. Returns the
-    /// state after the one, and the other if there is one.
+    /// Maps a batch into `rows` while it reads the next one. Returns the state after the batch, and the next batch.
     fn gather(
         &mut self,
         tables: Tables,
@@ -149,7 +143,7 @@ impl Indexer<'_> {
                 put_rows(rows, tables, index, &id, &emissions);
             })
         };
-        // This thread reads: the pages that it caches outlive the others, and should not be in their arenas.
+        // This thread reads, because cached pages outlive the map threads and should not be in their allocator arenas.
         let (shares, following) = thread::scope(|scope| {
             if threads == 1 {
                 return (map(), read());
@@ -186,7 +180,7 @@ impl Indexer<'_> {
         }
     }
 
-    /// What is wrong where a key is taken: two documents have the same key of a unique view.
+    /// Returns the error for a duplicate key in a bulk load, normally a unique key violation.
     fn violation(&self, snapshot: &Snapshot, taken: &DuplicateKey) -> Error {
         let layout = self.index.layout;
         let is_entry = self
@@ -204,7 +198,7 @@ impl Indexer<'_> {
     }
 }
 
-/// Whether a document with this id or one behind it has emitted anything.
+/// Whether a document with an id of at least `from` has rows in the index.
 pub(super) fn has_emitted_from(
     snapshot: &Snapshot,
     tables: Tables,
@@ -215,7 +209,7 @@ pub(super) fn has_emitted_from(
     Ok(rows.next().transpose()?.is_some())
 }
 
-/// Adds the rows of what a document emits.
+/// Adds the rows of one document.
 fn put_rows(
     rows: &mut Import,
     tables: Tables,

@@ -72,12 +72,11 @@ impl<'a> EagerUpdates<'a> {
     }
 }
 
-/// Builds the strict views of all collections, so that the transaction can be planned.
+/// Builds the eager views that a transaction needs.
 ///
-/// A unique view that documents break cannot be built. A transaction that only changes or deletes
-/// documents, `mends`, can do without: it may mend them, and must not break the view further. What it gets keeps others
-/// from adding to the index, and from changing its documents, until it is admitted. What changed documents emit is there
-/// when the view is built on, and may be anywhere.
+/// A unique view cannot be built while documents violate it. A transaction of only updates and deletions, `repairs`,
+/// proceeds anyway if it adds no violation. The returned guards block the build and other writers of the collection
+/// until the transaction is admitted. Its entries may lie beyond the cursor when the build resumes.
 pub fn build_eager_views<'a>(
     context: &Context,
     views: impl Iterator<Item = &'a Arc<ViewIndex>>,
@@ -96,7 +95,7 @@ pub fn build_eager_views<'a>(
             }
         }
         let incomplete = views.iter().filter(|view| !view.is_complete());
-        // Where another thread is building again, that is waited for with nothing held.
+        // If another thread has resumed a build, release all guards and wait for it.
         if let Some(paused) = incomplete
             .clone()
             .map(|view| view.pause_building())
@@ -110,7 +109,7 @@ pub fn build_eager_views<'a>(
     }
 }
 
-/// Returns what the new state of a document emits in this view, or why it cannot be indexed.
+/// Maps a document. Fails if it cannot be indexed.
 fn emissions(
     index: &ViewIndex,
     context: &Context,

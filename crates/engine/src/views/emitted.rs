@@ -1,17 +1,16 @@
-//! The keys a document emitted: what its next state has to replace.
+//! The reverse index of a view: the keys that each document emitted, which its next update replaces.
 //!
 //! One row per document with mappings: for each key its length (varint) and its bytes, ascending.
 //!
-//! A document that could not be read emits nothing, and has a row as well: two keys of length 0, which no document emits. It
-//! says that there is a row of what is [left out](super::left_out).
+//! The row of a [skipped](super::skipped) document holds two empty keys, which no map function can produce.
 
 use crate::varint;
 use crate::views::mapping::Emissions;
 
-/// What the row of a document begins with that could not be read.
+/// The prefix of a skipped document's row.
 const UNREADABLE: &[u8] = &[0, 0];
 
-/// The stored form of what a document emitted, if there is one.
+/// Encodes the row of a document, if it needs one.
 pub fn row(emissions: &Emissions) -> Option<Vec<u8>> {
     let mut bytes = Vec::with_capacity(32);
     emissions.has_row().then(|| {

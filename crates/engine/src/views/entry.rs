@@ -1,14 +1,15 @@
-//! Entries of a view, and the ranges of them that a query asks for.
+//! The row format of view entries, and the key ranges of queries.
 //!
-//! Key: the view key with `00` as `01 01` and `01` as `01 02`, then `00`, then the document id;
-//! of a unique view without the id. Value: the source's revision (36 bytes), or in an `#[index]` `fe ff ff ff`;
-//! of a unique view followed by the length of its document id (varint) and the id, then the serialized value. If that is compressed,
-//! `ff ff ff ff` stands before all of it, and the length of the value (varint) before the [block](crate::compression).
-//! A document that emits a key several times has one entry, marked likewise with the length 0: then each value follows with its
-//! length (varint), in the order of emission.
+//! Key: the view key with `00` escaped as `01 01` and `01` as `01 02`, then `00`, then the document id. A unique view
+//! omits the id.
 //!
-//! Since `00` ends a view key and sorts before all that escaping leaves, entries sort by view key,
-//! then by document. `key 00` is less than all entries of `key`, `key 01` greater.
+//! Value: the source's revision (36 bytes), or `fe ff ff ff` in an `#[index]`; in a unique view, the id's length
+//! (varint) and the id; then the serialized value. A compressed entry has the prefix `ff ff ff ff`, and the value's
+//! length (varint) before the [block](crate::compression). A key that one document emits repeatedly has one entry, with
+//! that prefix and the length 0, followed by each value with its length (varint) in emission order.
+//!
+//! The terminator `00` sorts before every escaped byte, so entries sort by view key, then by id. `key 00` is a lower
+//! bound of the entries of `key`, and `key 01` an upper bound.
 
 use std::ops::{Bound, ControlFlow};
 
@@ -24,24 +25,24 @@ use crate::documents::{push_revision, split_revision};
 use crate::views::entry_values::EntryValues;
 use crate::{Error, compression, varint};
 
-/// Stands where the counter of a revision would, of which no document has so many.
+/// The marker of a compressed entry: a revision counter that no document reaches.
 const COMPRESSED: [u8; 4] = [0xff; 4];
 
-/// Stands for the length of a compressed value where several values follow. No empty value is compressed.
+/// The length that marks a list of values. An empty value is never compressed.
 const LIST: usize = 0;
 
-/// Stands for the whole revision in an entry without one.
+/// The marker that replaces the revision in an `#[index]`.
 const NO_REVISION: [u8; 4] = [0xfe, 0xff, 0xff, 0xff];
 
 const END: u8 = 0;
 const ESCAPE: u8 = 1;
 
-/// How entries of a view are told apart.
+/// The key layout of a view's entries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Layout {
     /// Documents may share a key: the id is part of the entry's key.
     NonUnique,
-    /// A key belongs to one document: two writers of it meet on the same row.
+    /// A key belongs to one document, so two writers of it conflict on the same row.
     Unique,
 }
 
@@ -53,14 +54,14 @@ pub struct StoredEntry {
 }
 
 impl Layout {
-    /// The stored key of what `document` emits under `key`.
+    /// Returns the row key for a view key and a document.
     pub fn entry_key(self, key: &[u8], document: &DocumentId) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(key.len() + 32);
         self.push_key(key, document, &mut bytes);
         bytes
     }
 
-    /// Appends the stored key of what `document` emits under `key`.
+    /// Appends the row key for a view key and a document.
     pub fn push_key(self, key: &[u8], document: &DocumentId, bytes: &mut Vec<u8>) {
         push_escaped(key, END, bytes);
         if self == Self::NonUnique {
@@ -116,7 +117,7 @@ impl Layout {
         }
     }
 
-    /// Takes the stored value of an entry apart, or returns `None` if it is damaged.
+    /// Parses a row value, or returns `None` if it is damaged.
     fn split(self, stored: &[u8]) -> Option<Parts<'_>> {
         let plain = stored.strip_prefix(&COMPRESSED);
         let stored = plain.unwrap_or(stored);
@@ -148,7 +149,7 @@ impl Layout {
         parts.values(|| AN_ENTRY.to_owned())
     }
 
-    /// The document that a stored entry is of, or `None` if the entry is damaged.
+    /// Returns the source document of an entry, or `None` if the entry is damaged.
     pub fn source(self, key: &[u8], stored: &[u8]) -> Option<Header> {
         self.split(stored)?.source(key, key_part(key)?.len())
     }
@@ -187,21 +188,21 @@ impl Layout {
     }
 }
 
-/// What errors call an entry of which the view is not known.
+/// The name of an entry in errors when its view is unknown.
 const AN_ENTRY: &str = "an entry of a view";
 
 /// The parts of an entry's stored value.
 struct Parts<'b> {
     revision: Revision,
-    /// That of the document, in a unique view.
+    /// The document id, in a unique view.
     id: Option<&'b [u8]>,
-    /// How long the value is, if it is compressed; or [`LIST`].
+    /// The uncompressed length of a compressed value, or [`LIST`].
     length: Option<usize>,
     value: &'b [u8],
 }
 
 impl<'b> Parts<'b> {
-    /// The values of the entry. `name` says what errors call it.
+    /// Returns the values. `name` names the entry in errors.
     fn values(&self, name: impl Fn() -> String) -> Result<EntryValues<'b>, Error> {
         match self.length {
             None => Ok(self.value.into()),
@@ -217,7 +218,7 @@ impl<'b> Parts<'b> {
         }
     }
 
-    /// The document of the entry. `part_bytes` is the length of the view key in that of the entry.
+    /// Returns the source document. `part_bytes` is the length of the view key within `key`.
     fn source(&self, key: &[u8], part_bytes: usize) -> Option<Header> {
         let id = self.id.unwrap_or(&key[part_bytes..]);
         Some(Header {
@@ -245,7 +246,7 @@ fn push_escaped(key: &[u8], end: u8, bytes: &mut Vec<u8>) {
     bytes.push(end);
 }
 
-/// The escaped view key of an entry with its terminator: what all entries of the key begin with.
+/// Returns the escaped view key with its terminator, the common prefix of that key's entries.
 pub fn key_part(entry: &[u8]) -> Option<&[u8]> {
     let end = entry.iter().position(|byte| *byte == END)?;
     entry.get(..=end)
@@ -256,14 +257,14 @@ pub fn after(part: &[u8]) -> Vec<u8> {
     [part.strip_suffix(&[END]).unwrap_or(part), &[ESCAPE]].concat()
 }
 
-/// Appends the view key of an escaped one with its terminator.
+/// Unescapes a terminated key, and appends it.
 pub fn push_view_key(part: &[u8], bytes: &mut Vec<u8>) -> Option<()> {
     let start = bytes.len();
     bytes.extend_from_slice(part);
     unescape(bytes, start)
 }
 
-/// Turns what follows `start`, an escaped view key with its terminator, into the view key.
+/// Unescapes the terminated key in `key[start..]` in place.
 fn unescape(key: &mut Vec<u8>, start: usize) -> Option<()> {
     if key.len() <= start || key.pop() != Some(END) {
         return None;
@@ -337,13 +338,13 @@ impl EntryRange {
         }
     }
 
-    /// The range as the store takes it.
+    /// Returns the bounds for a scan.
     pub fn bounds(&self) -> (Bound<&[u8]>, Bound<&[u8]>) {
         bounds(&self.start, self.end.as_deref())
     }
 }
 
-/// The range from a position up to another.
+/// Returns the bounds of a half-open range.
 pub fn bounds<'a>(start: &'a [u8], end: Option<&'a [u8]>) -> (Bound<&'a [u8]>, Bound<&'a [u8]>) {
     (
         Bound::Included(start),

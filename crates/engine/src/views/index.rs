@@ -1,4 +1,4 @@
-//! The views of an open database, and their tables.
+//! The in-memory state of an open view, and the ids of its tables.
 
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64};
 
@@ -23,7 +23,7 @@ use crate::views::single_flight::SingleFlight;
 use crate::views::snapshot::PinnedSnapshot;
 use crate::views::unreadable::SkippedDocuments;
 
-/// How many times an index may be renewed while a snapshot is read.
+/// The number of table generations that old snapshots can still resolve.
 const GENERATIONS_MAX: usize = 64;
 
 /// The index of one view.
@@ -33,9 +33,9 @@ pub struct ViewIndex {
     pub policy: ViewUpdatePolicy,
     pub layout: Layout,
     pub kind: ViewKind,
-    /// The table of the documents, for strict views. A lazy view of a replica may be older than that table.
+    /// The document table; valid only for eager views. A replica may open a lazy view before that table exists.
     pub(super) documents: TableId,
-    /// What is done to new values.
+    /// The compression of new values.
     pub compression: Option<Compression>,
     /// The key that its collection is to be encrypted with.
     pub encryption_key: KeyId,
@@ -43,25 +43,25 @@ pub struct ViewIndex {
     pub(super) states: TableId,
     /// The key of its state.
     pub(super) state_key: Vec<u8>,
-    /// None in a read-only storage whose index is not the one this schema wants.
+    /// `None` if the stored index does not match the schema, and this node cannot migrate it.
     tables: Option<Tables>,
-    /// Those that took their places since, the newest last.
+    /// The tables of later rebuilds, newest last.
     rebuilt: Latch<Vec<Tables>>,
-    /// The sequence after the last one at which the index is known to have been current, or 0.
+    /// One more than the last log index at which the view was current, or 0.
     pub(super) current_before: AtomicU64,
-    /// Whatever writes the entries of the view outside of transactions, and its summary.
+    /// Serializes all writers of the reduce tree, and of entries outside of transactions.
     pub(super) updates: SingleFlight,
     /// The last consistent snapshot of a lazy view.
     pub(super) last: PinnedSnapshot,
-    /// Set while a run waits for a background thread.
+    /// Set while a background refresh is queued.
     pub(super) is_queued: AtomicBool,
-    /// How often it still [follows](Self::follow_if_used) changes without a query.
+    /// The number of background catch-ups left until the next query.
     pub(super) follows_left: AtomicU8,
-    /// Set once every document is in a strict view.
+    /// Set once an eager view is built.
     pub(super) complete: AtomicBool,
     /// Set once the entries are known to come from the map function of this program.
     pub(super) is_map_checked: AtomicBool,
-    /// At how many changes of the database it is worth to count those that a lazy view has to look at.
+    /// The change count at which the backlog of a lazy view is counted next.
     pub(super) count_changes_at: AtomicU64,
     pub(super) skipped: SkippedDocuments,
     pub(super) reduce_state: ReduceState,
@@ -75,9 +75,9 @@ pub struct Tables {
     pub emitted: TableId,
     /// The documents that could not be read.
     pub skipped: TableId,
-    /// Partial reductions of the entries; always derived.
+    /// The reduce tree; always node-local.
     pub reduce_tree: TableId,
-    /// The entries that changed since the summary took them in; always derived.
+    /// The entries that changed since the last update of the reduce tree; always node-local.
     pub dirty_log: TableId,
 }
 
@@ -92,7 +92,7 @@ impl Tables {
         ]
     }
 
-    /// Makes the tables of a lazy view whose index is begun anew.
+    /// Creates the tables for the rebuild of a lazy view.
     pub fn create(plan: &mut Plan<'_>, view: &ViewName, state: &State) -> Result<Self, Error> {
         let mut create = |kind: TableRole| plan.table(&kind.name(view, state), kind.scope(state));
         Ok(Self {
@@ -159,12 +159,12 @@ impl ViewIndex {
         }
     }
 
-    /// Reads the state from the table of lazy or of strict views.
+    /// Reads the stored state.
     pub fn state(&self, reader: &impl Read) -> Result<Option<State>, Error> {
         State::read(reader, self.states, &self.state_key)
     }
 
-    /// The entries that changed.
+    /// Returns the dirty log of the reduce tree.
     pub(super) fn dirty_log(&self) -> Result<DirtyLog, Error> {
         Ok(DirtyLog {
             tables: self.tables()?,
@@ -176,7 +176,7 @@ impl ViewIndex {
         Error::damaged(format!("an entry of view `{}`", self.name))
     }
 
-    /// What is wrong where `document` has a key that `holder` has.
+    /// Returns the error for a `document` that emits a unique key of `holder`.
     pub(super) fn unique_violation(
         &self,
         reader: &impl Read,
@@ -196,7 +196,7 @@ impl ViewIndex {
         })
     }
 
-    /// The tables of now. Those of a lazy view stay the same only in a [run](super::runs).
+    /// Returns the current tables. For a lazy view they are stable only within a [flight](super::single_flight).
     pub fn tables(&self) -> Result<Tables, Error> {
         let first = self.tables.ok_or(Error::Store(store::Error::ReadOnly))?;
         if self.policy.is_eager() {
@@ -205,7 +205,7 @@ impl ViewIndex {
         Ok(self.rebuilt.lock().last().copied().unwrap_or(first))
     }
 
-    /// The tables of a moment: the oldest that are there. The next ones are made beside them.
+    /// Returns the oldest generation of tables that exists. A newer one is still being built.
     pub(super) fn tables_where(&self, is_there: impl Fn(TableId) -> bool) -> Result<Tables, Error> {
         let first = self.tables.ok_or(Error::Store(store::Error::ReadOnly))?;
         if self.policy.is_eager() || is_there(first.entries) {
@@ -220,7 +220,7 @@ impl ViewIndex {
         self.tables_where(|table| snapshot.has_table(table))
     }
 
-    /// Has `tables` take the place of those of now as soon as these are dropped, which `replace` does.
+    /// Registers the next generation of tables. It takes effect when `replace` drops the current one.
     pub(super) fn swap_tables(
         &self,
         tables: Tables,

@@ -1,4 +1,4 @@
-//! Mapping documents: what each emits, encoded and sorted by key.
+//! The map step: calls of a view's map function, in parallel for batches.
 
 use std::thread;
 
@@ -15,13 +15,13 @@ use crate::user_code;
 use crate::views::ViewIndex;
 use crate::views::entry::Layout;
 
-/// Up to this length, a key has its place whatever is in it, and however long the id of its document is.
+/// A key up to this length fits, whatever its escaping and document id.
 const LONG_KEY_BYTES: usize = KEY_BYTES_MAX / 4;
 
 /// Below this many documents per thread, another thread does not pay.
 const DOCUMENTS_PER_THREAD_MIN: usize = 512;
 
-/// What a document emits: encoded keys and values, ascending. Values of one key are in the order of emission.
+/// The mappings of one document, sorted by encoded key. Values of one key are in emission order.
 #[derive(Debug, Default)]
 pub struct Emissions {
     mappings: Vec<map::Serialized>,
@@ -44,7 +44,7 @@ impl Emissions {
         }
     }
 
-    /// Why this has no place in an index, if so.
+    /// Returns a message if a key is too long to be indexed.
     pub fn excess(&self, layout: Layout, id: &DocumentId) -> Option<String> {
         let is_too_long = |key: &&[u8]| {
             key.len() > LONG_KEY_BYTES && layout.entry_key(key, id).len() > KEY_BYTES_MAX
@@ -61,7 +61,7 @@ impl Emissions {
         Some((*revision, reason))
     }
 
-    /// Whether it is [stored](super::emitted) what the document emitted.
+    /// Whether the document needs a row in the [reverse index](super::emitted).
     pub const fn has_row(&self) -> bool {
         !self.mappings.is_empty() || self.unreadable.is_some()
     }
@@ -70,7 +70,7 @@ impl Emissions {
         self.mappings.iter()
     }
 
-    /// The mappings of each key: what one entry holds.
+    /// Returns the mappings grouped by key, one group for each entry.
     pub fn entries(&self) -> impl Iterator<Item = &[map::Serialized]> {
         self.mappings
             .chunk_by(|one, next| one.key[..] == next.key[..])
@@ -123,9 +123,8 @@ pub fn map_all(
     Ok(shares.into_iter().flatten().collect())
 }
 
-/// Maps all of `documents`, on up to `threads` threads, each of which adds what its share of them
-/// emits to something of its own. Returns these in the order of the documents. They are borrowed, because freeing them on other
-/// threads would contend for the allocator.
+/// Maps `documents` on up to `threads` threads, each with its own accumulator. Returns the accumulators in document
+/// order. The documents are borrowed, because freeing them on other threads would contend for the allocator.
 pub fn map_shares<T: Default + Send>(
     view: &dyn view::Serialized,
     index: &ViewIndex,
@@ -183,7 +182,7 @@ fn map_changed(
             let emissions = map(view, &index.name, &document)
                 .inspect_err(|_| index.counters.add_error())
                 .or_else(|error| index.skipped.skip(view, &document, error))?;
-            // One document must not keep all others from being found.
+            // One document must not block the indexing of all others.
             let emissions = match emissions.excess(index.layout, &document.header.id) {
                 Some(reason) => {
                     index.counters.add_error();

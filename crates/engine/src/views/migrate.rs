@@ -1,11 +1,10 @@
-//! The tables of views, and their update to a schema.
+//! The names of view tables, and their migration to a schema.
 //!
-//! The tables of a strict view are replicated, and so is its state. Those of a lazy view, and what
-//! helps to reduce any, belong to the node: each node brings its own in line.
+//! An eager view's entries and state are replicated. Lazy views and all reduce trees are node-local, and each node
+//! migrates its own.
 //!
-//! An index is *begun anew*, in tables of the next generation, when its view has another version or
-//! policy than its state, or other keys, or documents of another version, than are described beside it. The tables of a generation come and go with the state that names it, in
-//! one write set.
+//! A view restarts in a new *generation* of tables when its version, policy, key type or document version changes. One
+//! write set switches the state and the tables.
 
 use std::collections::HashSet;
 
@@ -21,7 +20,7 @@ use crate::tables::{has_rows, scan, table_name};
 use crate::views::state::EntryFormat;
 use crate::views::{EAGER_VIEWS_TABLE, LAZY_VIEWS_TABLE, State};
 
-/// What a table of a view holds.
+/// The role of one of a view's five tables.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum TableRole {
     Entries,
@@ -50,7 +49,7 @@ impl TableRole {
         }
     }
 
-    /// The name of the table. Lazy and strict generations of a view are counted apart.
+    /// Returns the table name. Lazy and eager generations are numbered separately.
     pub fn name(self, view: &ViewName, state: &State) -> String {
         let (prefix, generation) = (self.prefix(), state.generation);
         let lazy = if state.policy.is_eager() { "" } else { "/lazy" };
@@ -74,13 +73,13 @@ pub fn is_view_table(name: &str) -> bool {
         .any(|kind| name.starts_with(kind.prefix()))
 }
 
-/// What a schema says of a view. Its functions run before anything is planned.
+/// A view as the schema defines it. It is collected before planning, because that calls user code.
 pub struct ViewDefinition {
     name: ViewName,
     version: u64,
     policy: ViewUpdatePolicy,
     description: Description,
-    /// Whether its entries stay when the documents get a new version. Other nodes would not notice that a strict view is compared.
+    /// Whether a new document version updates the entries in place. Followers would not notice that for an eager view.
     is_compared: bool,
 }
 
@@ -105,7 +104,7 @@ impl ViewDefinition {
         self.policy.is_eager()
     }
 
-    /// The state of the index as it is to be: that which is stored, or one without entries.
+    /// Returns the stored state if it matches the definition, and otherwise the state of a rebuild.
     fn state(
         &self,
         plan: &Plan<'_>,
@@ -162,8 +161,7 @@ impl ViewDefinition {
     }
 }
 
-/// Brings the tables of one scope, and the states in it, in line with the views that are wanted.
-/// Those of views that are no more are dropped.
+/// Migrates the tables and states of one scope to `views`, and drops those of all other views.
 pub fn update(plan: &mut Plan<'_>, views: &[ViewDefinition], scope: Scope) -> Result<(), Error> {
     let eager = plan.find_table(EAGER_VIEWS_TABLE, Scope::Replicated);
     let states = match scope {

@@ -1,15 +1,11 @@
-//! Views: entries next to the documents they come from.
+//! Map/reduce views: secondary indexes that user functions define.
 //!
-//! A view has two tables: its *entries* in key order ([`entry`]), and for each document the keys
-//! it *emitted* ([`emitted`]), so that an update needs no scan. Strict (eager and unique) views
-//! are written by the transaction that changes a document; lazy ones follow the change index of
-//! their collection when they are queried ([`update`]).
+//! A view stores its *entries* in key order ([`entry`]), and a reverse index from each document to its keys
+//! ([`emitted`]). Transactions write [`eager`] and unique views. A lazy view follows the change log when it is queried
+//! ([`update`]).
 //!
-//! Documents that cannot be read are left out ([`unreadable`]) and listed ([`left_out`]), and make queries fail ([`incomplete`]).
-//! A [`sample`] of the documents shows whether the map function has changed.
-//!
-//! A view that is reduced has a *summary* of its entries besides ([`summary`]), and a table of the
-//! entries *touched* since the summary took them in.
+//! An [`unreadable`] document is listed as [`skipped`], and makes queries fail. A [`sample`] of documents reveals a
+//! changed map function. A view that is reduced also has a [`reduce_tree`].
 
 mod build;
 mod eager;

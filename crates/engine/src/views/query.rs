@@ -1,4 +1,4 @@
-//! Answering queries from one index.
+//! View queries: key selection, paging, and the revisions of mappings.
 
 use std::collections::VecDeque;
 use std::mem;
@@ -24,10 +24,10 @@ use crate::views::entry::{EntryRange, Layout};
 use crate::views::reduce::Reduction;
 use crate::views::revisions::fill;
 
-/// How many change records are searched for each mapping, where the view cannot be run.
+/// The most changes that are searched for one mapping when the map function is unavailable.
 const SEARCHED_CHANGES_MAX: usize = 4_096;
 
-/// The entries that a query selects. What was read is taken out of it.
+/// The cursor of a view query: the entries that remain to be read.
 #[derive(Debug)]
 pub struct Query {
     entries: TableId,
@@ -35,14 +35,14 @@ pub struct Query {
     ranges: VecDeque<EntryRange>,
     order: Sort,
     limit: usize,
-    /// Whether each range begins with its one entry, if that is there.
+    /// Whether each range is a point lookup of its start key.
     is_of_single_entries: bool,
-    /// The key of an entry that the query begins with, and how many of its mappings are passed.
+    /// The entry at which a continued query resumes, and the number of its mappings to skip.
     passed: Option<(Vec<u8>, u32)>,
 }
 
 impl Query {
-    /// Leaves out the entries before one with this key, in the order in which they are read, and its first `taken` mappings.
+    /// Resumes at `entry`, after its first `taken` mappings.
     fn begin_after(&mut self, entry: Vec<u8>, taken: u32) {
         match self.order {
             Sort::Ascending => self.ranges.retain_mut(|range| {
@@ -54,7 +54,7 @@ impl Query {
                 has_more && !self.is_of_single_entries
             }),
             Sort::Descending => {
-                let end = [&entry[..], &[0]].concat(); // The first key behind it.
+                let end = [&entry[..], &[0]].concat(); // The smallest greater key.
                 self.ranges.retain_mut(|range| {
                     if range.end.as_ref().is_none_or(|other| *other > end) {
                         range.end = Some(end.clone());
@@ -66,7 +66,7 @@ impl Query {
         self.passed = Some((entry, taken));
     }
 
-    /// Takes out the first `count` mappings; `next` is the key of the entry that follows them, in the first range.
+    /// Advances past `count` mappings, to the entry `next` in the first range.
     fn pass(&mut self, count: usize, mut next: Vec<u8>) {
         self.limit -= count;
         let Some(range) = self.ranges.front_mut() else {
@@ -74,7 +74,7 @@ impl Query {
         };
         match self.order {
             Sort::Descending if !self.is_of_single_entries => {
-                next.push(0); // The first key behind it.
+                next.push(0); // The smallest greater key.
                 range.end = Some(next);
             }
             _ => range.start = next,
@@ -118,8 +118,7 @@ impl ViewIndex {
         Ok(selected)
     }
 
-    /// Returns the next mappings of a query, as many as there is room for. `measure` returns how much room one
-    /// needs beside its own, or nothing if it is left out.
+    /// Returns the next page of mappings. `measure` returns the extra bytes that a mapping needs, or `None` to omit it.
     pub fn mappings(
         &self,
         index: &Snapshot,
@@ -157,7 +156,7 @@ impl ViewIndex {
         Ok(found)
     }
 
-    /// Returns the next mappings of a query without documents, as many as there is room for.
+    /// Returns the next page of mappings, with the revisions of their sources.
     pub fn mappings_with_revisions(
         &self,
         context: &Context,
@@ -188,7 +187,7 @@ impl ViewIndex {
         })
     }
 
-    /// Whether a document still emits a mapping of an index that is behind.
+    /// Whether a document still emits a mapping of a stale index.
     pub fn still_emits(
         &self,
         context: &Context,
@@ -239,8 +238,7 @@ impl ViewIndex {
         Ok(!has_changed)
     }
 
-    /// Returns the reduced value of all mappings that match. O(log n) in the number of mappings, after
-    /// what changed since was taken in.
+    /// Returns the reduction of all matching mappings. O(log n) once the reduce tree is current.
     pub fn reduce(
         self: &Arc<Self>,
         context: &Arc<Context>,
@@ -250,8 +248,8 @@ impl ViewIndex {
             .answer(query.into(), &|reader| reader.reduce(query.key.as_ref()))
     }
 
-    /// Returns the reduced value of each key that matches, in the order of the query. Reads what it returns, and
-    /// the mappings of keys that have few.
+    /// Returns the reduction of each matching key, in query order. Reads one node for a heavy key, and the entries of a
+    /// light one.
     pub fn reduce_grouped(
         self: &Arc<Self>,
         context: &Arc<Context>,
@@ -263,7 +261,7 @@ impl ViewIndex {
         })
     }
 
-    /// Returns the ids of the documents of a query's mappings, in the order of these.
+    /// Returns the source id of each mapping, in query order.
     pub fn sources(&self, index: &Snapshot, mut query: Query) -> Result<Vec<DocumentId>, Error> {
         let (mut ids, limit) = (Vec::new(), query.limit);
         self.visit(index, &mut query, |mapping| {
@@ -276,7 +274,7 @@ impl ViewIndex {
         Ok(ids)
     }
 
-    /// Calls `each` with the mappings of a query, until it breaks: then the range that it is in is the first one left.
+    /// Calls `each` with the mappings until it breaks. Finished ranges are removed from the query.
     fn visit(
         &self,
         index: &Snapshot,
@@ -321,7 +319,7 @@ impl ViewIndex {
     }
 }
 
-/// How many bytes a mapping takes.
+/// Returns the size of a mapping in bytes.
 fn length(mapping: &Serialized) -> usize {
     mapping.key.len() + mapping.value.len() + mapping.source.id.len() + REVISION_BYTES
 }

@@ -1,9 +1,7 @@
-//! Building the index of a lazy view anew, beside the one that there is.
+//! The shadow rebuild of a lazy view.
 //!
-//! It is built in tables of the next generation, which take the place of the present ones in one write set, with
-//! the state. Until then queries that want no update find the old index, also in snapshots that they hold longer.
-//! What a crash leaves of one that is not finished, or the end of the storage, is removed when the database is
-//! opened, and the view begins again.
+//! The new index is built in the next generation of tables, and one write set swaps them in. Until then, stale reads
+//! use the old index. An interrupted rebuild is dropped at the next opening, and starts again.
 
 use bonsaidb_store::{Plan, Snapshot};
 
@@ -17,16 +15,14 @@ use crate::views::state::EntryFormat;
 use crate::views::update::Indexer;
 
 impl Indexer<'_> {
-    /// Whether an index that is begun anew is built beside the present one, and not in its tables: they are
-    /// not empty, and there are or were many documents.
+    /// Whether to rebuild in new tables: the index is not empty, and has or had many documents.
     pub(super) fn needs_shadow_build(&self, snapshot: &Snapshot) -> Result<bool, Error> {
         Ok(has_emitted_from(snapshot, self.index.tables()?, &[])?
             && !(has_at_most(snapshot, self.collection.documents, IMPORTED_MIN)?
                 && has_at_most(snapshot, self.index.tables()?.emitted, IMPORTED_MIN)?))
     }
 
-    /// Builds the index anew, for a view whose `state` begins with the first document. Where the disk has no room
-    /// for both, everything stays as it is.
+    /// Rebuilds the index from a restarted `state`. Changes nothing if the disk cannot hold both generations.
     pub fn rebuild(&mut self, mut state: State) -> Result<(), Error> {
         let (index, store) = (self.index, &self.context.store);
         let before = index.tables()?;
@@ -91,7 +87,7 @@ mod tests {
     use crate::sync::lock;
     use crate::testing::{TestDatabase, all};
 
-    /// More than a view takes in at once.
+    /// More than one batch.
     const NOTES: u64 = 10_000;
 
     #[derive(Clone, Debug, Serialize, Deserialize, Collection)]
@@ -102,7 +98,7 @@ mod tests {
     #[view(collection = Note, key = u64, value = u64, name = "notes")]
     struct Notes;
 
-    /// What is asked, once, while a note is mapped.
+    /// A query that runs once, within the map function.
     static MEANWHILE: Mutex<Option<Box<dyn FnOnce() + Send>>> = Mutex::new(None);
     /// The content of a note that cannot be mapped.
     static REFUSED: AtomicU64 = AtomicU64::new(u64::MAX);
@@ -143,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn an_index_is_as_it_was_until_another_one_takes_its_place() {
+    fn stale_reads_use_the_old_index_during_a_rebuild() {
         let db = TestDatabase::open::<Note>();
         overwrite(&db, 0);
         check(&db, AccessPolicy::UpdateBefore, 0);

@@ -1,8 +1,7 @@
-//! Reducing: from the summary of the entries, after that has taken in what was touched.
+//! Reduce queries, which update the reduce tree and then read it.
 //!
-//! A lazy view's index and summary are brought up to date by the same run. A strict view's entries
-//! go on changing meanwhile, so its answer is taken from the plan that takes in what was touched:
-//! there, nothing comes in between.
+//! A lazy view updates its entries and its tree in one flight. An eager view's entries keep changing, so its result is
+//! read within the plan that updates the tree.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -17,10 +16,10 @@ use crate::views::ReadOptions;
 use crate::views::reduce_tree::{Reader, RereduceChecks, TreeMaintainer};
 use crate::views::{Reads, ViewIndex};
 
-/// What came of a plan that is thrown away.
+/// The outcome of a plan that is always aborted.
 enum DryRun<T> {
     Answered(Result<T, Error>),
-    /// It would have taken too long.
+    /// The tree is too far behind.
     Unanswered,
     Failed(Error),
 }
@@ -31,19 +30,19 @@ impl<T> From<store::Error> for DryRun<T> {
     }
 }
 
-/// Answers a query from a summary.
+/// A query on a reduce tree.
 type Answer<'a, T> = dyn Fn(&Reader<'_>) -> Result<T, Error> + 'a;
 
 /// The in-memory state of the reduce tree of a view.
 #[derive(Debug, Default)]
 pub(super) struct ReduceState {
-    /// Set once it was said that reduced values are too long to be stored.
+    /// Set after the warning that reduced values are too long to store.
     warned_of_long_results: AtomicBool,
-    /// The same for the summary and the reduce function.
+    /// Set once the tree is known to come from this program's reduce function.
     is_reduce_checked: AtomicBool,
-    /// When the reduce function was tried.
+    /// The schedule of rereduce checks.
     checks: RereduceChecks,
-    /// About how many entries were noted as touched since they were counted last.
+    /// The approximate number of dirty log rows added since the last count.
     pub dirty_count: AtomicU64,
 }
 
@@ -67,7 +66,7 @@ impl<'a> Reduction<'a> {
         Self { index, context }
     }
 
-    /// Answers from the summary. At its first use after opening, a summary that another reduce function has made is discarded.
+    /// Runs a query on the tree. The first one after opening discards a tree that another reduce function built.
     pub fn answer<T>(&self, options: ReadOptions, answer: &Answer<'_, T>) -> Result<T, Error> {
         let checked = |reader: &Reader<'_>| {
             if reader.has_reduce_tree()
@@ -91,7 +90,7 @@ impl<'a> Reduction<'a> {
             if let Some(answered) = self.answer_from_reduce_tree(options, &checked)? {
                 return Ok(answered);
             }
-            tracing::info!(view = %self.index.name, "the reduce function answers something else than is stored: all is reduced again");
+            tracing::info!(view = %self.index.name, "the reduce function has changed: rebuilding the reduce tree");
             user_code::may_wait_for(&self.index.name)?;
             let _flight = self.index.updates.begin();
             maintainer(self.index, self.context)?
@@ -133,8 +132,7 @@ impl<'a> Reduction<'a> {
         )
     }
 
-    /// Takes in what was touched, and answers from the plan that does so. Returns nothing where that
-    /// cannot be done, or would take too long.
+    /// Updates the tree, and runs the query within that plan. Returns `None` if that is impossible or too slow.
     fn answer_from_plan<T>(
         &self,
         policy: AccessPolicy,
@@ -148,7 +146,7 @@ impl<'a> Reduction<'a> {
             return apply_dirty(self.context, maintainer, answer).map(Some);
         }
         if matches!(policy, AccessPolicy::UpdateBefore) {
-            return Ok(None); // The view was refreshed, and yet has no summary: it cannot be stored.
+            return Ok(None); // The refresh left no tree, so none can be stored.
         }
         match self.index.updates.try_begin() {
             Some(_flight) => {
@@ -158,7 +156,7 @@ impl<'a> Reduction<'a> {
         }
     }
 
-    /// Answers from a plan that takes in what was touched and is thrown away, if that is not too much.
+    /// Updates the tree in a plan that is then aborted, if one step suffices.
     fn answer_from_dry_run<T>(
         &self,
         maintainer: &TreeMaintainer<'_>,
@@ -202,7 +200,7 @@ pub(super) fn maintainer<'a>(
     ))
 }
 
-/// Brings the summary up to date and answers from the plan that does the last of it.
+/// Brings the reduce tree up to date, and runs the query within the last step's plan.
 pub(super) fn apply_dirty<T>(
     context: &Context,
     maintainer: &TreeMaintainer<'_>,
@@ -217,7 +215,7 @@ pub(super) fn apply_dirty<T>(
                 return Ok(None);
             }
             let reader = maintainer.reader(plan)?;
-            // The answer may fail; what was taken in is right nevertheless.
+            // Commit the update even if the query fails.
             Ok::<_, Error>(reader.map(|reader| answer(&reader)))
         })?;
         if let Some(answered) = answered {
@@ -226,7 +224,7 @@ pub(super) fn apply_dirty<T>(
     }
 }
 
-/// Has transactions note what they touch in a strict view, before its summary is begun.
+/// Enables the dirty log of an eager view, before its tree is built.
 fn begin_tracking(context: &Context, maintainer: &TreeMaintainer<'_>) -> Result<(), Error> {
     let snapshot = context.store.snapshot()?;
     if maintainer.has_mark(&snapshot)? {

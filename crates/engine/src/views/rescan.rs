@@ -1,8 +1,7 @@
-//! Rescans: a lazy view looks at all documents again, instead of at those that changed.
+//! The choice between following the change log and rescanning all documents, for a lazy view.
 //!
-//! It does so when that costs less, and when it is so far behind that its change records are not
-//! kept for it. The index stays as it is until another one is built beside it ([`renew`](super::renew)). So
-//! queries that want no update find the old index, and never a part of one.
+//! A view rescans when that is cheaper, or when it is so far behind that the log is not retained for it. Stale reads
+//! use the old index until the [rebuild](super::rebuild) replaces it.
 
 use std::sync::atomic::Ordering;
 
@@ -15,15 +14,14 @@ use crate::documents::changes::{self, ChangePosition};
 use crate::tables::has_at_most;
 use crate::views::{State, ViewIndex};
 
-/// How many documents are indexed anew in the time in which one that changed is replaced: random changes of
-/// the index go through the log and a memtable. The rows of the old index are removed later, which takes time,
-/// too.
+/// The cost of one incremental update, in rebuilt documents. Updates are random writes through the WAL and a memtable;
+/// a rebuild also has to free the old rows.
 const REBUILDS_PER_CHANGE: usize = 10;
-/// Up to this many change records are kept for a view, however few documents there are.
+/// The number of changes that are retained for a view even in a small collection.
 const CHANGES_KEPT_MIN: usize = 16_384;
 
-/// Returns the first change that has to be kept for this lazy view, if it needs any. Those of
-/// a view that has to look at as many as there are documents are given up.
+/// Returns the first change that a lazy view needs. Schedules a rescan instead if its backlog is as large as the
+/// collection.
 pub fn first_change_needed(
     index: &ViewIndex,
     context: &Context,
@@ -39,7 +37,7 @@ pub fn first_change_needed(
     Ok(state.map(|state| state.cursor.next_change))
 }
 
-/// Has the view look at all documents next, unless it is being brought up to date. Returns the state.
+/// Restarts the cursor, unless an update is running. Returns the state.
 fn schedule_rescan(index: &ViewIndex, context: &Context) -> Result<Option<State>, Error> {
     let flight = index.updates.try_begin();
     let snapshot = context.store.snapshot()?;
@@ -65,20 +63,20 @@ fn is_far_behind(
     state: &State,
 ) -> Result<bool, Error> {
     if state.cursor.scan_from.as_ref().is_some_and(Vec::is_empty) {
-        return Ok(true); // It is going to look at all documents anyway.
+        return Ok(true); // A full scan is due anyway.
     }
     let change_count = context.change_count();
     if change_count < index.count_changes_at.load(Ordering::Relaxed) {
         return Ok(false);
     }
     let changes = changes::count(snapshot, collection.changes, state.cursor.next_change)?;
-    // Counted again when there may be half as many more, counting costs little for each change.
+    // Counting again after 50 % growth has a constant amortized cost.
     let next = change_count.saturating_add(changes as u64 / 2);
     index.count_changes_at.store(next, Ordering::Relaxed);
     Ok(changes >= CHANGES_KEPT_MIN && has_at_most(snapshot, collection.documents, changes)?)
 }
 
-/// Whether it costs less to index all documents than to follow the changes that `state` has not looked at.
+/// Whether a rebuild is cheaper than applying the backlog of `state`.
 pub(super) fn is_rebuild_cheaper(
     snapshot: &Snapshot,
     collection: &Collection,
@@ -136,7 +134,7 @@ mod tests {
         changes::count(&snapshot, collection.changes, ChangePosition::default()).unwrap()
     }
 
-    /// A lazy view that was not queried kept the records of all changes since it was, for ever.
+    /// Regression: an unqueried lazy view retained the change log forever.
     #[test]
     fn a_view_that_is_far_behind_keeps_no_changes_and_looks_at_all_documents() {
         let db = TestDatabase::open::<Note>();
@@ -150,7 +148,7 @@ mod tests {
         }
         db.housekeeper.trimmer.trim().unwrap();
         assert_eq!(changes_kept(&db), 0);
-        // The index is as it was, and whole.
+        // The old index is still complete.
         assert_eq!(db.keys(&Notes, AccessPolicy::NoUpdate), [0; 1_000]);
         db.push([Note(41)]);
         let mut expected = vec![40; 990];
@@ -169,7 +167,7 @@ mod tests {
         }
         let found = db.keys(&Notes, AccessPolicy::UpdateBefore);
         assert_eq!(found.len(), CHANGES_KEPT_MIN / 2 * 5);
-        // Of the documents that are gone there are more than fit a batch.
+        // More documents are deleted than fit in a batch.
         db.access()
             .delete_selected(all(&Notes, AccessPolicy::UpdateBefore))
             .unwrap();
@@ -180,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn whenever_changes_are_given_up_the_view_is_right() {
+    fn a_rescan_at_any_point_gives_correct_results() {
         let db = TestDatabase::open::<Note>();
         let view = Arc::clone(db.view(&Notes.view_name()).unwrap());
         let mut random = Random::new(1);

@@ -16,16 +16,16 @@ use crate::views::state::EntryFormat;
 use crate::views::update::Indexer;
 use crate::views::{State, StoredView};
 
-/// How many documents are taken from each end of the collection.
+/// The number of documents sampled at each end of the collection.
 const AT_EACH_END: usize = 64;
-/// How many are taken at even distances between the ends.
+/// The number of evenly spaced samples between the ends.
 const SPREAD: u128 = 32;
-/// How many keys contribute their first document, so that a rare variant of an enum is among them.
+/// The number of view keys whose first document is sampled, to catch rare enum variants.
 const KEYS: usize = 32;
 
 impl Indexer<'_> {
-    /// Compares the index with the map function, once after opening. If they differ, it has the view scan all documents again, and
-    /// returns true.
+    /// Compares the index with the map function, once after opening. Schedules a rescan and returns true if they
+    /// differ.
     pub fn rescan_if_stale(&self) -> Result<bool, Error> {
         let (index, context) = (self.index, self.context);
         let is_follower = index.policy.is_eager() && context.is_follower();
@@ -65,7 +65,7 @@ impl Indexer<'_> {
             stored.map_differs(snapshot, self.view, &ids)
         };
         match compare() {
-            // Whoever reads the damaged part gets the error.
+            // A query that reads the damaged rows reports them.
             Err(error) if error.is_damaged_value() || error.is_damaged_page() => Ok(false),
             differs => differs,
         }

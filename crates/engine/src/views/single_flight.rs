@@ -1,8 +1,6 @@
-//! Runs: work on the index of one view that one thread does, and for which others wait. What it comes
-//! to serves them all.
+//! Single-flight updates of a view: one thread updates the index, and concurrent queries share its result.
 //!
-//! A run calls code of users, so no lock is held in it. Those who wait for a run need what it does:
-//! without it, they would call the same code themselves.
+//! A *flight* calls user code, so it holds no latch. Its waiters would otherwise call the same code themselves.
 
 use std::sync::{Arc, Condvar};
 
@@ -10,7 +8,7 @@ use crate::Error;
 use crate::sync::{Latch, LatchGuard};
 use crate::views::ViewSnapshot;
 
-/// The runs of one view, one at a time.
+/// The exclusive right to update one view.
 #[derive(Debug, Default)]
 pub(super) struct SingleFlight {
     state: Latch<State>,
@@ -21,13 +19,13 @@ pub(super) struct SingleFlight {
 struct State {
     is_running: bool,
     waiting: usize,
-    /// How many runs have finished.
+    /// The number of finished flights.
     count: u64,
-    /// What the last run came to, kept while others wait for it.
+    /// The result of the last flight, while it has waiters.
     outcome: Option<Result<ViewSnapshot, Arc<Error>>>,
 }
 
-/// A run, which ends when this is dropped.
+/// The guard of a flight, which ends on drop.
 #[derive(Debug)]
 pub struct FlightGuard<'a> {
     updates: &'a SingleFlight,
@@ -35,7 +33,7 @@ pub struct FlightGuard<'a> {
 }
 
 impl SingleFlight {
-    /// Does `work`, or waits for the run of another thread and takes what that came to, if it serves.
+    /// Runs `work`, or waits for the current flight and shares its result if `serves` accepts it.
     pub fn share(
         &self,
         serves: impl Fn(&ViewSnapshot) -> bool,
@@ -54,13 +52,13 @@ impl SingleFlight {
             state.waiting -= 1;
             let outcome = state.outcome.clone();
             if state.waiting == 0 {
-                state.outcome = None; // Its snapshots hold space.
+                state.outcome = None; // Its snapshots pin space.
             }
             drop(state);
             match outcome {
                 Some(Ok(snapshot)) if serves(&snapshot) => return Ok(snapshot),
                 Some(Err(error)) => return Err(Error::Job(error)),
-                _ => {} // Too old, or something else.
+                _ => {} // The result is too old, or the flight did other work.
             }
         };
         let outcome = work().map_err(Arc::new);
@@ -68,7 +66,7 @@ impl SingleFlight {
         outcome.map_err(Error::Job)
     }
 
-    /// Begins a run, after that of another thread.
+    /// Starts a flight, after the current one.
     pub fn begin(&self) -> FlightGuard<'_> {
         let mut state = self.state.lock();
         while state.is_running {
@@ -77,7 +75,7 @@ impl SingleFlight {
         self.start(state)
     }
 
-    /// Begins a run, unless there is one.
+    /// Starts a flight, unless one is running.
     pub fn try_begin(&self) -> Option<FlightGuard<'_>> {
         let state = self.state.lock();
         (!state.is_running).then(|| self.start(state))

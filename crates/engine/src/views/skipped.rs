@@ -1,6 +1,7 @@
-//! The table of documents that an index leaves out, written together with that of what documents [emitted](super::emitted).
+//! The table of documents that a view skips because they are unreadable.
 //!
-//! One row per document: its revision, or one of zeros if that is damaged, then the reason. So what is left out is found without reading anything else.
+//! Document id -> its revision, or zeros if that is damaged, then the reason. A row is written together with the
+//! document's [emitted](super::emitted) row.
 
 use std::ops::ControlFlow;
 
@@ -27,7 +28,7 @@ pub(super) fn decode(view: &ViewName, row: &[u8]) -> Result<(Revision, String), 
     Ok((revision, String::from_utf8_lossy(reason).into_owned()))
 }
 
-/// Whether a document that was left out still has that revision, or is still damaged.
+/// Whether a skipped document still has that revision, or is still damaged.
 pub(super) fn is_unchanged(
     snapshot: &Snapshot,
     documents: TableId,
@@ -43,8 +44,7 @@ pub(super) fn is_unchanged(
 }
 
 impl StoredView {
-    /// Returns the documents that the index leaves out, with the reasons, in the order of their ids. Those that have changed
-    /// since are not among them, though a lazy view may not have looked at them yet.
+    /// Returns the skipped documents and the reasons, in id order. Omits documents that have changed since.
     pub fn left_out(&self, snapshot: &Snapshot) -> Result<Vec<(Header, String)>, Error> {
         let mut found = Vec::new();
         let skipped = TableRole::Skipped.name(&self.name, &self.state);

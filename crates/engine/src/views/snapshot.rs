@@ -1,13 +1,11 @@
-//! The state of a view that a query is answered from: a snapshot of the documents and one of the index.
+//! The choice of MVCC snapshots for a view query, by its access policy.
 //!
-//! The two are *consistent* if the index holds exactly what the documents emit. The last consistent
-//! snapshots of a lazy view are kept for queries that want documents and do not wait, since the
-//! documents of now may have changed since they were indexed.
+//! A view snapshot pairs documents with an index. It is *consistent* if the index holds exactly what the documents
+//! emit. A lazy view pins its last consistent one, for stale reads that also return documents.
 //!
-//! 1. Of two consistent view snapshots the newer one is kept.
-//! 2. It takes space: what was overwritten since cannot be used again. So it is released when more than
-//!    [`CHANGES_MAX`] documents were written or indexed since, after each checkpoint, when the file is compacted and when the
-//!    database is closed or deleted.
+//! 1. A newer consistent snapshot replaces an older one, never the reverse.
+//! 2. A pin keeps overwritten space from being reused. So it is released after
+//!    [`CHANGES_MAX`](crate::index::CHANGES_MAX) changes, and at each checkpoint, compaction, close and deletion.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -23,10 +21,10 @@ use crate::user_code;
 use crate::views::ViewIndex;
 use crate::views::reduce_tree::TreeMaintainer;
 
-/// How often an `#[index]` follows many changes after a query. For a longer bulk write, one rebuild is cheaper.
+/// The number of background catch-ups of an `#[index]` after a query. For a longer bulk write, one rebuild is cheaper.
 const FOLLOWS: u8 = 16;
 
-/// Documents and an index of them.
+/// A snapshot of documents, and one of their index.
 #[derive(Clone, Debug)]
 pub struct ViewSnapshot {
     pub documents: Snapshot,
@@ -35,7 +33,7 @@ pub struct ViewSnapshot {
     pub is_consistent: bool,
 }
 
-/// Which state of an index a query accepts.
+/// The staleness and incompleteness that a query accepts.
 #[derive(Clone, Copy, Debug)]
 pub struct ReadOptions {
     pub policy: AccessPolicy,
@@ -60,7 +58,7 @@ impl From<&ViewQuery> for ReadOptions {
     }
 }
 
-/// What a query reads.
+/// The data that a query reads.
 #[derive(Clone, Copy)]
 pub enum Reads<'a> {
     Mappings,
@@ -77,7 +75,7 @@ pub(super) struct PinnedSnapshot(Latch<State>);
 enum State {
     #[default]
     None,
-    /// With the number of changes when it was kept.
+    /// The snapshot, and the change count when it was pinned.
     Pinned(ViewSnapshot, u64),
     /// The database is closed.
     Closed,
@@ -91,7 +89,7 @@ impl PinnedSnapshot {
         }
     }
 
-    /// Keeps a view snapshot, unless a newer one is kept.
+    /// Pins a snapshot, unless a newer one is pinned.
     pub fn replace(&self, snapshot: &ViewSnapshot, context: &Context) {
         let mut state = self.0.lock();
         let is_newer = match &*state {
@@ -102,12 +100,12 @@ impl PinnedSnapshot {
         if is_newer {
             let kept = State::Pinned(snapshot.clone(), context.change_count());
             let before = std::mem::replace(&mut *state, kept);
-            drop(state); // The end of a snapshot may take a while.
+            drop(state); // Dropping a snapshot can be slow.
             drop(before);
         }
     }
 
-    /// Releases what was kept before so many changes.
+    /// Releases the snapshot if it was pinned before `change_count`.
     pub fn release_before(&self, change_count: u64) {
         let mut state = self.0.lock();
         if matches!(*state, State::Pinned(_, kept) if kept < change_count) {
@@ -124,7 +122,7 @@ impl PinnedSnapshot {
 }
 
 impl ViewIndex {
-    /// Answers a query from a snapshot as `options` want it: the one way to the index of a view.
+    /// Runs `answer` on a snapshot that satisfies `options`. Every view query passes through here.
     pub fn with_snapshot<T>(
         self: &Arc<Self>,
         context: &Arc<Context>,
@@ -180,8 +178,8 @@ impl ViewIndex {
         }
     }
 
-    /// Returns the state of now if it is consistent, otherwise the last one that was. Without either, a
-    /// query that updates the view afterwards does so first.
+    /// Returns the current snapshot if it is consistent, and otherwise the pinned one. Without either, `UpdateAfter`
+    /// refreshes first.
     fn last_consistent(
         &self,
         context: &Context,
@@ -195,7 +193,7 @@ impl ViewIndex {
         if let Some(last) = self.last.get() {
             return Ok(last);
         }
-        // Where nothing can be indexed, there is an answer all the same.
+        // If the refresh fails, the query still gets a stale result.
         if matches!(policy, AccessPolicy::UpdateAfter)
             && user_code::may_wait_for(&self.name).is_ok()
             && let Ok(refreshed) = self.refresh(context, None)
@@ -205,9 +203,9 @@ impl ViewIndex {
         Ok(now)
     }
 
-    /// Returns the state of now of a lazy view.
+    /// Returns the current snapshot of a lazy view.
     pub(super) fn now(&self, context: &Context) -> Result<ViewSnapshot, Error> {
-        // Known before the snapshot is taken: whatever made the index current is part of it.
+        // Loaded first, so that the snapshot contains the update that set it.
         let current_before = self.current_before.load(Ordering::Acquire);
         let snapshot = context.store.snapshot()?;
         let is_consistent = self.is_current(context, &snapshot, current_before)?;
@@ -244,7 +242,7 @@ impl ViewIndex {
 }
 
 impl ViewSnapshot {
-    /// Documents and index of one moment.
+    /// Uses one snapshot for both documents and index.
     pub fn of(snapshot: Snapshot, is_consistent: bool) -> Self {
         Self {
             documents: snapshot.clone(),
@@ -315,7 +313,7 @@ mod tests {
     }
 
     #[test]
-    fn the_snapshot_of_the_last_run_is_kept() {
+    fn the_snapshot_of_the_last_refresh_is_pinned() {
         let world = world();
         assert!(world.keeps());
         world.db.push([Note(1)]);
@@ -334,7 +332,7 @@ mod tests {
     }
 
     #[test]
-    fn a_kept_snapshot_is_released_when_much_has_changed_since() {
+    fn a_pinned_snapshot_is_released_when_much_has_changed_since() {
         let world = world();
         assert_eq!(world.ask(AccessPolicy::NoUpdate), 1);
         let mut written = 0;
@@ -344,7 +342,7 @@ mod tests {
             assert!(written <= CHANGES_MAX + 2_000);
         }
         assert!(written >= CHANGES_MAX);
-        // Without it, only what is as it was; from the next run on, everything.
+        // Without a pin, only unchanged documents are returned until the next refresh.
         assert_eq!(world.ask(AccessPolicy::NoUpdate), 1);
         assert!(!world.keeps());
         world.db.keys(&Notes, AccessPolicy::UpdateBefore);
@@ -352,7 +350,7 @@ mod tests {
     }
 
     #[test]
-    fn a_kept_snapshot_is_released_when_the_file_is_compacted() {
+    fn a_pinned_snapshot_is_released_when_the_file_is_compacted() {
         let world = world();
         assert_eq!(world.ask(AccessPolicy::NoUpdate), 1);
         world.db.housekeeper.compact().unwrap();
@@ -362,7 +360,7 @@ mod tests {
     }
 
     #[test]
-    fn a_kept_snapshot_is_released_with_its_database() {
+    fn a_pinned_snapshot_is_released_with_its_database() {
         let world = world();
         assert_eq!(world.ask(AccessPolicy::NoUpdate), 1);
         world.db.storage.delete_database("test").unwrap();
@@ -373,16 +371,16 @@ mod tests {
     }
 
     #[test]
-    fn a_kept_snapshot_is_released_when_the_storage_closes() {
+    fn a_pinned_snapshot_is_released_when_the_storage_closes() {
         let world = world();
         assert_eq!(world.ask(AccessPolicy::NoUpdate), 1);
         world.db.indexes.close();
         assert!(!world.keeps());
     }
 
-    /// When there was no thread for a run, no later query began another one.
+    /// Regression: after a queued refresh was dropped, no query queued another.
     #[test]
-    fn a_run_that_is_never_begun_is_not_waited_for() {
+    fn a_dropped_refresh_job_clears_the_queued_flag() {
         let world = world();
         world.db.options.jobs.stop();
         world.view.refresh_later(&world.db);
@@ -390,7 +388,7 @@ mod tests {
     }
 
     #[test]
-    fn a_state_from_before_a_run_is_not_taken_for_current() {
+    fn a_snapshot_from_before_a_refresh_is_not_current() {
         let world = world();
         let (context, view) = (&world.db, &world.view);
         assert!(view.now(context).unwrap().is_consistent);
@@ -404,7 +402,7 @@ mod tests {
             assert!(!view.is_current(context, &before, current_before).unwrap());
             before.index() == after.index.index()
         };
-        // The trimming that the first change has begun may commit in between, once.
+        // The trim after the first write may commit in between, once.
         assert!(is_sequence_the_same(1) || is_sequence_the_same(2));
     }
 

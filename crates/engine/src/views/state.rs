@@ -1,11 +1,14 @@
-//! The indexing progress of views: one row per view.
+//! The stored state of each view: version, policy, table generation and cursor.
 //!
-//! `06` ‖ version, 8 ‖ policy, 1 ‖ generation, 4 ‖ length of the scan position + 1 or 0 when there is
-//! none, varint ‖ scan position ‖ next change, 16. Numbers are little-endian. After `01`, the numbers of
-//! four tables, 4 bytes each, stand behind the generation. After `01` and `02`, the next change is one of
-//! an index that is not there any more: a lazy view looks at all documents again. So does any view after `04`, which is as `03`:
-//! what it had left out was not listed. Before `05`, a key that one document emitted several times kept only its last value.
-//! Before `06`, all entries had revisions. `07` is `06` while entries are compared in place with a new document version.
+//! Format `06` ‖ version, 8 ‖ policy, 1 ‖ generation, 4 ‖ [cursor](Cursor::push). Numbers are little-endian. Other
+//! formats:
+//!
+//! - `01` has four table ids of 4 bytes after the generation.
+//! - `01` and `02` point into an obsolete change log, so a lazy view rescans.
+//! - `04` is `03` with unlisted skipped documents, so any view rescans.
+//! - Before `05`, a key that one document emitted repeatedly kept only its last value.
+//! - Before `06`, all entries had revisions.
+//! - `07` is `06` during an in-place comparison with a new document version.
 
 use bonsaidb_core::schema::ViewName;
 use bonsaidb_core::schema::view::{ViewKind, ViewUpdatePolicy};
@@ -15,10 +18,10 @@ use crate::Error;
 use crate::documents::changes::ChangePosition;
 use crate::index::Cursor;
 
-/// The states of lazy views: derived from the transactions.
+/// The node-local table with the states of lazy views.
 pub const LAZY_VIEWS_TABLE: &str = "views/lazy";
 
-/// The states of strict views: written by transactions.
+/// The replicated table with the states of eager views.
 pub const EAGER_VIEWS_TABLE: &str = "views/strict";
 
 const FORMAT: u8 = 6;
@@ -26,11 +29,11 @@ const COMPARED: u8 = 7;
 const WITH_REVISIONS: u8 = 5;
 /// With one value for each key of a document.
 const DEDUPLICATED: u8 = 3;
-/// With documents left out that are not listed.
+/// With skipped documents that are not listed.
 const UNLISTED: u8 = 4;
-/// With the place in another index of changes.
+/// With a position in an obsolete change log.
 const FORMER: u8 = 2;
-/// With the numbers of tables, too.
+/// With table ids as well.
 const FIRST: u8 = 1;
 
 /// The state of one view's index.
@@ -38,7 +41,7 @@ const FIRST: u8 = 1;
 pub struct State {
     pub version: u64,
     pub policy: ViewUpdatePolicy,
-    /// Counts how often the index was begun anew.
+    /// The number of the current set of tables.
     pub generation: u32,
     pub cursor: Cursor,
     pub format: EntryFormat,
@@ -49,10 +52,10 @@ pub struct State {
 pub enum EntryFormat {
     /// They may lack values of repeated keys.
     Deduplicated,
-    /// Also those of an `#[index]` have revisions.
+    /// Even the entries of an `#[index]` have revisions.
     WithRevisions,
     Current,
-    /// The same, while they are compared with a new version of the documents. Only what differs is written.
+    /// The current format, during a comparison with a new document version. Only differences are written.
     Compared,
 }
 
@@ -86,7 +89,7 @@ impl State {
     /// Reads the state under the key of a view.
     pub fn read(reader: &impl Read, views: TableId, key: &[u8]) -> Result<Option<Self>, Error> {
         let stored = match reader.get(views, key) {
-            // A read-only storage may lack what it cannot make.
+            // A read-only storage cannot create the table.
             Err(store::Error::TableMissing { .. }) => None,
             stored => stored?,
         };

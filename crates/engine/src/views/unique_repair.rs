@@ -1,8 +1,7 @@
-//! Changes of documents while their unique view cannot be built, because documents from before it have a key in
-//! common.
+//! The uniqueness check for writes while existing duplicates prevent the build of a unique view.
 //!
-//! Such a change may mend that, but it must not give a document the key of another one. The index does not have all
-//! keys yet, so the documents are looked through.
+//! Such a write may repair a duplicate, but must not add one. The index is incomplete, so the check scans the
+//! documents.
 
 use std::collections::HashMap;
 
@@ -15,9 +14,9 @@ use crate::index::Batch;
 use crate::views::ViewIndex;
 use crate::views::mapping::{Emissions, map, map_all};
 
-/// Fails if `operations`, which only change and delete, give a document a key that one which they leave alone has.
+/// Fails if the updates in `operations` give a document the key of a document that they do not touch.
 ///
-/// This thread has [paused](ViewIndex::pause_building) the building of the view, so no other one changes the collection.
+/// The caller has [paused](ViewIndex::pause_building) the build, so no other thread changes the collection.
 pub fn check_repairs(
     index: &ViewIndex,
     context: &Context,
@@ -49,7 +48,7 @@ pub fn check_repairs(
     if keys.is_empty() {
         return Ok(());
     }
-    // What was admitted is to be in the snapshot.
+    // Wait until all admitted writes are visible.
     context.store.transact(|_| Ok::<_, Error>(()))?;
     let snapshot = context.store.snapshot()?;
     let collection = context.collection(&index.name.collection)?;

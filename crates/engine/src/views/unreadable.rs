@@ -1,8 +1,8 @@
-//! Documents that cannot be read: an index leaves them out and lists them, so that the others stay indexed.
+//! The handling of unreadable documents: a view skips and lists them, and queries then report it as incomplete.
 //!
-//! They were written by a program with other types, or as raw bytes, or are damaged. What is [left out](super::left_out) is forgotten when the
-//! document changes. The first run of a view after its database was opened maps these documents again: this program
-//! may be able to read them.
+//! Such documents are damaged, or were written with other types or as raw bytes. A document leaves the
+//! [list](super::skipped) when it changes. The first update after opening retries them all, because this program may be
+//! able to read them.
 
 use std::collections::HashSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -27,17 +27,17 @@ use crate::views::update::Indexer;
 use crate::views::write::EntryWriter;
 use crate::views::{ViewIndex, ViewSnapshot, skipped};
 
-/// Of how many documents a view reports that they cannot be read, each time a database is open.
+/// The most skipped documents that a view logs after each opening.
 const REPORTED_MAX: usize = 100;
-/// How long a reason may be, in characters: it may repeat what is in the document.
+/// The most characters of a reason, which may quote the document.
 const REASON_MAX: usize = 500;
 
-/// The documents of which it was said already that they cannot be read, as hashes of their headers.
+/// The header hashes of the skipped documents that were logged.
 #[derive(Debug, Default)]
 pub(super) struct LoggedDocuments(Latch<HashSet<u64>>);
 
 impl LoggedDocuments {
-    /// Takes note of a document. Returns the number it has among those that are to be reported.
+    /// Adds a document, and returns its ordinal if it should be logged.
     fn add(&self, header: &Header) -> Option<usize> {
         let mut hasher = DefaultHasher::new();
         header.hash(&mut hasher);
@@ -47,7 +47,7 @@ impl LoggedDocuments {
     }
 }
 
-/// How many documents an error names.
+/// The most documents that an error names.
 const NAMED_MAX: usize = 100;
 
 /// The in-memory state of the documents that one view skips.
@@ -55,11 +55,11 @@ const NAMED_MAX: usize = 100;
 pub(super) struct SkippedDocuments {
     name: ViewName,
     reported: LoggedDocuments,
-    /// Set once the table was seen empty.
+    /// Set once the table of skipped documents was seen empty, so that queries and writes need not read it.
     was_empty: AtomicBool,
     /// Set before this process adds a row to it.
     has_skipped: AtomicBool,
-    /// Set once the documents were mapped again that were left out when the database was opened.
+    /// Set once the documents that were skipped before opening have been mapped again.
     was_retried: AtomicBool,
 }
 
@@ -74,8 +74,7 @@ impl SkippedDocuments {
         }
     }
 
-    /// Leaves out a document that cannot be read; `error` is what came of mapping it. Fails with that if the document
-    /// is not at fault.
+    /// Skips a document whose mapping failed with `error`. Returns that error instead if the document is readable.
     pub(super) fn skip(
         &self,
         view: &dyn view::Serialized,
@@ -89,13 +88,13 @@ impl SkippedDocuments {
         Ok(self.report(header, &reason))
     }
 
-    /// Leaves out a document that is damaged.
+    /// Skips a damaged document.
     pub(super) fn skip_damaged(&self, header: &Header) -> Emissions {
         let reason = shown::damaged(&self.name.collection, &header.id);
         self.report(header, &reason)
     }
 
-    /// Leaves out a document, and says why.
+    /// Skips a document, and logs the reason.
     pub(super) fn report(&self, header: &Header, reason: &str) -> Emissions {
         let reason = reason.chars().take(REASON_MAX).collect::<String>();
         if let Some(number) = self.reported.add(header) {
@@ -111,7 +110,7 @@ impl SkippedDocuments {
         Emissions::of_unreadable(header.revision, reason)
     }
 
-    /// Why a document cannot be read, if that is so.
+    /// Returns the reason if a document is unreadable.
     fn reason(
         &self,
         view: &dyn view::Serialized,
@@ -127,7 +126,7 @@ impl SkippedDocuments {
         decode_failure::take(&self.name.collection, &document.header).map(|error| error.to_string())
     }
 
-    /// Whether documents are to be mapped again that were left out when the database was opened.
+    /// Whether documents that were skipped before opening await their retry.
     pub(super) fn needs_retry(
         &self,
         index: &ViewIndex,
@@ -140,7 +139,7 @@ impl SkippedDocuments {
         }
         let has_any = has_rows(snapshot, index.tables_at(snapshot)?.skipped)?;
         if !has_any {
-            // What comes later is left out by this program.
+            // Later rows come from this program, and need no retry.
             self.was_retried.store(true, Ordering::Release);
         }
         Ok(has_any)
@@ -162,7 +161,7 @@ impl SkippedDocuments {
         }
         let documents = context.collection(&self.name.collection)?.documents;
         let mut is_empty = true;
-        // An index that is behind may list documents that were mended since.
+        // A stale index may list documents that have been repaired since.
         self.expect_complete(
             &snapshot.index,
             index.tables_at(&snapshot.index)?,
@@ -178,7 +177,7 @@ impl SkippedDocuments {
         Ok(())
     }
 
-    /// Does the same for any reader, and counts only the documents that pass `counts`.
+    /// Fails if `reader` lists a skipped document for which `counts` is true.
     pub(super) fn expect_complete(
         &self,
         reader: &impl Read,
@@ -216,7 +215,7 @@ impl SkippedDocuments {
         .into())
     }
 
-    /// Notes that a strict view is built. Transactions leave no document out, so an empty table stays empty.
+    /// Records that an eager view is built. Transactions skip no document, so an empty table stays empty.
     pub(super) fn mark_built(&self, reader: &impl Read, skipped: TableId) -> Result<(), Error> {
         if skipped == ABSENT || !has_rows(reader, skipped)? {
             self.has_skipped.store(false, Ordering::Release);
@@ -227,7 +226,7 @@ impl SkippedDocuments {
 }
 
 impl Indexer<'_> {
-    /// Maps the documents that were left out when the database was opened, and indexes those that can be read now.
+    /// Maps the documents that were skipped before opening, and indexes those that are readable now.
     pub fn retry_skipped(&mut self) -> Result<(), Error> {
         let (index, context) = (self.index, self.context);
         let mut from = Some(Vec::new());

@@ -1,10 +1,9 @@
-//! Bringing the index of a view up to date with its documents.
+//! The indexer, which builds eager views and catches lazy views up with their documents.
 //!
-//! 1. The entries of a lazy view, and the summary of any, are written in a [run](super::runs) only;
-//!    those of a strict view by transactions as well, as soon as it is complete.
-//! 2. A run leaves a consistent view snapshot, not older than the queries that wait for it.
-//! 3. A run ends between two batches when the storage is closed. The state says how far it came, and
-//!    the next run goes on from there.
+//! 1. Lazy entries and reduce trees are written only within a [flight](super::single_flight). Transactions also write
+//!    the entries of a built eager view.
+//! 2. A refresh yields a consistent snapshot that is not older than the queries it serves.
+//! 3. Closing the storage stops an update between batches. The next one resumes at the stored cursor.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -26,14 +25,14 @@ use crate::views::single_flight::FlightGuard;
 use crate::views::write::EntryWriter;
 use crate::views::{State, ViewIndex, ViewSnapshot};
 
-/// Writes the index of one view, in a run.
+/// The writer of one view during a flight.
 pub(super) struct Indexer<'a> {
     pub index: &'a ViewIndex,
     pub context: &'a Context,
     pub view: &'a dyn view::Serialized,
     pub collection: &'a Collection,
     reporter: &'a mut ProgressReporter<IndexingProgress>,
-    /// How many documents were indexed, if some were there before the view.
+    /// The number of documents indexed by a build; 0 for an incremental update.
     documents: u64,
 }
 
@@ -54,7 +53,7 @@ impl<'a> Indexer<'a> {
         })
     }
 
-    /// Builds a strict view.
+    /// Builds an eager view.
     fn build(mut self) -> Result<(), Error> {
         let (snapshot, state) = self.next()?;
         let store = &self.context.store;
@@ -71,7 +70,7 @@ impl<'a> Indexer<'a> {
                 .skipped
                 .needs_retry(self.index, self.context, &snapshot)?
         {
-            // Deletions do not need the view. Those that were admitted are to be in what it is built from.
+            // Deletions do not wait for the view, so the build waits until admitted ones are visible.
             self.context.store.transact(|_| Ok::<_, Error>(()))?;
         }
         drop(snapshot);
@@ -112,10 +111,9 @@ impl<'a> Indexer<'a> {
         self.catch_up(maintainer)
     }
 
-    /// Indexes all that a lazy view has not indexed yet, in batches so that writers get through.
+    /// Indexes the backlog of a lazy view, in batches so that writers are not starved.
     ///
-    /// With `upkeep`, the last batch takes with it what it changes in the summary; whether that
-    /// succeeds does not matter here.
+    /// With `maintainer`, the last batch also tries to update the reduce tree.
     fn catch_up(&mut self, maintainer: Option<&TreeMaintainer<'_>>) -> Result<ViewSnapshot, Error> {
         self.retry_skipped()?;
         let mut is_first = true;
@@ -126,7 +124,7 @@ impl<'a> Indexer<'a> {
             if let Some(from) = &state.cursor.scan_from {
                 let may_renew = may_renew && state.format != super::state::EntryFormat::Compared;
                 if may_renew && from.is_empty() && self.needs_shadow_build(&snapshot)? {
-                    drop(snapshot); // It takes space.
+                    drop(snapshot); // It pins space.
                     self.rebuild(state)?;
                 } else {
                     self.build_step(snapshot, state)?;
@@ -158,7 +156,7 @@ impl<'a> Indexer<'a> {
         }
     }
 
-    /// What the next batch begins with, unless the storage is being closed.
+    /// Returns the snapshot and state for the next batch. Fails if the storage is closing.
     pub fn next(&self) -> Result<(Snapshot, State), Error> {
         self.context.check_open()?;
         let snapshot = self.context.store.snapshot()?;
@@ -168,7 +166,7 @@ impl<'a> Indexer<'a> {
         Ok((snapshot, state))
     }
 
-    /// Replaces what changed documents emitted before.
+    /// Replaces the entries of changed documents.
     fn replace(
         &mut self,
         batch: &Batch<State>,
@@ -203,7 +201,7 @@ impl<'a> Indexer<'a> {
         Ok(())
     }
 
-    /// Takes note of documents that were there before the view, and are indexed now.
+    /// Counts and reports documents indexed by a build.
     pub fn built(&mut self, documents: u64) {
         self.context.count_changes(documents);
         self.documents += documents;
@@ -224,8 +222,7 @@ impl<'a> Indexer<'a> {
     }
 }
 
-/// A run that waits for a background thread. Where there is none, it is dropped, and the next query begins
-/// another one.
+/// The guard of a queued refresh. It clears the flag even if the job is dropped, so that the next query queues another.
 struct QueuedRefresh(Arc<ViewIndex>);
 
 impl Drop for QueuedRefresh {
@@ -235,8 +232,8 @@ impl Drop for QueuedRefresh {
 }
 
 impl ViewIndex {
-    /// Brings a lazy view up to date. Returns a consistent view snapshot, not older than the call; with
-    /// `upkeep`, also a summary of that index, unless it cannot be stored.
+    /// Catches a lazy view up, and returns a consistent snapshot that is not older than the call. With `maintainer`,
+    /// the snapshot also has a current reduce tree, if one can be stored.
     pub(super) fn refresh(
         &self,
         context: &Context,
@@ -260,7 +257,7 @@ impl ViewIndex {
         drop(now);
         user_code::may_wait_for(&self.name)?;
         let mut reporter = context.options.progress.reporter();
-        // What fails here is not the business of those who only wait for the index.
+        // A failure of the reduce tree must not reach queries that wait only for the entries.
         let mut tree_result = Ok(());
         let refreshed = self.updates.share(
             |other| other.documents.index() >= needed && has_reduce_tree(other).unwrap_or(false),
@@ -287,7 +284,7 @@ impl ViewIndex {
         }
     }
 
-    /// Has a background thread bring a lazy view up to date, unless one is going to.
+    /// Queues a background refresh of a lazy view, unless one is queued.
     pub(super) fn refresh_later(self: &Arc<Self>, context: &Arc<Context>) {
         if self.is_queued.swap(true, Ordering::AcqRel) {
             return;
@@ -295,7 +292,7 @@ impl ViewIndex {
         let (view, later) = (Arc::clone(self), Arc::clone(context));
         let queued = QueuedRefresh(Arc::clone(self));
         context.options.jobs.spawn(move || {
-            // What changes from here on is for the next one to index.
+            // Later changes need another refresh.
             drop(queued);
             if let Err(error) = view.refresh(&later, None) {
                 tracing::warn!(view = %view.name, %error, "indexing failed");
@@ -303,8 +300,7 @@ impl ViewIndex {
         });
     }
 
-    /// Makes sure that a strict view holds what every document emits. Costs nothing after the first
-    /// time.
+    /// Builds an eager view, unless it is complete.
     pub fn build(&self, context: &Context) -> Result<(), Error> {
         if self.is_complete() {
             return Ok(());
@@ -319,17 +315,17 @@ impl ViewIndex {
         built.map_err(|error| self.explain(error))
     }
 
-    /// Keeps other threads from building a strict view, unless one is at it.
+    /// Blocks builds of an eager view. Returns `None` if one is running.
     pub fn pause_building(&self) -> Option<FlightGuard<'_>> {
         self.updates.try_begin()
     }
 
-    /// Whether a strict view holds what every document emits.
+    /// Whether an eager view is built.
     pub fn is_complete(&self) -> bool {
         self.complete.load(Ordering::Acquire)
     }
 
-    /// Says what is wrong where a query fails because nothing can be written.
+    /// Maps a read-only error to [`Error::OutdatedView`].
     pub(super) fn explain(&self, error: Error) -> Error {
         match error {
             Error::Store(store::Error::ReadOnly) => Error::OutdatedView {
@@ -367,7 +363,7 @@ mod tests {
     #[view(collection = Item, key = u64)]
     struct Slow;
 
-    /// What is to be stopped before anything is mapped.
+    /// The map function blocks until this pool stops.
     static JOBS: Mutex<Option<Arc<Jobs>>> = Mutex::new(None);
     static MAPPED: AtomicU64 = AtomicU64::new(0);
 
@@ -382,9 +378,9 @@ mod tests {
         }
     }
 
-    /// Closing a storage waited until the views were built that were being built, for minutes.
+    /// Regression: closing a storage waited minutes for running builds.
     #[test]
-    fn a_storage_that_is_closed_stops_a_view_from_being_built_and_the_next_opening_goes_on() {
+    fn closing_interrupts_a_build_and_reopening_resumes_it() {
         let db = TestDatabase::open::<Item>();
         let items = (0..DOCUMENTS).map(|_| Item);
         db.push(items);
@@ -405,7 +401,7 @@ mod tests {
 
         let found = db.reopen::<Item>().keys(&Slow, AccessPolicy::UpdateBefore);
         assert_eq!(found.len() as u64, DOCUMENTS);
-        // What was done when the storage was closed is not done again, but for the sample that checks it.
+        // Only the sample is mapped twice.
         let sampled = MAPPED.load(Ordering::Relaxed) - DOCUMENTS;
         assert!(sampled <= 200, "{sampled}");
     }

@@ -1,12 +1,11 @@
-//! Comparing an index with the documents that it is of.
+//! The verification of a view against its documents.
 //!
-//! 1. What each document emitted is in the index, and nothing else is: a document that is damaged or cannot be read is
-//!    [left out](super::left_out).
-//! 2. The entries have the revision of their document, or of an earlier one if the view is behind.
-//! 3. They are what the map function emits now, if the program has that version of the view.
-//! 4. The [summary](super::summary) is what the entries come to.
+//! 1. The index has exactly the emitted entries, and lists unreadable documents as [skipped](super::skipped).
+//! 2. Entries have their document's revision, or an earlier one if the view is stale.
+//! 3. Entries match the map function, if the program has that version of the view.
+//! 4. The [reduce tree](super::reduce_tree) matches the entries.
 //!
-//! A view that is being built, or built anew, is compared up to where that is.
+//! A view under construction is verified up to its cursor.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Bound, ControlFlow};
@@ -26,36 +25,37 @@ use crate::views::mapping::{Emissions, map};
 use crate::views::reduce_tree::{DirtyLog, RereduceChecks, TreeMaintainer, approx_eq};
 use crate::views::{StoredView, emitted};
 
-/// How many documents are mapped, and how many bytes of them, before the next ones are read.
+/// The limits of one batch, in documents and bytes.
 const DOCUMENTS_MAX: usize = 1_024;
 const BYTES_MAX: usize = 8 << 20;
-/// How often a document is mapped again before its bytes count as deterministic. A set of two has one order so often once in 2^32.
+/// The number of equal results after which a map function counts as deterministic. A two-element set passes with
+/// probability 2^-32.
 const REPETITIONS: usize = 32;
-/// With so many changes to catch up, any document may be among them.
+/// With a backlog this large, every document counts as changed.
 const CHANGED_MAX: usize = 16_384;
 
-/// What is wrong with an index: how many documents have each kind of it, and the first one.
+/// The problems of an index, each with the number of affected documents and the first one.
 #[derive(Debug, Default)]
 pub struct Differences {
-    /// Whether the summary is not that of the entries.
+    /// Whether the reduce tree differs from the entries.
     pub reduce_tree: bool,
     pub documents: BTreeMap<Difference, (u64, DocumentId)>,
 }
 
-/// What may be wrong between a document and an index.
+/// A mismatch between a document and an index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Difference {
-    /// What it emitted cannot be read.
+    /// Its row in the reverse index is unreadable.
     Unreadable,
-    /// It is left out, and not listed among those that are.
+    /// It is skipped, but not listed.
     Unlisted,
-    /// The index does not have all that it emitted.
+    /// Some of its entries are missing.
     Missing,
-    /// The index has more than it emitted.
+    /// It has entries that it did not emit.
     Surplus,
-    /// The entries are of a revision that it does not have any more.
+    /// Its entries have an old revision.
     Outdated,
-    /// It is gone, and its entries are there.
+    /// It is deleted, but has entries.
     Gone,
     /// The map function emits something else.
     Mapped,
@@ -69,7 +69,7 @@ impl Differences {
     }
 }
 
-/// An index and its documents at one moment.
+/// The verification of one view in one snapshot.
 struct Verifier<'a> {
     view: &'a StoredView,
     snapshot: &'a Snapshot,
@@ -82,8 +82,8 @@ struct Verifier<'a> {
 }
 
 impl StoredView {
-    /// Compares the index with its documents, and with what the functions of `schematic` make of them. `read` is called with
-    /// the number of rows that were read.
+    /// Compares the index with its documents, and with the functions in `schematic`. `read` receives numbers of rows
+    /// read.
     pub(super) fn differences(
         &self,
         snapshot: &Snapshot,
@@ -103,7 +103,7 @@ impl StoredView {
         Ok(verifier.found)
     }
 
-    /// Whether the map function emits something else than the index has for one of these documents.
+    /// Whether the map function disagrees with the index for one of these documents.
     pub(super) fn map_differs(
         &self,
         snapshot: &Snapshot,
@@ -146,8 +146,7 @@ impl StoredView {
         })
     }
 
-    /// Calls `look` with the ids of the documents that the index knows. There are none if it is behind, as it may know some that were
-    /// deleted then.
+    /// Calls `look` with each indexed id. Does nothing for a stale index, which may list deleted documents.
     pub fn each_document(
         &self,
         snapshot: &Snapshot,
@@ -189,13 +188,13 @@ impl Verifier<'_> {
         self.view.state.cursor.has_scanned(id)
     }
 
-    /// Compares what documents emitted with the entries, and with the documents.
+    /// Compares the reverse index with the entries and the documents.
     fn emitted(&mut self, read: &mut dyn FnMut(u64)) -> Result<(), Error> {
         let mut count = 0;
         let mut rows = scan(self.snapshot, self.tables.emitted)?;
         rows.visit_all(|id, row| {
             read(1);
-            // A damaged row is known by its checksum.
+            // The checksum pass reports damaged rows.
             if let Ok(row) = row
                 && self.is_done(id)
             {
@@ -279,7 +278,7 @@ impl Verifier<'_> {
             let source = value.ok().and_then(|value| self.layout.source(key, value));
             if let Some(source) = source {
                 let row = self.snapshot.get(self.tables.emitted, &source.id)?;
-                // It is known if the row cannot be read.
+                // An unreadable row is reported already.
                 let keys = emitted::decode(row.as_deref().unwrap_or_default());
                 let is_emitted = keys.is_none_or(|keys| {
                     let mut keys = keys.into_iter();
@@ -293,7 +292,7 @@ impl Verifier<'_> {
         })
     }
 
-    /// Compares the index with what the map function makes of the documents.
+    /// Compares the index with the output of the map function.
     fn mapped(
         &mut self,
         view: &dyn view::Serialized,
@@ -312,7 +311,7 @@ impl Verifier<'_> {
         Ok(())
     }
 
-    /// The next documents that can be read, and with which id it goes on. No function of a user is called in between.
+    /// Reads a batch of readable documents, and the next id. No user code runs during the scan.
     fn documents_from(
         &self,
         packing: &Packing,
@@ -352,7 +351,7 @@ impl Verifier<'_> {
             header: document.header,
             contents: document.contents.into(),
         };
-        // One that cannot be mapped is left out, or nothing is indexed.
+        // Such a document is skipped, or stops the indexer.
         let Ok(emissions) = map(view, &self.view.name, &document) else {
             return Ok(());
         };
@@ -373,11 +372,11 @@ impl Verifier<'_> {
             }
             let entry = self.layout.entry_key(&mappings[0].key, id);
             let Ok(Some(stored)) = self.snapshot.get(self.tables.entries, &entry) else {
-                return Ok(()); // It is known what is wrong.
+                return Ok(()); // Reported already.
             };
             let source = self.layout.source(&entry, &stored);
             if source.is_none_or(|source| !self.is_source(&source, &document.header)) {
-                return Ok(()); // It has changed since, or that is known as well.
+                return Ok(()); // Changed since, or reported already.
             }
             let values = self.layout.values(&stored)?;
             is_same = values.iter().count() == mappings.len()
@@ -436,7 +435,7 @@ impl Verifier<'_> {
         let (warned, checks) = (AtomicBool::new(true), RereduceChecks::default());
         let name = &self.view.name;
         let maintainer = TreeMaintainer::new(dirty_log, self.layout, view, name, &warned, &checks);
-        // What is damaged is known, and what comes of other differences is no news.
+        // Damage is reported already, and other differences explain a wrong tree.
         self.found.reduce_tree = match maintainer.verify(self.snapshot) {
             Err(error) if error.is_damaged_value() => false,
             is_whole => !is_whole? && self.found.documents.is_empty(),

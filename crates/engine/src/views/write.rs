@@ -1,4 +1,4 @@
-//! Replacing what a document emitted by what it emits now.
+//! Incremental updates of view entries: the diff between a document's old and new mappings.
 
 use std::sync::atomic::Ordering;
 
@@ -21,17 +21,17 @@ pub(super) struct EntryWriter<'a> {
     pub tables: Tables,
     dirty_log: DirtyLog,
     tracking: Tracking,
-    /// How many touched entries were noted.
+    /// The number of rows added to the dirty log.
     dirty_count: u64,
     counts: Counts,
-    /// Whether entries may be of another format, so that they are compared also where nothing has changed.
+    /// Whether entries may have an old format, so that unchanged ones are compared too.
     pub rewrites: bool,
-    /// While a unique index is rebuilt in place: the first document whose entries may be of the former index.
+    /// During an in-place rebuild of a unique view, the first id whose entries may be obsolete.
     pub stale_from: Option<&'a [u8]>,
 }
 
 impl<'a> EntryWriter<'a> {
-    /// Begins to plan changes of this view's entries.
+    /// Starts the changes of a view in `plan`.
     pub(super) fn new(view: &'a ViewIndex, plan: &mut Plan<'_>) -> Result<Self, Error> {
         let dirty_log = view.dirty_log()?;
         Ok(Self {
@@ -46,10 +46,10 @@ impl<'a> EntryWriter<'a> {
         })
     }
 
-    /// Replaces all that the document emitted before, in a strict view.
+    /// Replaces the entries of a document in an eager view.
     ///
-    /// What it emitted needs no guard: it changes only with the document, which is guarded in a
-    /// transaction, and by one run at a time otherwise.
+    /// The reverse index stays out of the read set: its row changes only with the document, which is in the read set,
+    /// or within a flight.
     pub fn replace(
         &mut self,
         plan: &mut Plan<'_>,
@@ -61,7 +61,7 @@ impl<'a> EntryWriter<'a> {
         self.put_entries(plan, id, before.as_deref(), emissions)
     }
 
-    /// Replaces all that documents, in the order of their ids, emitted before.
+    /// Replaces the entries of documents, which are in id order.
     pub fn replace_all(
         &mut self,
         plan: &mut Plan<'_>,
@@ -102,7 +102,7 @@ impl<'a> EntryWriter<'a> {
         Ok(())
     }
 
-    /// Adds what documents emit that have emitted nothing so far.
+    /// Adds the entries of documents that have none yet.
     pub fn add_all(
         &mut self,
         plan: &mut Plan<'_>,
@@ -113,7 +113,7 @@ impl<'a> EntryWriter<'a> {
         self.put_all_entries(plan, mapped, &before)
     }
 
-    /// Records which keys a document emits, and removes the entries of those that it no longer does.
+    /// Updates the reverse index, and deletes the entries of keys that the document no longer emits.
     fn replace_keys(
         &mut self,
         plan: &mut Plan<'_>,
@@ -204,7 +204,7 @@ impl<'a> EntryWriter<'a> {
         Ok(())
     }
 
-    /// Tells the summary of an entry. `delta` is 1 if it is new, and -1 if it is removed.
+    /// Marks an entry as dirty for the reduce tree. `delta` is 1 for an insertion, -1 for a deletion, and otherwise 0.
     fn record_dirty(&mut self, plan: &mut Plan<'_>, entry: &[u8], delta: i64) {
         if let Tracking::Counted(_) = self.tracking {
             self.counts.add(entry, delta);

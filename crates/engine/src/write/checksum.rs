@@ -1,7 +1,7 @@
-//! The checksum of a transaction, which tells a retry from a different transaction sent under the same token.
+//! The checksum of a transaction, which distinguishes a retry from the reuse of an idempotency token.
 //!
-//! It is stored, and a later build has to come to the same. So it is made of the fields themselves: what Pot makes
-//! of a value depends on where the compiler has put the names of its fields.
+//! It is stored, so it must be stable across builds. It hashes the fields directly, because Pot's output depends on the
+//! addresses of field names.
 
 use bonsaidb_core::keyvalue::{self, KeyCheck, KeyTransaction, SetCommand, Value};
 use bonsaidb_core::schema::Qualified;
@@ -99,7 +99,7 @@ fn encode(value: &Value) -> Vec<u8> {
     entry.encode(None)
 }
 
-/// Adds parts that have any length, so that none can be taken for a piece of the next.
+/// Hashes variable-length parts with length prefixes, so that their boundaries are unambiguous.
 fn add_parts(hasher: &mut Hasher, parts: [&[u8]; 3]) {
     for part in parts {
         hasher.update(&(part.len() as u64).to_le_bytes());
@@ -148,7 +148,7 @@ mod tests {
         keys
     }
 
-    /// A later build has to recognize what a client repeats.
+    /// A later build must recognize a retry.
     #[test]
     fn transactions_have_the_checksums_that_the_format_says() {
         assert_eq!(checksum(&operations(), None), 0xe4be_f835);

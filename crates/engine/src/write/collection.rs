@@ -1,6 +1,6 @@
-//! The writes of one transaction to one collection: documents, their views, their changes, their ids.
+//! The planner for one collection within a transaction: documents, eager views, change log and ids.
 //!
-//! A plan reads the head and guards what its answers depend on; nothing here touches storage otherwise.
+//! It reads the latest admitted state, and adds the rows that its results depend on to the read set.
 
 use std::sync::Arc;
 
@@ -32,7 +32,7 @@ pub(super) struct CollectionPlanner<'a> {
     changes: ChangeList,
     /// The field names, if this plan has needed more than are cached.
     names: Option<Dictionary>,
-    /// What was there before, if that is kept.
+    /// The before-images, if history is enabled.
     before_images: Option<Changeset>,
 }
 
@@ -56,7 +56,7 @@ impl<'a> CollectionPlanner<'a> {
         }
     }
 
-    /// Begins another plan of the transaction.
+    /// Starts another attempt.
     pub fn begin(&mut self) {
         self.ids.rewind();
         self.changes.clear();
@@ -67,14 +67,14 @@ impl<'a> CollectionPlanner<'a> {
         }
     }
 
-    /// What the documents were before the transaction.
+    /// Returns the encoded before-images.
     pub fn before_images(&self) -> &[u8] {
         self.before_images
             .as_ref()
             .map_or(&[], |before_images| &before_images.bytes)
     }
 
-    /// Plans what comes of all documents together.
+    /// Plans the unique views, id counters and change log, after the last operation.
     pub fn finish(&mut self, plan: &mut Plan<'_>) -> Result<(), Error> {
         self.eager.finish(plan)?;
         self.ids.finish(plan, self.collection);
@@ -82,12 +82,12 @@ impl<'a> CollectionPlanner<'a> {
         Ok(())
     }
 
-    /// Takes note that the transaction is committed.
+    /// Records the log index of the admitted transaction.
     pub fn note(&self, index: LogIndex) {
         self.collection.record_change(index);
     }
 
-    /// Gives back the ids that were reserved for a transaction that failed.
+    /// Releases the ids of a failed transaction.
     pub fn release(self) {
         self.ids.release(self.collection);
     }
@@ -150,7 +150,7 @@ impl<'a> CollectionPlanner<'a> {
         }
     }
 
-    /// Deletes a document of a snapshot, which must be as it was. Returns whether there was one.
+    /// Deletes a document, which must be unchanged since `snapshot`. Returns whether the snapshot has it.
     pub fn delete_as_of(
         &mut self,
         plan: &mut Plan<'_>,
@@ -186,7 +186,7 @@ impl<'a> CollectionPlanner<'a> {
         self.eager.plan(plan, self.context, id, None)
     }
 
-    /// The stored document, guarded: what follows depends on it.
+    /// Reads a document row, and adds it to the read set.
     fn stored(&self, plan: &mut Plan<'_>, id: &DocumentId) -> Result<Option<Value>, Error> {
         Ok(plan.get_guarded(self.collection.documents, id)?)
     }
@@ -218,7 +218,7 @@ impl<'a> CollectionPlanner<'a> {
         Ok(core::Error::DocumentConflict(collection, Box::new(header)).into())
     }
 
-    /// Stores a document that was not there.
+    /// Stores a new document.
     fn insert(
         &mut self,
         plan: &mut Plan<'_>,
@@ -231,7 +231,7 @@ impl<'a> CollectionPlanner<'a> {
         self.store(plan, id, first, contents, 0)
     }
 
-    /// Replaces a stored document, unless the contents are the same and whole.
+    /// Replaces a document, unless its contents are identical and intact.
     fn replace(
         &mut self,
         plan: &mut Plan<'_>,
@@ -251,7 +251,7 @@ impl<'a> CollectionPlanner<'a> {
             }));
         }
         let revision = Revision {
-            // The last two numbers have other meanings in entries of views.
+            // The two greatest counters are markers in view entries.
             id: found
                 .id
                 .checked_add(1)
@@ -268,7 +268,7 @@ impl<'a> CollectionPlanner<'a> {
         self.store(plan, id, revision, contents, before)
     }
 
-    /// Stores a document over one that had contents of the length `before` apart.
+    /// Stores a document over one with `before` bytes of overflow.
     fn store(
         &mut self,
         plan: &mut Plan<'_>,
@@ -305,7 +305,7 @@ impl<'a> CollectionPlanner<'a> {
         Ok(self.updated(header))
     }
 
-    /// Keeps what a document was, or that there was none, if history is kept.
+    /// Records the before-image of a document, if history is enabled.
     fn record_before_image(
         &mut self,
         plan: &Plan<'_>,
@@ -324,7 +324,7 @@ impl<'a> CollectionPlanner<'a> {
         history::note(before_images, &key, contents)
     }
 
-    /// Tells lazy views to look at the document.
+    /// Adds the document to the change log.
     fn record_change(&mut self, id: &DocumentId) {
         if self.collection.has_lazy_views {
             self.changes.push(id);

@@ -198,7 +198,7 @@ fn submitted(pending: Pending<AppliedWithKeys, Error>) -> Submitted {
     }))
 }
 
-/// The operations, if they change nothing but documents that are there.
+/// Returns the operations if none can insert a document. Such a transaction may repair a unique view.
 fn repairs(operations: &[Operation]) -> Option<&[Operation]> {
     let mut commands = operations.iter().map(|operation| &operation.command);
     let only_mend = commands.all(|command| {

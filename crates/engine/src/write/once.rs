@@ -1,17 +1,16 @@
-//! Writes that are applied once, however often they are sent: the last one of each slot of a client, and its outcome.
+//! Idempotency records: the last write in each client slot, with its result, so that a retry is applied exactly once.
 //!
-//! Client, 16 bytes ‖ slot, 2 bytes big-endian -> number of the write, varint ‖ when it was planned, in milliseconds since
-//! 1970, varint ‖ CRC-32 of the transaction, 4 bytes little-endian ‖ length of the outcome, varint ‖ the outcome. A long one
-//! stands [apart](super::contents), in the same table.
+//! Client, 16 bytes ‖ slot, 2 bytes big-endian -> write number, varint ‖ planning time in Unix milliseconds, varint ‖
+//! CRC-32 of the transaction, 4 bytes little-endian ‖ outcome length, varint ‖ outcome. A long outcome uses [overflow
+//! rows](crate::documents::contents) in the same table.
 //!
-//! The outcome has what the transaction does not say itself, in the order of its operations: the id of a document that was
-//! inserted without one (length, varint ‖ id), and the revision counter of one that was updated or overwritten (varint).
-//! What operations on keys answered follows, in Pot.
+//! The outcome holds only what the request lacks, in operation order: each assigned id (length, varint ‖ id), and the
+//! revision counter of each update or overwrite (varint). The key-value outputs follow, in Pot.
 //!
-//! In a cluster, a repeated write that is refused has a row as well: all bits of the checksum are inverted, and the outcome is the error, in Pot.
+//! In a cluster, a refused retry is recorded too, with an inverted checksum and the error in Pot as its outcome.
 //!
-//! 1. The row is written by the transaction that it is about. So it is there exactly if that was decided.
-//! 2. A plan guards the row. Of two attempts at once one is planned again, and finds what the other has come to.
+//! 1. The record commits atomically with its transaction.
+//! 2. The record is in the read set. Of two concurrent attempts, one retries and finds the other's result.
 
 use std::borrow::Cow;
 use std::cmp::Ordering;
@@ -29,7 +28,7 @@ use crate::tables::{continue_if, scan};
 use crate::transactions::retention;
 use crate::{Error, varint};
 
-/// The table of outcomes.
+/// The table of idempotency records.
 pub const OUTCOMES_TABLE: &str = "outcomes";
 
 /// The length of a client and a slot.
@@ -39,7 +38,7 @@ const KEY_BYTES: usize = 16 + 2;
 const CONDITION_FAILED: &[u8] =
     b"Pot\x01\x14\0\xcaOther\xa2\xccorigin\xe9key-value\xcaerror\xf9\x01a condition does not hold";
 
-/// A transaction that is applied once.
+/// A transaction with an idempotency token.
 pub(super) struct IdempotentWrite<'t> {
     outcomes: TableId,
     key: [u8; KEY_BYTES],
@@ -47,7 +46,7 @@ pub(super) struct IdempotentWrite<'t> {
     operations: &'t [Operation],
     keys: Option<&'t KeyTransaction>,
     checksum: u32,
-    /// The length of what stands apart of the last outcome in the slot.
+    /// The overflow length of the slot's previous outcome.
     previous_overflow: usize,
 }
 
@@ -72,7 +71,7 @@ impl<'t> IdempotentWrite<'t> {
         }
     }
 
-    /// Returns what the transaction has come to if it was applied.
+    /// Returns the recorded result or error of an earlier attempt, if there is one.
     pub fn find(&mut self, plan: &mut Plan<'_>) -> Result<Option<AppliedWithKeys>, Error> {
         let WriteToken { slot, number, .. } = *self.token;
         self.previous_overflow = 0;
@@ -127,7 +126,7 @@ impl<'t> IdempotentWrite<'t> {
         Ok(())
     }
 
-    /// Has all attempts that come later fail with this error, or with [`Error::ConditionFailed`] if there is none.
+    /// Records a refusal, so that later attempts fail with `error`, or with [`Error::ConditionFailed`] if it is `None`.
     pub fn record_refusal(
         &self,
         plan: &mut Plan<'_>,
@@ -172,9 +171,9 @@ struct SlotRecord<'r> {
     number: u64,
     planned_at_ms: u64,
     checksum: u32,
-    /// That of the outcome.
+    /// The length of the outcome.
     length: usize,
-    /// The outcome, unless it stands apart.
+    /// The outcome, unless it is in overflow rows.
     inline: &'r [u8],
 }
 
@@ -215,14 +214,14 @@ impl<'r> SlotRecord<'r> {
         }
     }
 
-    /// Whether it is too late to repeat the write. A clock that was set back makes nothing old.
+    /// Whether the retry window has passed. Setting the clock back expires nothing.
     fn is_expired(&self, now_ms: u64) -> bool {
         let age_ms = now_ms.saturating_sub(self.planned_at_ms);
         u128::from(age_ms) >= WriteToken::REMEMBERED_FOR.as_millis()
     }
 }
 
-/// The keys of up to `count` slots behind `after` whose last write the client does not repeat any more.
+/// Returns the keys of up to `count` expired records after `after`.
 pub fn expired(
     snapshot: &Snapshot,
     outcomes: TableId,
@@ -234,7 +233,7 @@ pub fn expired(
     let mut keys = Vec::new();
     let mut rows = snapshot.range(outcomes, range, Direction::Ascending)?;
     rows.visit(|key, row| {
-        // Longer keys are those of pieces.
+        // Longer keys are overflow rows.
         if key.len() == KEY_BYTES && SlotRecord::decode(row)?.is_expired(now_ms) {
             keys.push(key.to_vec());
         }
@@ -261,7 +260,7 @@ pub fn remove_expired(
     Ok(())
 }
 
-/// Whether all outcomes are whole.
+/// Fails if a record is damaged or incomplete.
 pub fn verify(snapshot: &Snapshot, outcomes: TableId) -> Result<(), Error> {
     let mut rows = scan(snapshot, outcomes)?;
     rows.visit_all(|key, row| {
@@ -278,7 +277,7 @@ pub fn verify(snapshot: &Snapshot, outcomes: TableId) -> Result<(), Error> {
 }
 
 fn damaged() -> Error {
-    Error::damaged("the outcomes of writes")
+    Error::damaged("the idempotency table")
 }
 
 fn encode(operations: &[Operation], results: &[OperationResult]) -> Vec<u8> {
@@ -299,7 +298,7 @@ fn encode(operations: &[Operation], results: &[OperationResult]) -> Vec<u8> {
     outcome
 }
 
-/// Puts the results of a transaction together again.
+/// Reconstructs the results of a transaction from its outcome.
 fn decode(operations: &[Operation], outcome: &mut &[u8]) -> Option<Vec<OperationResult>> {
     let results = operations.iter().map(|operation| {
         let collection = operation.collection.clone();
@@ -344,7 +343,7 @@ mod tests {
 
     use super::*;
 
-    /// A later release has to recognize what a client repeats, and to find its results.
+    /// A later release must recognize a retry, and decode its results.
     #[test]
     fn outcomes_are_what_the_format_says() {
         let collection = CollectionName::private("notes");

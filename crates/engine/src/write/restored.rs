@@ -9,7 +9,7 @@ use crate::Error;
 use crate::context::Context;
 use crate::tables::id_keys;
 
-/// What a transaction of a restore carries beside its insertions.
+/// The extra state in a restore's transaction.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Restored {
     /// The revision number of each operation's document.
@@ -29,7 +29,8 @@ pub struct IdCounters {
 }
 
 impl IdCounters {
-    /// Reads those of all collections. Damaged ones are left out: the restore then counts on from the greatest document.
+    /// Reads the counters of all collections. Damaged ones are omitted, and the restore then continues from the
+    /// greatest document.
     pub fn read_all(context: &Context, snapshot: &Snapshot) -> Vec<Self> {
         let read = |collection: &CollectionName| {
             let row = |key: Vec<u8>| Some(snapshot.get(context.meta, &key).ok()??.into_vec());

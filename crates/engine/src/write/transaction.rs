@@ -1,6 +1,6 @@
-//! Planning a transaction on documents: from operations to writes and results.
+//! The transaction planner, which turns operations on documents into a write set and results.
 //!
-//! It may be planned several times before it is admitted, so contents are hashed once, before.
+//! A conflict causes another attempt, so contents are hashed once, beforehand.
 
 use bonsaidb_core as core;
 use bonsaidb_core::document::{DocumentId, Revision};
@@ -14,18 +14,18 @@ use crate::Error;
 use crate::transactions::{COLLECTIONS_MAX, Record, history};
 use crate::views::build_eager_views;
 
-/// What one transaction writes.
+/// The state of one transaction across its attempts.
 pub(super) struct TransactionPlanner<'a> {
     writer: &'a Writer,
     collections: Vec<CollectionPlanner<'a>>,
     record: Record,
-    /// How many documents change.
+    /// The number of changed documents and keys.
     pub changed: u64,
     /// Set if the transaction is part of a restore.
     restored: Option<&'a Restored>,
 }
 
-/// An operation whose collection was found and whose contents were hashed.
+/// An operation with its collection resolved and its contents hashed.
 pub(super) struct Step {
     collection: u32,
     /// The first revision of the contents, if the command has any.
@@ -72,7 +72,7 @@ impl<'a> TransactionPlanner<'a> {
                 collection: position,
                 revision: contents
                     .map(|contents| Revision::with_id(number.copied().unwrap_or(0), contents)),
-                // A restore brings back what was there, also from before this was checked.
+                // A restore accepts documents that predate this check.
                 natural_id: contents
                     .filter(|_| self.restored.is_none())
                     .and_then(|contents| writes.collection.natural_id(id, contents)),
@@ -81,7 +81,7 @@ impl<'a> TransactionPlanner<'a> {
         Ok(steps)
     }
 
-    /// Finds a collection among those of the transaction, or adds it.
+    /// Returns the position of a collection in this transaction, adding it if needed.
     fn position(&mut self, name: &CollectionName) -> Result<u32, Error> {
         let is_it = |one: &CollectionPlanner<'_>| one.collection.name == *name;
         let position = if let Some(position) = self.collections.iter().rposition(is_it) {
@@ -97,13 +97,13 @@ impl<'a> TransactionPlanner<'a> {
             self.collections.len() - 1
         };
         match u32::try_from(position) {
-            // The record of the transaction has no numbers for more.
+            // The transaction log numbers collections with 16 bits.
             Ok(position) if self.collections.len() <= COLLECTIONS_MAX => Ok(position),
             _ => Err(Error::TransactionTooLarge),
         }
     }
 
-    /// Takes note of a changed document.
+    /// Adds a changed document to the log record.
     fn note(&mut self, collection: u32, id: &DocumentId, is_deleted: bool) {
         let documents = self.collections[collection as usize].collection.documents;
         self.record.push(documents, id, is_deleted);
@@ -164,8 +164,7 @@ impl<'a> TransactionPlanner<'a> {
         })
     }
 
-    /// Has the transaction planned until it is admitted. `plan_all` plans every operation, and what
-    /// [finishes](Self::finish) them.
+    /// Submits the transaction. `plan_all` runs once for each attempt, and ends with [`finish`](Self::finish).
     pub fn submit<T>(
         mut self,
         repairs: Option<&[Operation]>,
@@ -207,7 +206,7 @@ impl<'a> TransactionPlanner<'a> {
         self.changed = 0;
     }
 
-    /// Plans what comes of all operations together, the record of the transaction among it.
+    /// Plans the effects of the whole transaction, including its log record.
     pub fn finish(&mut self, plan: &mut Plan<'_>) -> Result<(), Error> {
         for one in &mut self.collections {
             one.finish(plan)?;

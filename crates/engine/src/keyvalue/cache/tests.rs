@@ -1,4 +1,4 @@
-//! Tests of the entries in memory.
+//! Tests of the key-value cache.
 
 use bonsaidb_core::keyvalue::Value;
 
@@ -32,7 +32,7 @@ fn idle_databases_leave_room_for_the_changes_of_a_busy_one() {
 }
 
 #[test]
-fn what_got_no_place_is_part_of_the_next_batch() {
+fn a_withdrawn_batch_joins_the_next_one() {
     let mut cache =
         Cache::new(bonsaidb_store::MemoryBudget::new(128 << 20).reserve(Usage::Entries));
     let [first, second, third] = ["1", "2", "3"].map(|key| load(&mut cache, key));
@@ -57,9 +57,9 @@ fn what_got_no_place_is_part_of_the_next_batch() {
     assert!(cache.is_stored() && cache.changes() == 0);
 }
 
-/// A batch was committed before a refused one was put back, with one of two keys that had changed together.
+/// Regression: a batch committed before a failed one was requeued, and tore a transaction.
 #[test]
-fn no_batch_is_taken_until_a_refused_one_is_put_back() {
+fn no_batch_starts_until_a_failed_one_is_requeued() {
     let mut cache =
         Cache::new(bonsaidb_store::MemoryBudget::new(128 << 20).reserve(Usage::Entries));
     let [first, second] = ["1", "2"].map(|key| load(&mut cache, key));

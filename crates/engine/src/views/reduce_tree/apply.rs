@@ -1,11 +1,9 @@
-//! Taking changed entries into a summary. All that is needed of a change is which entry it touched.
+//! The incremental update of a reduce tree's segments from the keys of dirty entries.
 //!
-//! The entries already are as they should be. Each run that holds a touched item is recomputed
-//! once, each level after the one below it, from the runs or entries that are there now.
+//! The entries are current already. Each node over a dirty item is recomputed once, bottom-up.
 //!
-//! Entries may have changed of which the summary is told only later: nothing is taken for granted
-//! that does not show in the stored runs, so whatever is computed again in passing is right, and
-//! the rest is put right when its turn comes.
+//! Further entries may have changed that only a later batch names. So the update relies on stored nodes alone: every
+//! recomputed node is correct, and later batches fix the rest.
 
 use bonsaidb_store::Plan;
 
@@ -19,7 +17,7 @@ use crate::views::reduce_tree::record::{Record, Scope};
 use crate::views::reduce_tree::rows::{Rows, key_part};
 use crate::views::reduce_tree::values::{Reducer, Values};
 
-/// The summary of a view while it is changed.
+/// One update of a reduce tree within a plan.
 pub(super) struct TreeUpdate<'p, 'a> {
     pub plan: &'p mut Plan<'a>,
     pub tables: Tables,
@@ -31,7 +29,7 @@ pub(super) struct TreeUpdate<'p, 'a> {
 /// The keys, with terminators, around which segments may have changed, ascending.
 struct DirtyKeys {
     keys: Vec<Vec<u8>>,
-    /// The first one that is not passed yet.
+    /// The position of the next unprocessed key.
     next: usize,
 }
 
@@ -46,7 +44,7 @@ impl DirtyKeys {
         self.keys.get(self.next)
     }
 
-    /// Passes what is before `key`.
+    /// Skips the keys before `key`.
     fn pass_before(&mut self, key: &[u8]) {
         while self.next().is_some_and(|dirty| **dirty < *key) {
             self.next += 1;
@@ -54,18 +52,18 @@ impl DirtyKeys {
     }
 }
 
-/// What came of the heavy keys among those that were touched; keys with terminators, ascending.
+/// The dirty keys after the inner trees are updated; terminated and ascending.
 struct HeavyKeys {
-    /// Their result is another one.
+    /// Heavy keys whose reduction changed.
     changed: Vec<Vec<u8>>,
-    /// Segments around these may have changed: they are not heavy, or not any more.
+    /// Keys that are light now, so the segments around them may have changed.
     dirty: Vec<Vec<u8>>,
 }
 
-/// Why reading light keys ended.
+/// The reason that a scan of light keys ended.
 enum StopReason {
     End,
-    /// From the segment that begins here on, all is as it was.
+    /// The segment at this key is unchanged.
     Stop(Vec<u8>),
     Heavy(Vec<u8>),
 }
@@ -80,9 +78,9 @@ struct LightKey {
     cuts: bool,
 }
 
-/// A stretch of segments while it is read.
+/// Consecutive segments that are being recomputed.
 struct SegmentRange {
-    /// Where it begins, whatever the entries there say.
+    /// The start, which is a boundary regardless of its entries.
     start: Vec<u8>,
     segments: Nodes,
     segment: Node,
@@ -107,7 +105,7 @@ impl TreeUpdate<'_, '_> {
         self.plan.delete(self.tables.reduce_tree, row);
     }
 
-    /// Takes in the entries with the keys `touched`, which ascend. Returns the new root.
+    /// Updates the tree for the sorted keys of dirty `entries`, and returns the new root.
     pub fn apply(
         &mut self,
         root: Option<Record>,
@@ -140,7 +138,7 @@ impl TreeUpdate<'_, '_> {
             .unwrap_or(root))
     }
 
-    /// Brings the trees of touched heavy keys up to date.
+    /// Updates the inner trees of dirty heavy keys.
     fn heavy_keys(&mut self, entries: &[&[u8]]) -> Result<HeavyKeys, Error> {
         let (mut changed, mut dirty) = (Vec::new(), Vec::new());
         let mut rest = entries;
@@ -156,7 +154,7 @@ impl TreeUpdate<'_, '_> {
                 continue;
             };
             if self.shape.is_counted {
-                continue; // It has become heavy since it was noted, and was counted then.
+                continue; // It became heavy after it was logged, and was counted then.
             }
             let documents = of_key.iter().map(|entry| entry[key.len()..].to_vec());
             let scope = Scope::inner(key.clone());
@@ -208,8 +206,8 @@ impl TreeUpdate<'_, '_> {
         Ok(Vec::new())
     }
 
-    /// Reads the segments from `start` on, until one begins that neither is dirty nor is new.
-    /// Returns them and where that is, if anywhere.
+    /// Recomputes segments from `start` up to the first that is neither dirty nor new. Returns them, and the start of
+    /// that one.
     fn stretch(
         &mut self,
         start: Vec<u8>,
@@ -265,7 +263,7 @@ impl TreeUpdate<'_, '_> {
         Ok(StopReason::End)
     }
 
-    /// Takes the next entry of light keys. Returns why reading ends with it, if it does.
+    /// Consumes one entry. Returns a reason if the scan ends there.
     fn light_entry(
         &self,
         light: &mut LightKey,
@@ -289,8 +287,7 @@ impl TreeUpdate<'_, '_> {
         Ok(is_heavy.then(|| StopReason::Heavy(std::mem::take(&mut light.key))))
     }
 
-    /// Takes a light key into its segment, unless a segment begins with it before which reading
-    /// stops. Returns whether that is so.
+    /// Adds a light key to its segment. Returns true instead if the key starts an unchanged segment.
     fn light_key(
         &self,
         light: &LightKey,
@@ -324,8 +321,8 @@ impl TreeUpdate<'_, '_> {
         Ok(())
     }
 
-    /// Whether all is as it was from the segment on that begins at `key`: it is not dirty, and was
-    /// there before. A key behind one that became heavy begins a segment without being dirty.
+    /// Whether the segment at `key` is stored and not dirty. A clean key can start a new segment when its predecessor
+    /// becomes heavy.
     fn is_stop(&self, key: &[u8], dirty: &mut DirtyKeys) -> Result<bool, Error> {
         dirty.pass_before(key);
         if dirty.next().is_some_and(|dirty| **dirty == *key) {
@@ -347,7 +344,7 @@ impl TreeUpdate<'_, '_> {
         root.ok_or_else(|| Error::damaged("the entries of a view"))
     }
 
-    /// Writes what differs on level 1; trees of keys that are not heavy any more go.
+    /// Writes the changed segments, and drops the inner trees of keys that became light.
     fn write_segments(&mut self, differences: &[Difference]) -> Result<(), Error> {
         for Difference {
             start,

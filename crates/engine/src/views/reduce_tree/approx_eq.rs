@@ -1,7 +1,7 @@
-//! Comparing what a reduce function made of the same mappings in two groupings.
+//! Approximate equality of serialized values, for comparing reductions of different groupings.
 //!
-//! Other bytes need not say anything else: sums of floats are rounded as they are added up, and sets and maps are written in
-//! any order. Where the format is not known, the bytes themselves have to tell, and what is in doubt counts as alike.
+//! Different bytes may mean the same value: float sums round differently, and sets and maps serialize in any order.
+//! Unknown formats are compared by heuristics that err toward equality.
 
 use std::collections::VecDeque;
 
@@ -9,15 +9,14 @@ use serde_json::{Number, Value};
 
 use crate::json;
 
-/// How far floats may be apart, relative to the greatest one that went into them: some roundings of an `f32`.
+/// The tolerance for floats, relative to the greatest input: a few roundings of an `f32`.
 const ROUNDING: f64 = 1e-5;
 
-/// How many times as far floats may be apart as results of the same parts in other orders are.
+/// The tolerance as a multiple of the spread between results of reordered inputs.
 const SPREAD: f64 = 32.0;
 
-/// Whether two serialized values say the same. `parts` are those that both were made of. `orders` are values that were made of
-/// the same parts in other orders: how far their floats are apart is what rounding does to such a value, however small a
-/// difference of large numbers it is.
+/// Whether two serialized values are approximately equal. `parts` are their inputs. `orders` are results of reordered
+/// inputs, whose spread estimates the rounding error even under cancellation.
 pub(in crate::views) fn approx_eq(
     one: &[u8],
     other: &[u8],
@@ -45,7 +44,7 @@ pub(super) fn read(bytes: &[u8]) -> Option<Value> {
     json::from_pot(bytes).or_else(|| serde_json::from_slice(bytes).ok())
 }
 
-/// Compares two values. `parts` and `orders` are the values at the same place.
+/// Compares two values. `parts` and `orders` hold the values at the same path.
 fn values(one: &Value, other: &Value, parts: &[&Value], orders: &[&Value]) -> bool {
     match (one, other) {
         (Value::Number(one), Value::Number(other)) if one.is_f64() || other.is_f64() => {
@@ -74,7 +73,7 @@ fn values(one: &Value, other: &Value, parts: &[&Value], orders: &[&Value]) -> bo
     }
 }
 
-/// Compares elements in their order, then in any: nothing tells a set from a list.
+/// Compares elements in order, then as multisets, because a set serializes like a list.
 fn elements(one: &[Value], other: &[Value], parts: &[&Value], orders: &[&Value]) -> bool {
     let parts = parts.iter().filter_map(|part| part.as_array()).flatten();
     let parts = parts.collect::<Vec<_>>();
@@ -88,7 +87,7 @@ fn elements(one: &[Value], other: &[Value], parts: &[&Value], orders: &[&Value])
         return true;
     }
     let sorted = |elements: &[Value]| {
-        // So most of them are found at once.
+        // After sorting, most matches are at the front.
         let mut elements = elements.iter().cloned().collect::<VecDeque<_>>();
         elements
             .make_contiguous()
@@ -134,7 +133,7 @@ fn is_rounded(one: &[u8], other: &[u8]) -> bool {
     one.len() == other.len()
 }
 
-/// Where the float ends that begins at `start`, if both have one there that differs by rounding.
+/// Returns the end of the float at `start`, if both values have nearly equal floats there.
 fn rounded_end(one: &[u8], other: &[u8], start: usize) -> Option<usize> {
     let is_close =
         |one: f64, other: f64| one.is_normal() && other.is_normal() && is_close(one, other, 0.0);
@@ -180,7 +179,7 @@ mod tests {
         assert_ne!(one.to_bits(), other.to_bits());
         assert_eq!(compare(&one, &other, &[]), [true; 2]);
         assert_eq!(compare(&15.56_f32, &29.7, &[20.0]), [false; 2]);
-        // Of what is added up, nothing may be left but the rounding.
+        // The terms may cancel, leaving only the rounding error.
         let rest = 0.1 + 0.2 - 0.3;
         assert_eq!(compare(&rest, &0.0, &[0.1, 0.2, -0.3]), [true; 2]);
         assert_eq!(compare(&rest, &0.0, &[]), [false; 2]);

@@ -1,8 +1,7 @@
-//! A whole summary from the entries: each is read once, each run is reduced once.
+//! The bottom-up build of a reduce tree, in one pass over the entries.
 //!
-//! Runs are gathered on all levels at the same time. The first run that is finished on a level is
-//! held back until there is a second one: a level with a single run has none, that is the root
-//! (S7). So memory holds a run for each level, and the rows that were not taken away yet.
+//! Each level has one open node. Its first finished node is held back until a second exists, because a lone node is the
+//! root and gets no row (S7). Memory is proportional to the height.
 
 use bonsaidb_store::Entries;
 
@@ -15,23 +14,23 @@ use crate::views::reduce_tree::record::{Record, Scope};
 use crate::views::reduce_tree::rows::{Rows, key_part};
 use crate::views::reduce_tree::values::{Reducer, Values};
 
-/// How many bytes of entries are read at once, or one entry.
+/// The size at which a chunk of entries ends.
 const CHUNK_BYTES: usize = 32 << 10;
 
-/// A row of a summary: its key and what it holds.
+/// The key and record of a node.
 pub(super) type Row = (Vec<u8>, Record);
 
-/// Takes rows, in any order.
+/// A sink for rows, in any order.
 pub(super) type TakeRow<'a> = dyn FnMut(Row) -> Result<(), Error> + 'a;
 
-/// A summary while it is built.
+/// The builder of a reduce tree.
 pub(super) struct TreeBuilder<'a> {
     pub shape: &'a Shape,
     pub reducer: Reducer<'a>,
     pub take: &'a mut TakeRow<'a>,
 }
 
-/// The segments that are gathered, and the levels over them.
+/// The outer tree: the open segment, and the levels above it.
 struct Outer {
     segment: Node,
     levels: Levels,
@@ -44,17 +43,17 @@ struct Key {
     /// The key with its terminator.
     part: Vec<u8>,
     values: Values,
-    /// The documents, one after the other, and where each ends, as long as there are few.
+    /// The concatenated document ids and their end offsets, while the key is light.
     documents: Vec<u8>,
     ends: Vec<usize>,
     /// A segment begins with it.
     cuts: bool,
-    /// The tree over the documents, when there are many.
+    /// The inner tree, once the key is heavy.
     tree: Option<Levels>,
 }
 
 impl TreeBuilder<'_> {
-    /// Builds the summary of the entries in `rows`. Returns the root.
+    /// Builds the tree over the entries in `rows`, and returns the root.
     pub fn run(&mut self, rows: &Rows<'_>) -> Result<Option<Record>, Error> {
         let mut entries = rows.entries_to_visit()?;
         let mut chunk = Chunk::default();
@@ -155,12 +154,11 @@ impl TreeBuilder<'_> {
     }
 }
 
-/// Entries that are read at once, so that no function of a user is called in between, and nothing
-/// is allocated for each.
+/// A buffer of entries, which keeps user code out of the scan and avoids an allocation for each.
 #[derive(Default)]
 struct Chunk {
     bytes: Vec<u8>,
-    /// Where each key ends, and the value behind it.
+    /// The end offsets of each key and its value.
     ends: Vec<(usize, usize)>,
 }
 
@@ -200,7 +198,7 @@ impl Key {
         }
     }
 
-    /// Goes on with another key.
+    /// Resets for the next key.
     fn begin(&mut self, key: &[u8]) {
         self.part.clear();
         self.part.extend_from_slice(key);
@@ -212,17 +210,17 @@ impl Key {
     }
 }
 
-/// The levels of one tree whose runs are cut by the hash of their items alone.
+/// The levels of one tree whose node boundaries depend only on the hash.
 struct Levels {
     scope: Scope,
-    /// The smallest key that runs without a start cover.
+    /// The smallest key, which stands for the sentinel nodes.
     first_key: Vec<u8>,
     stored: Vec<Level>,
 }
 
 struct Level {
     node: Node,
-    /// The first run that was finished, until there is another one.
+    /// The first finished node, until there is a second.
     held: Option<Row>,
     is_stored: bool,
 }
@@ -278,7 +276,7 @@ impl Levels {
             .push(key, count, value.filter(|_| !build.shape.is_counted))
     }
 
-    /// Adds a run of the level `above` the lowest, whose items are all known, to the next one.
+    /// Adds a finished node of the level `above` the lowest to its parent.
     fn finished(
         &mut self,
         build: &mut TreeBuilder<'_>,

@@ -1,27 +1,23 @@
-//! The consistency check of a summary.
+//! The invariants of a reduce tree, and their check in debug builds.
 //!
-//! 1. **S1** Level 1 partitions the view's keys: each segment starts at a key that has entries, or
-//!    is the one before the first cut, and ends where the next begins.
-//! 2. **S2** A key starts a segment exactly when it is heavy, or the key before it is, or one of
-//!    its entries cuts.
-//! 3. **S3** The record of a segment has a height exactly when its key is heavy; then it holds the
-//!    whole of that key and nothing else.
-//! 4. **S4** Trees of keys exist only under heavy keys, on levels below the height in their record.
-//! 5. **S5** Runs of a level begin exactly at those items of the level below that cut; before the
-//!    first of them there is one without a start, if there is anything.
-//! 6. **S6** No run is empty. Its count is the sum of those of its items, its value their
-//!    reduction, unless that or the value of an item is too long.
-//! 7. **S7** Every stored level above the lowest has at least two runs; nothing is stored at or
-//!    above the height of the root.
-//! 8. **S8** The root in the meta row is that of the tree. Without entries there is none, and no
-//!    other row.
-//! 9. **S9** So the summary depends on the entries and its shape alone.
-//! 10. **S10** What user code is called with: held where it is called.
-//! 11. **S11** Entries, summary and what is touched but not taken in are read from one state, and
-//!     changed together: held by the upkeep of the summary.
+//! 1. **S1** Level 1 partitions the view's keys. Each segment is the sentinel or starts at a key with entries, and ends
+//!    where the next starts.
+//! 2. **S2** A key starts a segment exactly when it or its predecessor is heavy, or one of its entries hashes to a
+//!    boundary.
+//! 3. **S3** A segment has a height exactly when its key is heavy. It then covers exactly that key.
+//! 4. **S4** Inner trees exist only under heavy keys, on levels below the height in their record.
+//! 5. **S5** Nodes start exactly at the items that hash to a boundary. A sentinel node covers any earlier items.
+//! 6. **S6** No node is empty. It has the sum of its items' counts, and their reduction unless that or an item's value
+//!    is oversized.
+//! 7. **S7** Every stored level above the lowest has at least two nodes. Nothing is stored at or above the root's
+//!    height.
+//! 8. **S8** The meta row holds the root. Without entries there is no root, and no other row.
+//! 9. **S9** So the tree depends only on the entries and its shape.
+//! 10. **S10** The arguments of the reduce function obey its contract; see [`values`](super::values).
+//! 11. **S11** Entries, tree and dirty log are read from one state and written atomically; see
+//!     [`maintain`](super::maintain).
 //!
-//! By S9 it is enough to compute afresh what should be there; where that and what is stored differ
-//! tells which of the others does not hold.
+//! By S9, the check can rebuild the tree and compare. The first difference identifies the violated invariant.
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Display};
@@ -48,10 +44,9 @@ impl Display for Violation {
     }
 }
 
-/// Looks for what does not hold in a complete summary.
+/// Returns the first violation in a complete tree.
 ///
-/// Calls user code for every run if `reducer` is given, and does not look at values otherwise.
-/// Takes memory for the whole summary.
+/// Checks values only if `reducer` is given. Holds the whole tree in memory.
 pub(super) fn check(
     rows: &Rows<'_>,
     meta: &Meta,
@@ -113,7 +108,7 @@ impl Expected<'_> {
         (record.count != stored.count || values_differ).then_some(6)
     }
 
-    /// What a run comes to, without a value if there is nothing to compute it with.
+    /// Finishes a node, without a value if there is no reducer.
     fn finish(
         &self,
         node: &mut Node,

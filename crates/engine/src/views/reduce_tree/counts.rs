@@ -1,10 +1,11 @@
-//! Counted summaries: those of lazy indexes that only count. A count can be subtracted from, so a change of a heavy key reads no entries.
+//! Counted reduce trees, for lazy indexes that only count. Counts are updated by deltas, so a change of a heavy key
+//! reads no entries.
 //!
 //! Invariants:
-//! 1. Heavy keys have no trees. The record of one has its exact count, since it is written together with the entries.
-//! 2. Each run has the sum of the runs below it.
+//! 1. A heavy key has no inner tree. Its record has the exact count, because it is written together with the entries.
+//! 2. Each node has the sum of its children.
 //!
-//! A key that is light, or becomes so, is noted as touched, as in any summary.
+//! A key that is or becomes light goes to the dirty log, as in any tree.
 
 use std::ops::Bound;
 
@@ -16,7 +17,7 @@ use crate::views::reduce_tree::record::{META, Meta, Record, Scope};
 use crate::views::reduce_tree::rows::{Rows, damaged};
 use crate::views::reduce_tree::{DirtyLog, Tracking};
 
-/// Keys with their terminators, or the starts of runs, and by how much their counts change.
+/// Count deltas, by terminated key or node start.
 #[derive(Default)]
 pub struct Counts(Vec<(Vec<u8>, i64)>);
 
@@ -40,7 +41,7 @@ impl Counts {
             .extend(key_part(entry).map(|key| (key.to_vec(), delta)));
     }
 
-    /// Writes the changes into the summary. Returns how many keys were noted as touched instead.
+    /// Applies the deltas. Returns the number of keys that went to the dirty log instead.
     pub fn apply(
         mut self,
         plan: &mut Plan<'_>,
@@ -80,7 +81,7 @@ impl Counts {
                     changed.0.push((key, delta));
                     continue;
                 }
-                // Without a value, it differs from whatever takes its place.
+                // Without a value, it differs from any recomputed record.
                 plan.put(
                     tables.reduce_tree,
                     row,

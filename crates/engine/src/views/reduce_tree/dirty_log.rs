@@ -1,13 +1,11 @@
-//! Entries changed since the last update of the summary: one row for each, written with the entry.
+//! The dirty log: the keys of view entries that changed since the last update of the reduce tree.
 //!
-//! The rows are numbered, so that what is taken in lies before what is not: readers pass over
-//! nothing, not even over what was removed. The meta row of the summary tells up to which number
-//! they are taken in. Of a lazy view, whose entries are derived, the number is one more than that
-//! was, and a row that is taken in is removed. Of a strict view the rows are appended by
-//! transactions, with their sequences for numbers; they are removed by transactions later.
+//! Each row is written with its entry and numbered, so that readers seek past applied rows and their tombstones. The
+//! tree's meta row holds the last applied number. A lazy view uses that number + 1, and deletes rows as it applies
+//! them. An eager view uses the transaction's log index, and trims rows later.
 //!
-//! Transactions append only while there is a *mark*, the row with the empty key: the sequence from
-//! which on no row is missing. They guard it, so none commits that did not know of it.
+//! Transactions append only while the *mark* exists: the row with the empty key, which holds the index from which the
+//! log is complete. The mark is in their read set, so none commits without seeing it.
 
 use bonsaidb_store::{Direction, Plan, Read};
 
@@ -22,7 +20,7 @@ pub const MARK: [u8; 0] = [];
 
 const NUMBER_BYTES: usize = 8;
 
-/// The touched entries of a view.
+/// The dirty log of a view.
 #[derive(Clone, Copy, Debug)]
 pub struct DirtyLog {
     pub tables: Tables,
@@ -30,19 +28,19 @@ pub struct DirtyLog {
     pub is_eager: bool,
 }
 
-/// How a plan notes what it touches.
+/// The way in which a plan logs dirty entries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Tracking {
     Nothing,
-    /// With the sequence of the transaction.
+    /// With the log index of the transaction.
     Appended,
     /// With this number.
     Numbered(u64),
-    /// The same, for what a [counted summary](super::counts) does not take at once.
+    /// With this number, unless a [counted tree](super::counts) applies the change directly.
     Counted(u64),
 }
 
-/// Touched entries that are not taken in yet.
+/// A batch of unapplied rows.
 #[derive(Debug, Default)]
 pub(super) struct DirtyBatch {
     /// The keys of their rows.
@@ -52,7 +50,7 @@ pub(super) struct DirtyBatch {
 }
 
 impl DirtyLog {
-    /// Whether touched entries have to be noted, and how. What the plan writes depends on it.
+    /// Returns the tracking mode for a plan, and adds the mark of an eager view to its read set.
     pub fn tracking(&self, plan: &mut Plan<'_>) -> Result<Tracking, Error> {
         if self.is_eager {
             let mark = plan.get_guarded(self.tables.dirty_log, &MARK)?;
@@ -73,7 +71,7 @@ impl DirtyLog {
         Ok(tracking(meta.applied.saturating_add(1)))
     }
 
-    /// Whether a plan that changes entries has to note them.
+    /// Whether changes of entries must be logged.
     pub fn is_tracking(&self, reader: &dyn Read) -> Result<bool, Error> {
         if self.is_eager {
             return Ok(self.mark(reader)?.is_some());
@@ -85,7 +83,7 @@ impl DirtyLog {
         Ok(meta.phase != Phase::Stale)
     }
 
-    /// Notes a touched entry.
+    /// Logs a dirty entry.
     pub fn record(&self, plan: &mut Plan<'_>, tracking: Tracking, entry: &[u8]) {
         match tracking {
             Tracking::Nothing => {}
@@ -97,7 +95,7 @@ impl DirtyLog {
         }
     }
 
-    /// The sequence from which on no row is missing, if there is one.
+    /// Returns the index from which the log is complete, if any.
     pub(super) fn mark(&self, reader: &dyn Read) -> Result<Option<u64>, Error> {
         let Some(mark) = reader.get(self.tables.dirty_log, &MARK)? else {
             return Ok(None);
@@ -107,7 +105,7 @@ impl DirtyLog {
         Ok((mark != u64::MAX).then_some(mark))
     }
 
-    /// The sequence of the newest row.
+    /// Returns the number of the newest row.
     pub(super) fn newest(&self, reader: &dyn Read) -> Result<u64, Error> {
         let range = bounds(&[0], None);
         let mut rows = reader.range(self.tables.dirty_log, range, Direction::Descending)?;
@@ -117,7 +115,7 @@ impl DirtyLog {
         }
     }
 
-    /// Calls `each` with the rows that are not taken in, in order, until it answers false.
+    /// Calls `each` with the unapplied rows in order, until it returns false.
     fn each(
         &self,
         reader: &dyn Read,
@@ -138,7 +136,7 @@ impl DirtyLog {
         Ok(self.count(reader, applied, 1)? > 0)
     }
 
-    /// How many rows are not taken in; counts up to `limit`.
+    /// Counts the unapplied rows, up to `limit`.
     pub(super) fn count(&self, reader: &dyn Read, applied: u64, limit: u64) -> Result<u64, Error> {
         let mut count = 0;
         self.each(reader, applied, |_| {
@@ -148,8 +146,7 @@ impl DirtyLog {
         Ok(count)
     }
 
-    /// About `limit` of the rows that are not taken in; of a strict view all those of a transaction,
-    /// or none.
+    /// Returns about `limit` unapplied rows. For an eager view, it never splits a transaction.
     pub(super) fn pending(
         &self,
         reader: &dyn Read,

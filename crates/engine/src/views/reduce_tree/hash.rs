@@ -1,29 +1,28 @@
-//! Run boundaries: a keyed hash decides, so the shape of a summary depends on its entries alone.
+//! The node boundaries of a reduce tree, chosen by keyed SipHash-1-3 (Aumasson and Bernstein, 2012).
 //!
-//! The function is written out because what it says is on disk.
+//! The hash is implemented here because it is part of the file format.
 
 use std::hash::{BuildHasher, RandomState};
 
-/// How a summary is shaped. Chosen when it is begun and kept with it: never taken from constants
-/// afterwards.
+/// The parameters of a tree. They are stored with it, so changed defaults affect only new trees.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Shape {
-    /// Secret, so that no client can choose keys that pile up cuts, or avoid them.
+    /// The secret hash key, so that clients cannot force or avoid boundaries.
     pub seed: [u8; 16],
-    /// One of 2 to the power of this many entries begins a run of level 1.
+    /// The base-2 logarithm of the mean fan-out of level 1.
     pub first_bits: u8,
-    /// One of 2 to the power of this many items begins a run of each level above.
+    /// The base-2 logarithm of the mean fan-out of higher levels.
     pub upper_bits: u8,
     /// A key with this many entries is heavy: it has a tree of its own.
     pub heavy_min: u64,
     /// Results longer than this are not stored.
     pub value_bytes_max: u64,
-    /// Whether the summary is [counted](super::counts).
+    /// Whether the tree is [counted](super::counts).
     pub is_counted: bool,
 }
 
 impl Shape {
-    /// The shape of summaries that are begun now.
+    /// Returns the shape of a new tree.
     pub fn new() -> Self {
         let mut seed = [0; 16];
         for half in seed.chunks_exact_mut(8) {
@@ -39,7 +38,7 @@ impl Shape {
         }
     }
 
-    /// Does what [`cuts`](Self::cuts) does, for an item of one tree.
+    /// Like [`cuts`](Self::cuts), for an item of the outer or an inner tree.
     pub fn cuts_in(&self, scope: &super::record::Scope, item: &[u8], level: u8) -> bool {
         if scope.is_inner() {
             !self.is_counted && self.cuts(&scope.hashed(item), level)
@@ -48,7 +47,7 @@ impl Shape {
         }
     }
 
-    /// Whether `item` begins a run of `level`, given that it begins one of the level below.
+    /// Whether `item` begins a node of `level`, given that it begins one of the level below.
     pub fn cuts(&self, item: &[u8], level: u8) -> bool {
         let (shift, width) = match level.checked_sub(2) {
             None => (0, u32::from(self.first_bits)),
@@ -57,7 +56,7 @@ impl Shape {
                 u32::from(self.upper_bits),
             ),
         };
-        // Where the bits are used up nothing cuts: that bounds the height.
+        // Once the hash bits are used up there are no boundaries, which bounds the height.
         if item.is_empty() || shift + width > u64::BITS {
             return false;
         }

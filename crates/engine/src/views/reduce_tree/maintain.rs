@@ -1,13 +1,11 @@
-//! Keeping a summary right for its entries (S11), in steps of bounded size.
+//! The maintenance of a reduce tree (S11): building, updating and dropping it in bounded steps.
 //!
-//! A summary is built by the first reduce that would have to read more than a few entries. From
-//! then on what is touched is noted, and taken in before the next reduce: user code never runs
-//! while documents are committed, and queries never wait for it. Each step is one derived write;
-//! when user code fails, nothing of its step is written, and the next reduce tries again.
+//! The first reduce over more than a few entries builds the tree. From then on, writers log dirty entries and the next
+//! reduce applies them, so neither commits nor map queries wait for a reduce function. Each step is one node-local
+//! write; if user code fails, the step writes nothing, and the next reduce retries.
 //!
-//! Many rows of a summary that is built are [imported](Database::import). Before the first of them,
-//! it is said durably that the summary is stale; so what a crash leaves is removed, and not taken
-//! for a summary.
+//! A large tree is [bulk-loaded](Database::import). It is durably marked stale first, so that a crash leaves no partial
+//! tree in use.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
@@ -27,18 +25,18 @@ use crate::views::reduce_tree::rereduce_check::RereduceChecks;
 use crate::views::reduce_tree::rows::{Rows, damaged, key_part};
 use crate::views::reduce_tree::values::{Reducer, Values};
 
-/// How much is done at once.
+/// The size limits of maintenance steps.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct StepLimits {
-    /// Up to this many entries are read rather than summarized.
+    /// A view with at most this many entries is scanned, and needs no tree.
     pub scan_max: usize,
-    /// How many entries one step takes in.
+    /// The number of entries that one step applies.
     pub step: usize,
-    /// Up to this many rows of a summary that is built are written, more are imported.
+    /// A new tree with more rows than this is bulk-loaded.
     pub written: usize,
-    /// How many bytes of such rows are gathered before they are.
+    /// The buffer size of a bulk load.
     pub gathered_bytes: usize,
-    /// Up to this many touched entries are taken in, however few there are in all.
+    /// This many dirty entries never trigger a rebuild.
     pub rebuild_min: u64,
 }
 
@@ -54,7 +52,7 @@ impl Default for StepLimits {
     }
 }
 
-/// Keeps the summary of one view.
+/// The maintainer of one view's reduce tree.
 #[derive(Clone, Copy)]
 pub struct TreeMaintainer<'a> {
     pub(super) dirty_log: DirtyLog,
@@ -64,12 +62,12 @@ pub struct TreeMaintainer<'a> {
     pub(super) limits: StepLimits,
 }
 
-/// Rows of a summary that is being built, and are not imported yet.
+/// The rows of a new tree that are not loaded yet.
 #[derive(Default)]
 struct RowBuffer {
     rows: Vec<(Vec<u8>, Vec<u8>)>,
     bytes: usize,
-    /// There are some that were imported.
+    /// Whether a bulk load has started.
     is_begun: bool,
 }
 
@@ -98,7 +96,7 @@ impl<'a> TreeMaintainer<'a> {
         }
     }
 
-    /// The same for another generation of the index.
+    /// Returns the maintainer for another generation of tables.
     pub const fn of(self, tables: Tables) -> Self {
         let is_eager = self.dirty_log.is_eager;
         Self {
@@ -115,8 +113,7 @@ impl<'a> TreeMaintainer<'a> {
         }
     }
 
-    /// Answers from the state of `reader`, if a few entries or a summary are all that has to be
-    /// read for it.
+    /// Returns a reader if the tree is current, or the view is small enough to scan.
     pub fn reader<'r>(&self, reader: &'r dyn Read) -> Result<Option<Reader<'r>>, Error>
     where
         'a: 'r,
@@ -131,7 +128,7 @@ impl<'a> TreeMaintainer<'a> {
             }
             let count = meta.root.map_or(0, |root| root.count);
             if count > 2 * self.limits.scan_max as u64 {
-                return Ok(None); // They have hardly become few since.
+                return Ok(None); // The view is unlikely to have shrunk that much.
             }
         }
         let scan_max = self.limits.scan_max;
@@ -140,7 +137,7 @@ impl<'a> TreeMaintainer<'a> {
         Ok((entries.len() <= scan_max).then(|| self.scanner(reader)))
     }
 
-    /// Answers by reading all entries that match.
+    /// Returns a reader that scans all matching entries.
     pub fn scanner<'r>(&self, reader: &'r dyn Read) -> Reader<'r>
     where
         'a: 'r,
@@ -152,14 +149,14 @@ impl<'a> TreeMaintainer<'a> {
         }
     }
 
-    /// Whether a summary holds for the entries as they are.
+    /// Whether the tree matches the current entries.
     pub(super) fn is_current(&self, reader: &dyn Read, meta: &Meta) -> Result<bool, Error> {
         Ok(meta.phase == Phase::Complete
             && self.is_log_complete(reader, meta)?
             && !self.dirty_log.is_any(reader, meta.applied)?)
     }
 
-    /// Whether all that was touched since is noted.
+    /// Whether the dirty log has every change since the last update.
     fn is_log_complete(&self, reader: &dyn Read, meta: &Meta) -> Result<bool, Error> {
         if !self.dirty_log.is_eager {
             return Ok(true);
@@ -168,7 +165,7 @@ impl<'a> TreeMaintainer<'a> {
         Ok(mark.is_some_and(|mark| mark <= meta.applied))
     }
 
-    /// Whether the summary would be right after a single step.
+    /// Whether a single step would make the tree current.
     pub fn is_one_step_behind(&self, reader: &dyn Read) -> Result<bool, Error> {
         let Some(meta) = self.rows(reader).meta()? else {
             return Ok(false);
@@ -179,7 +176,7 @@ impl<'a> TreeMaintainer<'a> {
             && self.dirty_log.count(reader, meta.applied, step + 1)? <= step)
     }
 
-    /// Reduces a few values, to find out whether there is a function for them that can be relied on.
+    /// Reduces a few values, to check that the function exists and obeys the rereduce law.
     pub fn probe_function(&self, reader: &dyn Read) -> Result<(), Error> {
         let rows = self.rows(reader);
         if let Some(first) = rows.entries(&[], None)?.next() {
@@ -191,15 +188,15 @@ impl<'a> TreeMaintainer<'a> {
         self.check_rereduce(reader)
     }
 
-    /// Whether transactions note what they touch.
+    /// Whether transactions write the dirty log.
     pub fn has_mark(&self, reader: &dyn Read) -> Result<bool, Error> {
         Ok(self.dirty_log.mark(reader)?.is_some())
     }
 
-    /// Has transactions note what they touch.
+    /// Makes transactions write the dirty log.
     pub fn begin_tracking(&self, store: &Database) -> Result<(), Error> {
-        // Those that are admitted behind the first mark note; so from the index that a later plan
-        // sees on, nothing is missing.
+        // Every transaction admitted after the first mark logs. So the log is complete from the index that the second
+        // plan sees.
         self.put_mark(store, |_| u64::MAX)?;
         self.put_mark(store, |plan| plan.index().as_u64())
     }
@@ -212,8 +209,8 @@ impl<'a> TreeMaintainer<'a> {
         })
     }
 
-    /// Removes what is noted and not needed. `noted` is about how much is new since it was counted
-    /// last.
+    /// Trims the dirty log, or drops the tree if the log is too long. `dirty_count` estimates the growth since the last
+    /// count.
     pub fn trim(&self, store: &Database, dirty_count: &AtomicU64) -> Result<(), Error> {
         let snapshot = store.snapshot()?;
         let Some(meta) = self.rows(&snapshot).meta()? else {
@@ -233,14 +230,14 @@ impl<'a> TreeMaintainer<'a> {
         }
         let mark = self.dirty_log.mark(&snapshot)?;
         if mark.is_some_and(|mark| mark < meta.applied) {
-            // The mark first: what is missing must never be more than it says.
+            // Advance the mark first, so that it never promises deleted rows.
             self.put_mark(store, |_| meta.applied)?;
             return self.trim_rows(store, meta.applied);
         }
         Ok(())
     }
 
-    /// Marks the summary as stale, so that the next reduce builds another one.
+    /// Marks the tree as stale, so that the next reduce builds another one.
     pub fn discard(&self, store: &Database) -> Result<(), Error> {
         store.derive(|plan| {
             if let Some(meta) = self.rows(plan).meta()? {
@@ -256,9 +253,9 @@ impl<'a> TreeMaintainer<'a> {
         })
     }
 
-    /// Removes a summary that no query uses, and stops noting for it.
+    /// Drops an unused tree, and disables its dirty log.
     fn drop_tree(&self, store: &Database, meta: &Meta) -> Result<(), Error> {
-        tracing::debug!(view = %self.reducer.name, "the summary is given up");
+        tracing::debug!(view = %self.reducer.name, "dropping an unused reduce tree");
         if self.dirty_log.is_eager {
             store.transact(|plan| {
                 plan.delete(self.dirty_log.tables.dirty_log, MARK.to_vec());
@@ -270,7 +267,7 @@ impl<'a> TreeMaintainer<'a> {
         Ok(())
     }
 
-    /// Removes the rows of a strict view up to a sequence.
+    /// Deletes the dirty log of an eager view up to the number `last`.
     fn trim_rows(&self, store: &Database, last: u64) -> Result<(), Error> {
         let table = self.dirty_log.tables.dirty_log;
         let end = last.saturating_add(1).to_be_bytes();
@@ -293,7 +290,7 @@ impl<'a> TreeMaintainer<'a> {
         }
     }
 
-    /// Does a part of what is left to do, if reduces need it.
+    /// Runs one step, if a reduce would need it.
     pub fn advance(&self, plan: &mut Plan<'_>) -> Result<(), Error> {
         if self.reader(plan)?.is_none() {
             self.step(plan)?;
@@ -301,8 +298,7 @@ impl<'a> TreeMaintainer<'a> {
         Ok(())
     }
 
-    /// Builds a summary of all entries, if there is none. Others must not do so meanwhile. Ends early
-    /// when `check` fails.
+    /// Builds the tree if there is none. The caller excludes other writers. Stops when `check` fails.
     pub fn build(
         &self,
         store: &Database,
@@ -312,7 +308,7 @@ impl<'a> TreeMaintainer<'a> {
         let Some(applied) = self.initial_applied(&snapshot)? else {
             return Ok(());
         };
-        self.probe_function(&snapshot)?; // Without it, there is no need to read much.
+        self.probe_function(&snapshot)?; // Fail before the scan.
         let is_counted =
             !self.dirty_log.is_eager && self.reducer.view.kind() == view::ViewKind::CountingIndex;
         let shape = Shape {
@@ -360,8 +356,7 @@ impl<'a> TreeMaintainer<'a> {
         })
     }
 
-    /// Up to which number everything touched is part of a summary that is built from the entries as
-    /// they are, unless there is one, or what is left of one.
+    /// Returns the applied number for a new tree, or `None` while rows of an old tree remain.
     fn initial_applied(&self, reader: &dyn Read) -> Result<Option<u64>, Error> {
         let tables = self.dirty_log.tables;
         let stale = self.rows(reader).meta()?;
@@ -382,13 +377,13 @@ impl<'a> TreeMaintainer<'a> {
             let mark = mark.ok_or(Error::InternalCommunication)?;
             return Ok(Some(mark.max(self.dirty_log.newest(reader)?)));
         }
-        // Numbers that were in use are not used again: their rows may still be passed over.
+        // Numbers are not reused, so that scans skip the tombstones of old rows.
         Ok(Some(
             stale.map_or(0, |stale| stale.applied.saturating_add(1)),
         ))
     }
 
-    /// Imports rows of a summary that is being built.
+    /// Imports rows of a tree that is being built.
     fn import(
         &self,
         store: &Database,
@@ -418,8 +413,7 @@ impl<'a> TreeMaintainer<'a> {
         }
     }
 
-    /// Does a part of what is left to do. Returns whether the summary is right for the entries
-    /// that the plan sees.
+    /// Runs one bounded step, and returns whether the tree is current within the plan.
     pub fn step(&self, plan: &mut Plan<'_>) -> Result<bool, Error> {
         let Some(meta) = self.rows(plan).meta()? else {
             return Ok(false); // It has to be built.
@@ -446,7 +440,7 @@ impl<'a> TreeMaintainer<'a> {
         Ok(is_current)
     }
 
-    /// Removes a part of a summary, and of what is noted for it. Returns whether nothing is left.
+    /// Deletes a batch of rows of the tree and its dirty log. Returns whether none remain.
     fn clear(&self, plan: &mut Plan<'_>, meta: Meta) -> Result<bool, Error> {
         let tables = self.dirty_log.tables;
         let mut left = self.limits.step;
@@ -455,7 +449,7 @@ impl<'a> TreeMaintainer<'a> {
             (tables.dirty_log, &[][..]),
         ] {
             if table == tables.dirty_log && self.dirty_log.is_eager {
-                continue; // Not ours to write.
+                continue; // Transactions own this table.
             }
             let rows = plan
                 .range(table, bounds(from, None), Direction::Ascending)?
@@ -481,7 +475,7 @@ impl<'a> TreeMaintainer<'a> {
         Ok(false)
     }
 
-    /// Takes in what was touched. Returns nothing when it is so much that building anew is faster.
+    /// Applies a batch of the dirty log. Marks the tree stale and returns `None` if a rebuild is faster.
     fn apply_dirty(&self, plan: &mut Plan<'_>, meta: Meta) -> Result<Option<Meta>, Error> {
         let limit = self.dirty_max(&meta);
         if self.dirty_log.count(plan, meta.applied, limit + 1)? > limit {
@@ -523,7 +517,7 @@ impl<'a> TreeMaintainer<'a> {
         )))
     }
 
-    /// How many touched entries are taken in rather than building anew.
+    /// Returns the number of dirty entries above which a rebuild is faster.
     fn dirty_max(&self, meta: &Meta) -> u64 {
         let count = meta.root.as_ref().map_or(0, |root| root.count);
         self.limits.rebuild_min.max(count / 8)
@@ -554,7 +548,7 @@ impl<'a> TreeMaintainer<'a> {
         meta
     }
 
-    /// Checks the shape of a summary that is small enough for that.
+    /// Checks the shape of a tree that is small enough for that.
     #[cfg(debug_assertions)]
     fn check_small(&self, plan: &Plan<'_>, meta: &Meta) -> Result<(), Error> {
         const COUNT_MAX: u64 = 512;

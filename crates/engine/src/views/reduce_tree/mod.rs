@@ -1,5 +1,4 @@
-//! The summary of a view: partial reductions beside its entries, so that a reduce over any range
-//! of keys, over one key or over everything costs O(log n).
+//! The reduce tree of a view: stored partial reductions, which make a reduce over any key range O(log n).
 //!
 //! ```text
 //! meta     [                          whole                            ]
@@ -12,15 +11,14 @@
 //! entries    a b b d        C/0 C/1 ...                e f f g h ...
 //! ```
 //!
-//! Entries are gathered into runs, those into runs of the next level, and so on; each run holds the
-//! reduction of its items. A keyed hash decides where runs begin ([`hash`]), so a change of an
-//! entry changes one short path, and the summary depends on nothing but the entries: the same ones
-//! give the same bytes after any history. A key with many entries is *heavy*: a segment of its
-//! own, with a tree of its own over its documents. The invariants are listed in [`check`].
+//! A *node* covers consecutive items of the level below, and stores their reduction. The nodes of level 1 are
+//! *segments*. A keyed [`hash`] chooses the node boundaries, as in a prolly tree, so a change updates one short path,
+//! and equal entries give equal bytes after any history. A key with many entries is *heavy*: it is a segment of its
+//! own, with an inner tree over its documents. [`check`] lists the invariants.
 //!
-//! [`read`] answers, [`build`] makes a whole summary, [`apply`] takes in changed entries, [`touched`]
-//! notes them where entries are written, and [`upkeep`] decides when to do what. [`law`] finds functions that cannot be
-//! trusted with any of it.
+//! [`read`] runs queries, and [`build`] creates a tree. The [`dirty_log`] records changed entries, [`apply`] updates
+//! the tree from them, and [`maintain`] schedules both. [`rereduce_check`] rejects functions whose result depends on
+//! the grouping.
 
 mod apply;
 mod approx_eq;

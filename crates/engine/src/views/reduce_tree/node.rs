@@ -1,4 +1,4 @@
-//! A run while its items are gathered, and what differs from the runs that are stored.
+//! The accumulator of a reduce tree node, and the diff of recomputed nodes against stored ones.
 
 use crate::Error;
 use crate::views::entry_values::EntryValues;
@@ -7,17 +7,17 @@ use crate::views::reduce_tree::record::{Record, Scope};
 use crate::views::reduce_tree::rows::Rows;
 use crate::views::reduce_tree::values::{Reducer, Values};
 
-/// Runs by their starts, ascending.
+/// Nodes by their starts, ascending.
 pub(super) type Nodes = Vec<(Vec<u8>, Record)>;
 
-/// A run of which not all items are known yet.
+/// A node that is still receiving items.
 pub(super) struct Node {
     pub start: Vec<u8>,
     /// The items are values of one key, not results.
     of_entries: bool,
     count: u64,
     values: Values,
-    /// The result of an item is not stored, so this run's cannot be either.
+    /// The result of an item is not stored, so this node's cannot be either.
     is_oversized: bool,
 }
 
@@ -62,7 +62,7 @@ impl Node {
         Ok(())
     }
 
-    /// Returns the run, with its start, and goes on with an empty one that begins at `start`.
+    /// Returns the start and record of the node, and resets it to an empty one at `start`.
     pub fn finish(
         &mut self,
         start: Vec<u8>,
@@ -104,16 +104,16 @@ impl Node {
     }
 }
 
-/// A run that differs from what is stored.
+/// A node that differs from what is stored.
 pub(super) struct Difference {
     pub start: Vec<u8>,
-    /// `None` if there is no such run any more.
+    /// `None` if there is no such node any more.
     pub record: Option<Record>,
-    /// What is stored is the record of a heavy key.
+    /// Whether the stored record belongs to a heavy key.
     pub was_heavy: bool,
 }
 
-/// Compares the stored runs of `level` from `from` up to `to` with those that should be there.
+/// Compares the stored nodes of `level` from `from` up to `to` with those that should be there.
 pub(super) fn differences(
     rows: &Rows<'_>,
     scope: &Scope,

@@ -1,4 +1,4 @@
-//! Carrying changes upwards: from the items of one level to the runs of the next, up to the root.
+//! The propagation of changes in a reduce tree, level by level up to the root.
 
 use crate::Error;
 use crate::views::entry_values::EntryValues;
@@ -7,11 +7,11 @@ use crate::views::reduce_tree::node::{Difference, Node, Nodes, differences};
 use crate::views::reduce_tree::record::{Record, Scope};
 
 impl TreeUpdate<'_, '_> {
-    /// Recomputes the runs over the items `touched`, which ascend, level by level.
+    /// Recomputes the nodes over the sorted `dirty` items.
     ///
-    /// `height` is the level of the tree's root so far, or 0 if there was no tree. Returns nothing
-    /// if the root stays what it was, otherwise the new one, which is `None` without any items.
-    #[allow(clippy::option_option)] // what changed, and to what
+    /// `height` is the level of the old root, or 0 without a tree. Returns `None` if the root is unchanged, and
+    /// `Some(None)` if the tree is empty.
+    #[allow(clippy::option_option)] // whether the root changed, and to what
     pub fn propagate(
         &mut self,
         scope: &Scope,
@@ -20,7 +20,7 @@ impl TreeUpdate<'_, '_> {
     ) -> Result<Option<Option<Record>>, Error> {
         for level in scope.lowest_level().. {
             if level >= height {
-                // Above what is stored: with more than one run the tree grows.
+                // Above the stored levels, a second node makes the tree grow.
                 let (nodes, _) = self.nodes(scope, level, &[], |_, _| Ok(false))?;
                 if nodes.len() < 2 {
                     return Ok(Some(rooted(nodes, level)));
@@ -52,7 +52,7 @@ impl TreeUpdate<'_, '_> {
         Ok(None)
     }
 
-    /// What differs on a stored level after the items `touched` of the level below changed.
+    /// Returns the changes of a stored level after the `dirty` items below it changed.
     fn level_differences(
         &self,
         scope: &Scope,
@@ -68,8 +68,8 @@ impl TreeUpdate<'_, '_> {
                 if rest.first().is_some_and(|dirty| **dirty == *start) {
                     return Ok(false);
                 }
-                // What is not touched and begins a run began one before, and all after it is as
-                // it was. Only of entries more can have changed than is known yet.
+                // A clean boundary was a boundary before, so its node is unchanged. Only entries can have changes that
+                // are not reported yet.
                 Ok(level > 1 || apply.rows().has_record(&scope.row(level, start))?)
             })?;
             if stop.is_none() {
@@ -82,8 +82,8 @@ impl TreeUpdate<'_, '_> {
         Ok(found)
     }
 
-    /// Where to begin with a touched item: at the item, if it began a run and still does, or else
-    /// at the last run before it.
+    /// Returns the start for recomputing a dirty item: the item if it remains a boundary, and otherwise the previous
+    /// node.
     fn node_of(&self, scope: &Scope, level: u8, item: &[u8]) -> Result<Vec<u8>, Error> {
         let rows = self.rows();
         if self.shape.cuts_in(scope, item, level)
@@ -104,8 +104,7 @@ impl TreeUpdate<'_, '_> {
         }
     }
 
-    /// The runs of `level` from the one that begins at `from` on, until one begins for which
-    /// `stop` answers true. Returns them and that start, if there is one.
+    /// Computes the nodes of `level` from `from`, until `stop` accepts a boundary. Returns them and that boundary.
     fn nodes(
         &self,
         scope: &Scope,
@@ -146,8 +145,8 @@ impl TreeUpdate<'_, '_> {
         Ok((nodes, stopped))
     }
 
-    /// The key that stands for the run without a start. If its entries are gone and the summary is told of that later, the view's
-    /// first key may lie behind the next run. The reduce function gets keys in order all the same.
+    /// Returns the key that stands for the sentinel node. After deletions that are not applied yet, the view's first
+    /// key may lie beyond the next node, but the reduce function must still get sorted keys.
     fn sentinel_key(&self, level: u8) -> Result<Vec<u8>, Error> {
         let (rows, outer) = (self.rows(), Scope::outer());
         let first = rows.first_key()?;
@@ -156,8 +155,8 @@ impl TreeUpdate<'_, '_> {
         Ok(next.map_or(first, |(row, _)| outer.item(&row).to_vec()))
     }
 
-    /// Calls `each` with the items of `level` from `from` on: the runs of a level, or of level 0
-    /// of a heavy key's tree its entries. Ends when it answers false.
+    /// Calls `each` with the items of `level` from `from`, until it returns false. Level 0 holds the entries of a heavy
+    /// key.
     fn items(
         &self,
         scope: &Scope,
@@ -192,7 +191,7 @@ impl TreeUpdate<'_, '_> {
         Ok(())
     }
 
-    /// The runs of `level`, if there is at most one.
+    /// The nodes of `level`, if there is at most one.
     fn single_node(&self, scope: &Scope, level: u8) -> Result<Option<Nodes>, Error> {
         let rows = self.rows();
         let nodes = rows
@@ -219,7 +218,7 @@ impl TreeUpdate<'_, '_> {
     }
 }
 
-/// The only run of a level as the root of its tree.
+/// The only node of a level as the root of its tree.
 fn rooted(nodes: Nodes, level: u8) -> Option<Record> {
     let (_, record) = nodes.into_iter().next()?;
     Some(Record {

@@ -1,8 +1,7 @@
-//! Reducing with a summary: a range costs a few runs at each of its sides, on each level.
+//! Range queries on a reduce tree, which read a few nodes at both edges of the range on each level.
 //!
-//! Positions are entry keys, or lie just behind all entries of a key: no run is cut by a bound
-//! unless the bound lies between keys of it. A run whose value was too long to be stored is
-//! answered by the runs below it.
+//! Bounds lie between view keys, so they never split a heavy key. A node with an oversized value is computed from its
+//! children.
 
 use std::ops::ControlFlow;
 
@@ -20,28 +19,28 @@ use crate::views::reduce_tree::record::{Meta, Record, Scope};
 use crate::views::reduce_tree::rows::{Rows, damaged, key_part, view_key};
 use crate::views::reduce_tree::values::{Group, Reducer, Results};
 
-/// Answers from the entries in one state, and from their summary if it is right for them.
+/// A reader of the entries in one state, which uses their reduce tree if it is current.
 pub struct Reader<'a> {
     pub(super) rows: Rows<'a>,
     pub(super) meta: Option<Meta>,
     pub(super) reducer: Reducer<'a>,
 }
 
-/// Takes a key, with its terminator, and what its entries come to.
+/// A callback for a terminated key and its reduction.
 type EachKey<'e> = dyn FnMut(&[u8], &[u8]) -> Result<(), Error> + 'e;
 
-/// How many runs of a tree are compared with the reduce function.
+/// The number of nodes of a tree that are compared with the reduce function.
 const SAMPLED_NODES: usize = 4;
 
-/// The start of a run, the start of the next one, and its record.
+/// The start of a node, the start of the next one, and its record.
 type BoundedNode = (Vec<u8>, Option<Vec<u8>>, Record);
 
-/// Where to go on after a level was read.
+/// The next step after reading a level.
 enum Next {
     Done,
-    /// A run of the level above begins here.
+    /// A node of the level above begins here.
     Up(Vec<u8>),
-    /// The run that begins here does not fit.
+    /// The node at this key extends beyond the range.
     Down(Vec<u8>),
 }
 
@@ -131,7 +130,7 @@ impl Reader<'_> {
         self.meta.is_some()
     }
 
-    /// Whether the first stored runs, and the root, are what the reduce function of this program makes of their items.
+    /// Whether the first nodes and the root match this program's reduce function.
     pub fn matches_function(&self) -> Result<bool, Error> {
         if self.reducer.view.is_approximate()
             || self.meta.as_ref().is_some_and(|meta| meta.shape.is_counted)
@@ -176,7 +175,7 @@ impl Reader<'_> {
         Ok(matches(&self.whole(), &|results| self.range(&all, results)))
     }
 
-    /// Returns the first runs on level 1 of a tree, each with its start and its end.
+    /// Returns the first nodes on level 1 of a tree, each with its start and its end.
     fn first_nodes(&self, scope: &Scope) -> Result<Vec<BoundedNode>, Error> {
         let nodes = self
             .rows
@@ -190,7 +189,7 @@ impl Reader<'_> {
             .collect())
     }
 
-    /// What all entries come to, if that is stored.
+    /// Returns the value of the root, if it is stored.
     fn whole(&self) -> Option<Vec<u8>> {
         self.meta.as_ref()?.root.as_ref()?.value.clone()
     }
@@ -251,7 +250,7 @@ impl Reader<'_> {
         }
     }
 
-    /// The highest level, from `level` to `top`, on which a run begins at `start`, which begins one
+    /// The highest level, from `level` to `top`, on which a node begins at `start`, which begins one
     /// on `level`.
     fn level_of(&self, start: &[u8], mut level: u8, top: u8) -> u8 {
         while level < top && self.cuts(start, level + 1) {
@@ -265,7 +264,7 @@ impl Reader<'_> {
         meta.is_some_and(|meta| meta.shape.cuts(start, level))
     }
 
-    /// Pushes the runs of `level` from `from` on, as far as they end at or before `to`.
+    /// Pushes the nodes of `level` from `from` on, as far as they end at or before `to`.
     fn level(
         &self,
         level: u8,
@@ -275,7 +274,7 @@ impl Reader<'_> {
         results: &mut Results<'_>,
     ) -> Result<Next, Error> {
         let outer = Scope::outer();
-        // A run ends where the next one begins, so each is looked at when that is known.
+        // A node ends where the next starts, so each is processed one step late.
         let mut pending: Option<(Vec<u8>, Record)> = None;
         for node in self
             .rows
@@ -308,7 +307,7 @@ impl Reader<'_> {
         }
     }
 
-    /// Pushes one run of the outer tree, which ends at `end`.
+    /// Pushes one node of the outer tree, which ends at `end`.
     fn node(
         &self,
         level: u8,
@@ -356,7 +355,7 @@ impl Reader<'_> {
         self.inner(&scope, record.height - 1, &[], None, results)
     }
 
-    /// Pushes the runs of `level` of a heavy key's tree in `from..to`; level 0 are its entries.
+    /// Pushes the nodes of `level` of a heavy key's tree in `from..to`; level 0 are its entries.
     fn inner(
         &self,
         scope: &Scope,
@@ -399,7 +398,7 @@ impl Reader<'_> {
         self.each_key(from, to, &mut |key, value| results.push(key, value))
     }
 
-    /// Calls `each` with each key that has entries in `from..to`, and what those come to.
+    /// Calls `each` with each key in `from..to` and its reduction.
     fn each_key(
         &self,
         from: &[u8],
@@ -408,7 +407,7 @@ impl Reader<'_> {
     ) -> Result<(), Error> {
         let mut key = Vec::new();
         let mut group = Group::new(self.reducer);
-        // The reduce function runs while a page is looked at: no lock is held, and it never unwinds.
+        // The reduce function may run during the scan: no lock is held, and panics are caught.
         self.rows.visit_entries(from, to, |entry, stored| {
             let part = key_part(entry)?;
             if *part != *key {
@@ -433,7 +432,7 @@ impl Reader<'_> {
         if to.is_some_and(|to| *to <= *range.start) {
             return Ok(());
         }
-        // Where the stretch of light keys begins that is not read yet.
+        // The start of the light keys that are not read yet.
         let mut light = Some(range.start.clone());
         if self.meta.is_some() {
             let outer = Scope::outer();
@@ -462,7 +461,7 @@ impl Reader<'_> {
     }
 }
 
-/// The earlier of two ends, where none is after all.
+/// Returns the earlier of two ends; `None` is unbounded.
 fn earlier<'a>(one: Option<&'a [u8]>, other: Option<&'a [u8]>) -> Option<&'a [u8]> {
     match (one, other) {
         (Some(one), Some(other)) => Some(one.min(other)),

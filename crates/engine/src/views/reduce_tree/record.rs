@@ -1,13 +1,12 @@
-//! The rows of a summary, as bytes.
+//! The row format of a reduce tree.
 //!
 //! | row | key | value |
 //! |---|---|---|
 //! | meta | `00` | [`Meta`] |
-//! | run of the outer tree, level 1 and up | level, start | [`Record`] |
-//! | run of a heavy key's tree, level 1 and up | `80` + level, key, document | [`Record`] |
+//! | node of the outer tree, level 1 and up | level, start | [`Record`] |
+//! | node of a heavy key's tree, level 1 and up | `80` + level, key, document | [`Record`] |
 //!
-//! A start is an escaped view key with its terminator, a key of a heavy key's tree as well, so an
-//! entry's key follows the level. The run before the first cut has an empty start, or document.
+//! Starts and keys are escaped view keys with their terminators. A sentinel node has an empty start or document.
 
 use crate::varint;
 use crate::views::entry::after;
@@ -17,23 +16,22 @@ use crate::views::reduce_tree::hash::Shape;
 pub(super) const META: [u8; 1] = [0];
 
 const FORMAT: u8 = 2;
-/// The same, of a [counted](super::counts) summary.
+/// The format of a [counted](super::counts) tree.
 const COUNTED: u8 = 3;
-/// The format in which what is touched in a lazy view had no numbers. Such a summary is built anew.
+/// The old format with an unnumbered dirty log for lazy views. Such a tree is rebuilt.
 const FORMAT_WITHOUT_NUMBERS: u8 = 1;
-/// The phase of a summary that former versions built piece by piece, with how far that was. Such a
-/// one is built anew as well.
+/// The old phase of a partly built tree, followed by its cursor. Such a tree is rebuilt.
 const BUILDING: u8 = 1;
 /// Set in the first byte of a record whose value is not stored.
 const OVERSIZED: u8 = 0x80;
 const INNER: u8 = 0x80;
 
-/// A run: what its items come to.
+/// The stored aggregate of a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Record {
     /// Of a heavy key, or of the whole tree: the level of the root. Otherwise 0.
     pub height: u8,
-    /// How many entries it covers.
+    /// The number of entries that it covers.
     pub count: u64,
     /// Their reduction. `None` where that, or one below, was too long to be stored.
     pub value: Option<Vec<u8>>,
@@ -76,12 +74,12 @@ impl Record {
     }
 }
 
-/// How far a summary is.
+/// The validity of a tree.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Phase {
-    /// It is not right for anything, and will be removed.
+    /// The tree is invalid, and will be deleted.
     Stale,
-    /// It is right for all entries but those that are noted as touched.
+    /// The tree is valid except for the entries in the dirty log.
     Complete,
 }
 
@@ -90,9 +88,9 @@ pub(super) enum Phase {
 pub(super) struct Meta {
     pub phase: Phase,
     pub shape: Shape,
-    /// Everything touched up to this number is taken in.
+    /// The dirty log is applied up to this number.
     pub applied: u64,
-    /// What all entries come to; `None` when there are none.
+    /// The aggregate of all entries; `None` without entries.
     pub root: Option<Record>,
 }
 
@@ -169,7 +167,7 @@ impl Meta {
     }
 }
 
-/// One tree of a summary: the outer one, or that of a heavy key.
+/// The outer tree, or the inner tree of a heavy key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Scope {
     /// The heavy key with its terminator; empty for the outer tree.
@@ -198,7 +196,7 @@ impl Scope {
         if self.is_inner() { 1 } else { 2 }
     }
 
-    /// The key of the row for the run of `level` that begins at `item`.
+    /// The key of the row for the node of `level` that begins at `item`.
     pub fn row(&self, level: u8, item: &[u8]) -> Vec<u8> {
         let tag = if self.is_inner() { INNER } else { 0 };
         let mut row = Vec::with_capacity(1 + self.key.len() + item.len());
@@ -222,10 +220,10 @@ impl Scope {
         row.get(1 + self.key.len()..).unwrap_or_default()
     }
 
-    /// What of an item is hashed.
+    /// Returns the hash input for an item.
     pub fn hashed(&self, item: &[u8]) -> Vec<u8> {
         if item.is_empty() {
-            return Vec::new(); // The run before the first cut.
+            return Vec::new(); // The sentinel.
         }
         [&self.key, item].concat()
     }

@@ -1,11 +1,11 @@
-//! Finding reduce functions that break their [law](bonsaidb_core::schema::MapReduce), while a program is written rather than
-//! when its views have grown.
+//! The check that a reduce function obeys the [rereduce law](bonsaidb_core::schema::MapReduce), so that a bug shows
+//! while views are still small.
 //!
-//! A few mappings of the view are reduced at once, and in two parts whose results are reduced again. If that makes a difference,
-//! reduces fail. A function that fails itself is no matter of the law.
+//! A sample of mappings is reduced at once, and in two parts that are then rereduced. If the results differ, reduce
+//! queries fail. Errors of the function are ignored here.
 //!
-//! Debug builds do so whenever these mappings have changed. Others do before a summary is built, and at some of the first reduces
-//! after a database was opened, when there may be a handful of mappings.
+//! Debug builds check whenever the sample changes. Release builds check before building a tree, and at some of the
+//! first reduces after opening.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
@@ -21,29 +21,29 @@ use crate::views::reduce_tree::maintain::TreeMaintainer;
 use crate::views::reduce_tree::rows::{Rows, key_part};
 use crate::views::reduce_tree::values::{Reducer, Values};
 
-/// How many keys are tried, and how many values of each.
+/// The number of sampled keys, and of values for each.
 const KEYS_MAX: usize = 8;
 const VALUES_MAX: usize = 8;
-/// How many mappings are tried at least.
+/// The fewest mappings in a check.
 const MAPPINGS_MIN: usize = 3;
-/// How long the mappings that are tried may be together.
+/// The size limit of the sample.
 const BYTES_MAX: usize = 64 << 10;
-/// How often a difference must come out the same: functions may depend on more than their arguments.
+/// The number of times that a difference must reproduce, because a function may be nondeterministic.
 const REPETITIONS: usize = 16;
-/// After so many reduces, only a new summary is a reason to try the function again.
+/// After this many reduces, only a tree build triggers a check.
 const REDUCES_MAX: u32 = 64;
 
-/// When the reduce function of a view was tried.
+/// The schedule of the checks of one view.
 #[derive(Debug, Default)]
 pub struct RereduceChecks {
-    /// How many reduces there were since the database was opened, or since the law was broken.
+    /// The number of reduces since opening, or since the last violation.
     reduces: AtomicU32,
-    /// The hash of the mappings with which the function was tried last.
+    /// The hash of the last sample that passed.
     tried: AtomicU64,
 }
 
 impl RereduceChecks {
-    /// Counts a reduce. Returns whether the function is to be tried before it.
+    /// Counts a reduce, and returns whether a check precedes it.
     pub fn is_due(&self) -> bool {
         cfg!(debug_assertions) || self.is_due_in_release()
     }
@@ -79,7 +79,7 @@ impl TreeMaintainer<'_> {
 
 type Mapping<'a> = (&'a [u8], &'a [u8]);
 
-/// What the same mappings come to at once, and in parts.
+/// The results of reducing at once, and in parts.
 type Results = [Vec<u8>; 2];
 
 /// The first values of the first keys.
@@ -112,7 +112,7 @@ fn sample(rows: &Rows<'_>) -> Result<Vec<Values>, Error> {
     Ok(keys)
 }
 
-/// Looks for mappings that come to something else in parts: of one key, then of several.
+/// Searches for a grouping that changes the result: within each key, then across keys.
 fn difference(reducer: Reducer<'_>, keys: &[Vec<Mapping<'_>>]) -> Result<Option<Results>, Error> {
     let mut results = Vec::new();
     for mappings in keys {
@@ -131,7 +131,7 @@ fn difference_in(
     rereduce: bool,
 ) -> Result<Option<Results>, Error> {
     let mut mappings = mappings.to_vec();
-    // Fewer than three are grouped in one way. Others may come that emit the same.
+    // Fewer than three have only one grouping. Duplicates are valid input.
     while let Some(last) = mappings.last().copied()
         && mappings.len() < MAPPINGS_MIN
     {
@@ -208,7 +208,7 @@ fn violation(reducer: Reducer<'_>, results: Results) -> Error {
     )))
 }
 
-/// A value for people.
+/// Formats a value for a message.
 fn shown(bytes: &[u8]) -> String {
     const CHARACTERS_MAX: usize = 200;
     let value = read(bytes).unwrap_or_else(|| json::bytes(bytes));
@@ -224,7 +224,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn programs_in_production_try_a_function_at_a_few_of_the_first_reduces() {
+    fn release_builds_check_only_some_early_reduces() {
         let checks = RereduceChecks::default();
         let due = (1..1_000).filter(|_| checks.is_due_in_release());
         let due = due.collect::<Vec<_>>();

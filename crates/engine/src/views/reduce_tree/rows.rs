@@ -1,4 +1,4 @@
-//! Reading entries and runs, from a snapshot or from a plan.
+//! Typed reads of view entries and reduce tree nodes, from a snapshot or a plan.
 
 use std::ops::ControlFlow;
 
@@ -11,7 +11,7 @@ use crate::views::entry_values::EntryValues;
 use crate::views::index::Tables;
 use crate::views::reduce_tree::record::{META, Meta, Record, Scope};
 
-/// The entries of a view and its summary, in one state.
+/// The entries of a view and its tree, in one state.
 #[derive(Clone, Copy)]
 pub(super) struct Rows<'a> {
     pub reader: &'a dyn Read,
@@ -39,7 +39,7 @@ impl<'a> Rows<'a> {
         Ok(self.reader.get(self.tables.reduce_tree, row)?.is_some())
     }
 
-    /// The runs in `from..to`, by the keys of their rows.
+    /// The nodes in `from..to`, by the keys of their rows.
     pub fn records(
         &self,
         from: &[u8],
@@ -59,7 +59,7 @@ impl<'a> Rows<'a> {
         }))
     }
 
-    /// The start of the last run of `level` that begins before `item`.
+    /// The start of the last node of `level` that begins before `item`.
     pub fn start_before(
         &self,
         scope: &Scope,
@@ -101,7 +101,7 @@ impl<'a> Rows<'a> {
             .range(self.tables.entries, range, Direction::Ascending)?)
     }
 
-    /// All entries, to be looked at.
+    /// Returns a scan of all entries that bypasses the cache.
     pub fn entries_to_visit(&self) -> Result<Entries<'a>, Error> {
         let all = bounds(&[], None);
         let mut entries = self
@@ -158,7 +158,7 @@ pub(super) fn key_part(entry: &[u8]) -> Result<&[u8], Error> {
     entry::key_part(entry).ok_or_else(damaged_entry)
 }
 
-/// The view key of one with its terminator.
+/// Unescapes a terminated key.
 pub(super) fn view_key(part: &[u8]) -> Result<Bytes, Error> {
     let mut key = Vec::with_capacity(part.len());
     entry::push_view_key(part, &mut key).ok_or_else(damaged_entry)?;
@@ -166,7 +166,7 @@ pub(super) fn view_key(part: &[u8]) -> Result<Bytes, Error> {
 }
 
 pub(super) fn damaged() -> Error {
-    Error::damaged("the summary of a view")
+    Error::damaged("the reduce tree of a view")
 }
 
 pub(super) fn damaged_entry() -> Error {

@@ -1,8 +1,8 @@
-//! Values on their way to a reduce function, and the one way to call it.
+//! The argument buffers of a reduce function, and the wrapper that calls it.
 //!
-//! The law of reduce as it is kept here (S10): a first reduction gets one or more values of *one*
-//! key, in order; a rereduction two or more results, in order, or none to answer an empty query.
-//! One result is returned as it is. With a result goes the smallest view key it covers.
+//! The contract (S10): a reduce gets one or more values of *one* key, in order. A rereduce gets two or more results in
+//! order, or none for an empty query. A single result is returned unchanged. Each result carries the smallest view key
+//! that it covers.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -14,16 +14,16 @@ use crate::views::entry::push_view_key;
 use crate::views::entry_values::{self, EntryValues};
 use crate::views::reduce_tree::rows::damaged_entry;
 
-/// How many values a reduce function gets at once while an answer is put together.
+/// The number of values at which a query folds its buffer.
 const VALUES_MAX: usize = 4_096;
-/// How many bytes of values it gets at once then.
+/// The size at which a query folds its buffer.
 const BYTES_MAX: usize = 4 << 20;
 
 /// Keys and values, in order. An item is one entry or one result.
 #[derive(Debug, Default)]
 pub(super) struct Values {
     bytes: Vec<u8>,
-    /// For each item: where its key ends in `bytes`, where the value behind it ends, and whether that is a list of values.
+    /// For each item: the end offsets of its key and value, and whether the value is a list.
     ends: Vec<(usize, usize, bool)>,
 }
 
@@ -117,7 +117,7 @@ impl Values {
 pub(super) struct Reducer<'a> {
     pub view: &'a dyn view::Serialized,
     pub name: &'a ViewName,
-    /// Set once it was said that results are too long to be stored.
+    /// Set after the warning that results are too long to store.
     pub warned: &'a AtomicBool,
 }
 
@@ -150,7 +150,7 @@ impl Reducer<'_> {
         user_code::call(what, || self.view.reduce(mappings, rereduce))
     }
 
-    /// Says once that results are too long to be stored.
+    /// Warns once that results are too long to store.
     pub fn warn_of_long_results(&self, bytes: usize) {
         if !self.warned.swap(true, Ordering::Relaxed) {
             tracing::warn!(
@@ -161,7 +161,7 @@ impl Reducer<'_> {
     }
 }
 
-/// Results that are being put together to one. Memory does not grow with their number.
+/// An accumulator of partial results, with bounded memory.
 pub(super) struct Results<'a> {
     reducer: Reducer<'a>,
     values: Values,
@@ -184,7 +184,7 @@ impl<'a> Results<'a> {
         self.values.push(key, value)
     }
 
-    /// What all come to; without any, what the function makes of nothing.
+    /// Returns the rereduction of all results, even of none.
     pub fn finish(&self) -> Result<Vec<u8>, Error> {
         self.reducer.rereduce(&self.values)
     }
@@ -221,7 +221,7 @@ impl<'a> Group<'a> {
         self.results.push(key, &reduced)
     }
 
-    /// What the values of `key` come to. The group is empty afterwards.
+    /// Returns the reduction of `key`, and clears the group.
     pub fn finish(&mut self, key: &[u8]) -> Result<Vec<u8>, Error> {
         if self.results.values.is_empty() {
             let reduced = self.results.reducer.first(&self.values);

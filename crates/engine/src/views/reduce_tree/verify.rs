@@ -1,4 +1,4 @@
-//! Comparing a summary with the entries that it is of, with a run for each level in memory.
+//! The verification of a reduce tree against its entries, with one node of each level in memory.
 
 use bonsaidb_store::{Direction, Read};
 
@@ -10,8 +10,7 @@ use crate::views::reduce_tree::maintain::TreeMaintainer;
 use crate::views::reduce_tree::record::{META, Record};
 
 impl TreeMaintainer<'_> {
-    /// Whether the summary is what the entries come to. One that has something to take in, or is stale, is not looked at: the next
-    /// reduce does that.
+    /// Whether the tree matches the entries. A stale or dirty tree passes, because the next reduce updates it.
     pub fn verify(&self, reader: &dyn Read) -> Result<bool, Error> {
         if self.dirty_log.tables.reduce_tree == crate::tables::ABSENT {
             return Ok(true); // A node makes its own tables when it opens the database.
@@ -55,7 +54,7 @@ impl TreeMaintainer<'_> {
     }
 }
 
-/// Whether two records say the same. Reductions of floats may have been rounded in another way by another build.
+/// Whether two records are equal, up to the float rounding of another build.
 fn is_same(one: &Record, other: &Record) -> bool {
     (one.height, one.count) == (other.height, other.count)
         && match (&one.value, &other.value) {

@@ -1,4 +1,4 @@
-//! Views that only reduce.
+//! Reduce functions for the tests of the reduce tree.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
@@ -11,7 +11,7 @@ use bonsaidb_core::schema::{CollectionName, Qualified, ViewName};
 /// Reduces keys and values of any form.
 pub(super) type Function = fn(&[(&[u8], &[u8])], bool) -> Vec<u8>;
 
-/// A view with a function that is counted, and fails when it is told to.
+/// A view whose reduce function counts its calls, and fails on demand.
 #[derive(Debug)]
 pub(super) struct Reducing {
     pub function: Function,
@@ -94,7 +94,7 @@ pub(super) fn count(mappings: &[(&[u8], &[u8])], rereduce: bool) -> Vec<u8> {
     }
 }
 
-/// Least and greatest, 8 bytes each; nothing of nothing.
+/// Minimum and maximum, 8 bytes each; empty for no input.
 pub(super) fn extremes(mappings: &[(&[u8], &[u8])], rereduce: bool) -> Vec<u8> {
     let values = mappings.iter().flat_map(|(_, value)| {
         let halves = if rereduce { 2 } else { 1 };
@@ -109,7 +109,7 @@ pub(super) fn extremes(mappings: &[(&[u8], &[u8])], rereduce: bool) -> Vec<u8> {
     extremes.flat_map(i64::to_le_bytes).collect()
 }
 
-/// Keys and values in a row: shows any error of order, completeness or grouping.
+/// Concatenates keys and values, which exposes any error of order, completeness or grouping.
 pub(super) fn concatenation(mappings: &[(&[u8], &[u8])], rereduce: bool) -> Vec<u8> {
     let mut all = Vec::new();
     for (key, value) in mappings {

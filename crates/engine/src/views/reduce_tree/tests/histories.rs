@@ -1,5 +1,5 @@
-//! Random histories of inserts, replacements and deletes: after every batch the summary has the
-//! bytes of a fresh one (S9), keeps all invariants, and answers as plain recomputation does.
+//! Randomized tests of the reduce tree: after each batch it equals a fresh build (S9), keeps all invariants, and agrees
+//! with a plain recomputation.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
@@ -24,7 +24,7 @@ use crate::views::reduce_tree::rows::Rows;
 
 const FUNCTIONS: [Function; 5] = [concatenation, sum, count, extremes, concatenation];
 
-/// One summary, kept within a plan.
+/// One tree, kept within a plan.
 struct Bench<'v> {
     view: &'v Reducing,
     layout: Layout,
@@ -68,7 +68,7 @@ impl Bench<'_> {
         check(&self.rows(plan), &self.meta(), reducer).unwrap()
     }
 
-    /// Builds the same summary afresh in another table.
+    /// Builds the same tree afresh in another table.
     fn fresh(&self, plan: &mut Plan<'_>, reduce_tree: TableId) -> Option<Record> {
         for (row, _) in all(plan, reduce_tree) {
             plan.delete(reduce_tree, row);
@@ -173,7 +173,7 @@ fn batch(
     dirty.into_iter().collect()
 }
 
-/// Deals what was touched to several batches, each in order, although the entries are all changed.
+/// Splits the dirty keys into several sorted batches, after all entries have changed.
 fn dealt(dirty: Vec<Vec<u8>>, random: &mut Random) -> Vec<Vec<Vec<u8>>> {
     if random.chance(50) {
         return vec![dirty];
@@ -227,7 +227,7 @@ fn history(seed: u64, plan: &mut Plan<'_>, tables: Tables, other: TableId) {
     }
 }
 
-/// Runs `test` on a plan of which nothing is kept.
+/// Runs `test` in a plan that is aborted.
 fn on_a_plan(test: impl Fn(&mut Plan<'_>, Tables, TableId)) {
     let database = memory();
     let ours = tables(&database, "ours", false);
@@ -246,9 +246,9 @@ fn any_history_leaves_the_reduce_tree_that_a_fresh_build_makes() {
     });
 }
 
-/// The first runs had lost their entries, which a later batch was to tell. The reduce function got the view's new first key before smaller ones.
+/// Regression: with deletions in the first nodes still unapplied, the reduce function got unsorted keys.
 #[test]
-fn keys_are_in_order_while_deleted_first_entries_are_not_taken_in_yet() {
+fn keys_are_in_order_while_deleted_first_entries_are_not_applied_yet() {
     on_a_plan(|plan, tables, other| history(30_276, plan, tables, other));
 }
 
@@ -296,8 +296,7 @@ fn keys_become_heavy_and_light_again() {
     });
 }
 
-/// Nearly all documents of a heavy key go and others come, of which the summary is told later:
-/// meanwhile the key seems to be light, although it has many entries.
+/// A heavy key loses most documents in one batch, and gains others in the next. In between it looks light.
 #[test]
 fn a_heavy_key_changes_its_documents_in_two_parts() {
     for seed in fault_points(0..40, 3) {
@@ -326,7 +325,7 @@ fn a_heavy_key_changes_its_documents_in_two_parts() {
             let old = (0..300).map(|id| put(plan, id, true)).collect::<Vec<_>>();
             bench.apply(plan, &old);
             let cuts = old.iter().rposition(|entry| bench.shape.cuts(entry, 1));
-            // The last run stays, and all that comes falls into it.
+            // The last node stays, and all that comes falls into it.
             let last = u16::try_from(cuts.unwrap()).unwrap();
             let gone = (0..last).map(|id| put(plan, id, false)).collect::<Vec<_>>();
             let new = (1_000..1_045).map(|id| put(plan, id, true));
@@ -344,9 +343,9 @@ fn a_heavy_key_changes_its_documents_in_two_parts() {
     }
 }
 
-/// Each invariant that shows in the rows is missed when a row is damaged accordingly.
+/// The check finds the violation of each invariant that shows in rows.
 #[test]
-fn what_does_not_hold_is_found() {
+fn each_violated_invariant_is_detected() {
     on_a_plan(|plan, tables, other| {
         let view = Reducing::new(sum);
         let mut random = Random::new(3);
@@ -433,7 +432,7 @@ fn what_does_not_hold_is_found() {
     });
 }
 
-/// With runs of 32 and 16: a change, a range and a build of many entries call the function as
+/// With nodes of 32 and 16: a change, a range and a build of many entries call the function as
 /// often as the height of the tree demands.
 #[test]
 fn calls_of_the_function_grow_with_the_height() {

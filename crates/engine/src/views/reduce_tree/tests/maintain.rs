@@ -1,4 +1,4 @@
-//! Summaries that are kept beside entries which transactions and derived writes change.
+//! Tests of reduce tree maintenance under transactions, node-local writes and power loss.
 
 use std::ops::Bound;
 use std::ops::ControlFlow;
@@ -39,7 +39,7 @@ fn maintainer(view: &Reducing, tables: Tables, is_eager: bool) -> TreeMaintainer
     }
 }
 
-/// Changes entries in one write, and notes them, as the writers of views do.
+/// Changes entries and logs them in one write, as view writers do.
 fn write(
     database: &Database,
     maintainer: &TreeMaintainer<'_>,
@@ -82,7 +82,7 @@ fn changes(random: &mut Random, count: usize) -> Vec<Change> {
         .collect()
 }
 
-/// Brings the summary up to date, step by step.
+/// Brings the tree up to date, step by step.
 fn catch_up(database: &Database, maintainer: &TreeMaintainer<'_>) -> Result<(), Error> {
     if maintainer.dirty_log.is_eager && !maintainer.has_mark(&database.snapshot()?)? {
         maintainer.begin_tracking(database)?;
@@ -151,7 +151,7 @@ fn a_reduce_tree_follows_its_entries() {
                 }
                 6 => maintainer.trim(&database, &dirty_count).unwrap(),
                 7 => {
-                    // One step only, which may leave a summary half removed.
+                    // One step only, which may leave a tree half removed.
                     if !maintainer.dirty_log.is_eager {
                         database.derive(|plan| maintainer.step(plan)).unwrap();
                     }
@@ -204,9 +204,9 @@ fn a_function_that_fails_changes_nothing_and_is_called_again() {
     }
 }
 
-/// Whatever is not noted costs nothing, and nothing grows without end.
+/// Without a tree nothing is logged, and with one the log is bounded.
 #[test]
-fn what_is_noted_is_bounded() {
+fn the_dirty_log_is_bounded() {
     for is_eager in [false, true] {
         let mut random = Random::new(2);
         let database = memory();
@@ -249,7 +249,7 @@ fn what_is_noted_is_bounded() {
         assert_eq!(
             rows(&database, &maintainer),
             [0, 0],
-            "the summary is given up"
+            "dropping an unused reduce tree"
         );
         let unnoted = changes(&mut random, 100);
         write(&database, &maintainer, &mut model, &unnoted).unwrap();
@@ -266,9 +266,9 @@ fn what_is_noted_is_bounded() {
     }
 }
 
-/// More than an eighth of the entries touched: the summary is built anew, under another seed.
+/// With more than an eighth of the entries dirty, the tree is rebuilt under another seed.
 #[test]
-fn with_much_touched_the_reduce_tree_is_built_anew() {
+fn many_dirty_entries_trigger_a_rebuild() {
     for is_eager in [false, true] {
         let mut random = Random::new(3);
         let database = memory();
@@ -305,10 +305,10 @@ fn with_much_touched_the_reduce_tree_is_built_anew() {
     }
 }
 
-/// Derived writes may be lost in a crash while transactions are not: an older summary is brought
-/// up to date from what is noted, or built anew where that was trimmed.
+/// A crash may lose node-local writes but no transaction. The older tree then catches up from the dirty log, or is
+/// rebuilt if that was trimmed.
 #[test]
-fn an_older_reduce_tree_of_a_eager_view_is_recognized() {
+fn an_older_reduce_tree_of_an_eager_view_is_recognized() {
     for trims in [false, true] {
         let mut random = Random::new(4);
         let database = memory();
@@ -368,9 +368,9 @@ fn reduce_tree(database: &Database, maintainer: &TreeMaintainer<'_>) -> Rows {
         .collect()
 }
 
-/// Before rows of what is touched had numbers, they were the keys of entries.
+/// In the old format, the rows of the dirty log had no numbers.
 #[test]
-fn a_reduce_tree_of_the_format_before_is_built_anew() {
+fn a_reduce_tree_of_the_format_before_is_rebuilt() {
     let mut random = Random::new(11);
     let database = memory();
     let view = Reducing::new(concatenation);
@@ -404,7 +404,7 @@ fn a_reduce_tree_of_the_format_before_is_built_anew() {
     assert_eq!(rows(&database, &maintainer)[1], 0);
 }
 
-/// The power fails at any call of the disk: entries, what is touched and the summary stay in step.
+/// After a power loss at any disk call, entries, dirty log and tree agree.
 #[test]
 fn after_a_power_loss_the_reduce_tree_is_brought_up_to_date() {
     with_seeds(4, |seed| {

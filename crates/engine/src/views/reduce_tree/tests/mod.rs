@@ -1,4 +1,4 @@
-//! Summaries against plain recomputation, and against fresh ones.
+//! Tests of the reduce tree against a plain recomputation and fresh builds.
 
 mod functions;
 mod histories;

@@ -1,4 +1,4 @@
-//! The reference model of a summary, and a store for testing one.
+//! The reference model of a tree, and a store for testing one.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -46,7 +46,7 @@ pub(super) fn memory() -> Database {
     store.database("test").unwrap()
 }
 
-/// The tables of a view, whose entries are replicated if it is strict.
+/// The tables of a view, whose entries are replicated if it is eager.
 pub(super) fn tables(database: &Database, name: &str, is_eager: bool) -> Tables {
     let table = |kind: &str, is_replicated| {
         let name = format!("{kind}/{name}");
@@ -66,7 +66,7 @@ pub(super) fn tables(database: &Database, name: &str, is_eager: bool) -> Tables 
     }
 }
 
-/// A shape with short runs, so that few entries make a high tree.
+/// A shape with short nodes, so that few entries make a high tree.
 pub(super) fn shape(random: &mut Random) -> Shape {
     let mut seed = [0; 16];
     seed[..8].copy_from_slice(&random.number().to_le_bytes());
@@ -171,7 +171,7 @@ fn matches(query: Option<&SerializedQueryKey>, key: &[u8]) -> bool {
     }
 }
 
-/// What each matching key comes to, and all of them.
+/// Returns the reduction of each matching key, and of all.
 pub(super) fn computed(
     model: &Model,
     view: &Reducing,
@@ -197,7 +197,7 @@ pub(super) fn computed(
     (grouped, whole)
 }
 
-/// Asks everything and compares.
+/// Runs all queries, and compares them with the model.
 pub(super) fn compare(
     reader: &Reader<'_>,
     model: &Model,
