@@ -1,4 +1,4 @@
-//! How passwords are hashed.
+//! The configuration of password hashing with Argon2 (RFC 9106).
 
 use std::fs;
 use std::thread;
@@ -6,42 +6,42 @@ use std::time::Duration;
 
 use argon2::{Algorithm, ParamsBuilder};
 
-/// How passwords are hashed. [`StorageConfiguration::default`](super::StorageConfiguration) has one for this
-/// machine.
+/// The parameters of password hashing. [`StorageConfiguration::default`](super::StorageConfiguration) tunes them to
+/// this machine.
 ///
-/// Stored hashes say how they were made, so a change invalidates no password. One that took less work than is
-/// configured is made anew when its user logs in the next time.
+/// Each hash stores its parameters, so a change invalidates no password. A weaker hash is replaced at its user's next
+/// login.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct ArgonConfiguration {
-    /// How many passwords are hashed at the same time: other work goes on meanwhile.
+    /// The number of hashing threads.
     pub hashers: u32,
     /// The variant of Argon2.
     pub algorithm: Algorithm,
-    /// How much work a hash is.
+    /// The cost of one hash.
     pub params: ArgonParams,
 }
 
-/// How much work a hash is.
+/// The cost of one hash.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 #[must_use]
 pub enum ArgonParams {
     /// Exactly these parameters.
     Params(ParamsBuilder),
-    /// As many iterations as take some time on this machine, which is measured when the first password is set.
+    /// An iteration count that is calibrated on this machine when the first password is set.
     Timed(TimedArgonParams),
 }
 
-/// Parameters whose number of iterations is measured.
+/// The parameters of a calibrated hash.
 #[derive(Clone, Debug)]
 #[must_use]
 pub struct TimedArgonParams {
     /// The number of lanes.
     pub lanes: u32,
-    /// How many bytes of memory one hash takes.
+    /// The memory of one hash, in bytes.
     pub ram_per_hasher: u32,
-    /// How long it takes at least.
+    /// The minimum duration of one hash.
     pub minimum_duration: Duration,
 }
 
@@ -70,7 +70,7 @@ impl ArgonConfiguration {
 }
 
 impl TimedArgonParams {
-    /// The least memory that a hash should take: 19 MiB.
+    /// The recommended minimum memory of a hash: 19 MiB, as in the OWASP Password Storage Cheat Sheet.
     pub const MINIMUM_RAM_PER_HASHER: u32 = 19 * 1024 * 1024;
 }
 
@@ -84,7 +84,7 @@ impl Default for TimedArgonParams {
     }
 }
 
-/// The memory of the machine in bytes, up to 4 GiB. Where it cannot be read, one GiB is thought to be there.
+/// Returns the machine's memory in bytes, up to 4 GiB. Assumes 1 GiB if it is unknown.
 fn total_ram() -> u32 {
     let total = fs::read_to_string("/proc/meminfo").ok().and_then(|text| {
         let line = text

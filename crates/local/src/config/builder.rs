@@ -1,4 +1,4 @@
-//! Configurations in one expression.
+//! The builder methods that storage and server configurations share.
 
 use std::path::Path;
 #[cfg(feature = "encryption")]
@@ -24,7 +24,7 @@ use crate::vault::AnyVaultKeyStorage;
 
 /// Methods that set one option each and return the configuration.
 pub trait Builder: Sized {
-    /// Returns the configuration of the storage, where the options are.
+    /// Returns the storage configuration that the methods modify.
     fn storage_mut(&mut self) -> &mut StorageConfiguration;
 
     /// Returns the default configuration for the folder `path`.
@@ -176,9 +176,8 @@ pub trait Builder: Sized {
         self
     }
 
-    /// Calls `listener` after each batch of documents that is mapped for a view that is new, or
-    /// whose version changed. It is called in a thread of its own and may use the database; the query
-    /// or transaction that needs the view returns when the listener does.
+    /// Calls `listener` after each batch while a new or changed view is built. It runs on its own thread, and may use
+    /// the database. The query or transaction that needs the view waits for it.
     #[must_use]
     fn on_indexing_progress<F>(mut self, listener: F) -> Self
     where
@@ -188,8 +187,7 @@ pub trait Builder: Sized {
         self
     }
 
-    /// Calls `listener` now and then while all of a database is read by [`Storage::verify`](crate::Storage::verify) or
-    /// [`Database::verify`](crate::Database::verify). It is called in a thread of its own.
+    /// Calls `listener` periodically, on its own thread, while a database is verified.
     #[must_use]
     fn on_verification_progress<F>(mut self, listener: F) -> Self
     where
@@ -199,8 +197,7 @@ pub trait Builder: Sized {
         self
     }
 
-    /// Calls `listener` now and then while [`Storage::backup`](crate::Storage::backup) or
-    /// [`restore`](crate::Storage::restore) is at work, and at the end of each database. It is called in a thread of its own.
+    /// Calls `listener` on its own thread during a backup or restore: periodically, and after each database.
     #[must_use]
     fn on_backup_progress<F>(mut self, listener: F) -> Self
     where
@@ -210,8 +207,8 @@ pub trait Builder: Sized {
         self
     }
 
-    /// Calls `listener` now and then while a database is copied into a fresh file, and at the end: when it is compacted, or encrypted
-    /// because it was not yet. It is called in a thread of its own, and must not use the storage, which may be waiting for it while it is opened.
+    /// Calls `listener` periodically and at the end while a database is compacted or first encrypted. It runs on its
+    /// own thread, and must not use the storage, whose opening may be waiting for it.
     #[must_use]
     fn on_compaction_progress<F>(mut self, listener: F) -> Self
     where

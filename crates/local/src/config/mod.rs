@@ -29,7 +29,7 @@ use crate::Error;
 #[cfg(feature = "encryption")]
 use crate::vault::AnyVaultKeyStorage;
 
-/// How a storage is opened. Built with the methods of [`Builder`].
+/// The options for opening a storage, set with the methods of [`Builder`].
 ///
 /// ```
 /// # fn main() -> Result<(), bonsaidb_local::Error> {
@@ -69,72 +69,68 @@ use crate::vault::AnyVaultKeyStorage;
 /// ```
 #[derive(Clone)]
 #[non_exhaustive]
-#[allow(clippy::struct_excessive_bools)] // Each is an option of its own.
+#[allow(clippy::struct_excessive_bools)] // The options are independent.
 pub struct StorageConfiguration {
-    /// The folder of the storage, created if needed. `db.bonsaidb` in the working directory
-    /// without.
+    /// The folder of the storage, created if needed. Default: `db.bonsaidb` in the working directory.
     pub path: Option<PathBuf>,
-    /// Keeps all data in memory, gone with the last handle. No file is touched, so any number
-    /// of such storages may have the same path. Off unless set.
+    /// Keeps all data in memory until the last handle is dropped. No file is touched, so such storages may share a
+    /// path. Default: off.
     pub memory_only: bool,
-    /// Opens without writing a byte, and refuses all writes. Off unless set.
+    /// Opens without writing a byte, and refuses all writes. Default: off.
     pub read_only: bool,
-    /// The id of the storage; a random one without.
+    /// The id of the storage. Default: the stored one, or a random one for a new storage.
     pub unique_id: Option<u64>,
-    /// How long to wait for another process, or another handle, to close the storage. 5 seconds
-    /// unless set.
+    /// The timeout for acquiring the folder's lock from another process or handle. Default: 5 seconds.
     pub lock_wait: Duration,
-    /// The memory budget of the storage, in bytes: for the page cache, the memtables of all databases, index builds and entries of the
-    /// key-value store together. 192 MiB unless set, of which only what is needed is taken. 32 MiB work well.
+    /// The memory budget in bytes, shared by the page cache, memtables, index builds and key-value caches of all
+    /// databases. It is allocated on demand. Default: 192 MiB; 32 MiB also work well.
     ///
-    /// Not part of it are what the caller holds, transactions in flight, password hashing, and the data of a storage in memory.
+    /// It excludes results that the caller holds, transactions in flight, password hashing, and the data of an
+    /// in-memory storage.
     pub memory_bytes: usize,
-    /// How many databases have their files open at most, as long as no more are in use at once. 256 unless
-    /// set. The others are opened again when they are asked something; handles to them stay valid.
+    /// The most database files that stay open, unless more are in use at once. Others reopen on demand, and their
+    /// handles stay valid. Default: 256.
     pub open_databases_max: usize,
-    /// The part of the budget for what is in the WAL and not yet in the files of the databases. About a fifth unless set. Writers wait when
-    /// it is full, and opening after a crash takes longer the larger it is.
+    /// The part of the budget for memtables: writes that are in the WAL and not yet checkpointed. Writers get
+    /// back-pressure when it is full, and crash recovery takes longer the larger it is. Default: about a fifth.
     pub memtable_bytes: Option<usize>,
-    /// The greatest length of a file of the WAL. About a tenth of the budget unless set, from 1 to 64 MiB.
+    /// The size limit of a WAL segment, in bytes. Default: about a tenth of the budget, from 1 to 64 MiB.
     pub log_segment_bytes: Option<usize>,
-    /// Whether to open a storage that was not closed, as after a crash, although its folder `_log`,
-    /// or a file in it, is missing, which has what was written last. Off unless set.
+    /// Opens a storage after a crash even if its WAL (`_log`) or a segment is missing. Default: off.
     ///
-    /// What is lost then is everything that was written to a database after its own file was brought up to date:
-    /// the last transactions, up to `memtable_bytes` of them, as a whole and in order. Ids of lost documents may be
-    /// assigned again, and a view that was being built may show some of them until its version changes.
+    /// Each database then loses the transactions after its last checkpoint, up to `memtable_bytes`. The ids of lost
+    /// documents may be reused, and a view that was being built may list some of them until its version changes.
     pub accept_missing_log: bool,
-    /// Where the vault key is kept: in `vault-keys` in the folder of the storage unless set. See
-    /// [`vault`](crate::vault).
+    /// The storage for the [vault](crate::vault) key. Default: `vault-keys` in the folder of the storage.
     #[cfg(feature = "encryption")]
     pub vault_key_storage: Option<Arc<dyn AnyVaultKeyStorage>>,
-    /// The key to encrypt all databases with. Without, those are encrypted that have a collection which asks for it.
-    /// Databases that exist already are encrypted when they are opened, and stay so. That takes as much room as a copy of them, and ends
-    /// with an error if something in them is damaged: mend that without this option first.
+    /// The key that encrypts all databases. Without it, a database is encrypted only if one of its collections requires
+    /// that.
+    ///
+    /// An existing database is encrypted when it is opened, and stays so. That needs space for a copy, and fails on
+    /// damage: repair the database without this option first.
     #[cfg(feature = "encryption")]
     pub default_encryption_key: Option<KeyId>,
-    /// How much works in the background.
+    /// The numbers of background threads.
     pub workers: Tasks,
-    /// How views are kept.
+    /// The options of views.
     pub views: Views,
-    /// How many executed transactions can be listed, unless they are too long: older ones are trimmed in the
-    /// background, many at a time. 1,000,000 unless set.
+    /// The retention of the transaction log, in transactions. Older records are trimmed in batches. Default: 1,000,000.
     pub transactions_kept: u64,
-    /// How many bytes the list of executed transactions may take; older ones are trimmed in the background, and by a
-    /// compaction. 64 MiB unless set, which is enough for some six million changed documents.
+    /// The retention of the transaction log, in bytes. Default: 64 MiB, enough for about six million changed documents.
     pub transactions_kept_bytes: u64,
-    /// For how long executed transactions stay although the list takes more than
-    /// [`transactions_kept_bytes`](Self::transactions_kept_bytes), for those who follow it. Ten minutes unless set.
+    /// The age up to which records are exempt from [`transactions_kept_bytes`](Self::transactions_kept_bytes), so that
+    /// readers of the change feed can catch up. Default: ten minutes.
     pub transactions_recent: Duration,
-    /// How many bytes the list may take at most because of what is
-    /// [recent](Self::transactions_recent). 1 GiB unless set.
+    /// The size limit of the transaction log including [recent](Self::transactions_recent) records, in bytes. Default:
+    /// 1 GiB.
     pub transactions_recent_bytes: u64,
     /// Whether what transactions replace or delete is kept until a [series of backups](crate::BackupSeries) has it, so that the state after
     /// any of them [can be restored](crate::BackupSeries::restore_until). Not kept unless set. What is kept takes as much room as it did before,
     /// and a transaction as much more memory, until the next backup: make them regularly, with the feature `backup-series`. Nothing is dropped before; from 1 GiB of a database on,
     /// and each time that it has doubled, a warning is logged. Opening a database without this option removes what was kept.
     pub keep_history: bool,
-    /// When changes of the key-value store are written. At once unless set.
+    /// The flush policy of the key-value store. Default: immediate.
     ///
     /// ```
     /// use std::time::Duration;
@@ -152,29 +148,29 @@ pub struct StorageConfiguration {
     /// # drop(configuration);
     /// ```
     pub key_value_persistence: KeyValuePersistence,
-    /// How documents, values of views and values of the key-value store are compressed that are written from now on. Not at
-    /// all unless set. What is there already can be read whatever this says.
+    /// The compression of newly written documents, view values and key-value entries. Reads do not depend on it.
+    /// Default: none.
     #[cfg(feature = "compression")]
     pub default_compression: Option<Compression>,
-    /// How passwords are hashed. As is fit for this machine unless set.
+    /// The parameters of password hashing. Default: tuned to this machine.
     #[cfg(feature = "password-hashing")]
     pub argon: ArgonConfiguration,
-    /// How much memory the messages may take that wait for one subscriber. 16 MiB unless set. When they would take
-    /// more, the oldest ones are dropped, and [`lost`](bonsaidb_core::pubsub::Receiver::lost) counts them.
+    /// The queue size of each pub/sub subscriber, in bytes. On overflow the oldest messages are dropped, and
+    /// [`lost`](bonsaidb_core::pubsub::Receiver::lost) counts them. Default: 16 MiB.
     pub subscriber_bytes: usize,
-    /// What every authenticated session may do besides what its identity may.
+    /// The permissions that every authenticated session has in addition to its identity's.
     pub authenticated_permissions: Permissions,
     pub(crate) schemas: HashMap<SchemaName, Arc<Schematic>>,
     pub(crate) progress: ProgressListener<IndexingProgress>,
     pub(crate) verification: ProgressListener<VerificationProgress>,
     pub(crate) backups: ProgressListener<BackupProgress>,
     pub(crate) compaction: ProgressListener<CompactionProgress>,
-    /// Where the data lives instead of the folder; for tests of what a disk may do.
+    /// A replacement for the file system, for fault injection.
     pub(crate) folder: Option<Arc<dyn Folder>>,
 }
 
 impl StorageConfiguration {
-    /// Keeps all data in `folder`, which may be a disk that fails.
+    /// Stores all data in `folder`, for fault injection.
     #[doc(hidden)]
     #[must_use]
     pub fn on_folder(mut self, folder: Arc<dyn Folder>) -> Self {
@@ -226,7 +222,7 @@ impl StorageConfiguration {
         self
     }
 
-    /// How new data is compressed.
+    /// Returns the compression of new values.
     #[cfg(feature = "compression")]
     pub(crate) const fn compression(&self) -> Option<Compression> {
         self.default_compression
@@ -303,12 +299,12 @@ impl Debug for StorageConfiguration {
     }
 }
 
-/// How much works in the background.
+/// The numbers of background threads.
 #[derive(Clone, Debug)]
 pub struct Tasks {
     /// The number of background threads.
     pub worker_count: usize,
-    /// The number of threads one indexing run maps documents on.
+    /// The number of threads that map documents for one index.
     pub parallelization: usize,
 }
 
@@ -322,9 +318,9 @@ impl Tasks {
     }
 }
 
-/// How views are kept.
+/// The options of views.
 #[derive(Clone, Debug, Default)]
 pub struct Views {
-    /// Checks all views of a database in the background when it is opened. Off unless set.
+    /// Catches all views of a database up in the background when it is opened. Default: off.
     pub check_integrity_on_open: bool,
 }

@@ -13,20 +13,20 @@ use std::time::{Duration, Instant};
 use crate::Error;
 use crate::sync::Latch;
 
-/// After how many failures of an account or a pair the next attempts are delayed.
+/// The number of failures of an account or pair after which attempts are delayed.
 const FREE: u32 = 5;
-/// After how many failures an address is refused for a while.
+/// The number of failures after which an address is blocked temporarily.
 const FREE_FOR_ADDRESS: u32 = 10;
-/// How many attempts of a pair may be under way at once: programs log in with many connections, too.
+/// The most concurrent attempts of a pair. A program may log in on many connections.
 const AT_ONCE_MAX: u32 = 64;
 /// The first delay. It doubles with each failure, up to the greatest one.
 const FIRST_DELAY: Duration = Duration::from_millis(250);
 const DELAY_MAX: Duration = Duration::from_secs(30);
-/// Attempts that would have to wait longer in the queue of their pair are refused. An address is refused for no longer.
+/// The longest queueing delay of a pair, and the longest block of an address.
 const WAIT_MAX: Duration = Duration::from_secs(60);
-/// After this time without an attempt, failures are forgotten.
+/// The idle time after which failures expire.
 const FORGOTTEN_AFTER: Duration = Duration::from_secs(15 * 60);
-/// How many counters are kept.
+/// The most counters in memory.
 const COUNTERS_MAX: usize = 30_000;
 
 /// The account of a login.
@@ -50,14 +50,14 @@ pub(crate) struct Attempts(Latch<HashMap<Key, Failures>>);
 #[derive(Debug)]
 struct Failures {
     count: u32,
-    /// How many attempts are under way.
+    /// The number of attempts in flight.
     begun: u32,
-    /// When the last attempt was or will be answered, or has failed.
+    /// The due time of the last attempt, or the time of the last failure.
     last: Instant,
 }
 
 impl Attempts {
-    /// Registers an attempt, and returns when it may be answered.
+    /// Registers an attempt, and returns the earliest time to verify it.
     pub fn begin(
         &self,
         account: Account,
@@ -130,7 +130,7 @@ impl Attempts {
             .map_or(0, |failures| failures.count)
     }
 
-    /// Forgets the failures of an account: it has another password.
+    /// Resets the failures of an account, after a password change.
     pub fn forget(&self, account: Account) {
         for (key, failures) in self.0.lock().iter_mut() {
             if matches!(key, Key::Account(one) | Key::Pair(one, _) if *one == account) {

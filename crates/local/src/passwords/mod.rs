@@ -1,4 +1,4 @@
-//! Passwords: hashed by few threads of their own, so that logins do not keep others from working.
+//! Password hashing and verification, on a small low-priority thread pool so that logins cannot starve requests.
 
 mod attempts;
 
@@ -17,7 +17,7 @@ use crate::config::{ArgonConfiguration, ArgonParams, TimedArgonParams};
 use crate::jobs::Jobs;
 use crate::{Error, Storage};
 
-/// How many passwords may wait to be hashed. Beyond it the oldest is dropped, which its caller reports as too many logins.
+/// The queue limit. Beyond it the oldest job is shed, which its caller reports as too many logins.
 const WAITING_MAX: usize = 1_000;
 /// An address with more failures is a suspect; with any, if more than [`BACKLOG`] passwords wait.
 const TYPOS: u32 = 1;
@@ -29,7 +29,7 @@ const SUSPECT_NICENESS: i32 = 15;
 /// a request that has waited for the disk then waits for the end of the hasher's time slice.
 const PAUSE_FACTOR: u32 = 4;
 const PAUSE_MAX: Duration = Duration::from_secs(2);
-/// The fewest iterations that are measured.
+/// The iteration count at which calibration starts.
 const ITERATIONS_MIN: u32 = 2;
 
 /// Hashes and checks the passwords of one storage.
@@ -38,18 +38,18 @@ pub(crate) struct Passwords {
     /// One thread for the attempts of addresses that keep failing, so that others do not queue behind them.
     suspect_jobs: Jobs,
     configuration: ArgonConfiguration,
-    /// The parameters, once they were measured.
+    /// The calibrated parameters.
     measured: OnceLock<Params>,
     pub attempts: Attempts,
     /// Held by the thread that creates the first administrator.
     pub creating: Mutex<()>,
 }
 
-/// What was found out about a password.
+/// The result of verifying a password.
 #[derive(Debug, Default)]
 pub(crate) struct Checked {
     pub is_right: bool,
-    /// The hash of a right one, if it is to be replaced.
+    /// A stronger hash, if the password is correct and its stored hash is weak.
     pub renewed: Option<SensitiveString>,
 }
 
@@ -66,7 +66,7 @@ impl Passwords {
         }
     }
 
-    /// Hashes a password that is set.
+    /// Hashes a new password.
     pub fn hash(
         self: &Arc<Self>,
         password: SensitiveString,
@@ -83,8 +83,8 @@ impl Passwords {
         ))
     }
 
-    /// Finds out whether a password has the hash `stored`, from `due` on. `is_real` is false if the answer is no
-    /// whatever comes out, and only the work is to be the same. Without a hash, it is that of a new one.
+    /// Verifies a password against `stored`, not before `due`. With `is_real` false, it does the same work and always
+    /// fails, to prevent user enumeration by timing. Without `stored`, it computes a new hash instead.
     pub fn check(
         self: &Arc<Self>,
         due: Instant,
@@ -109,7 +109,7 @@ impl Passwords {
         })
     }
 
-    /// Has the threads do `work` from `due` on, unless the caller has gone by then.
+    /// Schedules `work` at `due`. It is skipped if the receiver is dropped by then.
     fn run<T: Send + 'static>(
         self: &Arc<Self>,
         due: Instant,
@@ -121,7 +121,7 @@ impl Passwords {
         let (sender, receiver) = flume::bounded(1);
         let this = Arc::clone(self);
         self.jobs.spawn_at(due, move || {
-            // Only now: the attempts before it may have failed meanwhile.
+            // Decided only now, because earlier attempts may have failed meanwhile.
             let tolerated = if this.jobs.has_waiting(BACKLOG) {
                 0
             } else {
@@ -139,7 +139,7 @@ impl Passwords {
                 if !sender.is_disconnected() {
                     let (begun, outcome) = (Instant::now(), work(&passwords));
                     let is_wrong = is_wrong(&outcome);
-                    let _ = sender.send(outcome); // The caller may go meanwhile.
+                    let _ = sender.send(outcome); // The receiver may be gone.
                     let jobs = if is_suspect {
                         &passwords.suspect_jobs
                     } else {
@@ -165,10 +165,10 @@ impl Passwords {
         self.suspect_jobs.stop();
     }
 
-    /// Measures ahead how much work a hash is to be, which the first password would wait for.
+    /// Calibrates in the background, so that the first password need not wait for it.
     pub fn prepare(self: &Arc<Self>) {
         let this = Arc::clone(self);
-        // What is wrong is told to those who set a password.
+        // Setting a password reports any error.
         self.jobs.spawn(move || drop(this.params()));
     }
 
@@ -178,7 +178,7 @@ impl Passwords {
             ArgonParams::Timed(timed) => timed,
         };
         if self.measured.get().is_none() {
-            let _ = self.measured.set(self.measure(timed)?); // Or another thread has.
+            let _ = self.measured.set(self.measure(timed)?); // Another thread may have won.
         }
         Ok(self.measured.get().cloned().unwrap_or_default())
     }
@@ -218,8 +218,7 @@ impl Passwords {
         }
     }
 
-    /// Whether a hash took less work than is configured. Measured iterations do not count: they differ from time
-    /// to time.
+    /// Whether a hash is cheaper than configured. Calibrated iterations are ignored, because they vary.
     fn is_weak(&self, stored: &PasswordHash) -> bool {
         let Ok(used) = Params::try_from(stored) else {
             return true;
@@ -235,7 +234,7 @@ impl Passwords {
     }
 }
 
-/// How many iterations are tried next, after so many took some time: what would take as long as wanted, and a bit more.
+/// Extrapolates the iteration count for the `wanted` duration, plus 5 %.
 fn more(iterations: u32, took: Duration, wanted: Duration) -> u32 {
     let ratio = wanted.as_secs_f64() / took.as_secs_f64().max(1e-6) * 1.05;
     #[allow(clippy::cast_possible_truncation, clippy::cast_sign_loss)] // saturates
@@ -253,7 +252,7 @@ fn pause(jobs: &Jobs, time: Duration) {
     }
 }
 
-/// Has requests come before the hashes of this thread. Only on Linux does a thread have a niceness of its own.
+/// Lowers the priority of this thread. Only Linux has a niceness for each thread.
 #[cfg_attr(not(target_os = "linux"), allow(unused_variables))]
 fn lower_priority(niceness: i32) {
     #[cfg(target_os = "linux")]

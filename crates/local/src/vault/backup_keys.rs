@@ -1,4 +1,4 @@
-//! Keys of backups, encrypted so that the vault key opens them.
+//! The wrapping of backup keys with the vault key.
 
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_store::find_encrypted;
@@ -8,7 +8,7 @@ use super::key_pair::{KeyPair, PublicKey};
 use super::{Error, Vault};
 use crate::StorageId;
 
-/// What these keys are bound to.
+/// The HPKE `info` string, for domain separation.
 const PURPOSE: &[u8] = b"BonsaiDb backup keys";
 
 type Plaintext = Zeroizing<Vec<u8>>;
@@ -18,18 +18,19 @@ impl Vault {
         self.id
     }
 
-    /// Whether backups are to be encrypted. The administration database always is: where there is nothing else, that asks for no key elsewhere.
+    /// Whether backups need encryption. The admin database is always encrypted, so it counts only with an external key
+    /// storage.
     pub fn is_used(&self) -> Result<bool, crate::Error> {
         let counts = |database: &str| self.is_key_apart || database != ADMIN_DATABASE_NAME;
         Ok(find_encrypted(&*self.files, counts)?.is_some())
     }
 
-    /// Encrypts a key. The vault key has to be elsewhere: a backup is for when the storage is gone.
+    /// Wraps a key. Requires an external key storage, because a backup must outlive the storage's folder.
     pub fn encrypt_backup_key(&self, key: &[u8]) -> Result<Vec<u8>, Error> {
         if !self.is_key_apart {
             return Err(Error::VaultKeyBeside);
         }
-        // After a rotation that failed, there may be only a former one.
+        // After a failed rotation, only a retired key may exist.
         let public = self
             .storage
             .find(self.id, |pair| Some(PublicKey::from(pair)))?;
@@ -39,8 +40,8 @@ impl Vault {
             .encrypt(PURPOSE, key)
     }
 
-    /// Decrypts a key of a backup of some storage, unless no vault key of that fits. Returns whether the current one of this storage
-    /// did, too.
+    /// Unwraps a backup key of the storage `id`, or returns `None` if no vault key fits. The flag is true for this
+    /// storage's current key.
     pub fn decrypt_backup_key(
         &self,
         id: StorageId,

@@ -1,4 +1,4 @@
-//! The vault key: a pair, of which the public half encrypts and the private half decrypts.
+//! The vault key: a P-256 key pair that wraps other keys with HPKE (RFC 9180).
 
 use std::fmt::{self, Debug};
 
@@ -12,18 +12,18 @@ use zeroize::Zeroizing;
 
 use super::Error;
 
-/// The length of an encapsulated key, which comes before what is encrypted.
+/// The length of the encapsulated key that precedes the ciphertext: an uncompressed P-256 point.
 const ENCAPSULATED_BYTES: usize = 65;
 
-/// The private and the public half of a vault key. Whoever has it can read the storage that it belongs to.
+/// A vault key pair. Its holder can decrypt the storage.
 #[derive(Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum KeyPair {
     /// A key on the curve P-256.
     P256 {
-        /// The half that decrypts.
+        /// The private key.
         private: P256PrivateKey,
-        /// The half that encrypts.
+        /// The public key.
         public: P256PublicKey,
     },
 }
@@ -53,7 +53,7 @@ fn unusable(error: &hpke::HpkeError) -> Error {
 }
 
 impl KeyPair {
-    /// Makes a new one.
+    /// Generates a random pair.
     pub(super) fn generate() -> Self {
         let (private, public) = DhP256HkdfSha256::gen_keypair();
         Self::P256 {
@@ -90,7 +90,7 @@ impl KeyPair {
         Ok(pair)
     }
 
-    /// Decrypts what was encrypted with the public half for the same purpose, or returns nothing.
+    /// Decrypts a ciphertext, or returns `None` if its key or purpose differs.
     pub(super) fn decrypt(&self, purpose: &[u8], encrypted: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
         let Self::P256 { private, .. } = self;
         let (encapsulated, content) = encrypted.split_at_checked(ENCAPSULATED_BYTES)?;

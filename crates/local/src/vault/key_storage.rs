@@ -1,21 +1,20 @@
-//! Where the vault key is kept.
+//! The traits for external storage of vault keys.
 
 use std::fmt::{Debug, Display};
 
 use super::{Error, KeyPair};
 use crate::StorageId;
 
-/// Keeps the vault keys of storages, each under the id of the storage. It should not be on the same disk as
-/// these. Calls may block.
+/// A store of vault keys by storage id. It should not share a disk with the storages. Calls may block.
 pub trait VaultKeyStorage: Send + Sync + Debug + 'static {
-    /// What can go wrong.
+    /// The error type.
     type Error: Display;
 
-    /// Keeps the key of a storage, in the place of any former one. It must be durable when this returns.
+    /// Stores or replaces the key of a storage. The key must be durable when this returns.
     ///
     /// # Errors
     ///
-    /// The key could not be kept.
+    /// The key could not be stored.
     fn set_vault_key_for(&self, storage_id: StorageId, key: KeyPair) -> Result<(), Self::Error>;
 
     /// Returns the key of a storage, or `None` if it has none here.
@@ -26,7 +25,7 @@ pub trait VaultKeyStorage: Send + Sync + Debug + 'static {
     fn vault_key_for(&self, storage_id: StorageId) -> Result<Option<KeyPair>, Self::Error>;
 }
 
-/// Any [`VaultKeyStorage`].
+/// The object-safe form of [`VaultKeyStorage`].
 pub trait AnyVaultKeyStorage: Send + Sync + Debug + 'static {
     /// See [`VaultKeyStorage::set_vault_key_for`].
     ///

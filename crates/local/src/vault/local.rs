@@ -1,4 +1,4 @@
-//! Vault keys in a folder.
+//! A vault key storage in a local folder.
 
 use std::fs;
 use std::io::{self, Write};
@@ -9,14 +9,13 @@ use bonsaidb_store::{DiskFolder, Folder, write_secret};
 use super::{Error, KeyPair, VaultKeyStorage};
 use crate::StorageId;
 
-/// Keeps vault keys as files in a folder, which only the user of the process can read. Have it on another disk than
-/// the storages.
+/// Stores vault keys as files that only the process's user can read. Put the folder on another disk than the storages.
 #[derive(Clone, Debug)]
 pub struct LocalVaultKeyStorage {
     folder: PathBuf,
 }
 
-/// Why a vault key could not be read or written.
+/// An error of [`LocalVaultKeyStorage`].
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum LocalVaultKeyStorageError {

@@ -1,7 +1,7 @@
-//! The file `master-keys`.
+//! The keyring of master keys, and its file `master-keys`.
 //!
-//! `BonsaiMK` ‖ format, 4 bytes little-endian ‖ for each vault key that opens it, one most of the time: length, 4 bytes little-endian
-//! ‖ the keys, encrypted. Each of them: number, 4 bytes little-endian ‖ 32 bytes.
+//! `BonsaiMK` ‖ format, 4 bytes ‖ for each vault key (several only during rotation): length, 4 bytes ‖ the encrypted
+//! keyring. Each key in the ring has a number, 4 bytes ‖ 32 bytes. Integers are little-endian.
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Debug};
@@ -16,17 +16,17 @@ use super::{Error, KeyPair, PublicKey};
 pub(super) const NAME: &str = "master-keys";
 const MAGIC: &[u8; 8] = b"BonsaiMK";
 const FORMAT: u32 = 1;
-/// What the encrypted keys are bound to.
+/// The HPKE `info` string, for domain separation.
 const PURPOSE: &[u8] = b"BonsaiDb master keys";
 const KEY_BYTES: usize = 32;
 /// The number of the key that encrypts the private key of a cluster node. It is no master key, and stays when those change.
 const NODE: u32 = 0;
 
-/// The master keys of a storage, by numbers. The last one is used for what is new.
+/// The master keys of a storage, by number. The last one encrypts new data.
 #[derive(Clone)]
 pub(super) struct Keyring(BTreeMap<u32, Zeroizing<[u8; KEY_BYTES]>>);
 
-/// What the file holds.
+/// The encrypted copies of the keyring.
 pub(super) struct Encrypted {
     path: PathBuf,
     copies: Vec<Vec<u8>>,
@@ -145,14 +145,14 @@ impl Keyring {
         self.0.extend(last);
     }
 
-    /// Has a storage engine use the keys.
+    /// Installs the master keys in the store.
     pub fn give_to(&self, keys: &MasterKeys) {
         for (number, key) in self.0.range(NODE + 1..) {
             keys.add(*number, key);
         }
     }
 
-    /// Writes the file, durably, so that the private half of each of these opens it.
+    /// Writes the file durably, with one copy for each public key.
     pub fn write(&self, folder: &dyn Folder, public_keys: &[PublicKey]) -> Result<(), Error> {
         let mut content = Zeroizing::new(Vec::with_capacity(self.0.len() * (4 + KEY_BYTES)));
         for (number, key) in &self.0 {

@@ -1,15 +1,17 @@
 //! Encryption at rest.
 //!
-//! **What it protects:** data on disks that are lost, stolen, copied or thrown away, and in copies of the folder of a storage,
-//! from people who do not have the vault key. Keep that elsewhere: [`LocalVaultKeyStorage`] on another disk, an object store, or a
-//! [`VaultKeyStorage`] of your own. By default it is in `vault-keys` in the folder of the storage, which protects nothing by itself.
+//! **In scope:** lost, stolen, copied or discarded disks and storage folders, against an attacker without the vault
+//! key. Keep that key elsewhere: a [`LocalVaultKeyStorage`] on another disk, an object store, or your own
+//! [`VaultKeyStorage`]. The default, `vault-keys` in the storage's folder, protects nothing by itself.
 //!
-//! **What it does not:** whoever controls the running process, or may read its memory, reads the data. Visible are the
-//! names of databases, the sizes of their files and of records in the log with their numbers, and when they change. Without
-//! keys, a changed page is garbage, and one that was moved, or put back from an earlier time, does not match the checksum in the page above
-//! it: all that is in it is reported as damaged. But who can write to the disk may put an older state of a whole file back, or an unencrypted
-//! database of their own in the place of one; protect the folder from that. [Backups](crate::Storage::backup) are not encrypted. What the file
-//! system or the disk keeps of removed files, as when an existing database is encrypted, is out of reach.
+//! **Out of scope:**
+//!
+//! - An attacker who controls the process, or reads its memory.
+//! - Metadata: database names, the sizes of files, the sizes and numbers of WAL records, and the times of changes.
+//! - Rollback of a whole file, or its replacement by an unencrypted database. Protect the folder from writes. A single
+//!   modified, moved or replayed page fails the checksum in its parent, and is reported as damaged.
+//! - Full backups by `Storage::backup`, which are not encrypted.
+//! - Remnants of deleted files, such as the plaintext of a database that was encrypted later.
 //!
 //! ```text
 //! vault key     P-256, in the `VaultKeyStorage`, under the id of the storage
@@ -48,7 +50,7 @@ use self::vault_keys::VaultKeys;
 use crate::StorageId;
 use crate::sync::lock;
 
-/// Where the vault key is kept unless the configuration says otherwise, below the folder of the storage.
+/// The default folder of the vault key, within the storage's folder.
 const VAULT_KEYS: &str = "vault-keys";
 
 fn missing_master_keys(files: &dyn Folder, encrypted: &Path) -> Error {
@@ -62,19 +64,19 @@ fn missing_master_keys(files: &dyn Folder, encrypted: &Path) -> Error {
 /// The keys of an open storage.
 #[derive(Debug)]
 pub(crate) struct Vault {
-    /// Where the file with the master keys is.
+    /// The folder with the file `master-keys`.
     files: Arc<dyn Folder>,
     id: StorageId,
     storage: VaultKeys,
-    /// Whether that is elsewhere, as far as the configuration says.
+    /// Whether the configuration names a key storage.
     is_key_apart: bool,
-    /// What is in the file, and the vault keys that open it. Held while keys are changed.
+    /// The keyring, and the vault keys that open its file. Locked during a rotation.
     ring: Mutex<(Keyring, Vec<PublicKey>)>,
     keys: MasterKeys,
 }
 
 impl Vault {
-    /// Opens the vault of a storage, or makes one. Returns nothing if there is none and nothing may be written.
+    /// Opens or creates the vault. Returns `None` for an in-memory storage, or a read-only one without a vault.
     pub fn open(
         path: &Path,
         id: StorageId,
@@ -96,7 +98,7 @@ impl Vault {
         };
         let (files, storage) = (Arc::clone(data), VaultKeys(storage));
         let ring = if let Some(encrypted) = master_keys::read(&*files)? {
-            // Without a key that fits, the error of the first one says why.
+            // If no key fits, report the first key's error.
             let mut failure = None;
             let opened = storage.find(id, |pair| {
                 let ring = encrypted
@@ -109,14 +111,14 @@ impl Vault {
                 .ok_or(failure.unwrap_or(Error::VaultKeyNotFound))?
                 .value
         } else {
-            // Other keys would be of no use for what is there.
+            // New keys could not decrypt the existing files.
             if let Some(file) = find_encrypted(&**data, |_| true)? {
                 return Err(missing_master_keys(&*files, &file).into());
             }
             if read_only {
                 return Ok(None);
             }
-            // One that is there is of a creation that was cut short.
+            // An existing key is left from an interrupted creation.
             let pair = match storage.0.vault_key_for(id)? {
                 Some(pair) => pair,
                 None => storage.store(id, KeyPair::generate())?,
@@ -155,13 +157,13 @@ impl Vault {
         Ok(ring.node_secret())
     }
 
-    /// Puts another vault key into its storage.
+    /// Rotates the vault key.
     pub fn change_vault_key(&self) -> Result<(), Error> {
         let mut held = lock(&self.ring);
         let (ring, readers) = &mut *held;
         let pair = KeyPair::generate();
         let new = PublicKey::from(&pair);
-        // Whichever of them is in the storage opens the file: also after a crash, and when that failed and happens later.
+        // Both keys open the file meanwhile, in case of a crash, or of a failed write that takes effect later.
         readers.push(new.clone());
         ring.write(&*self.files, readers)?;
         self.storage.rotate(self.id, pair)?;
@@ -170,7 +172,7 @@ impl Vault {
         Ok(())
     }
 
-    /// Makes a master key and has everything encrypted need it alone; the former ones are forgotten.
+    /// Rotates the master key: rewraps everything under a new one, and deletes the old ones.
     pub fn change_master_key(
         &self,
         store: &Store,

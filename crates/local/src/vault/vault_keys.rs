@@ -8,14 +8,14 @@ use std::sync::Arc;
 use super::{AnyVaultKeyStorage, Error, KeyPair, PublicKey};
 use crate::StorageId;
 
-/// How many former keys are looked for.
+/// The most retired keys that are searched.
 const FORMER_MAX: u64 = 10_000;
 
 /// A key storage, with its slots for former keys.
 #[derive(Debug)]
 pub(super) struct VaultKeys(pub Arc<dyn AnyVaultKeyStorage>);
 
-/// What a key has opened.
+/// A value that a vault key has decrypted.
 pub(super) struct Opened<T> {
     pub value: T,
     /// Whether the key is the current one.
@@ -28,7 +28,7 @@ fn former_slot(id: StorageId, number: u64) -> StorageId {
 }
 
 impl VaultKeys {
-    /// Returns what `open` makes of the first key that fits: the current one, or else a former one. `None` if none does.
+    /// Returns the first success of `open`, trying the current key and then the retired ones.
     pub fn find<T>(
         &self,
         id: StorageId,
