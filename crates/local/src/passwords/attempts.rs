@@ -14,18 +14,18 @@ use crate::Error;
 use crate::sync::Latch;
 
 /// The number of failures of an account or pair after which attempts are delayed.
-const FREE: u32 = 5;
+const DELAY_AFTER: u32 = 5;
 /// The number of failures after which an address is blocked temporarily.
-const FREE_FOR_ADDRESS: u32 = 10;
+const BLOCK_ADDRESS_AFTER: u32 = 10;
 /// The most concurrent attempts of a pair. A program may log in on many connections.
-const AT_ONCE_MAX: u32 = 64;
+const IN_FLIGHT_MAX: u32 = 64;
 /// The first delay. It doubles with each failure, up to the greatest one.
 const FIRST_DELAY: Duration = Duration::from_millis(250);
 const DELAY_MAX: Duration = Duration::from_secs(30);
 /// The longest queueing delay of a pair, and the longest block of an address.
 const WAIT_MAX: Duration = Duration::from_secs(60);
 /// The idle time after which failures expire.
-const FORGOTTEN_AFTER: Duration = Duration::from_secs(15 * 60);
+const FAILURE_TTL: Duration = Duration::from_secs(15 * 60);
 /// The most counters in memory.
 const COUNTERS_MAX: usize = 30_000;
 
@@ -45,7 +45,7 @@ enum Key {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct Attempts(Latch<HashMap<Key, Failures>>);
+pub(crate) struct LoginLimiter(Latch<HashMap<Key, Failures>>);
 
 #[derive(Debug)]
 struct Failures {
@@ -56,7 +56,7 @@ struct Failures {
     last: Instant,
 }
 
-impl Attempts {
+impl LoginLimiter {
     /// Registers an attempt, and returns the earliest time to verify it.
     pub fn begin(
         &self,
@@ -72,7 +72,7 @@ impl Attempts {
             let failures = counter(&mut counters, Key::Address(address), now);
             let refusal = failures
                 .count
-                .checked_sub(FREE_FOR_ADDRESS)
+                .checked_sub(BLOCK_ADDRESS_AFTER)
                 .map(|excess| doubled(Duration::from_secs(1), excess).min(WAIT_MAX));
             if refusal.is_some_and(|refusal| now < failures.last + refusal) {
                 return Err(Error::TooManyLogins);
@@ -85,11 +85,13 @@ impl Attempts {
         } else {
             pair.count.max(of_account)
         };
-        let delay = count.checked_sub(FREE).map_or(Duration::ZERO, |excess| {
-            doubled(FIRST_DELAY, excess).min(DELAY_MAX)
-        });
+        let delay = count
+            .checked_sub(DELAY_AFTER)
+            .map_or(Duration::ZERO, |excess| {
+                doubled(FIRST_DELAY, excess).min(DELAY_MAX)
+            });
         let due = (pair.last + delay).max(now);
-        if due > now + WAIT_MAX || pair.begun >= AT_ONCE_MAX {
+        if due > now + WAIT_MAX || pair.begun >= IN_FLIGHT_MAX {
             return Err(Error::TooManyLogins);
         }
         pair.begun += 1;
@@ -146,7 +148,7 @@ fn counter(counters: &mut HashMap<Key, Failures>, key: Key, now: Instant) -> &mu
         begun: 0,
         last: now,
     });
-    if now > failures.last + FORGOTTEN_AFTER {
+    if now > failures.last + FAILURE_TTL {
         failures.count = 0;
     }
     failures
@@ -156,7 +158,7 @@ fn counter(counters: &mut HashMap<Key, Failures>, key: Key, now: Instant) -> &mu
 fn evict(counters: &mut HashMap<Key, Failures>, now: Instant) {
     let weight = |failures: &Failures| {
         (
-            now < failures.last + FORGOTTEN_AFTER,
+            now < failures.last + FAILURE_TTL,
             failures.count,
             failures.last,
         )
@@ -187,7 +189,7 @@ mod tests {
 
     /// Fails once, and returns the delay, or `None` for a refusal.
     fn fail(
-        attempts: &Attempts,
+        attempts: &LoginLimiter,
         account: Account,
         address: Option<IpAddr>,
         now: Instant,
@@ -199,9 +201,9 @@ mod tests {
 
     #[test]
     fn attempts_wait_longer_and_longer_until_one_succeeds() {
-        let (attempts, now) = (Attempts::default(), Instant::now());
+        let (attempts, now) = (LoginLimiter::default(), Instant::now());
         let wait = |account, now| fail(&attempts, account, None, now);
-        for _ in 0..FREE {
+        for _ in 0..DELAY_AFTER {
             assert_eq!(wait(ADA, now), Some(Duration::ZERO));
         }
         let ms = Duration::from_millis;
@@ -221,14 +223,14 @@ mod tests {
             wait(ADA, later);
         }
         assert_eq!(
-            wait(ADA, later + 2 * WAIT_MAX + FORGOTTEN_AFTER),
+            wait(ADA, later + 2 * WAIT_MAX + FAILURE_TTL),
             Some(Duration::ZERO)
         );
     }
 
     #[test]
     fn guessers_slow_each_other_and_not_the_owner() {
-        let (attempts, now) = (Attempts::default(), Instant::now());
+        let (attempts, now) = (LoginLimiter::default(), Instant::now());
         for last in 1..=50 {
             assert_eq!(
                 fail(&attempts, ADA, Some(address(last)), now),
@@ -241,8 +243,8 @@ mod tests {
 
     #[test]
     fn an_address_that_tries_many_names_is_refused_for_a_while() {
-        let (attempts, now, guesser) = (Attempts::default(), Instant::now(), Some(address(1)));
-        for name in 0..FREE_FOR_ADDRESS {
+        let (attempts, now, guesser) = (LoginLimiter::default(), Instant::now(), Some(address(1)));
+        for name in 0..BLOCK_ADDRESS_AFTER {
             assert!(fail(&attempts, Account::Unknown(name.into()), guesser, now).is_some());
         }
         assert_eq!(fail(&attempts, ADA, guesser, now), None);
@@ -256,12 +258,12 @@ mod tests {
 
     #[test]
     fn many_logins_of_one_account_at_once_are_no_failures() {
-        let (attempts, now) = (Attempts::default(), Instant::now());
-        for _ in 0..AT_ONCE_MAX {
+        let (attempts, now) = (LoginLimiter::default(), Instant::now());
+        for _ in 0..IN_FLIGHT_MAX {
             assert_eq!(attempts.begin(ADA, None, now).unwrap(), now);
         }
         assert!(attempts.begin(ADA, None, now).is_err());
-        for _ in 0..AT_ONCE_MAX {
+        for _ in 0..IN_FLIGHT_MAX {
             attempts.end(ADA, None, true, now);
         }
         assert_eq!(attempts.begin(ADA, None, now).unwrap(), now);
@@ -269,8 +271,8 @@ mod tests {
 
     #[test]
     fn the_number_of_counters_is_limited() {
-        let (attempts, now) = (Attempts::default(), Instant::now());
-        for _ in 0..=FREE {
+        let (attempts, now) = (LoginLimiter::default(), Instant::now());
+        for _ in 0..=DELAY_AFTER {
             fail(&attempts, ADA, None, now);
         }
         for id in 0..COUNTERS_MAX as u64 {

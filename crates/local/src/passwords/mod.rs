@@ -12,7 +12,7 @@ use argon2::{Argon2, Params, ParamsBuilder, Version};
 use bonsaidb_core::circulate::flume::{self, Receiver};
 use bonsaidb_core::connection::SensitiveString;
 
-pub(crate) use self::attempts::{Account, Attempts};
+pub(crate) use self::attempts::{Account, LoginLimiter};
 use crate::config::{ArgonConfiguration, ArgonParams, TimedArgonParams};
 use crate::jobs::Jobs;
 use crate::{Error, Storage};
@@ -39,8 +39,8 @@ pub(crate) struct Passwords {
     suspect_jobs: Jobs,
     configuration: ArgonConfiguration,
     /// The calibrated parameters.
-    measured: OnceLock<Params>,
-    pub attempts: Attempts,
+    calibrated: OnceLock<Params>,
+    pub attempts: LoginLimiter,
     /// Held by the thread that creates the first administrator.
     pub creating: Mutex<()>,
 }
@@ -60,8 +60,8 @@ impl Passwords {
             jobs: Jobs::lifo(threads),
             suspect_jobs: Jobs::lifo(1),
             configuration,
-            measured: OnceLock::new(),
-            attempts: Attempts::default(),
+            calibrated: OnceLock::new(),
+            attempts: LoginLimiter::default(),
             creating: Mutex::default(),
         }
     }
@@ -177,10 +177,10 @@ impl Passwords {
             ArgonParams::Params(params) => return params.build().map_err(failed),
             ArgonParams::Timed(timed) => timed,
         };
-        if self.measured.get().is_none() {
-            let _ = self.measured.set(self.measure(timed)?); // Another thread may have won.
+        if self.calibrated.get().is_none() {
+            let _ = self.calibrated.set(self.calibrate(timed)?); // Another thread may have won.
         }
-        Ok(self.measured.get().cloned().unwrap_or_default())
+        Ok(self.calibrated.get().cloned().unwrap_or_default())
     }
 
     fn hashed(&self, password: &SensitiveString) -> Result<SensitiveString, Error> {
@@ -199,7 +199,7 @@ impl Passwords {
     }
 
     /// Finds the number of iterations that take the wanted time.
-    fn measure(&self, timed: &TimedArgonParams) -> Result<Params, Error> {
+    fn calibrate(&self, timed: &TimedArgonParams) -> Result<Params, Error> {
         let mut iterations = ITERATIONS_MIN;
         loop {
             let mut params = ParamsBuilder::new();
@@ -214,7 +214,7 @@ impl Passwords {
             if took >= timed.minimum_duration {
                 return Ok(params);
             }
-            iterations = more(iterations, took, timed.minimum_duration);
+            iterations = next_iterations(iterations, took, timed.minimum_duration);
         }
     }
 
@@ -235,7 +235,7 @@ impl Passwords {
 }
 
 /// Extrapolates the iteration count for the `wanted` duration, plus 5 %.
-fn more(iterations: u32, took: Duration, wanted: Duration) -> u32 {
+fn next_iterations(iterations: u32, took: Duration, wanted: Duration) -> u32 {
     let ratio = wanted.as_secs_f64() / took.as_secs_f64().max(1e-6) * 1.05;
     #[allow(clippy::cast_possible_truncation, clippy::cast_sign_loss)] // saturates
     let next = (f64::from(iterations) * ratio) as u32;
@@ -318,13 +318,13 @@ mod tests {
             ram_per_hasher: 64 << 10,
             minimum_duration: Duration::from_millis(5),
         };
-        let params = with(1).measure(&timed).unwrap();
+        let params = with(1).calibrate(&timed).unwrap();
         assert_eq!(params.m_cost(), 64);
         assert!(params.t_cost() >= ITERATIONS_MIN);
         let second = Duration::from_secs(1);
-        assert_eq!(more(2, second / 10, second), 21);
-        assert_eq!(more(2, second, second / 10), 3);
-        assert_eq!(more(u32::MAX, Duration::ZERO, second), u32::MAX);
+        assert_eq!(next_iterations(2, second / 10, second), 21);
+        assert_eq!(next_iterations(2, second, second / 10), 3);
+        assert_eq!(next_iterations(u32::MAX, Duration::ZERO, second), u32::MAX);
     }
 
     /// Returns passwords whose only thread is busy until the sender is dropped.

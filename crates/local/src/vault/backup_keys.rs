@@ -21,13 +21,13 @@ impl Vault {
     /// Whether backups need encryption. The admin database is always encrypted, so it counts only with an external key
     /// storage.
     pub fn is_used(&self) -> Result<bool, crate::Error> {
-        let counts = |database: &str| self.is_key_apart || database != ADMIN_DATABASE_NAME;
+        let counts = |database: &str| self.has_external_key || database != ADMIN_DATABASE_NAME;
         Ok(find_encrypted(&*self.files, counts)?.is_some())
     }
 
     /// Wraps a key. Requires an external key storage, because a backup must outlive the storage's folder.
     pub fn encrypt_backup_key(&self, key: &[u8]) -> Result<Vec<u8>, Error> {
-        if !self.is_key_apart {
+        if !self.has_external_key {
             return Err(Error::VaultKeyBeside);
         }
         // After a failed rotation, only a retired key may exist.

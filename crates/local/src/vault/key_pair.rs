@@ -82,8 +82,8 @@ impl KeyPair {
             serialization::from_slice::<Self>(bytes).map_err(|error| unserializable(&error))?;
         let Self::P256 { private, public } = &pair;
         let private = <DhP256HkdfSha256 as Kem>::PrivateKey::from_bytes(&private.0);
-        let belonging = DhP256HkdfSha256::sk_to_pk(&private.map_err(|error| unusable(&error))?);
-        if *belonging.to_bytes() != *public.0 {
+        let derived = DhP256HkdfSha256::sk_to_pk(&private.map_err(|error| unusable(&error))?);
+        if *derived.to_bytes() != *public.0 {
             let detail = "the halves of the vault key do not belong together";
             return Err(Error::Encryption(detail.to_owned()));
         }

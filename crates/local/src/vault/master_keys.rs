@@ -27,13 +27,13 @@ const NODE: u32 = 0;
 pub(super) struct Keyring(BTreeMap<u32, Zeroizing<[u8; KEY_BYTES]>>);
 
 /// The encrypted copies of the keyring.
-pub(super) struct Encrypted {
+pub(super) struct SealedKeyring {
     path: PathBuf,
     copies: Vec<Vec<u8>>,
 }
 
 /// Reads the file, if there is one.
-pub(super) fn read(folder: &dyn Folder) -> Result<Option<Encrypted>, Error> {
+pub(super) fn read(folder: &dyn Folder) -> Result<Option<SealedKeyring>, Error> {
     let path = folder.locate(NAME);
     let Some(bytes) = folder
         .read_file(NAME)
@@ -42,7 +42,7 @@ pub(super) fn read(folder: &dyn Folder) -> Result<Option<Encrypted>, Error> {
         return Ok(None);
     };
     let copies = split(&bytes).ok_or_else(|| damaged(&path))?;
-    Ok(Some(Encrypted { path, copies }))
+    Ok(Some(SealedKeyring { path, copies }))
 }
 
 fn split(bytes: &[u8]) -> Option<Vec<Vec<u8>>> {
@@ -70,7 +70,7 @@ fn damaged(path: &Path) -> Error {
     ))
 }
 
-impl Encrypted {
+impl SealedKeyring {
     pub fn decrypt(&self, pair: &KeyPair) -> Result<Keyring, Error> {
         let decrypted = self
             .copies
@@ -131,7 +131,7 @@ impl Keyring {
     }
 
     /// The numbers of all master keys but the last.
-    pub fn former(&self) -> impl Iterator<Item = u32> {
+    pub fn retired(&self) -> impl Iterator<Item = u32> {
         self.0
             .range(NODE + 1..)
             .rev()
@@ -146,7 +146,7 @@ impl Keyring {
     }
 
     /// Installs the master keys in the store.
-    pub fn give_to(&self, keys: &MasterKeys) {
+    pub fn install(&self, keys: &MasterKeys) {
         for (number, key) in self.0.range(NODE + 1..) {
             keys.add(*number, key);
         }

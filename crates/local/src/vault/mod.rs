@@ -69,7 +69,7 @@ pub(crate) struct Vault {
     id: StorageId,
     storage: VaultKeys,
     /// Whether the configuration names a key storage.
-    is_key_apart: bool,
+    has_external_key: bool,
     /// The keyring, and the vault keys that open its file. Locked during a rotation.
     ring: Mutex<(Keyring, Vec<PublicKey>)>,
     keys: MasterKeys,
@@ -87,7 +87,7 @@ impl Vault {
         if !data.is_durable() {
             return Ok(None);
         }
-        let is_key_apart = storage.is_some();
+        let has_external_key = storage.is_some();
         let storage = match storage {
             Some(storage) => storage,
             None if read_only => Arc::new(LocalVaultKeyStorage::at(path.join(VAULT_KEYS))),
@@ -129,12 +129,12 @@ impl Vault {
             (ring, readers)
         };
         let keys = MasterKeys::new().map_err(|error| Error::Initializing(error.to_string()))?;
-        ring.0.give_to(&keys);
+        ring.0.install(&keys);
         Ok(Some(Self {
             files,
             id,
             storage,
-            is_key_apart,
+            has_external_key,
             ring: Mutex::new(ring),
             keys,
         }))
@@ -184,15 +184,15 @@ impl Vault {
         longer.add()?;
         longer.write(&*self.files, readers)?;
         *ring = longer;
-        ring.give_to(&self.keys);
+        ring.install(&self.keys);
         commit_journals()?;
         store.renew_keys()?;
-        let former = ring.former().collect::<Vec<_>>();
+        let retired = ring.retired().collect::<Vec<_>>();
         let mut shorter = ring.clone();
         shorter.keep_last();
         shorter.write(&*self.files, readers)?;
         *ring = shorter;
-        for number in former {
+        for number in retired {
             self.keys.remove(number);
         }
         Ok(())

@@ -9,21 +9,21 @@ use super::{AnyVaultKeyStorage, Error, KeyPair, PublicKey};
 use crate::StorageId;
 
 /// The most retired keys that are searched.
-const FORMER_MAX: u64 = 10_000;
+const RETIRED_MAX: u64 = 10_000;
 
 /// A key storage, with its slots for former keys.
 #[derive(Debug)]
 pub(super) struct VaultKeys(pub Arc<dyn AnyVaultKeyStorage>);
 
 /// A value that a vault key has decrypted.
-pub(super) struct Opened<T> {
+pub(super) struct Unwrapped<T> {
     pub value: T,
     /// Whether the key is the current one.
     pub is_current: bool,
 }
 
 /// The id of the slot for the `number`th former key. The factor, 2^64 over the golden ratio, keeps slots away from ids that people pick.
-fn former_slot(id: StorageId, number: u64) -> StorageId {
+fn retired_slot(id: StorageId, number: u64) -> StorageId {
     StorageId::from(id.as_u64() ^ number.wrapping_mul(0x9e37_79b9_7f4a_7c15))
 }
 
@@ -33,44 +33,44 @@ impl VaultKeys {
         &self,
         id: StorageId,
         mut open: impl FnMut(&KeyPair) -> Option<T>,
-    ) -> Result<Option<Opened<T>>, Error> {
+    ) -> Result<Option<Unwrapped<T>>, Error> {
         let current = self.0.vault_key_for(id);
         if let Ok(Some(pair)) = &current
             && let Some(value) = open(pair)
         {
-            return Ok(Some(Opened {
+            return Ok(Some(Unwrapped {
                 value,
                 is_current: true,
             }));
         }
         match self
-            .former(id)
-            .map(|former| former.iter().rev().find_map(open))
+            .retired(id)
+            .map(|retired| retired.iter().rev().find_map(open))
         {
-            Ok(Some(value)) => Ok(Some(Opened {
+            Ok(Some(value)) => Ok(Some(Unwrapped {
                 value,
                 is_current: false,
             })),
-            former => current.and(former).map(|_| None),
+            retired => current.and(retired).map(|_| None),
         }
     }
 
     /// Returns the former keys, the oldest first.
-    fn former(&self, id: StorageId) -> Result<Vec<KeyPair>, Error> {
-        let slots = (1..=FORMER_MAX)
-            .map(|number| self.0.vault_key_for(former_slot(id, number)).transpose());
+    fn retired(&self, id: StorageId) -> Result<Vec<KeyPair>, Error> {
+        let slots = (1..=RETIRED_MAX)
+            .map(|number| self.0.vault_key_for(retired_slot(id, number)).transpose());
         slots.map_while(|slot| slot).collect()
     }
 
     /// Makes `pair` the current key. The one before it is kept as a former one, and read back, before its slot is touched.
     pub fn rotate(&self, id: StorageId, pair: KeyPair) -> Result<(), Error> {
         if let Some(current) = self.0.vault_key_for(id)? {
-            let (former, public) = (self.former(id)?, PublicKey::from(&current));
-            if former
+            let (retired, public) = (self.retired(id)?, PublicKey::from(&current));
+            if retired
                 .iter()
-                .all(|former| PublicKey::from(former) != public)
+                .all(|retired| PublicKey::from(retired) != public)
             {
-                self.store(former_slot(id, former.len() as u64 + 1), current)?;
+                self.store(retired_slot(id, retired.len() as u64 + 1), current)?;
             }
         }
         self.store(id, pair).map(drop)
