@@ -78,8 +78,7 @@ pub fn push_whole(bytes: &mut Vec<u8>, key: &[u8], value: Option<&[u8]>) {
 
 fn push(bytes: &mut Vec<u8>, common: usize, rest: &[u8], value: Option<&[u8]>) {
     varint::push(common as u64, bytes);
-    varint::push(rest.len() as u64, bytes);
-    bytes.extend_from_slice(rest);
+    varint::push_bytes(rest, bytes);
     varint::push(value.map_or(0, |value| value.len() as u64 + 1), bytes);
     bytes.extend_from_slice(value.unwrap_or_default());
 }
@@ -88,24 +87,17 @@ fn push(bytes: &mut Vec<u8>, common: usize, rest: &[u8], value: Option<&[u8]>) {
 /// this one.
 #[allow(clippy::option_option)] // whether it can be read, and whether there is a value
 pub fn take<'b>(rest: &mut &'b [u8], key: &mut Vec<u8>) -> Option<Option<&'b [u8]>> {
-    let common = usize::try_from(varint::split(rest)?).ok()?;
+    let common = varint::split_length(rest)?;
     if common > key.len() {
         return None;
     }
     key.truncate(common);
-    let others = varint::split(rest)?;
-    key.extend_from_slice(take_bytes(rest, others)?);
-    let length = varint::split(rest)?;
+    key.extend_from_slice(varint::split_bytes(rest)?);
+    let length = varint::split_length(rest)?;
     Some(match length.checked_sub(1) {
         None => None,
-        Some(length) => Some(take_bytes(rest, length)?),
+        Some(length) => Some(rest.split_off(..length)?),
     })
-}
-
-fn take_bytes<'b>(rest: &mut &'b [u8], length: u64) -> Option<&'b [u8]> {
-    let (bytes, after) = rest.split_at_checked(usize::try_from(length).ok()?)?;
-    *rest = after;
-    Some(bytes)
 }
 
 #[cfg(test)]

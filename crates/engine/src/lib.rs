@@ -34,12 +34,13 @@ pub mod tables;
 mod testing;
 pub mod transactions;
 pub mod user_code;
+mod varint;
 pub mod views;
 mod watch;
 pub mod write;
 
 pub use access::{Access, DELETE_ATTEMPTS_MAX, Policy, Unrestricted};
-use bonsaidb_store::varint;
+
 pub use compression::Compression;
 pub use context::Context;
 #[cfg(feature = "replication")]

@@ -1,6 +1,6 @@
 //! Progress events and listeners for index builds, verification, compaction and backups.
 
-use std::fmt::{self, Debug};
+use std::fmt::Debug;
 use std::ops::ControlFlow;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -233,11 +233,5 @@ fn spawn_listener_thread() -> Option<(Sender<Job>, JoinHandle<()>)> {
 fn call<P: Debug>(listener: &Listener<P>, progress: &P) {
     if catch_unwind(AssertUnwindSafe(|| listener(progress))).is_err() {
         tracing::error!(?progress, "the progress listener panicked");
-    }
-}
-
-impl<P> Debug for ProgressListener<P> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "ProgressListener({})", self.0.is_some())
     }
 }

@@ -54,9 +54,7 @@ impl<T> LatchGuard<'_, T> {
         let guard = guard.unwrap_or_else(PoisonError::into_inner);
         Self { guard, held }
     }
-}
 
-impl<T> LatchGuard<'_, T> {
     /// Releases the latch until `condition` is notified, or the optional timeout elapses.
     pub fn wait_for(self, condition: &Condvar, time: Option<Duration>) -> Self {
         let Some(time) = time else {

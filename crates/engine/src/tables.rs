@@ -77,7 +77,7 @@ pub fn count_rows(snapshot: &Snapshot, table: TableId, rows_max: usize) -> Resul
 
 /// Splits the row key of a key-value entry into namespace and key.
 pub fn split_row_key(mut row: &[u8]) -> Option<(&str, &str)> {
-    let length = usize::try_from(varint::split(&mut row)?).ok()?;
+    let length = varint::split_length(&mut row)?;
     let (namespace, key) = row.split_at_checked(length)?;
     let text = |bytes| std::str::from_utf8(bytes).ok();
     Some((text(namespace)?, text(key)?))

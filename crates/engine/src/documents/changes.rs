@@ -74,10 +74,10 @@ pub struct ChangeList {
 impl ChangeList {
     pub fn push(&mut self, id: &DocumentId) {
         match self.pieces.last_mut() {
-            Some(piece) if piece.len() < PIECE_BYTES => push_id(id, piece),
+            Some(piece) if piece.len() < PIECE_BYTES => varint::push_bytes(id, piece),
             _ => {
                 let mut piece = Vec::with_capacity(id.len() + 3);
-                push_id(id, &mut piece);
+                varint::push_bytes(id, &mut piece);
                 self.pieces.push(piece);
             }
         }
@@ -93,11 +93,6 @@ impl ChangeList {
     pub fn clear(&mut self) {
         self.pieces.clear();
     }
-}
-
-fn push_id(id: &DocumentId, piece: &mut Vec<u8>) {
-    varint::push(id.len() as u64, piece);
-    piece.extend_from_slice(id);
 }
 
 /// Calls `visit` with each change at or after `from`, until it breaks.
@@ -119,10 +114,7 @@ pub fn visit(
             change: 0,
         };
         while !ids.is_empty() {
-            let length = varint::split(&mut ids).and_then(|length| usize::try_from(length).ok());
-            let taken = length.and_then(|length| ids.split_at_checked(length));
-            let (id, rest) = taken.ok_or_else(damaged)?;
-            ids = rest;
+            let id = varint::split_bytes(&mut ids).ok_or_else(damaged)?;
             if at >= from && visit(at, id)?.is_break() {
                 return Ok(ControlFlow::Break(()));
             }

@@ -113,7 +113,7 @@ impl IdAllocator {
             id = Some(next);
         }
         let text = "none of the next values of the primary key belongs to the shard: insert the document with an id";
-        Err(core::Error::other("shards", text).into())
+        Err(core::Error::unsupported(text).into())
     }
 
     fn next_value(&self, id: Option<DocumentId>) -> Result<DocumentId, Error> {

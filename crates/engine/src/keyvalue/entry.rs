@@ -69,8 +69,7 @@ pub fn row_key_of(namespace: Option<&str>, key: &str) -> Result<Vec<u8>, Error> 
         return Err(Error::KeyTooLong { bytes });
     }
     let mut row = Vec::with_capacity(bytes + 3);
-    varint::push(namespace.len() as u64, &mut row);
-    row.extend_from_slice(namespace.as_bytes());
+    varint::push_bytes(namespace.as_bytes(), &mut row);
     row.extend_from_slice(key.as_bytes());
     Ok(row)
 }

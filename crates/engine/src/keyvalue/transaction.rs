@@ -182,10 +182,8 @@ pub(super) fn evaluate(
         let (output, change) =
             command::execute(before.as_ref(), operation.command.clone(), || now)?;
         outputs.push(output);
-        match change {
-            Change::None => {}
-            Change::Remove => _ = changes.insert(Key::from(key), None),
-            Change::Put(entry) => _ = changes.insert(Key::from(key), Some(entry)),
+        if !matches!(change, Change::None) {
+            changes.insert(Key::from(key), change.into_entry());
         }
     }
     let bytes = changes.values().flatten().map(Entry::bytes).sum::<usize>();

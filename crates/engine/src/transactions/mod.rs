@@ -77,8 +77,7 @@ impl Record {
         self.end_run();
         self.documents.reserve(NUMBERS_BYTES + id.len());
         varint::push(kind, &mut self.documents);
-        varint::push(id.len() as u64, &mut self.documents);
-        self.documents.extend_from_slice(id);
+        varint::push_bytes(id, &mut self.documents);
     }
 
     /// Adds the record to the transaction.
@@ -233,9 +232,7 @@ fn decode(bytes: &[u8], collections: &HashMap<TableId, CollectionName>) -> Optio
             }
             continue;
         };
-        let length = usize::try_from(varint::split(&mut rest)?).ok()?;
-        let (id, after) = rest.split_at_checked(length)?;
-        rest = after;
+        let id = varint::split_bytes(&mut rest)?;
         documents.push(ChangedDocument {
             collection: u16::try_from(position / 2).ok()?,
             id: DocumentId::try_from(id).ok()?,

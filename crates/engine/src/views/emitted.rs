@@ -25,8 +25,7 @@ pub fn push(emissions: &Emissions, bytes: &mut Vec<u8>) {
         bytes.extend_from_slice(UNREADABLE);
     }
     for key in emissions.keys() {
-        varint::push(key.len() as u64, bytes);
-        bytes.extend_from_slice(key);
+        varint::push_bytes(key, bytes);
     }
 }
 
@@ -37,10 +36,7 @@ pub fn decode(mut bytes: &[u8]) -> Option<Vec<&[u8]>> {
     }
     let mut keys = Vec::new();
     while !bytes.is_empty() {
-        let length = usize::try_from(varint::split(&mut bytes)?).ok()?;
-        let (key, rest) = bytes.split_at_checked(length)?;
-        keys.push(key);
-        bytes = rest;
+        keys.push(varint::split_bytes(&mut bytes)?);
     }
     Some(keys)
 }

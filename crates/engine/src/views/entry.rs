@@ -100,14 +100,12 @@ impl Layout {
             revision => push_revision(revision, bytes),
         }
         if self == Self::Unique {
-            varint::push(source.id.len() as u64, bytes);
-            bytes.extend_from_slice(&source.id);
+            varint::push_bytes(&source.id, bytes);
         }
         if is_list {
             varint::push(LIST as u64, bytes);
             for mapping in mappings {
-                varint::push(mapping.value.len() as u64, bytes);
-                bytes.extend_from_slice(&mapping.value);
+                varint::push_bytes(&mapping.value, bytes);
             }
         } else if let Some(block) = block {
             varint::push(mapping.value.len() as u64, bytes);
@@ -127,12 +125,10 @@ impl Layout {
         };
         let mut id = None;
         if self == Self::Unique {
-            let length = usize::try_from(varint::split(&mut rest)?).ok()?;
-            let (of_document, after) = rest.split_at_checked(length)?;
-            (id, rest) = (Some(of_document), after);
+            id = Some(varint::split_bytes(&mut rest)?);
         }
         let length = match plain {
-            Some(_) => Some(usize::try_from(varint::split(&mut rest)?).ok()?),
+            Some(_) => Some(varint::split_length(&mut rest)?),
             None => None,
         };
         Some(Parts {

@@ -26,7 +26,7 @@ impl<'a> EntryValues<'a> {
     pub fn list(bytes: &'a [u8]) -> Option<Self> {
         let mut rest = bytes;
         loop {
-            take_value(&mut rest)?;
+            varint::split_bytes(&mut rest)?;
             if rest.is_empty() {
                 return Some(Self {
                     bytes: bytes.into(),
@@ -45,12 +45,5 @@ impl<'a> EntryValues<'a> {
 /// Returns the values in the bytes of an [`EntryValues`].
 pub(super) fn split(mut bytes: &[u8], is_list: bool) -> impl Iterator<Item = &[u8]> {
     let mut single = (!is_list).then(|| std::mem::take(&mut bytes));
-    std::iter::from_fn(move || single.take().or_else(|| take_value(&mut bytes)))
-}
-
-fn take_value<'b>(rest: &mut &'b [u8]) -> Option<&'b [u8]> {
-    let length = usize::try_from(varint::split(rest)?).ok()?;
-    let (value, after) = rest.split_at_checked(length)?;
-    *rest = after;
-    Some(value)
+    std::iter::from_fn(move || single.take().or_else(|| varint::split_bytes(&mut bytes)))
 }

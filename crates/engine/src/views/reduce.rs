@@ -16,20 +16,6 @@ use crate::views::ReadOptions;
 use crate::views::reduce_tree::{Reader, RereduceChecks, TreeMaintainer};
 use crate::views::{Reads, ViewIndex};
 
-/// The outcome of a plan that is always aborted.
-enum DryRun<T> {
-    Answered(Result<T, Error>),
-    /// The tree is too far behind.
-    Unanswered,
-    Failed(Error),
-}
-
-impl<T> From<store::Error> for DryRun<T> {
-    fn from(error: store::Error) -> Self {
-        Self::Failed(error.into())
-    }
-}
-
 /// A query on a reduce tree.
 type Answer<'a, T> = dyn Fn(&Reader<'_>) -> Result<T, Error> + 'a;
 
@@ -162,26 +148,22 @@ impl<'a> Reduction<'a> {
         maintainer: &TreeMaintainer<'_>,
         answer: &Answer<'_, T>,
     ) -> Result<Option<T>, Error> {
-        let dry_run = self.context.store.derive::<(), DryRun<T>>(|plan| {
-            let answered = (|| {
-                let tables = self.index.tables_where(|table| plan.has_table(table))?;
-                let maintainer = maintainer.of(tables);
-                if !maintainer.is_one_step_behind(plan)? || !maintainer.step(plan)? {
-                    return Ok(None);
-                }
-                let reader = maintainer.reader(plan)?;
-                reader.map(|reader| answer(&reader)).transpose()
-            })();
-            Err(match answered {
-                Ok(Some(answer)) => DryRun::Answered(Ok(answer)),
-                Ok(None) => DryRun::Unanswered,
-                Err(error) => DryRun::Answered(Err(error)),
-            })
+        let mut result = None;
+        let aborted = self.context.store.derive::<(), Error>(|plan| {
+            let maintainer =
+                maintainer.of(self.index.tables_where(|table| plan.has_table(table))?);
+            result = None;
+            if maintainer.is_one_step_behind(plan)?
+                && maintainer.step(plan)?
+                && let Some(reader) = maintainer.reader(plan)?
+            {
+                result = Some(answer(&reader));
+            }
+            Err(store::Error::Cancelled.into())
         });
-        match dry_run {
-            Err(DryRun::Answered(result)) => result.map(Some),
-            Err(DryRun::Failed(error)) => Err(error),
-            Err(DryRun::Unanswered) | Ok(()) => Ok(None),
+        match aborted {
+            Ok(()) | Err(Error::Store(store::Error::Cancelled)) => result.transpose(),
+            Err(error) => Err(error),
         }
     }
 }

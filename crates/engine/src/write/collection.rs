@@ -12,7 +12,7 @@ use bonsaidb_core::schema::Qualified;
 use bonsaidb_core::shown;
 use bonsaidb_core::transaction::{Command, OperationResult};
 use bonsaidb_pot::Dictionary;
-use bonsaidb_store::{LogIndex, Plan, Read, Snapshot, Value};
+use bonsaidb_store::{Plan, Read, Snapshot, Value};
 
 use crate::Error;
 use crate::changeset::{Changeset, key_of};
@@ -80,16 +80,6 @@ impl<'a> CollectionPlanner<'a> {
         self.ids.finish(plan, self.collection);
         self.changes.append_to(plan, self.collection.changes);
         Ok(())
-    }
-
-    /// Records the log index of the admitted transaction.
-    pub fn note(&self, index: LogIndex) {
-        self.collection.record_change(index);
-    }
-
-    /// Releases the ids of a failed transaction.
-    pub fn release(self) {
-        self.ids.release(self.collection);
     }
 
     /// Plans one operation. `revision` is the first one of its contents.

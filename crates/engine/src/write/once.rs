@@ -16,7 +16,7 @@ use std::borrow::Cow;
 use std::cmp::Ordering;
 use std::ops::{Bound, ControlFlow};
 
-use bonsaidb_core::document::{DocumentId, Header, Revision};
+use bonsaidb_core::document::{Header, Revision};
 use bonsaidb_core::keyvalue::{AppliedWithKeys, KeyTransaction, Output};
 use bonsaidb_core::serialization;
 use bonsaidb_core::transaction::{Command, Operation, OperationResult, WriteToken};
@@ -196,7 +196,7 @@ impl<'r> SlotRecord<'r> {
         let number = varint::split(&mut row)?;
         let planned_at_ms = varint::split(&mut row)?;
         let (checksum, mut row) = row.split_first_chunk()?;
-        let length = usize::try_from(varint::split(&mut row)?).ok()?;
+        let length = varint::split_length(&mut row)?;
         Some(Self {
             number,
             planned_at_ms,
@@ -289,8 +289,7 @@ fn encode(operations: &[Operation], results: &[OperationResult]) -> Vec<u8> {
         match &operation.command {
             Command::Insert { id: Some(_), .. } => {}
             Command::Insert { id: None, .. } => {
-                varint::push(header.id.len() as u64, &mut outcome);
-                outcome.extend_from_slice(&header.id);
+                varint::push_bytes(&header.id, &mut outcome);
             }
             _ => varint::push(header.revision.id.into(), &mut outcome),
         }
@@ -306,7 +305,7 @@ fn decode(operations: &[Operation], outcome: &mut &[u8]) -> Option<Vec<Operation
             Command::Insert { id, contents } => {
                 let id = match id {
                     Some(id) => id.clone(),
-                    None => split_id(outcome)?,
+                    None => varint::split_bytes(outcome)?.try_into().ok()?,
                 };
                 (id, Revision::new(contents))
             }
@@ -330,16 +329,11 @@ fn decode(operations: &[Operation], outcome: &mut &[u8]) -> Option<Vec<Operation
     results.collect()
 }
 
-fn split_id(outcome: &mut &[u8]) -> Option<DocumentId> {
-    let length = usize::try_from(varint::split(outcome)?).ok()?;
-    let (id, rest) = outcome.split_at_checked(length)?;
-    *outcome = rest;
-    DocumentId::try_from(id).ok()
-}
-
 #[cfg(test)]
 mod tests {
     use bonsaidb_core::schema::{CollectionName, Qualified};
+
+    use bonsaidb_core::document::DocumentId;
 
     use super::*;
 

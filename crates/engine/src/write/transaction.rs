@@ -183,7 +183,7 @@ impl<'a> TransactionPlanner<'a> {
             Ok((answer, index)) => {
                 if let Some(index) = index {
                     for one in &self.collections {
-                        one.note(index);
+                        one.collection.record_change(index);
                     }
                 }
                 self.writer.context.count_writes(self.changed);
@@ -191,7 +191,7 @@ impl<'a> TransactionPlanner<'a> {
             }
             Err(error) => {
                 for one in self.collections {
-                    one.release();
+                    one.ids.release(one.collection);
                 }
                 Err(error)
             }

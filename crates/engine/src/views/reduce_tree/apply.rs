@@ -176,21 +176,24 @@ impl TreeUpdate<'_, '_> {
 
     /// Removes the tree of a heavy key.
     fn drop_tree(&mut self, key: &[u8]) -> Result<(), Error> {
-        let scope = Scope::inner(key.to_vec());
-        for level in 1.. {
-            let rows = self
-                .rows()
-                .records(&scope.row(level, &[]), &scope.end(level))?
-                .map(|node| Ok(node?.0))
-                .collect::<Result<Vec<_>, Error>>()?;
-            if rows.is_empty() {
-                break; // Levels are stored without gaps.
-            }
-            for row in rows {
-                self.delete(row);
-            }
+        let (scope, mut level) = (Scope::inner(key.to_vec()), 1);
+        // Levels are stored without gaps.
+        while self.drop_level(&scope, level)? {
+            level += 1;
         }
         Ok(())
+    }
+
+    /// Deletes the nodes of one level, and returns whether there were any.
+    pub fn drop_level(&mut self, scope: &Scope, level: u8) -> Result<bool, Error> {
+        let (from, to) = (scope.row(level, &[]), scope.end(level));
+        let rows = self.rows().records(&from, &to)?.map(|node| Ok(node?.0));
+        let rows = rows.collect::<Result<Vec<_>, Error>>()?;
+        let had_rows = !rows.is_empty();
+        for row in rows {
+            self.delete(row);
+        }
+        Ok(had_rows)
     }
 
     /// The start of the last segment before `key` that still has the entries it begins with.

@@ -39,6 +39,7 @@ struct Outer {
 }
 
 /// The entries of one key.
+#[derive(Default)]
 struct Key {
     /// The key with its terminator.
     part: Vec<u8>,
@@ -61,7 +62,8 @@ impl TreeBuilder<'_> {
         let Some((first, _)) = chunk.iter().next() else {
             return Ok(None);
         };
-        let mut key = Key::new(key_part(first)?);
+        let mut key = Key::default();
+        key.begin(key_part(first)?);
         let mut outer = Outer {
             segment: Node::of_results(Vec::new()),
             levels: Levels::new(Scope::outer(), key.part.clone()),
@@ -187,17 +189,6 @@ impl Chunk {
 }
 
 impl Key {
-    fn new(key: &[u8]) -> Self {
-        Self {
-            part: key.to_vec(),
-            values: Values::default(),
-            documents: Vec::new(),
-            ends: Vec::new(),
-            cuts: false,
-            tree: None,
-        }
-    }
-
     /// Resets for the next key.
     fn begin(&mut self, key: &[u8]) {
         self.part.clear();
@@ -246,11 +237,7 @@ impl Levels {
         let level = self.scope.lowest_level() + above;
         let at = usize::from(above);
         if self.stored.len() == at {
-            let node = if level == 1 {
-                Node::of_entries(Vec::new())
-            } else {
-                Node::of_results(Vec::new())
-            };
+            let node = Node::of_level(level, Vec::new());
             self.stored.push(Level {
                 node,
                 held: None,

@@ -157,7 +157,7 @@ impl Expected<'_> {
                 segments.extend(root.map(|root| (key, root)));
                 continue;
             }
-            let mut whole = Node::of_entries(Vec::new());
+            let mut whole = Node::of_level(1, Vec::new());
             for (_, record) in &items {
                 whole.push(&key, 1, entry_values(record))?;
             }
@@ -190,11 +190,7 @@ impl Expected<'_> {
     fn tree(&mut self, scope: &Scope, mut items: Nodes) -> Result<Option<Record>, Error> {
         for level in scope.lowest_level().. {
             let mut nodes = Vec::new();
-            let mut node = if level == 1 {
-                Node::of_entries(Vec::new())
-            } else {
-                Node::of_results(Vec::new())
-            };
+            let mut node = Node::of_level(level, Vec::new());
             for (item, record) in &items {
                 if self.shape.cuts_in(scope, item, level) {
                     self.end_segment(&mut node, item, &mut nodes)?;

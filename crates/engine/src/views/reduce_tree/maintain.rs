@@ -20,7 +20,7 @@ use crate::views::reduce_tree::build::TreeBuilder;
 use crate::views::reduce_tree::dirty_log::{DirtyLog, MARK};
 use crate::views::reduce_tree::hash::Shape;
 use crate::views::reduce_tree::read::Reader;
-use crate::views::reduce_tree::record::{META, Meta, Phase, Record};
+use crate::views::reduce_tree::record::{META, Meta, Phase};
 use crate::views::reduce_tree::rereduce_check::RereduceChecks;
 use crate::views::reduce_tree::rows::{Rows, damaged, key_part};
 use crate::views::reduce_tree::values::{Reducer, Values};
@@ -241,13 +241,7 @@ impl<'a> TreeMaintainer<'a> {
     pub fn discard(&self, store: &Database) -> Result<(), Error> {
         store.derive(|plan| {
             if let Some(meta) = self.rows(plan).meta()? {
-                self.put(
-                    plan,
-                    Meta {
-                        phase: Phase::Stale,
-                        ..meta
-                    },
-                );
+                self.put_stale(plan, meta);
             }
             Ok(())
         })
@@ -465,27 +459,15 @@ impl<'a> TreeMaintainer<'a> {
             plan.delete(tables.reduce_tree, META.to_vec());
             return Ok(true);
         }
-        self.put(
-            plan,
-            Meta {
-                phase: Phase::Stale,
-                ..meta
-            },
-        );
+        self.put_stale(plan, meta);
         Ok(false)
     }
 
     /// Applies a batch of the dirty log. Marks the tree stale and returns `None` if a rebuild is faster.
-    fn apply_dirty(&self, plan: &mut Plan<'_>, meta: Meta) -> Result<Option<Meta>, Error> {
+    fn apply_dirty(&self, plan: &mut Plan<'_>, mut meta: Meta) -> Result<Option<Meta>, Error> {
         let limit = self.dirty_max(&meta);
         if self.dirty_log.count(plan, meta.applied, limit + 1)? > limit {
-            self.put(
-                plan,
-                Meta {
-                    phase: Phase::Stale,
-                    ..meta
-                },
-            );
+            self.put_stale(plan, meta);
             return Ok(None);
         }
         let pending = self
@@ -495,26 +477,24 @@ impl<'a> TreeMaintainer<'a> {
             return Ok(Some(meta));
         }
         let entries = pending.entries.iter().map(Vec::as_slice);
-        let root = self.apply(plan, &meta, &entries.collect::<Vec<_>>())?;
-        let mut applied = meta.applied;
-        if self.dirty_log.is_eager {
-            applied = DirtyLog::last_number(&pending)?;
-        } else {
-            if pending.rows.len() < self.limits.step {
-                applied = DirtyLog::last_number(&pending)?; // There are no others.
-            }
+        let mut update = TreeUpdate {
+            plan,
+            tables: self.dirty_log.tables,
+            layout: self.layout,
+            shape: &meta.shape,
+            reducer: self.reducer,
+        };
+        meta.root = update.apply(meta.root.take(), &entries.collect::<Vec<_>>())?;
+        // A full batch of a lazy view may leave further rows with its last number.
+        if self.dirty_log.is_eager || pending.rows.len() < self.limits.step {
+            meta.applied = DirtyLog::last_number(&pending)?;
+        }
+        if !self.dirty_log.is_eager {
             for row in pending.rows {
                 plan.delete(self.dirty_log.tables.dirty_log, row);
             }
         }
-        Ok(Some(self.put(
-            plan,
-            Meta {
-                applied,
-                root,
-                ..meta
-            },
-        )))
+        Ok(Some(self.put(plan, meta)))
     }
 
     /// Returns the number of dirty entries above which a rebuild is faster.
@@ -523,20 +503,9 @@ impl<'a> TreeMaintainer<'a> {
         self.limits.rebuild_min.max(count / 8)
     }
 
-    fn apply(
-        &self,
-        plan: &mut Plan<'_>,
-        meta: &Meta,
-        entries: &[&[u8]],
-    ) -> Result<Option<Record>, Error> {
-        let mut apply = TreeUpdate {
-            plan,
-            tables: self.dirty_log.tables,
-            layout: self.layout,
-            shape: &meta.shape,
-            reducer: self.reducer,
-        };
-        apply.apply(meta.root.clone(), entries)
+    fn put_stale(&self, plan: &mut Plan<'_>, mut meta: Meta) {
+        meta.phase = Phase::Stale;
+        self.put(plan, meta);
     }
 
     fn put(&self, plan: &mut Plan<'_>, meta: Meta) -> Meta {

@@ -32,9 +32,10 @@ impl Node {
         }
     }
 
-    pub fn of_entries(start: Vec<u8>) -> Self {
+    /// Returns an empty node of `level`. Level 1 of an inner tree reduces entries; higher levels rereduce.
+    pub fn of_level(level: u8, start: Vec<u8>) -> Self {
         Self {
-            of_entries: true,
+            of_entries: level == 1,
             ..Self::of_results(start)
         }
     }

@@ -45,7 +45,9 @@ impl TreeUpdate<'_, '_> {
                 dirty.push(start);
             }
             if shrank && let Some(nodes) = self.single_node(scope, level)? {
-                self.drop_levels(scope, level, height)?;
+                for above in level..height {
+                    self.drop_level(scope, above)?;
+                }
                 return Ok(Some(rooted(nodes, level)));
             }
         }
@@ -114,11 +116,7 @@ impl TreeUpdate<'_, '_> {
     ) -> Result<(Nodes, Option<Vec<u8>>), Error> {
         let mut nodes = Vec::new();
         let mut stopped = None;
-        let mut node = if level == 1 {
-            Node::of_entries(from.to_vec())
-        } else {
-            Node::of_results(from.to_vec())
-        };
+        let mut node = Node::of_level(level, from.to_vec());
         self.items(scope, level - 1, from, |item, count, value| {
             if *item != *node.start && self.shape.cuts_in(scope, item, level) {
                 if node.is_empty() {
@@ -200,21 +198,6 @@ impl TreeUpdate<'_, '_> {
             .map(|node| node.map(|(row, record)| (scope.item(&row).to_vec(), record)))
             .collect::<Result<Vec<_>, _>>()?;
         Ok((nodes.len() < 2).then_some(nodes))
-    }
-
-    /// Removes the rows of the levels from `from` up to before `to`.
-    fn drop_levels(&mut self, scope: &Scope, from: u8, to: u8) -> Result<(), Error> {
-        for level in from..to {
-            let rows = self
-                .rows()
-                .records(&scope.row(level, &[]), &scope.end(level))?
-                .map(|node| Ok(node?.0))
-                .collect::<Result<Vec<_>, Error>>()?;
-            for row in rows {
-                self.delete(row);
-            }
-        }
-        Ok(())
     }
 }
 

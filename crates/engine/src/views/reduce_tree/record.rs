@@ -132,7 +132,7 @@ impl Meta {
         let phase = match phase {
             0 => Phase::Stale,
             BUILDING => {
-                let length = usize::try_from(varint::split(&mut rest)?).ok()?;
+                let length = varint::split_length(&mut rest)?;
                 rest = rest.get(length..)?;
                 Phase::Stale
             }

@@ -103,10 +103,7 @@ impl<'a> Rows<'a> {
 
     /// Returns a scan of all entries that bypasses the cache.
     pub fn entries_to_visit(&self) -> Result<Entries<'a>, Error> {
-        let all = bounds(&[], None);
-        let mut entries = self
-            .reader
-            .range(self.tables.entries, all, Direction::Ascending)?;
+        let mut entries = self.range(&[], None)?;
         entries.bypass_cache();
         Ok(entries)
     }
