@@ -243,7 +243,7 @@ const CHANGES: [(Change, &[&str]); 14] = [
             plan.put(outcomes, vec![7; 18], vec![0x80]);
             Ok(())
         },
-        &["the outcomes of writes: a record is damaged"],
+        &["the idempotency table: a record is damaged"],
     ),
 ];
 
