@@ -1,8 +1,8 @@
-//! The sessions of a running storage: whom handles act for, and what they may do.
+//! The live sessions of a storage: the identity and current permissions behind each restricted handle.
 //!
-//! A session ends when the last handle that acts for it is dropped. What it may do follows the changes of its user, its
-//! groups and its roles: every check looks whether the administration database has changed since the last one. It
-//! may do nothing once its token is deleted, or another session has changed its password.
+//! A session ends when its last handle is dropped. Its permissions follow changes of its user, groups and roles: each
+//! check compares the commit count of the admin database. It is revoked when its token is deleted or expires, or
+//! another session changes its password.
 
 use std::collections::HashMap;
 use std::io;
@@ -29,26 +29,26 @@ use crate::sync::lock;
 #[derive(Clone, Debug, Default)]
 pub(super) struct Sessions {
     live: Arc<Mutex<Live>>,
-    listeners: Arc<Mutex<Vec<Weak<Listener>>>>,
+    listeners: Arc<Mutex<Vec<Weak<SessionSubscriber>>>>,
     /// Whether a check of expiries is scheduled. It changes under the lock of the listeners.
     is_checking_expiries: Arc<AtomicBool>,
 }
 
-type Live = HashMap<SessionId, Weak<Kept>>;
+type Live = HashMap<SessionId, Weak<Registration>>;
 
-/// A session under its id. It is there as long as a handle has it.
+/// A registered session, which lives as long as any of its handles.
 #[derive(Debug)]
-struct Kept {
+struct Registration {
     id: SessionId,
     authentication: SessionAuthentication,
     proof: Arc<Mutex<Proof>>,
     sessions: Arc<Mutex<Live>>,
-    /// Whether the challenge of the session was answered, right or wrong.
+    /// Whether the session's token challenge was used, successfully or not.
     #[cfg(feature = "token-authentication")]
-    is_answered: AtomicBool,
+    is_challenge_used: AtomicBool,
 }
 
-impl Drop for Kept {
+impl Drop for Registration {
     fn drop(&mut self) {
         lock(&self.sessions).remove(&self.id);
     }
@@ -58,23 +58,24 @@ impl Drop for Kept {
 #[derive(Debug)]
 pub(super) struct SessionHandle {
     acting: Arc<Acting>,
-    /// Keeps the session under its id, if it has one.
-    kept: Option<Arc<Kept>>,
+    /// Keeps the session registered, if it has an id.
+    registration: Option<Arc<Registration>>,
     /// The subscribers that were made by this handle.
-    subscribers: Mutex<Vec<Arc<Listener>>>,
+    subscribers: Mutex<Vec<Arc<SessionSubscriber>>>,
 }
 
 /// A subscriber that was made for a session.
 #[derive(Debug)]
-struct Listener {
+struct SessionSubscriber {
     acting: Arc<Acting>,
     database: String,
     relay: Relay,
     subscriber: u64,
 }
 
-impl Listener {
-    /// Ends the subscriptions that the session may not have any more, and the subscriber itself if the session is revoked.
+impl SessionSubscriber {
+    /// Cancels the subscriptions that are no longer permitted, and disconnects the subscriber if the session is
+    /// revoked.
     fn check(&self) {
         if self.acting.is_revoked() {
             return self.relay.disconnect(self.subscriber);
@@ -88,34 +89,34 @@ impl Listener {
     }
 }
 
-/// Whom a handle or a subscriber acts for, and what it may do now.
+/// The identity and current permissions of a handle or a subscriber.
 pub(crate) struct Acting {
     first: Version,
-    /// Where the permissions of an identity come from.
-    source: Option<Source>,
+    /// The source of the permissions, or `None` if they are fixed.
+    source: Option<GrantSource>,
 }
 
-/// What a session was at some time. The newest one counts; a handle returns references to all of them.
+/// An append-only list of session states. The last is current; earlier ones stay because callers may borrow them.
 struct Version {
     session: Session,
     next: OnceLock<Box<Self>>,
 }
 
-struct Source {
+struct GrantSource {
     storage: Weak<Shared>,
     proof: Arc<Mutex<Proof>>,
-    /// When the token of the proof expires, since 1970.
+    /// The expiry of the proof's token, since the Unix epoch.
     expiry: Option<Duration>,
     /// Whether the program has added permissions of its own.
     has_given_permissions: bool,
-    /// What is allowed beside that which the identity is granted.
-    besides: Permissions,
-    /// The number of commits of the administration database when the grants were last looked at.
-    looked_at: AtomicU64,
-    /// What the newest version was made of.
+    /// Permissions in addition to the identity's grants.
+    additional: Permissions,
+    /// The commit count of the admin database when the grants were last read.
+    admin_commits: AtomicU64,
+    /// The grants of the newest version.
     grants: Mutex<Grants>,
-    /// The session when its grants cannot be read.
-    nothing: Session,
+    /// The session without permissions, for when it has expired or its grants are unreadable.
+    denied: Session,
 }
 
 impl Sessions {
@@ -134,17 +135,17 @@ impl Sessions {
                 break id;
             }
         };
-        let kept = Arc::new(Kept {
+        let registration = Arc::new(Registration {
             id,
             authentication,
             proof: Arc::new(Mutex::new(proof)),
             sessions: Arc::clone(&self.live),
             #[cfg(feature = "token-authentication")]
-            is_answered: AtomicBool::new(false),
+            is_challenge_used: AtomicBool::new(false),
         });
-        live.insert(id, Arc::downgrade(&kept));
+        live.insert(id, Arc::downgrade(&registration));
         drop(live); // The handle may be dropped when it cannot be made.
-        SessionHandle::kept(storage, kept, &Permissions::default())
+        SessionHandle::registered(storage, registration, &Permissions::default())
     }
 
     /// Joins a live session, with `permissions` besides its own.
@@ -154,8 +155,9 @@ impl Sessions {
         id: SessionId,
         permissions: &Permissions,
     ) -> Result<Option<SessionHandle>, Error> {
-        let kept = lock(&self.live).get(&id).and_then(Weak::upgrade);
-        kept.map(|kept| SessionHandle::kept(storage, kept, permissions))
+        let registration = lock(&self.live).get(&id).and_then(Weak::upgrade);
+        registration
+            .map(|registration| SessionHandle::registered(storage, registration, permissions))
             .transpose()
     }
 }
@@ -184,7 +186,7 @@ impl Sessions {
         });
     }
 
-    /// Takes note that users, groups or roles may have changed.
+    /// Rechecks all subscribers in the background, after a change of users, groups or roles.
     pub fn changed(&self, jobs: &Jobs) {
         let listeners = lock(&self.listeners);
         if !listeners.is_empty() {
@@ -199,7 +201,7 @@ impl Sessions {
 }
 
 impl SessionHandle {
-    /// A session that no other handle can join, and whose permissions stay as they are.
+    /// Returns an unregistered session with fixed permissions.
     pub fn unkept(session: Session) -> Self {
         let acting = Acting {
             first: session.into(),
@@ -208,42 +210,45 @@ impl SessionHandle {
         Self::new(acting, None)
     }
 
-    fn new(acting: Acting, kept: Option<Arc<Kept>>) -> Self {
+    fn new(acting: Acting, registration: Option<Arc<Registration>>) -> Self {
         Self {
             acting: Arc::new(acting),
-            kept,
+            registration,
             subscribers: Mutex::default(),
         }
     }
 
-    fn kept(
+    fn registered(
         storage: &Arc<Shared>,
-        kept: Arc<Kept>,
+        registration: Arc<Registration>,
         permissions: &Permissions,
     ) -> Result<Self, Error> {
-        let looked_at = storage.admin_commits();
-        let proof = lock(&kept.proof).clone();
-        let grants = grants_of(storage, &kept.authentication, &proof)?;
-        let besides = if matches!(kept.authentication, SessionAuthentication::Identity(_)) {
+        let admin_commits = storage.admin_commits();
+        let proof = lock(&registration.proof).clone();
+        let grants = grants_of(storage, &registration.authentication, &proof)?;
+        let additional = if matches!(
+            registration.authentication,
+            SessionAuthentication::Identity(_)
+        ) {
             &storage.authenticated_permissions
         } else {
             &Permissions::default()
         };
-        let besides = Permissions::merged([besides, permissions]);
+        let additional = Permissions::merged([additional, permissions]);
         let session = Session {
-            id: Some(kept.id),
-            authentication: kept.authentication.clone(),
-            permissions: grants.permissions(&besides),
+            id: Some(registration.id),
+            authentication: registration.authentication.clone(),
+            permissions: grants.permissions(&additional),
         };
-        let source = Source {
+        let source = GrantSource {
             storage: Arc::downgrade(storage),
-            proof: Arc::clone(&kept.proof),
+            proof: Arc::clone(&registration.proof),
             expiry: proof.expiry,
             has_given_permissions: *permissions != Permissions::default(),
-            besides,
-            looked_at: AtomicU64::new(looked_at),
+            additional,
+            admin_commits: AtomicU64::new(admin_commits),
             grants: Mutex::new(grants),
-            nothing: Session {
+            denied: Session {
                 permissions: Permissions::default(),
                 ..session.clone()
             },
@@ -252,7 +257,7 @@ impl SessionHandle {
             first: session.into(),
             source: Some(source),
         };
-        Ok(Self::new(acting, Some(kept)))
+        Ok(Self::new(acting, Some(registration)))
     }
 
     pub fn session(&self) -> &Session {
@@ -260,32 +265,35 @@ impl SessionHandle {
     }
 
     pub fn proof(&self) -> Proof {
-        let kept = self.kept.as_ref();
-        kept.map(|kept| lock(&kept.proof).clone())
+        let registration = self.registration.as_ref();
+        registration
+            .map(|registration| lock(&registration.proof).clone())
             .unwrap_or_default()
     }
 
     #[cfg(feature = "password-hashing")]
     pub fn set_proof(&self, proof: Proof) {
-        if let Some(kept) = &self.kept {
-            *lock(&kept.proof) = proof;
+        if let Some(registration) = &self.registration {
+            *lock(&registration.proof) = proof;
         }
     }
 
-    /// Returns whether the challenge of the session may be answered now, which is so once.
+    /// Consumes the session's token challenge. Only the first call returns `true`.
     #[cfg(feature = "token-authentication")]
     pub fn take_challenge(&self) -> bool {
-        let kept = self.kept.as_ref();
-        kept.is_some_and(|kept| !kept.is_answered.swap(true, Ordering::AcqRel))
+        let registration = self.registration.as_ref();
+        registration.is_some_and(|registration| {
+            !registration.is_challenge_used.swap(true, Ordering::AcqRel)
+        })
     }
 
     pub fn acting(&self) -> &Arc<Acting> {
         &self.acting
     }
 
-    /// Has a subscriber hear of the end of the session, and lose what the session may not do any more.
+    /// Binds a subscriber to the lifetime and the permissions of the session.
     pub fn add_subscriber(&self, sessions: &Sessions, data: &OpenDatabase, subscriber: u64) {
-        let listener = Arc::new(Listener {
+        let listener = Arc::new(SessionSubscriber {
             acting: Arc::clone(&self.acting),
             database: data.name.clone(),
             relay: Relay::clone(&data.relay),
@@ -320,35 +328,35 @@ impl Drop for SessionHandle {
 }
 
 impl Acting {
-    /// The session as it is now.
+    /// Returns the session with its current permissions.
     pub fn session(&self) -> &Session {
         let Some(source) = &self.source else {
             return &self.first.session;
         };
-        // Without a storage, there is nothing to be allowed.
+        // A closed storage or an expired token allows nothing.
         let Some(storage) = source
             .storage
             .upgrade()
             .filter(|_| !has_passed(source.expiry))
         else {
-            return &source.nothing;
+            return &source.denied;
         };
         let commits = storage.admin_commits();
-        if source.looked_at.load(Ordering::Acquire) != commits {
+        if source.admin_commits.load(Ordering::Acquire) != commits {
             let mut known = lock(&source.grants);
             let proof = lock(&source.proof).clone();
             let Ok(grants) = grants_of(&storage, &self.first.session.authentication, &proof) else {
-                return &source.nothing;
+                return &source.denied;
             };
             if grants != *known {
                 let session = Session {
-                    permissions: grants.permissions(&source.besides),
+                    permissions: grants.permissions(&source.additional),
                     ..self.first.session.clone()
                 };
                 let _ = self.newest().next.set(Box::new(session.into()));
                 *known = grants;
             }
-            source.looked_at.store(commits, Ordering::Release);
+            source.admin_commits.store(commits, Ordering::Release);
         }
         &self.newest().session
     }
@@ -391,7 +399,7 @@ impl From<Session> for Version {
 
 impl Drop for Version {
     fn drop(&mut self) {
-        // One after the other: there may be many.
+        // Iterate, since recursion could overflow the stack.
         let mut next = self.next.take();
         while let Some(mut version) = next {
             next = version.next.take();
