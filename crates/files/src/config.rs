@@ -1,4 +1,4 @@
-//! [`FileConfig`]: which collections files are in, how large their blocks are, and what metadata they have.
+//! The `FileConfig` trait, which configures a set of files and creates, finds and lists them.
 
 use std::fmt::Debug;
 
@@ -19,7 +19,7 @@ use crate::schema::upgrade;
 use crate::schema::{Blocks, ByFile, ByPath, Entry};
 use crate::{Error, Statistics};
 
-/// How many files are asked about in one request.
+/// The number of files per statistics request.
 const FILES_AT_ONCE: usize = 1_024;
 
 /// Files with one kind of metadata, in two collections of their own. [`BonsaiFiles`] is there for files without metadata.
@@ -69,7 +69,7 @@ const FILES_AT_ONCE: usize = 1_024;
 #[twin(methods)]
 #[async_trait]
 pub trait FileConfig: Sized + Send + Sync + Unpin + 'static {
-    /// What the program keeps with each file; `()` if nothing.
+    /// The metadata stored with each file, or `()` for none.
     type Metadata: Serialize + DeserializeOwned + Send + Sync + Debug + Clone;
 
     /// The length of the blocks that files are stored in. It may be changed; blocks that are there stay as they are.

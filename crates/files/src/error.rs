@@ -1,9 +1,9 @@
-//! Why something could not be done with a file.
+//! The error type of file operations.
 
 use bonsaidb_core as core;
 use bonsaidb_core::schema::InsertError;
 
-/// Why something could not be done with a file.
+/// An error of a file operation.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The database has failed.

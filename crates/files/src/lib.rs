@@ -24,9 +24,9 @@
 //!
 //! # How files are stored
 //!
-//! A file is a document with its path and metadata, and blocks of up to 64 KiB, each a document of another collection. The blocks are found by their numbers, so
-//! opening a file of any length, going to any place in it and asking for its length take as long as reading a document or two. Reading and writing take a
-//! buffer of memory, however long the file is.
+//! A file is one document with its path and metadata, plus numbered blocks of up to 64 KiB in a second collection.
+//! Opening, seeking and reading the length cost one or two document reads. Reading and writing need only one buffer of
+//! memory.
 //!
 //! Everything goes through the ordinary operations of a connection, and needs their permissions on the two collections:
 //!
@@ -37,12 +37,12 @@
 //! | create, append | insert documents | get, insert and update documents |
 //! | move, change metadata | update documents | |
 //! | delete, truncate | get and delete documents | get, list headers, update and delete documents |
-//! | ask for statistics | query the view `by-path` | reduce the view `by-file` |
+//! | read statistics | query the view `by-path` | reduce the view `by-file` |
 //!
 //! Permissions hold for all files of a database alike. A session that may append to one file can read and change every file, and one that may
 //! insert blocks can keep others from appending. For files that belong to single users, put a custom API in front, or use a database for each.
 //!
-//! Blocks with the same bytes are stored as often as they are written.
+//! Blocks are not deduplicated.
 
 // The derive names this crate by its own name, also inside of it.
 extern crate self as bonsaidb_files;

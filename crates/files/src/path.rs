@@ -1,4 +1,4 @@
-//! Paths: names separated by `/`. A folder is what paths have in common, and ends with `/`.
+//! File paths: names separated by `/`. A folder is a path prefix that ends with `/`.
 
 use bonsaidb_core::connection::Range;
 use bonsaidb_core::key::IntoPrefixRange;
@@ -13,7 +13,7 @@ pub(crate) struct FilePath {
 }
 
 impl FilePath {
-    /// A full path, or else a name at the root. It may be [invalid](Self::check).
+    /// Returns a full path, or else a name at the root. It may be [invalid](Self::check).
     pub fn new(path: &str) -> Self {
         let (folder, name) = match path.strip_prefix('/') {
             Some(_) => split(path.strip_suffix('/').unwrap_or(path)),
@@ -25,7 +25,7 @@ impl FilePath {
         }
     }
 
-    /// The path of a file that is looked for.
+    /// Returns the path of a file that is looked for.
     pub fn sought(path: &str) -> Result<Self, Error> {
         match path.strip_suffix('/').unwrap_or(path) {
             "" if path.is_empty() => Err(Error::InvalidPath),
@@ -33,7 +33,7 @@ impl FilePath {
         }
     }
 
-    /// Where a file called `name` comes when it is moved to `path`: into the folder, if that is one.
+    /// Returns the destination of a move to `path`. If that is a folder, the file keeps its `name`.
     pub fn moved(path: &str, name: &str) -> Result<Self, Error> {
         if !path.starts_with('/') {
             return Err(Error::InvalidPath);
@@ -65,7 +65,7 @@ pub(crate) fn check_name(name: &str) -> Result<(), Error> {
     }
 }
 
-/// The folder that is meant, with or without the final `/`.
+/// Returns the folder that is meant, with or without the final `/`.
 pub(crate) fn folder(path: &str) -> String {
     let mut folder = path.to_owned();
     if !folder.ends_with('/') {
@@ -74,7 +74,7 @@ pub(crate) fn folder(path: &str) -> String {
     folder
 }
 
-/// The keys of all files whose folder begins with `text`.
+/// Returns the keys of all files whose folder begins with `text`.
 pub(crate) fn below(text: &str) -> Range<(String, String)> {
     let folders = text.to_prefix_range();
     let key = |folder: &str| Ok::<_, std::convert::Infallible>((folder.to_owned(), String::new()));
@@ -84,7 +84,7 @@ pub(crate) fn below(text: &str) -> Range<(String, String)> {
     }
 }
 
-/// The folder and what comes behind it.
+/// Returns the folder and what comes after it.
 fn split(path: &str) -> (&str, &str) {
     path.split_at(path.rfind('/').map_or(0, |slash| slash + 1))
 }

@@ -1,21 +1,21 @@
-//! How many files there are, and how much is in them.
+//! The count and total size of files.
 
 use bonsaidb_core::key::time::TimestampAsNanoseconds;
 use serde::{Deserialize, Serialize};
 
-/// How many files there are, and how much is in them. From [`FileConfig::stats`](crate::FileConfig::stats).
+/// The count and total size of files, from [`FileConfig::stats`](crate::FileConfig::stats).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Statistics {
     /// The length of all files together.
     pub total_bytes: u64,
     /// The number of files.
     pub file_count: usize,
-    /// When bytes were appended to one of the files last; nothing if all are empty.
+    /// The time of the last append, or `None` if all files are empty.
     pub last_appended_at: Option<TimestampAsNanoseconds>,
 }
 
 impl Statistics {
-    /// Those of both together.
+    /// Combines two results.
     pub(crate) fn plus(self, other: &Self) -> Self {
         Self {
             total_bytes: self.total_bytes.saturating_add(other.total_bytes),

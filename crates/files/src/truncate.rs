@@ -1,10 +1,10 @@
-//! At which end a file gets shorter.
+//! The direction of a truncation.
 
-/// At which end [`File::truncate`](crate::direct::File::truncate) removes blocks.
+/// The end at which [`File::truncate`](crate::direct::File::truncate) removes blocks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Truncate {
-    /// The oldest bytes go.
+    /// Removes the oldest bytes.
     RemovingStart,
-    /// The newest bytes go.
+    /// Removes the newest bytes.
     RemovingEnd,
 }

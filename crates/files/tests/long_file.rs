@@ -14,7 +14,7 @@ fn piece(number: usize) -> Vec<u8> {
     (number as u64).to_be_bytes().repeat(PIECE / 8)
 }
 
-/// The most memory that this process has had, where the system tells it.
+/// Returns the most memory that this process has had, where the system tells it.
 fn peak_bytes() -> Option<usize> {
     let status = std::fs::read_to_string("/proc/self/status").ok()?;
     let peak = status

@@ -1,4 +1,4 @@
-//! What programs name of the AWS SDK, under the paths that it has there.
+//! Stand-ins for the AWS SDK types that programs name, under the SDK's paths.
 
 /// Settings of a client.
 pub mod config {

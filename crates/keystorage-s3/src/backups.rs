@@ -13,7 +13,7 @@ use crate::aws_sdk_s3::config::Region;
 use crate::bucket::Bucket;
 use crate::place::{Credentials, below, settings};
 
-/// Keeps backups in a bucket on S3, or on a service that is spoken to like S3.
+/// A backup location in a bucket on S3 or a compatible service.
 ///
 /// ```no_run
 /// # fn main() -> Result<(), bonsaidb_local::Error> {
@@ -44,7 +44,7 @@ pub struct S3BackupLocation {
 impl S3BackupLocation {
     settings!();
 
-    /// Says which region the bucket is in.
+    /// Sets the bucket's region.
     pub fn region(mut self, region: Region) -> Self {
         self.region = Some(region);
         self
@@ -58,7 +58,7 @@ impl S3BackupLocation {
         Ok(self.connection.get_or_init(|| connection))
     }
 
-    /// The object for a file or folder. What S3 does not allow in names is written with `%`.
+    /// Returns the percent-encoded object key of a file or folder.
     fn object(&self, names: &[&str]) -> String {
         let files = names.iter().map(|name| FileName::of(name).file);
         below(&self.path, files.collect::<Path>().as_ref())
@@ -74,7 +74,7 @@ impl S3BackupLocation {
         Ok(found)
     }
 
-    /// The names of the objects in a container, each with that of its file.
+    /// Returns the names of the objects in a container, each with that of its file.
     fn files(&self, container: &[&str]) -> Result<Vec<(String, String)>, Error> {
         let bucket = self.connection()?;
         bucket.finish_writing()?;
@@ -94,7 +94,7 @@ impl S3BackupLocation {
 impl BackupLocation for S3BackupLocation {
     type Error = Error;
 
-    /// Returns when there is room for the next one. What goes wrong is told later, by `store_durably` at the latest.
+    /// Starts the upload, with back-pressure. A later call reports any failure, `store_durably` at the latest.
     fn store(
         &self,
         schema: &SchemaName,
@@ -189,7 +189,7 @@ impl BackupLocation for S3BackupLocation {
     }
 }
 
-/// The name of a file from a part of an object's. Others are not ours.
+/// Returns the name of a file from a part of an object's. Others are not ours.
 fn decoded(part: &str) -> Option<String> {
     let name = percent_decode_str(part).decode_utf8().ok()?;
     Some(name.into_owned())

@@ -1,4 +1,4 @@
-//! A bucket, and requests to it that block until they are answered.
+//! A blocking client for one S3 bucket.
 
 use std::fmt::{self, Debug};
 use std::time::Duration;
@@ -14,11 +14,11 @@ use crate::error::is_of_bucket;
 use crate::thread::RequestThread;
 use crate::uploads::{Uploads, write};
 
-/// How often a request is repeated that failed for a reason that may pass.
+/// The maximum number of retries after a transient failure.
 const REPETITIONS_MAX: usize = 3;
-/// After this, a request is not repeated any more.
+/// The time after which a request is not retried.
 const REPEATING_MAX: Duration = Duration::from_secs(30);
-/// How long a server may say nothing, and how long an answer may take in all, which can be a long object.
+/// The idle timeout, and the total timeout of a response, which may be a large object.
 const TIMEOUTS: [(ClientConfigKey, &str); 2] = [
     (ClientConfigKey::ReadTimeout, "60 seconds"),
     (ClientConfigKey::Timeout, "1 day"),
@@ -33,7 +33,7 @@ pub(crate) struct Bucket {
 }
 
 impl Bucket {
-    /// Finds the credentials for a bucket. Nothing is asked of that yet.
+    /// Resolves the credentials. Sends no request to the bucket.
     pub fn connect(client: AmazonS3Builder) -> Result<Self, Error> {
         let value = |key| client.get_config_value(&key);
         let endpoint = value(Key::S3Endpoint).or_else(|| value(Key::Endpoint));
@@ -93,7 +93,7 @@ impl Bucket {
         self.request(object, move |client, path| async move {
             let object = match client.get(&path).await {
                 Err(object_store::Error::NotFound { .. }) => {
-                    // Some servers say the same of a missing bucket, but not here.
+                    // Some servers return the same error for a missing bucket. A listing distinguishes the two.
                     return match client.list(Some(&path)).next().await {
                         Some(Err(error)) if is_of_bucket(&error) => Err(error),
                         _ => Ok(None),
@@ -120,15 +120,15 @@ impl Bucket {
         Ok(content.into())
     }
 
-    /// Stores an object, in the place of any former one. It is durable when this returns.
+    /// Stores or replaces an object durably.
     pub fn write(&self, object: &str, content: Bytes) -> Result<(), Error> {
         self.request(object, |client, path| write(client, path, content))
     }
 
-    /// Stores an object, but returns as soon as there is room for the next one. What goes wrong with it is told by a later call.
+    /// Starts an upload, with back-pressure. A later call reports any failure.
     pub fn write_later(&self, object: &str, content: Bytes) -> Result<(), Error> {
         if self.uploads.have_failed() {
-            // All that fails for the same reason is told now, and not to the next backup.
+            // Drain the other uploads now, so that their failures do not reach the next backup.
             self.finish_writing()?;
         }
         let uploads = self.uploads.clone();
@@ -145,13 +145,13 @@ impl Bucket {
         })
     }
 
-    /// Waits until all is stored that was to be stored later, and tells what failed.
+    /// Waits for all uploads, and returns the first failure.
     pub fn finish_writing(&self) -> Result<(), Error> {
         self.wait_for_writing()?;
         self.uploads.take_failure().map_or(Ok(()), Err)
     }
 
-    /// Waits for it. What failed is told by the next one that writes.
+    /// Waits for all uploads. The next write reports any failure.
     pub fn wait_for_writing(&self) -> Result<(), Error> {
         let uploads = self.uploads.clone();
         let finished = self.thread.wait(async move {
@@ -195,14 +195,14 @@ impl Bucket {
         })
     }
 
-    /// What is told of an object or a folder that should be there.
+    /// Returns the error for a missing object or folder.
     pub fn missing(&self, object: &str) -> Error {
         Error::Missing {
             place: self.place(object),
         }
     }
 
-    /// What is told of an object that is not as it was stored.
+    /// Returns the error for a corrupt object.
     pub fn damaged(
         &self,
         object: &str,
@@ -245,7 +245,7 @@ mod tests {
     #[test]
     fn missing_credentials_are_told_from_a_missing_server() {
         let client = AmazonS3Builder::new().with_bucket_name("keys");
-        // Where a machine of AWS is asked.
+        // The instance metadata service.
         let client = client.with_metadata_endpoint("http://127.0.0.1:1");
         let error = Bucket::connect(client).unwrap_err();
         let text = error.to_string();

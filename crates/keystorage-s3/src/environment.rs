@@ -1,4 +1,4 @@
-//! Credentials and settings where programs for AWS expect them: in variables, and in the files that `aws configure` writes.
+//! AWS credentials and settings from environment variables and the files of `aws configure`.
 
 use std::collections::HashMap;
 use std::env;
@@ -7,7 +7,7 @@ use std::path::PathBuf;
 
 use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey as Key};
 
-/// Where settings are looked for.
+/// The sources of settings.
 #[derive(Default)]
 pub(crate) struct Environment {
     variables: HashMap<String, String>,
@@ -26,8 +26,8 @@ impl Environment {
         }
     }
 
-    /// Returns a client with what is found; variables come first. Without credentials, it will ask the machine that it runs on, as
-    /// those of AWS can be.
+    /// Returns a configured client builder. Variables override files. Without credentials, it uses the instance
+    /// metadata service.
     pub fn client(&self) -> AmazonS3Builder {
         let mut client = AmazonS3Builder::new();
         for (name, value) in &self.variables {
@@ -56,7 +56,7 @@ impl Environment {
             text: self.read("AWS_SHARED_CREDENTIALS_FILE", "credentials"),
             heading: name.to_owned(),
         };
-        // Those of one file belong together.
+        // Never mix credentials from both files.
         let has_some = credentials.value(Key::AccessKeyId.as_ref()).is_some();
         let section = if has_some { credentials } else { settings };
         for key in [Key::AccessKeyId, Key::SecretAccessKey, Key::Token] {
@@ -67,7 +67,7 @@ impl Environment {
         client
     }
 
-    /// The text of a file, which is empty if there is none. A variable may say where it is.
+    /// Returns the text of a file, which is empty if there is none. A variable may say where it is.
     fn read(&self, variable: &str, name: &str) -> String {
         let given = self.variables.get(variable).map(PathBuf::from);
         let path = given.or_else(|| Some(self.home.as_ref()?.join(".aws").join(name)));
@@ -90,7 +90,7 @@ impl Section {
             .skip(1)
             .take_while(|line| heading(line).is_none());
         lines.find_map(|line| {
-            // Lines that are set in belong to a setting of their own.
+            // Indented lines belong to a nested setting.
             let (found, value) = line.split_once('=')?;
             (found.trim_end() == name).then(|| value.trim())
         })

@@ -1,10 +1,10 @@
-//! What can go wrong with a bucket.
+//! The error type of S3 requests.
 
 use std::error::Error as StdError;
 
 type Source = Box<dyn StdError + Send + Sync>;
 
-/// Why something could not be read from S3, or written there. Places are named with their bucket, and where that is.
+/// A failed S3 operation. Its message names the object, the bucket and the endpoint.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
@@ -16,7 +16,7 @@ pub enum Error {
     NoCredentials {
         /// The bucket.
         bucket: String,
-        /// What happened where they were asked for last.
+        /// The error of the last credential provider.
         source: Source,
     },
     /// The bucket does not exist.
@@ -25,7 +25,7 @@ pub enum Error {
         /// The bucket.
         bucket: String,
     },
-    /// The credentials are wrong, or not good for this.
+    /// The credentials are wrong, or lack a permission.
     #[error(
         "{place}: access was refused, check the credentials and what they are allowed to do ({})",
         cause(&**source)
@@ -33,29 +33,29 @@ pub enum Error {
     Refused {
         /// The object in question.
         place: String,
-        /// The answer.
+        /// The server's response.
         source: Source,
     },
-    /// An object is not there that should be.
+    /// A required object is missing.
     #[error("there is no {place}")]
     Missing {
         /// The object in question.
         place: String,
     },
-    /// What is there is not what was stored.
+    /// An object is corrupt.
     #[error("{place} is damaged, put it back from a backup ({})", cause(&**source))]
     Damaged {
         /// The object in question.
         place: String,
-        /// What is wrong with it.
+        /// The decoding error.
         source: Source,
     },
-    /// Anything else, such as an address that does not answer.
+    /// Any other failure, such as an unreachable endpoint.
     #[error("{place} cannot be read or written: {}", cause(&**source))]
     Failed {
         /// The bucket or object in question.
         place: String,
-        /// What happened.
+        /// The underlying error.
         source: Source,
     },
 }
@@ -78,12 +78,12 @@ impl Error {
     }
 }
 
-/// Whether the bucket is missing, and not an object. Only the text of the answer tells.
+/// Returns whether the bucket is missing. `object_store` exposes S3's error code only as text.
 pub(crate) fn is_of_bucket(error: &object_store::Error) -> bool {
     cause(error).starts_with("NoSuchBucket")
 }
 
-/// Returns the first cause of an error, without what was added on its way. Of an answer by S3, that is its code and message.
+/// Returns the root cause of an error. For an S3 response, that is its code and message.
 fn cause(mut error: &(dyn StdError + 'static)) -> String {
     while let Some(source) = error.source() {
         error = source;

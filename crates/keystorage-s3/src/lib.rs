@@ -1,5 +1,5 @@
-//! Vault keys of BonsaiDb on S3, so that whoever has the disk of an encrypted storage does not have its key; and
-//! [backups](S3BackupLocation).
+//! S3 storage for BonsaiDb's [backups](S3BackupLocation) and vault keys. It keeps the key of an encrypted storage off
+//! its disk.
 //!
 //! ```no_run
 //! # fn main() -> Result<(), bonsaidb_local::Error> {

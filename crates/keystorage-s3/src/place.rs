@@ -1,4 +1,4 @@
-//! Where something is on S3, as programs say it.
+//! The connection settings that key storage and backups share: bucket, prefix, endpoint and credentials.
 
 use std::fmt::{self, Debug};
 use std::sync::Arc;
@@ -18,7 +18,7 @@ pub(crate) struct Credentials {
 }
 
 impl Credentials {
-    /// Has a client use these alone. A session token of the environment belongs to other credentials, perhaps of another service.
+    /// Makes a client use only these credentials. A session token in the environment belongs to others.
     fn give_to(&self, client: AmazonS3Builder) -> AmazonS3Builder {
         client.with_credentials(Arc::new(StaticCredentialProvider::new(AwsCredential {
             key_id: self.access_key_id.clone(),
@@ -36,7 +36,7 @@ impl Debug for Credentials {
     }
 }
 
-/// Connects to a bucket. What is not given comes from the environment.
+/// Connects to a bucket. Unset settings come from the environment.
 pub(crate) fn connect(
     bucket: &str,
     credentials: Option<&Credentials>,
@@ -69,7 +69,7 @@ pub(crate) fn below(prefix: &str, name: &str) -> String {
     }
 }
 
-/// The methods that say where something is, for types with these fields.
+/// Defines the builder methods for a type with these settings as fields.
 macro_rules! settings {
     () => {
         /// Uses `bucket`, which must be there.
@@ -80,7 +80,7 @@ macro_rules! settings {
             }
         }
 
-        /// Has the names of all objects begin with `prefix` and a slash.
+        /// Prefixes all object keys with `prefix` and a slash.
         pub fn path(mut self, prefix: impl std::fmt::Display) -> Self {
             self.path = prefix.to_string();
             self

@@ -1,5 +1,4 @@
-//! A thread that runs requests, so that they can be waited for everywhere, in async code as well: the runtime of the program
-//! is not needed for them, and may stand still meanwhile.
+//! A private runtime thread for S3 requests, so that blocking on one is safe even inside the application's runtime.
 
 use std::convert::Infallible;
 use std::io;
@@ -40,7 +39,7 @@ impl RequestThread {
         })
     }
 
-    /// Runs a request, and blocks until it has an answer.
+    /// Runs a request, and blocks until it completes.
     pub fn wait<T: Send + 'static>(
         &self,
         request: impl Future<Output = Result<T, Error>> + Send + 'static,

@@ -1,4 +1,4 @@
-//! Objects on their way into a bucket, many at once: each takes long, however small it is.
+//! Concurrent and multipart uploads, which hide S3's latency per object.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -11,14 +11,14 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::Error;
 
-/// How many objects are on their way at most, and how many MiB of them. A longer object goes alone.
+/// The limit on uploads in flight, both in objects and in MiB. A larger object is uploaded alone.
 const AT_ONCE: u32 = 32;
 const UNIT_BYTES: usize = 1 << 20;
-/// Longer objects are sent in parts of this length, each of which can be repeated.
+/// The part size of multipart uploads. Each part is retried separately.
 const PART_BYTES: usize = 8 << 20;
 const PARTS_AT_ONCE: usize = 4;
 
-/// Stores an object: all of it, or nothing.
+/// Stores an object atomically.
 pub(crate) async fn write(
     client: AmazonS3,
     path: Path,
@@ -41,13 +41,13 @@ pub(crate) async fn write(
         stored = upload.complete().await.map(drop);
     }
     if stored.is_err() {
-        // What has arrived would stay, and be paid for.
+        // Uploaded parts would otherwise stay, and be billed.
         let _ = upload.abort().await;
     }
     stored
 }
 
-/// Counts them, and remembers the first one that failed.
+/// The limiter of uploads in flight, and their first failure.
 #[derive(Clone)]
 pub(crate) struct Uploads {
     free: Arc<Semaphore>,
@@ -62,7 +62,7 @@ impl Uploads {
         }
     }
 
-    /// Waits until there is room for an object, which it takes until the answer is dropped.
+    /// Waits for a permit to upload an object.
     pub async fn room(&self, bytes: usize) -> Option<OwnedSemaphorePermit> {
         let units = u32::try_from(bytes.div_ceil(UNIT_BYTES)).unwrap_or(AT_ONCE);
         let free = Arc::clone(&self.free);
@@ -82,7 +82,7 @@ impl Uploads {
         self.failed().is_some()
     }
 
-    /// Returns what went wrong first since this was asked last.
+    /// Takes the first failure since the last call.
     pub fn take_failure(&self) -> Option<Error> {
         self.failed().take()
     }

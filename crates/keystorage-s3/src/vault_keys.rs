@@ -13,15 +13,15 @@ use crate::place::{Credentials, below, settings};
 /// Far more than a key has.
 const KEY_BYTES_MAX: u64 = 1 << 16;
 
-/// Keeps vault keys in a bucket on S3, or on a service that is spoken to like S3.
+/// Vault key storage in a bucket on S3 or a compatible service.
 ///
-/// The key of a storage is the object `PATH/ID`, with the [id of the storage](bonsaidb_local::Storage::unique_id). Whoever may read it can
-/// read the storage: let no others have the bucket, and have versions kept of its objects, since nothing opens a storage whose key
-/// is lost. An `endpoint` that begins with `http://` gets the key unencrypted.
+/// A storage's key is the object `PATH/ID`, named by the [storage id](bonsaidb_local::Storage::unique_id). Anyone who
+/// can read it can decrypt the storage, so restrict access. Enable versioning, because a lost key is unrecoverable. An
+/// `http://` endpoint receives the key unencrypted.
 ///
-/// Credentials and the region are those that programs for AWS use: variables such as `AWS_ACCESS_KEY_ID`, the files that
-/// `aws configure` writes, or what a machine of AWS offers. The network is needed while a storage is opened and when its vault key is
-/// changed. Requests that fail are repeated three times.
+/// Credentials and the region come from variables such as `AWS_ACCESS_KEY_ID`, the files of `aws configure`, or
+/// instance metadata. The network is needed only to open a storage and to rotate its vault key. Failed requests are
+/// retried three times.
 #[derive(Clone, Debug, Default)]
 #[must_use]
 pub struct S3VaultKeyStorage {
@@ -31,14 +31,15 @@ pub struct S3VaultKeyStorage {
     pub endpoint: Option<String>,
     /// The region of the bucket.
     pub region: Option<Region>,
-    /// What the names of all objects begin with.
+    /// The prefix of all object keys.
     pub path: String,
 }
 
 impl S3VaultKeyStorage {
     settings!();
 
-    /// The same as [`new`](Self::new). Requests have a thread of their own and need no runtime, which programs for published versions give.
+    /// Like [`new`](Self::new), for compatibility with 0.5. The runtime is unused, because requests have their own
+    /// thread.
     pub fn new_with_runtime(bucket: impl Display, _runtime: Handle) -> Self {
         Self::new(bucket)
     }
@@ -48,7 +49,7 @@ impl VaultKeyStorage for S3VaultKeyStorage {
     type Error = anyhow::Error;
 
     fn set_vault_key_for(&self, storage: StorageId, key: KeyPair) -> Result<(), anyhow::Error> {
-        // Wiped from memory afterwards, but for what is on its way.
+        // Zeroized afterwards, except for copies in network buffers.
         let content = Bytes::from_owner(key.to_bytes()?);
         let object = below(&self.path, &storage.to_string());
         Ok(self.connect()?.write(&object, content)?)

@@ -1,4 +1,4 @@
-//! Atoms, the units of Pot: a header with a kind and an argument, and for some kinds bytes behind it.
+//! Atoms, the units of Pot: a header with a kind and an argument, and for some kinds bytes after it.
 //!
 //! The first byte of a header has the kind in 3 bits, a continuation bit, and the lowest 4 bits of the argument. Each further byte has
 //! a continuation bit and the next 7 bits. A header may be *padded* with bytes that add only zeros. The crate `pot` ignores them; here
@@ -6,20 +6,20 @@
 
 #![allow(clippy::inline_always)] // Calls take a tenth of the time that reading a struct does.
 
-/// What a value begins with. The version follows.
+/// The first bytes of a value. The version follows.
 pub(crate) const MAGIC: [u8; 3] = *b"Pot";
 /// The version in which a unit variant begins like one with fields.
 pub(crate) const VERSION_0: u8 = 0;
 pub(crate) const VERSION_1: u8 = 1;
-/// Where the first atom begins.
+/// The offset of the first atom.
 pub(crate) const ROOT: usize = 4;
 
-/// How deep lists, maps and variants with fields may be nested.
+/// The nesting limit of lists, maps and variants with fields.
 pub(crate) const DEPTH_MAX: usize = 256;
 /// The longest name that the writer repeats by reference. It bounds how much text one byte of input can stand for.
 pub(crate) const REPEATED_NAME_MAX: usize = 64;
 
-// The kinds, in their place in the first byte.
+// The atom kinds, shifted to their bits in the first byte.
 pub(crate) const SPECIAL: u8 = 0 << 5;
 pub(crate) const SIGNED: u8 = 1 << 5;
 pub(crate) const UNSIGNED: u8 = 2 << 5;
@@ -40,7 +40,7 @@ pub(crate) const VARIANT: u8 = 4;
 pub(crate) const OPEN_MAP: u8 = 5;
 pub(crate) const END: u8 = 6;
 
-/// How many bytes may follow the first one of a header.
+/// The maximum number of continuation bytes in a header.
 const CONTINUATION_MAX: usize = 9;
 /// The greatest mark: the root has one byte of padding more.
 pub(crate) const MARK_MAX: u8 = 8;
@@ -116,7 +116,7 @@ impl Header {
         bytes.push(byte);
     }
 
-    /// How many bytes of the atom follow its header.
+    /// Returns the length of the content after the header.
     #[inline]
     pub const fn content_length(self) -> u64 {
         match self.kind {
@@ -127,7 +127,7 @@ impl Header {
         }
     }
 
-    /// Whether the atom has a name behind it. Other symbols refer to an earlier one.
+    /// Returns whether the atom has a name after it. Other symbols refer to an earlier one.
     #[inline]
     pub const fn defines_symbol(self) -> bool {
         self.kind == SYMBOL && self.argument & 1 == 0

@@ -1,10 +1,10 @@
-//! A dictionary of names, so that many values of one type store the names of their fields and variants once.
+//! Dictionary compression of field and variant names across many values of one type.
 //!
 //! The *stripped* form of a value is the number of its *shape* and its other atoms. A shape has all bytes up to the root, and if that
 //! is a struct, its header and the names of its fields. Each other name is replaced by the number of its entry.
 //!
 //! Invariants:
-//! 1. Restoring gives the same bytes, whatever they were.
+//! 1. Restoring is lossless for any input.
 //! 2. Entries are only appended, so a dictionary restores all that an earlier state of it has stripped.
 
 use std::collections::BTreeMap;
@@ -32,7 +32,7 @@ pub struct Dictionary {
 /// The reason why a value is not stripped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Unstripped {
-    /// It can be after [`Dictionary::learn`].
+    /// The dictionary lacks an entry, which [`Dictionary::learn`] adds.
     Unknown,
     /// It is not Pot, has no names, or the dictionary is full.
     Unsuitable,
@@ -42,7 +42,7 @@ pub enum Unstripped {
 type Lookup<'l> = dyn FnMut(&[u8], usize) -> Result<usize, Unstripped> + 'l;
 
 impl Dictionary {
-    /// Reads what [`as_bytes`](Self::as_bytes) has returned, or returns `None` for other bytes.
+    /// Decodes the result of [`as_bytes`](Self::as_bytes). Returns `None` for malformed bytes.
     pub fn from_bytes(mut bytes: &[u8]) -> Option<Self> {
         let mut dictionary = Self::default();
         while !bytes.is_empty() {
@@ -85,14 +85,14 @@ impl Dictionary {
     ///
     /// # Errors
     ///
-    /// Says whether the value can be learned.
+    /// [`Unstripped`], which says whether [`learn`](Self::learn) would help.
     pub fn strip(&self, value: &[u8], start: usize) -> Result<Vec<u8>, Unstripped> {
         strip(value, start, &mut |entry, bytes_max| {
             self.find(entry, bytes_max)
         })
     }
 
-    /// Does what [`strip`](Self::strip) does, and adds the entries that are missing.
+    /// Like [`strip`](Self::strip), and adds the entries that are missing.
     pub fn learn(&mut self, value: &[u8], start: usize) -> Option<Vec<u8>> {
         let lookup = &mut |entry: &[u8], bytes_max| match self.find(entry, bytes_max) {
             Err(Unstripped::Unknown) => self
@@ -161,7 +161,7 @@ const fn still_open(open: u64, header: Header) -> u64 {
     })
 }
 
-/// Writes the first `count` bytes of `source` at `start`, and returns where they end. It may overwrite some behind them.
+/// Writes the first `count` bytes of `source` at `start`, and returns where they end. It may overwrite some after them.
 #[inline]
 fn copy_to(source: &[u8], count: usize, target: &mut [u8], start: usize) -> Option<usize> {
     let target = target.get_mut(start..)?;

@@ -1,7 +1,7 @@
-//! Ambiguous atoms: those that can be presented to a type in two ways, of which the type may accept only one.
+//! Backtracking over ambiguous atoms, which have two readings of which a type may accept only one.
 //!
-//! A serde visitor cannot be asked twice. So the reader takes the usual way, and notes that it has guessed. If reading fails, the whole
-//! value is read again with each other combination of the guesses that were made: at most 32 times.
+//! A serde visitor can be called only once. So the reader picks the usual reading, and records the guess. On failure it
+//! retries the whole value with each other combination of the recorded guesses, at most 32 times.
 
 /// A kind of ambiguity, named by its second reading.
 #[derive(Clone, Copy, Debug)]
@@ -25,9 +25,9 @@ pub(crate) enum Guess {
 /// Sets of guesses, a bit for each.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Guesses {
-    /// Those that get their second reading in this attempt.
+    /// The guesses that take their second reading in this attempt.
     chosen: u8,
-    /// Those that any attempt has come across.
+    /// The guesses that any attempt has encountered.
     made: u8,
     /// A bit for each value of `chosen` that has failed.
     failed: u128,

@@ -1,4 +1,5 @@
-//! A reader and a writer of [Pot](https://docs.rs/pot), the self-describing format of documents, keys' values and messages.
+//! A serde implementation of [Pot](https://docs.rs/pot), the self-describing format of documents, key-value entries and
+//! pub/sub messages.
 //!
 //! 1. A value that `serde_json` can round-trip reads back equal. So do non-finite floats and maps with any keys, and bytes and
 //!    `Some(None)` where serde does not buffer them.

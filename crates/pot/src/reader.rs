@@ -1,4 +1,4 @@
-//! The reader: a position in the input, which yields tokens. It knows nothing of serde.
+//! The Pot tokenizer, independent of serde.
 
 use std::fmt::{self, Display};
 
@@ -62,10 +62,10 @@ pub(crate) struct Reader<'de> {
     pub key_at: usize,
     /// The length of `rest` at the last `Some`, and how many were entered there.
     somes: (usize, u8),
-    /// The names of the symbols in front of `unscanned`. They are collected when one is referred to.
+    /// The names of the symbols before `unscanned`. They are collected when one is referred to.
     symbols: Vec<&'de str>,
     unscanned: &'de [u8],
-    /// How many bytes of text references to symbols may still stand for.
+    /// The remaining budget for text expanded from symbol references, in bytes.
     repeatable_bytes: usize,
 }
 
@@ -96,7 +96,7 @@ impl<'de> Reader<'de> {
         let (header, content, rest) = atom::split(self.rest).ok_or_else(Error::malformed)?;
         let mark = header.padding - u8::from(is_root && self.is_marked);
         self.rest = rest;
-        // Each element takes a byte or more, so no length asks for more memory than the input warrants.
+        // Each element takes at least one byte, so the input's size bounds any allocation.
         let count = || {
             usize::try_from(header.argument)
                 .ok()
@@ -164,7 +164,7 @@ impl<'de> Reader<'de> {
         self.depth -= 1;
     }
 
-    /// How many `Some`s around the next atom were entered.
+    /// Returns the number of `Some`s entered around the next atom.
     #[inline]
     pub fn entered_somes(&self) -> u8 {
         if self.somes.0 == self.rest.len() {
@@ -202,18 +202,18 @@ impl<'de> Reader<'de> {
         }
     }
 
-    /// Whether only the type says if a variant has fields.
+    /// Returns whether only the type says if a variant has fields.
     pub fn is_version_0(&self) -> bool {
         self.input[ROOT - 1] == atom::VERSION_0
     }
 
-    /// Whether the variant whose name was just read can have fields. In version 0, no value begins with a symbol.
+    /// Returns whether the variant whose name was just read can have fields. In version 0, no value begins with a symbol.
     pub fn may_have_fields(&self) -> bool {
         let is_value = |first: &u8| first & atom::KIND != atom::SYMBOL && *first != atom::END;
         !self.is_version_0() || self.rest.first().is_some_and(is_value)
     }
 
-    /// Whether the variant whose name was just read has fields, for a reader without its type.
+    /// Returns whether the variant whose name was just read has fields, for a reader without its type.
     pub fn has_fields(&mut self) -> bool {
         let is_ambiguous = self.is_version_0() && self.rest.first() == Some(&atom::VARIANT);
         self.may_have_fields() && !(is_ambiguous && self.guesses.ask(Guess::VariantIsUnit))

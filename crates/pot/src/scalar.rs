@@ -1,4 +1,4 @@
-//! Scalars as a type asks for them: a fast path for the usual atom, and exact conversions from the others.
+//! Typed scalar reads: a fast path for the usual atom, and lossless conversions from the others.
 
 use std::any::type_name;
 use std::borrow::Cow;
@@ -9,7 +9,7 @@ use crate::reader::{self, Reader, Token};
 use crate::{Error, atom};
 
 impl<'de> Reader<'de> {
-    /// Whether the next atom is the key of a map. JSON has these as text, whatever their type.
+    /// Returns whether the next atom is the key of a map. JSON has these as text, whatever their type.
     #[inline]
     pub fn is_at_key(&self) -> bool {
         self.key_at == self.rest.len()

@@ -42,7 +42,8 @@ impl<'a> Serializer for &'a mut Writer {
         serialize_bytes(&[u8]) => bytes,
     }
 
-    /// serde reads tagged, untagged and flattened parts as human-readable whatever the format says, and a writer cannot tell these parts.
+    /// serde always reads tagged, untagged and flattened parts as human-readable, and a serializer cannot recognize
+    /// them.
     #[inline]
     fn is_human_readable(&self) -> bool {
         self.needs_marks.set(true);

@@ -1,4 +1,4 @@
-//! A value without its type, for tools and for keys that are known by their layout alone.
+//! A dynamically typed Pot value, for tools and for keys known only by their layout.
 
 use std::fmt::{self, Display};
 
@@ -45,7 +45,7 @@ impl Value {
         reader::read(bytes, Self::read)
     }
 
-    /// Returns what `value` is stored as.
+    /// Converts `value` to its stored form.
     ///
     /// # Errors
     ///
@@ -54,11 +54,11 @@ impl Value {
         Self::from_slice(&crate::to_vec(value)?)
     }
 
-    /// Returns the `T` that this is.
+    /// Deserializes this value as a `T`.
     ///
     /// # Errors
     ///
-    /// Fails if it is none.
+    /// Fails if it does not match `T`.
     pub fn deserialize_as<T: DeserializeOwned>(&self) -> Result<T, Error> {
         crate::from_slice(&crate::to_vec(self)?)
     }

@@ -1,16 +1,16 @@
-//! The writer: a buffer that atoms are appended to. It knows nothing of serde.
+//! The Pot encoder, independent of serde.
 
 use std::cell::Cell;
 
 use crate::atom::{self, DEPTH_MAX, Header, MARK_MAX, REPEATED_NAME_MAX, ROOT};
 use crate::{Error, half};
 
-/// Most keys' values, topics and messages are shorter, and need one allocation.
+/// The initial capacity. Most key-value entries, topics and pub/sub messages fit.
 const SHORT_BYTES: usize = 32;
 
 #[derive(Debug)]
 pub(crate) struct Writer {
-    /// It has a spare byte in front of the root, for the root's padding.
+    /// It has a spare byte before the root, for the root's padding.
     bytes: Vec<u8>,
     depth: usize,
     /// Whether the value has a mark or a human-readable form.
@@ -28,7 +28,7 @@ struct Symbols {
     count: usize,
     /// A Bloom filter of `names`, which spares most new names the search.
     filter: u128,
-    /// Where the search begins: names tend to be repeated in their order.
+    /// The start of the next search, since names tend to repeat in order.
     next: usize,
 }
 
@@ -36,7 +36,7 @@ struct Symbols {
 #[derive(Debug)]
 pub(crate) struct Open {
     header: Header,
-    /// Where the header is.
+    /// The offset of the header.
     place: std::ops::Range<usize>,
     /// The number of elements so far.
     pub count: usize,
@@ -57,7 +57,7 @@ impl Writer {
         }
     }
 
-    /// Whether the whole value is a number or a `bool`, which reads the same without marks.
+    /// Returns whether the whole value is a number or a `bool`, which reads the same without marks.
     pub fn is_number_or_bool(&self) -> bool {
         let first = self.bytes[ROOT + 1];
         matches!(first, atom::FALSE | atom::TRUE)

@@ -1,4 +1,4 @@
-//! Any input is read within bounds on stack, memory and time, and the writer stays within them.
+//! Tests of the limits on stack, memory and time, for hostile input and for the writer.
 
 use bonsaidb_pot::{Value, from_slice, to_vec};
 use proptest::collection::vec;

@@ -1,4 +1,4 @@
-//! A value that is read as another type is the same value, or an error that names the field.
+//! Schema evolution tests: a value read as another type is equal, or fails with the field's name.
 
 use std::collections::BTreeMap;
 
@@ -24,7 +24,7 @@ fn record<T>(changed: T) -> Record<T> {
     }
 }
 
-/// What the field reads as, after our writer and after both modes of the crate `pot`.
+/// Reads the field as written by this crate and by both modes of the crate `pot`.
 fn readings<T: DeserializeOwned>(stored: impl Serialize) -> [Result<Record<T>, String>; 3] {
     let stored = record(stored);
     let modes = [pot::Compatibility::V4, pot::Compatibility::Full];

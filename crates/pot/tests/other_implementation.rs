@@ -1,4 +1,4 @@
-//! The crate `pot`, which wrote what 0.5 and earlier versions have stored: each reads what the other writes.
+//! Compatibility tests against the crate `pot`, which BonsaiDb 0.5 used.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;

@@ -1,4 +1,4 @@
-//! Values read back equal: the types of common crates, in each of serde's representations.
+//! Round-trip tests for the types of common crates, in each of serde's representations.
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;

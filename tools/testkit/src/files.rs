@@ -1,4 +1,4 @@
-//! Reading and searching the files of a folder.
+//! Helpers that read and search the files of a folder.
 
 use std::collections::BTreeMap;
 use std::io;

@@ -1,4 +1,4 @@
-//! A folder that passes its calls on to another one, so that a test writes only what it changes.
+//! A delegating `Folder` with hooks, so that a test overrides only what it needs.
 
 use std::fmt::Debug;
 use std::io;
@@ -15,11 +15,11 @@ use bonsaidb_store::{Backing, Folder, OpenMode};
 pub struct HookedFolder<F, H> {
     /// The folder that has the files.
     pub inner: F,
-    /// What the test changes.
+    /// The test's overrides.
     pub hooks: H,
 }
 
-/// What a test changes about a [`HookedFolder`]. The defaults change nothing.
+/// The overrides of a [`HookedFolder`]. The defaults change nothing.
 pub trait FolderHooks: Debug + Send + Sync + 'static {
     /// Returns the path that the inner folder gets, in all calls but `sync` and `locate`.
     fn resolve(&self, path: &str) -> String {

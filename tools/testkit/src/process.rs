@@ -1,4 +1,4 @@
-//! Tests that need a process of their own: to be killed, or to change or measure what belongs to the whole process.
+//! Child processes for tests that are killed, or that change or measure process-wide state.
 //!
 //! Such a test starts its own program again with only itself selected, and [`is_child`] tells the two runs apart. So there is no
 //! entry point that the test harness would count as a passed test.

@@ -1,14 +1,14 @@
-//! A block: some bytes of a file, and where they belong. As a document, the bytes come first, then 16 that say where.
+//! The block format: a piece of a file, followed by a 16-byte trailer with its offset and generation.
 
 use bonsaidb_core::Error;
 use bonsaidb_core::document::{DocumentId, OwnedDocument};
 
-/// The place between two blocks of a file.
+/// The position between two blocks of a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Boundary {
-    /// The number of the block behind it.
+    /// The number of the block after it.
     pub number: u32,
-    /// How many bytes the file ever had before it.
+    /// The byte offset, including bytes that were truncated from the start.
     pub offset: u64,
 }
 
@@ -16,7 +16,7 @@ pub(crate) struct Boundary {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Block {
     pub start: Boundary,
-    /// How often blocks had been removed at the end of the file when this one was written.
+    /// The extent's generation when this block was written.
     pub cuts: u64,
     pub bytes: Vec<u8>,
 }
@@ -24,7 +24,7 @@ pub(crate) struct Block {
 impl Block {
     const PLACE_BYTES: usize = 16;
 
-    /// The document's contents of a block.
+    /// Encodes a block as a document's contents.
     pub fn contents(bytes: &[u8], offset: u64, cuts: u64) -> Vec<u8> {
         let mut contents = Vec::with_capacity(bytes.len() + Self::PLACE_BYTES);
         contents.extend_from_slice(bytes);
@@ -49,7 +49,7 @@ impl Block {
         Ok(Self { start, cuts, bytes })
     }
 
-    /// Where the next block begins.
+    /// Returns the start of the next block.
     pub const fn end(&self) -> Boundary {
         Boundary {
             number: self.start.number.saturating_add(1),
@@ -58,19 +58,19 @@ impl Block {
     }
 }
 
-/// The id of a block, or of the file's extent, which has the number 0. Blocks of a file are neighbours.
+/// Returns the id of a block, or of the file's extent, which has the number 0. Blocks of a file are neighbours.
 pub(crate) fn id(file: u32, number: u32) -> DocumentId {
     DocumentId::from_u64(u64::from(file) << 32 | u64::from(number))
 }
 
-/// The file and the number.
+/// Returns the file and the number.
 pub(crate) fn from_id(id: &DocumentId) -> Result<(u32, u32), Error> {
     let id = id.deserialize::<u64>()?;
     #[allow(clippy::cast_possible_truncation)] // the two halves
     Ok(((id >> 32) as u32, id as u32))
 }
 
-/// The error for a document that is not what it should be.
+/// Returns the error for a malformed block or extent.
 pub(crate) fn damaged(id: &DocumentId) -> Error {
     let what = match from_id(id) {
         Ok((file, 0)) => format!("the extent of file {file}"),

@@ -1,4 +1,4 @@
-//! [`FileBuilder`]: a file that is about to be created.
+//! The builder that creates a file.
 
 use std::fmt::{self, Debug};
 
@@ -14,7 +14,7 @@ use crate::path::{FilePath, folder};
 use crate::schema::Entry;
 use crate::{Error, FileConfig};
 
-/// A file that is about to be created, from [`FileConfig::build`].
+/// A builder for a new file, from [`FileConfig::build`](crate::FileConfig::build).
 #[must_use]
 pub struct FileBuilder<'a, Config: FileConfig> {
     path: FilePath,
@@ -37,8 +37,7 @@ impl<'a, Config: FileConfig> FileBuilder<'a, Config> {
         self
     }
 
-    /// Sets what is in the file from the beginning. It is stored in the same transaction as the file, so much data is better
-    /// appended afterwards.
+    /// Sets the initial contents. They are stored in the same transaction as the file, so append large data afterwards.
     pub const fn contents(mut self, contents: &'a [u8]) -> Self {
         self.contents = contents;
         self
@@ -85,8 +84,7 @@ impl<Config: FileConfig> FileBuilder<'_, Config> {
     }
 }
 
-/// Ids are random, since the blocks have the id of the file in theirs, and so can be stored together with the file; and a
-/// handle to a file that was deleted does not find another one.
+/// Ids are random, so that one transaction can insert the entry and its blocks, and a stale handle finds no other file.
 fn random_id() -> Result<u32, core::Error> {
     loop {
         match getrandom::u32() {

@@ -1,6 +1,6 @@
-//! What changes the contents of files: each is one transaction, or several of which each leaves a sound file.
+//! The transactions that append to, truncate and delete files. Each leaves a consistent file.
 //!
-//! All replace the [extent](super::extent) they have read, and begin again if it was changed meanwhile.
+//! They use optimistic concurrency: each replaces the [extent](crate::extent) that it read, and retries on a conflict.
 
 use std::ops::Range;
 
@@ -16,7 +16,7 @@ use super::extent::Extent;
 use super::search::Search;
 use crate::{FileConfig, Truncate};
 
-/// How many blocks are removed in one transaction: a gibibyte of them, if they have the default size.
+/// The maximum number of blocks removed per transaction: 1 GiB at the default block size.
 const REMOVED_AT_ONCE: u32 = 16_384;
 
 /// The extent of a file as it is stored.
@@ -121,7 +121,7 @@ async fn replace_async<Config: FileConfig, D: AsyncConnection>(
     }
 }
 
-/// Whether a document has changed or is gone.
+/// Returns whether a document has changed or is gone.
 fn is_about(error: &Error, id: &DocumentId) -> bool {
     match error {
         Error::DocumentConflict(_, header) => header.id == *id,
@@ -287,7 +287,7 @@ pub(super) async fn delete_async<Config: FileConfig, D: AsyncConnection>(
         }
         match database.apply_transaction(transaction).await {
             Ok(_) => return Ok(()),
-            // The entry, the extent or a block has changed meanwhile: with the next reading it is known which.
+            // A concurrent change of the entry, the extent or a block. Retry.
             Err(Error::DocumentConflict(..) | Error::DocumentNotFound(..)) => {}
             Err(error) => return Err(error),
         }

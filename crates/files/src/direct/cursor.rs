@@ -1,8 +1,8 @@
-//! Reading a file, without the reading: which blocks are wanted, and what there is at the reader's place.
+//! The read cursor of a file: a state machine without I/O that decides which blocks to fetch.
 //!
 //! 1. The first loaded block has the byte at `position`, or none is loaded.
 //! 2. Loaded blocks follow each other without gaps.
-//! 3. What was appended since the extent was read is not wanted; what was written in the place of removed blocks is an error.
+//! 3. Blocks appended after the extent was read are ignored. Replaced blocks are an error.
 
 use std::collections::VecDeque;
 use std::io::{self, SeekFrom};
@@ -15,25 +15,25 @@ use super::block::{Block, damaged, id};
 use super::extent::Extent;
 use super::search::Search;
 
-/// A place in a file as it was at one moment.
+/// A position in a file as of one extent.
 #[derive(Debug)]
 pub(crate) struct Cursor {
     file: u32,
     extent: Extent,
     block_size: u64,
-    /// How many bytes to ask for at once.
+    /// The bytes to fetch per request.
     buffer_size: u64,
     /// Counted as in the extent.
     position: u64,
     search: Search,
     loaded: VecDeque<Block>,
-    /// How long a block is taken to be when blocks are asked for.
+    /// The estimated block length for the next request.
     expected_block: u64,
 }
 
-/// How many times as many blocks are asked for at most because the ones before them were short.
+/// The maximum factor by which short blocks enlarge a request.
 const SHORT_BLOCKS: u64 = 16;
-/// How many blocks are asked for at most where all that is left fits into the buffer.
+/// The maximum number of blocks per request, if the rest of the file fits the buffer.
 const BLOCKS_MAX: u64 = 4_096;
 
 impl Cursor {
@@ -64,12 +64,12 @@ impl Cursor {
         self.buffer_size = bytes as u64;
     }
 
-    /// The number of bytes from here to the end.
+    /// Returns the number of bytes from here to the end.
     pub const fn remaining(&self) -> u64 {
         self.extent.next.offset.saturating_sub(self.position)
     }
 
-    /// The blocks to load before more can be read, or nothing if there is something to read, or nothing left.
+    /// Returns the blocks to load before more can be read, or `None` if there is something to read, or nothing left.
     pub fn wanted(&self) -> Result<Option<Range<u32>>, Error> {
         if !self.loaded.is_empty() || self.remaining() == 0 {
             return Ok(None);
@@ -97,7 +97,7 @@ impl Cursor {
         expected.clamp(full, full * SHORT_BLOCKS)
     }
 
-    /// Takes in the blocks that were [wanted](Self::wanted).
+    /// Accepts the fetched blocks that were [wanted](Self::wanted).
     pub fn take_in(
         &mut self,
         wanted: Range<u32>,
@@ -128,7 +128,7 @@ impl Cursor {
         Ok(())
     }
 
-    /// What is loaded and not read yet, up to the end of a block.
+    /// Returns the unread rest of the current block.
     pub fn unread(&self) -> &[u8] {
         let Some(block) = self.loaded.front() else {
             return &[];
@@ -139,7 +139,7 @@ impl Cursor {
             .unwrap_or_default()
     }
 
-    /// Goes on by some of what is [unread](Self::unread).
+    /// Consumes [unread](Self::unread) bytes.
     pub fn advance(&mut self, bytes: usize) {
         self.position += bytes as u64;
         self.drop_read();
@@ -175,7 +175,7 @@ impl Cursor {
         }
     }
 
-    /// Goes to another place, at most to the end, and returns it, counted from the beginning of the file.
+    /// Seeks, at most to the end. Returns the offset from the start of the file.
     pub fn seek(&mut self, to: SeekFrom) -> io::Result<u64> {
         let length = self.extent.len();
         let (from, by) = match to {
@@ -209,7 +209,7 @@ fn changed() -> Error {
     Error::expired(text)
 }
 
-/// What is loaded stays with the first one.
+/// A clone has the same position and no loaded blocks.
 impl Clone for Cursor {
     fn clone(&self) -> Self {
         let search = match self.loaded.front() {

@@ -1,4 +1,4 @@
-//! What there is of a file: which blocks, and which bytes they hold.
+//! The extent of a file: the range of its block numbers and byte offsets.
 //!
 //! ```text
 //! numbers      1     2     3     4     5                  first = 3, next = 6
@@ -7,25 +7,25 @@
 //! ```
 //!
 //! 1. The blocks `first..next` are stored, without gaps, and each begins where the one before it ends.
-//! 2. Every transaction that adds or removes blocks replaces the extent that it has read. So two of them at once conflict, and the
-//!    later one begins again: bytes are in the order of their transactions.
-//! 3. A number is given again only after `cuts` was raised. A block knows the `cuts` of its time, so that a reader notices blocks
-//!    that were not there when it began.
+//! 2. Every transaction that adds or removes blocks replaces the extent that it read. So concurrent ones conflict and
+//!    retry, and bytes are in commit order.
+//! 3. A block number is reused only in a later `generation`. Each block records its generation, so a reader detects
+//!    replaced blocks.
 
 use bonsaidb_core::key::time::TimestampAsNanoseconds;
 
 use super::block::Boundary;
 
-/// What there is of a file.
+/// The stored range of a file's blocks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Extent {
-    /// Where the first block begins.
+    /// The start of the first block.
     pub first: Boundary,
-    /// Where the next block will begin.
+    /// The start of the next block to append.
     pub next: Boundary,
-    /// How often blocks were removed at the end.
+    /// The number of truncations at the end.
     pub cuts: u64,
-    /// When bytes were appended last.
+    /// The time of the last append.
     pub appended_at: TimestampAsNanoseconds,
 }
 
@@ -37,7 +37,7 @@ impl Extent {
         offset: 0,
     };
 
-    /// The extent of a new file.
+    /// Returns the extent of a new file.
     pub const fn empty() -> Self {
         Self {
             first: Self::BEGINNING,
@@ -55,12 +55,12 @@ impl Extent {
         self.len() == 0
     }
 
-    /// When bytes were appended last, if there are any.
+    /// Returns the time of the last append, unless the file is empty.
     pub fn last_appended_at(&self) -> Option<TimestampAsNanoseconds> {
         (!self.is_empty()).then_some(self.appended_at)
     }
 
-    /// The extent without the blocks from `end` on.
+    /// Returns the extent without the blocks from `end` on.
     pub fn ending_at(self, end: Boundary) -> Self {
         let next = if end.number == self.first.number {
             // Nothing is left, so numbers begin anew.
@@ -80,7 +80,7 @@ impl Extent {
         }
     }
 
-    /// The extent without the blocks before `start`.
+    /// Returns the extent without the blocks before `start`.
     pub fn starting_at(self, start: Boundary) -> Self {
         if start.number == self.next.number {
             self.ending_at(self.first)
@@ -103,7 +103,7 @@ impl Extent {
         bytes
     }
 
-    /// Returns nothing for what is no extent.
+    /// Decodes an extent. Returns `None` if it is malformed.
     pub fn from_bytes(mut bytes: &[u8]) -> Option<Self> {
         let extent = Self {
             first: Boundary {

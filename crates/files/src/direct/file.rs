@@ -50,8 +50,8 @@ pub(crate) type Handle<D, Config> = File<Blocking<D>, Config>;
 pub(crate) type AsyncHandle<D, Config> = File<Async<D>, Config>;
 
 impl<Database: Clone, Config: FileConfig> File<Database, Config> {
-    /// Returns the id, which no other file of this configuration has in the database. [`FileConfig::get`] finds the file by
-    /// it, also after it was moved.
+    /// Returns the file's unique id. [`FileConfig::get`](crate::FileConfig::get) finds the file by it, even after a
+    /// move.
     pub const fn id(&self) -> u32 {
         self.document.header.id
     }
@@ -150,7 +150,7 @@ impl<D: AsyncConnection + Clone, Config: FileConfig> AsyncHandle<D, Config> {
         Ok(deleted.await?)
     }
 
-    /// Returns the length in bytes of now: 0 if the file was deleted. No contents are read for it.
+    /// Returns the current length in bytes, or 0 if the file was deleted. Reads no contents.
     ///
     /// # Errors
     ///
@@ -170,7 +170,7 @@ impl<D: AsyncConnection + Clone, Config: FileConfig> AsyncHandle<D, Config> {
         Ok(self.len().await? == 0)
     }
 
-    /// Returns when bytes were appended last, or nothing if the file is empty.
+    /// Returns the time of the last append, or `None` if the file is empty.
     ///
     /// # Errors
     ///
@@ -183,7 +183,7 @@ impl<D: AsyncConnection + Clone, Config: FileConfig> AsyncHandle<D, Config> {
         Ok(stored.and_then(|stored| stored.extent.last_appended_at()))
     }
 
-    /// Returns a reader of what is in the file now. What is appended later does not show in it.
+    /// Returns a reader of the current contents. It does not see later appends.
     ///
     /// # Errors
     ///
@@ -211,7 +211,7 @@ impl<D: AsyncConnection + Clone, Config: FileConfig> AsyncHandle<D, Config> {
         changes::truncate_async::<Config, D>(self.id(), new_length, from, &self.database.0).await
     }
 
-    /// Appends `data` in one transaction: all of it, or nothing. Several handles may append at once; one comes after the other.
+    /// Appends `data` atomically. Concurrent appends are serialized.
     ///
     /// Much data is better appended by [`append_buffered`](Self::append_buffered): a transaction is in memory as a whole, and a client can
     /// send 64 MiB at once.

@@ -1,4 +1,4 @@
-//! Files as handles: [`File`], what is read of it ([`Contents`]) and written to it ([`BufferedAppend`]).
+//! File handles: [`File`], its reader [`Contents`] and its writer [`BufferedAppend`].
 
 mod appending;
 pub(crate) mod block;
@@ -26,6 +26,6 @@ pub struct Blocking<Database>(pub(crate) Database);
 #[derive(Clone, Debug)]
 pub struct Async<Database>(pub(crate) Database);
 
-// The names that the twins of one text have for these.
+// The names that `#[twin]` maps to each other.
 pub(crate) type Mode<D> = Blocking<D>;
 pub(crate) type AsyncMode<D> = Async<D>;

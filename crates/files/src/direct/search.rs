@@ -1,8 +1,7 @@
-//! Finding the block with a certain byte, by looking at as few blocks as possible.
+//! The search for the block that contains a byte offset.
 //!
-//! Most files have full blocks, so the first guess is right. Otherwise each block that was looked at narrows down where the
-//! byte can be. Guesses alternate between where it would be if blocks were equally long, and the middle: that is at most two for
-//! each time the number of blocks can be halved, whatever the lengths are.
+//! Most files have full blocks, so the first guess is right. Otherwise interpolation and bisection steps alternate,
+//! which takes at most 2 log₂ n probes for any block lengths.
 
 use super::block::{Block, Boundary};
 use super::extent::Extent;
@@ -19,12 +18,12 @@ pub(crate) struct Search {
 }
 
 impl Search {
-    /// The byte must be in the extent.
+    /// Returns the byte must be in the extent.
     pub const fn new(extent: &Extent, offset: u64) -> Self {
         Self::behind(extent.first, extent, offset)
     }
 
-    /// The search for a byte that is behind a known boundary.
+    /// Returns the search for a byte that is after a known boundary.
     pub const fn behind(boundary: Boundary, extent: &Extent, offset: u64) -> Self {
         Self {
             offset,
@@ -34,17 +33,17 @@ impl Search {
         }
     }
 
-    /// Whether blocks were looked at in vain.
+    /// Returns whether any probe has missed.
     pub const fn has_missed(&self) -> bool {
         self.misses > 0
     }
 
-    /// Whether the block is known that begins with the byte.
+    /// Returns whether the block is known that begins with the byte.
     pub const fn is_known(&self) -> bool {
         self.offset == self.low.offset
     }
 
-    /// The number of the block to look at, or nothing if there is none left, which does not happen in a sound file.
+    /// Returns the number of the block to probe, or `None` in a corrupt file.
     pub fn guess(&self, block_size: u64) -> Option<u32> {
         let numbers = u64::from(self.high.number.checked_sub(self.low.number)?);
         let last = numbers.checked_sub(1)?;
@@ -62,7 +61,7 @@ impl Search {
         self.low.number.checked_add(guess)
     }
 
-    /// Takes in a block that was looked at. Returns whether it has the byte.
+    /// Narrows the search by a probed block. Returns whether it contains the byte.
     pub fn look_at(&mut self, block: &Block) -> bool {
         let end = block.end();
         if self.offset < block.start.offset {

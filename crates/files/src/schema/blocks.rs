@@ -1,5 +1,5 @@
-//! The collection of blocks. The id of a document is the file's and a number: behind 0 is the file's
-//! [extent](crate::direct::extent::Extent), behind the others are its [blocks](crate::direct::block::Block).
+//! The collection of blocks, keyed by file id and number. Number 0 is the file's [extent](crate::extent::Extent); the
+//! others are its [blocks](crate::block::Block).
 
 use std::marker::PhantomData;
 
@@ -31,7 +31,7 @@ impl<Config: FileConfig> Collection for Blocks<Config> {
     }
 }
 
-/// How long files are. Only extents are in it, so there is one mapping for each file, and no block is read for it.
+/// The view of file sizes. It maps only extents, so it has one mapping per file.
 pub(crate) struct ByFile<Config>(PhantomData<Config>);
 
 impl<Config> Clone for ByFile<Config> {
@@ -62,7 +62,7 @@ impl<Config: FileConfig> ViewSchema for ByFile<Config> {
     type MappedKey<'doc> = u32;
     type View = Self;
 
-    /// A lazy view would read each new block again, to find that there is nothing to map.
+    /// Returns a lazy view would read each new block again, to find that there is nothing to map.
     fn update_policy(&self) -> ViewUpdatePolicy {
         ViewUpdatePolicy::Eager
     }

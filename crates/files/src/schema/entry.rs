@@ -1,5 +1,4 @@
-//! The collection of entries: what a file is called, and what the program says of it. Its contents are
-//! [blocks](super::Blocks), which a change of the entry does not touch, nor an appended block the entry.
+//! The collection of file entries: paths and metadata. Entries and [blocks](super::Blocks) change independently.
 
 use std::fmt::{self, Debug};
 use std::marker::PhantomData;
@@ -17,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use crate::FileConfig;
 use crate::path::FilePath;
 
-/// What is known of a file beside its contents.
+/// A file's path, creation time and metadata.
 #[derive(Serialize, Deserialize)]
 #[serde(bound = "")]
 pub(crate) struct Entry<Config: FileConfig> {

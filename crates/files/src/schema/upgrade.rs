@@ -1,5 +1,7 @@
-//! The files in a backup of BonsaiDb 0.5. There, an entry has an optional `path`. Blocks are numbered across all files, and end with
-//! the id of their file (4 bytes) and the time of appending (8 bytes), both big-endian.
+//! Conversion of files from a backup of BonsaiDb 0.5.
+//!
+//! There, an entry has an optional `path`. Blocks are numbered across all files, and end with their file's id (4 bytes)
+//! and append time (8 bytes), both big-endian.
 
 use std::collections::BTreeMap;
 use std::marker::PhantomData;
@@ -59,7 +61,7 @@ impl<Config: FileConfig> Files<Config> {
         Ok((Config::files_name(), id, Entry::serialize(&entry)?))
     }
 
-    /// A block whose file was deleted is left out.
+    /// Returns a block whose file was deleted is left out.
     fn block(&mut self, contents: &[u8]) -> Result<Option<Upgraded>, Error> {
         let parts = || {
             let (rest, time) = contents.split_last_chunk()?;

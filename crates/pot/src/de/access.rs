@@ -1,4 +1,4 @@
-//! The parts of lists, maps, structs and variants, as serde takes them. Each adds its step to the path of an error.
+//! serde's access traits for lists, maps, structs and variants. Each adds its step to the path of an error.
 
 use serde::de::{
     DeserializeSeed, Deserializer, EnumAccess, MapAccess, SeqAccess, VariantAccess, Visitor,
@@ -216,7 +216,7 @@ pub(super) struct Variant<'a, 'de> {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Form {
     Unit,
-    /// With what is left of the map that it is the entry of, as in JSON.
+    /// The entry of a map, as in JSON, with that map's remaining length.
     Fields(Option<usize>),
     /// In version 0, the type decides.
     Either,

@@ -1,4 +1,5 @@
-//! Values for types that take whatever comes: dynamic values, and serde's buffer for tagged, untagged and flattened parts.
+//! `deserialize_any`: self-describing reads for dynamic values, and for serde's buffer of tagged, untagged and
+//! flattened parts.
 
 use std::any::type_name;
 
@@ -11,7 +12,7 @@ use crate::guess::Guess;
 use crate::reader::{Reader, Token};
 use crate::scalar::key_text;
 
-/// What a visitor is shown.
+/// The value passed to a visitor.
 enum Shown<'de> {
     Token(Token<'de>),
     Text(String),
@@ -54,7 +55,7 @@ pub(super) fn visit<'de, V: Visitor<'de>>(
 fn next<'de>(reader: &mut Reader<'de>, visitor: &str) -> Result<Shown<'de>, Error> {
     let (is_key, entered) = (reader.is_at_key(), reader.entered_somes());
     let token = match reader.token()? {
-        // The inner option of a `Some(None)` would have asked for one, so the type has no outer one.
+        // A nested option would have called `deserialize_option`, so the type has no outer one.
         token @ Token::None(_) if entered > 0 => return Err(token.unexpected("a value")),
         Token::None(_) if reader.guesses.ask(Guess::NoneIsUnit) => Token::Unit(0),
         Token::Text(text)
@@ -95,8 +96,8 @@ fn may_be_uuid(bytes: &[u8]) -> bool {
 
 /// Returns whether bytes are shown as a list of numbers.
 ///
-/// From serde's buffer, a `String` takes bytes that are UTF-8, so an untagged enum would come back as another variant. Only the name of
-/// the visitor tells the buffer from a dynamic value, which has to get bytes.
+/// From serde's buffer, a `String` accepts UTF-8 bytes, so an untagged enum would come back as another variant. Only
+/// the visitor's type name distinguishes that buffer from a dynamic value, which needs bytes.
 fn is_list(reader: &mut Reader<'_>, bytes: &[u8], visitor: &str) -> bool {
     if visitor.contains("ContentVisitor") && str::from_utf8(bytes).is_ok() {
         !reader.guesses.ask(Guess::TextLikeBytesAreBytes)

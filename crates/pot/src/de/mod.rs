@@ -1,6 +1,6 @@
 //! The reader as a serde `Deserializer`.
 //!
-//! These functions are compiled for each type that a program reads, so they leave all that they can to those of the reader.
+//! These functions are monomorphized for each type, so they delegate as much as possible to the non-generic reader.
 
 mod access;
 mod any;
@@ -15,7 +15,7 @@ use self::access::{Entries, Fields, Variant, visit_list};
 use crate::Error;
 use crate::reader::{Reader, Token};
 
-/// The name under which `serde_json`'s `RawValue` is written as a struct, and asks for it back as a newtype.
+/// The marker name of `serde_json`'s `RawValue`, which serializes as a struct and deserializes as a newtype.
 const RAW_JSON: &str = "$serde_json::private::RawValue";
 
 macro_rules! scalars {

@@ -1,4 +1,4 @@
-//! The simulated disk: its names, and the faults that each call can meet.
+//! The state of the simulated disk: its namespace and its fault schedule.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::{io, thread};
@@ -9,7 +9,7 @@ use super::{Counts, FailedCall, Faults, Random, parent};
 /// The action that counts as a sync.
 const SYNC: &str = "sync";
 
-/// What a call is about.
+/// The target of a call.
 #[derive(Clone, Copy)]
 pub(super) enum Target<'a> {
     Path(&'a str),
@@ -36,7 +36,7 @@ pub(super) struct Disk {
 struct NameChange {
     /// The folder whose sync makes this durable.
     folder: String,
-    /// What each of these names stands for afterwards.
+    /// The file that each name refers to afterwards.
     names: Vec<(String, Option<usize>)>,
 }
 
@@ -97,7 +97,7 @@ impl Disk {
         }
     }
 
-    /// Whether the name of a file ends as is asked for.
+    /// Returns whether a file's name has the given suffix.
     fn is_named(&self, file: usize, end: Option<&str>) -> bool {
         end.is_some_and(|end| {
             let name = self.name_of(Target::File(file));
@@ -124,7 +124,7 @@ impl Disk {
         let mut written = if fails { room / 2 } else { room };
         let end = offset + written;
         if written < bytes.len() && end < self.files[file].current.length {
-            // What is there already changes by whole sectors.
+            // Existing data changes only in whole sectors.
             written = written.saturating_sub(end % SECTOR_BYTES);
         }
         if written > 0 {

@@ -1,8 +1,8 @@
-//! One file of the simulated disk: what it holds now, and what a loss of power leaves of it.
+//! A file of the simulated disk: its durable content and its unsynced writes.
 
 use super::Random;
 
-/// What a disk writes as a whole or not at all.
+/// The unit of atomic writes.
 pub const SECTOR_BYTES: usize = 512;
 
 #[derive(Debug)]
@@ -10,7 +10,7 @@ pub(super) struct File {
     pub current: Content,
     pub durable: Content,
     pub pending: Vec<Change>,
-    /// How often it is open.
+    /// The number of open handles.
     pub handles: usize,
 }
 
@@ -76,7 +76,7 @@ impl Change {
         }
     }
 
-    /// The change in pieces that a disk does whole or not at all.
+    /// Splits the change into atomic pieces.
     fn torn(&self) -> Vec<Self> {
         let Self::Write { offset, bytes } = self else {
             return vec![self.clone()];
@@ -120,7 +120,7 @@ impl File {
         }
     }
 
-    /// What the disk holds when some of what is pending is lost.
+    /// Returns the content after losing some of the unsynced writes.
     pub fn after_loss(&self, random: &mut Random) -> Content {
         let mut content = self.durable.clone();
         match random.below(6) {

@@ -1,12 +1,10 @@
-//! A disk that fails on demand: it loses power, runs full, refuses calls or swallows syncs.
+//! A simulated disk with fault injection: power loss, a full disk, I/O errors and ignored syncs.
 //!
-//! [`FaultyFolder`] is a folder in memory which remembers what a real disk would have held at
-//! each moment. What was written since the last sync of a file is *pending*: when the power fails,
-//! an arbitrary part of it, cut at sectors of 512 bytes and in any order, is there afterwards. The
-//! same holds for names since the last sync of their folder, except that those keep their order,
-//! as file systems with a journal do.
+//! [`FaultyFolder`] is an in-memory folder that tracks durability. Writes since a file's last sync are *pending*: a
+//! power loss keeps an arbitrary subset of their 512-byte sectors, in any order. Name changes since a folder's last
+//! sync are pending too, but keep their order, as in a journaling file system.
 //!
-//! Everything arbitrary follows from seeds, so every failure found can be seen again.
+//! All randomness is seeded, so every failure is reproducible.
 
 mod device;
 mod file;
@@ -21,7 +19,7 @@ use self::device::{Disk, Target, error};
 pub use self::file::SECTOR_BYTES;
 use self::file::{Change, File};
 
-/// Numbers that look random and follow from a seed (`SplitMix64`).
+/// A seeded pseudo-random generator (`SplitMix64`).
 #[derive(Clone, Debug)]
 pub struct Random(u64);
 
@@ -52,7 +50,7 @@ impl Random {
     }
 }
 
-/// What goes wrong, and when. Counting starts when the faults are set.
+/// The faults to inject. Counting starts when they are set.
 #[derive(Clone, Debug, Default)]
 pub struct Faults {
     /// The power fails when the n-th sync, counted from 1, is called: before it has done anything.
@@ -70,7 +68,7 @@ pub struct Faults {
     pub swallow_syncs: Option<&'static str>,
 }
 
-/// How often the disk was used since the faults were set.
+/// I/O counters since the faults were set.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counts {
     /// Calls of any kind.
@@ -84,11 +82,11 @@ pub struct Counts {
 /// One call that failed because it was the n-th.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FailedCall {
-    /// What was asked of the disk.
+    /// The attempted operation.
     pub action: &'static str,
-    /// Of which file or folder; nothing when it was a file that has no name any more.
+    /// The path, or `None` for an unlinked file.
     pub path: Option<String>,
-    /// Who asked, by the name of the thread.
+    /// The name of the calling thread.
     pub thread: String,
 }
 
@@ -114,7 +112,7 @@ impl FaultyFolder {
         self.disk.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// How many files are open whose names end so.
+    /// Returns the number of open files whose names end with `end`.
     pub fn open_files(&self, end: &str) -> usize {
         let disk = self.disk();
         let named = disk.names.iter().filter(|(name, _)| name.ends_with(end));
@@ -136,7 +134,7 @@ impl FaultyFolder {
         self.disk().failed_call.clone()
     }
 
-    /// How often the disk was used since the faults were set.
+    /// Returns the I/O counters since the faults were set.
     pub fn counts(&self) -> Counts {
         self.disk().counts
     }

@@ -1,4 +1,4 @@
-//! How current a lazy view is when it answers, and that mappings and documents belong together whatever that is.
+//! Conformance tests of access policies: the staleness of lazy views, and consistency of mappings with documents.
 
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::AccessPolicy;
@@ -117,7 +117,7 @@ mod behaviours_async {
         Note::push_async(five, db).await.unwrap();
     }
 
-    /// What the view answers, each mapping compared with its document.
+    /// Queries the view, and compares each mapping with its document.
     async fn found_async<D: AsyncConnection>(db: &D, policy: AccessPolicy) -> Found {
         let query = db.view::<ByRating>().with_access_policy(policy);
         let found = query.query_with_collection_docs().await.unwrap();
@@ -174,7 +174,7 @@ mod behaviours_async {
         found_async(&db, AccessPolicy::UpdateAfter).await;
         change_async(&db).await;
         db.compact().await.unwrap();
-        // What changed since may be missing by now.
+        // Documents changed since then may be missing.
         found_async(&db, AccessPolicy::NoUpdate).await;
         let found = found_async(&db, AccessPolicy::UpdateBefore).await;
         assert_eq!(ratings(&found), [-1, 2, 40, 50]);

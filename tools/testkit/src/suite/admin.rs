@@ -1,4 +1,4 @@
-//! Users, groups and roles, and what acting for them allows.
+//! Conformance tests of users, groups, roles and assumed identities.
 
 use bonsaidb_core::Error;
 use bonsaidb_core::admin::{PermissionGroup, Role, User};

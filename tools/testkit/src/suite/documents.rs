@@ -1,4 +1,4 @@
-//! Single documents: stored, read, listed, changed and deleted.
+//! Conformance tests of inserting, reading, listing, updating and deleting documents.
 
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::Sort;

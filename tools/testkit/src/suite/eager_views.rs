@@ -1,4 +1,4 @@
-//! Eager views: indexed inside the transaction, current under every policy.
+//! Conformance tests of eager views, which are indexed inside the transaction.
 
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::AccessPolicy;

@@ -1,4 +1,4 @@
-//! Every action there is, tried by users who may and by users who may not.
+//! The permission matrix: every action, attempted with and without its grant.
 
 use bonsaidb_core::Error;
 use bonsaidb_core::admin::{AuthenticationToken, PermissionGroup, Role, User};
@@ -23,7 +23,7 @@ behaviours! { $ every_action:
 
 const TOPIC: &[u8] = b"topic";
 
-/// What a group allows.
+/// The grant of a group.
 #[derive(Clone, Copy)]
 enum Permission {
     None,
@@ -35,14 +35,14 @@ enum Permission {
     Any,
 }
 
-/// What is there to be tried on.
+/// The objects that actions are attempted on.
 struct Targets {
     user: u64,
     token: u64,
     secret: SensitiveString,
 }
 
-/// What an action is on. `wanted` is false for another thing of the same kind.
+/// Returns an action's resource, or another of the same kind if `wanted` is false.
 fn resource(action: BonsaiAction, on: &Targets, wanted: bool) -> ResourceName<'static> {
     let database = if wanted { "basic" } else { "other" };
     let id = |id: u64| if wanted { id } else { id ^ (1 << 40) };
@@ -136,7 +136,7 @@ mod behaviours_async {
     use crate::suite::schema::{Basic, Other};
     use crate::suite::{AsyncWorld, Schemas};
 
-    /// Puts in place what an action is tried on: the last one may have removed it.
+    /// Recreates the target of an action, which the previous one may have removed.
     async fn prepare<S: AsyncStorageConnection>(storage: &S) -> Targets {
         storage
             .create_database::<Basic>("basic", true)

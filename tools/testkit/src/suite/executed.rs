@@ -1,4 +1,4 @@
-//! The record of executed transactions.
+//! Conformance tests of the list of executed transactions.
 
 use bonsaidb_core::Error;
 use bonsaidb_core::document::DocumentId;

@@ -1,4 +1,4 @@
-//! Functions of views that fail or panic.
+//! Conformance tests of map and reduce functions that fail or panic.
 
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::AccessPolicy;

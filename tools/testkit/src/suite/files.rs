@@ -1,4 +1,4 @@
-//! Files: paths, contents and what several handles do at once.
+//! Conformance tests of file storage: paths, contents and concurrent handles.
 
 use std::io::{ErrorKind, SeekFrom};
 
@@ -33,7 +33,7 @@ behaviours! { $ files:
     reading_files_needs_no_permission_to_write,
 }
 
-/// Bytes that tell where they belong.
+/// Returns bytes that encode their own offsets.
 #[allow(clippy::cast_possible_truncation)]
 fn pattern(length: usize) -> Vec<u8> {
     (0..length).map(|at| (at % 251) as u8).collect()
@@ -199,7 +199,7 @@ mod behaviours_async {
         contents.read_exact(&mut part).await.unwrap();
         file.truncate(50, Truncate::RemovingStart).await.unwrap();
         assert!(contents.to_vec().await.is_err());
-        // What is still there can be read.
+        // The remaining blocks are readable.
         contents.seek(SeekFrom::Start(50)).await.unwrap();
         assert_eq!(contents.to_vec().await.unwrap(), bytes[50..]);
         file.delete().await.unwrap();

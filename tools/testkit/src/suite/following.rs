@@ -1,4 +1,4 @@
-//! Following the changes of a database.
+//! Conformance tests of the change feed.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! Ids that are assigned, and ids that contents bring along.
+//! Conformance tests of assigned and natural ids.
 
 use std::num::{NonZeroI32, NonZeroU8};
 

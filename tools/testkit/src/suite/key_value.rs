@@ -1,4 +1,4 @@
-//! The key-value store.
+//! Conformance tests of the key-value store.
 
 use std::time::{Duration, SystemTime};
 

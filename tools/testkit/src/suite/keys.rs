@@ -1,4 +1,4 @@
-//! Every type of key, as primary key and as the key of a view: sorted and selected by value.
+//! Conformance tests of key ordering, for every key type as a primary key and as a view key.
 
 use std::num::{
     NonZeroI8, NonZeroI16, NonZeroI32, NonZeroI64, NonZeroI128, NonZeroIsize, NonZeroU8,

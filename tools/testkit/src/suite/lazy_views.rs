@@ -1,4 +1,4 @@
-//! Lazy views: indexed on demand, queried by key.
+//! Conformance tests of lazy views, which are indexed on demand.
 
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::AccessPolicy;

@@ -1,4 +1,4 @@
-//! Proving who one is.
+//! Conformance tests of authentication.
 
 use bonsaidb_core::Error;
 use bonsaidb_core::admin::{AuthenticationToken, PermissionGroup, Role, User};
@@ -182,7 +182,7 @@ mod behaviours_async {
             challenged.authenticate(right()).await,
             Error::InvalidCredentials
         );
-        // An answer is to one challenge alone.
+        // A response is valid for only one challenge.
         let begin = Authentication::token(id, &token).unwrap();
         let other = storage.authenticate(begin).await.unwrap();
         assert_error!(other.authenticate(right()).await, Error::InvalidCredentials);
@@ -202,7 +202,7 @@ mod behaviours_async {
                 .await;
             assert_error!(login, Error::InvalidCredentials);
         }
-        // Those who may not log others in do not learn who is there.
+        // A session that may not authenticate others cannot enumerate users.
         let limited = world.restricted(&storage, Permissions::default()).await;
         for name in ["ada", "bo"] {
             let login = limited

@@ -1,4 +1,4 @@
-//! From the list of a topic's behaviours to tests.
+//! Macros that generate tests from the conformance suite's lists of behaviours.
 
 /// Fails unless `$result` is an error of the given pattern.
 macro_rules! assert_error {

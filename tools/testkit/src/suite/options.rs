@@ -1,4 +1,4 @@
-//! Every option of a builder holds for every final call. All combinations are compared with a model.
+//! Conformance tests of builder options: all combinations against a model.
 
 use bonsaidb_core::Error;
 use bonsaidb_core::schema::SerializedCollection;
@@ -29,7 +29,7 @@ struct Options {
     keys: Keys,
     is_descending: bool,
     limit: Option<u32>,
-    /// How many items come before the token.
+    /// The number of items before the token.
     passed: usize,
 }
 

@@ -1,4 +1,4 @@
-//! Permissions: without its statement every action is refused, with it alone it is allowed.
+//! Conformance tests of permissions: each action needs its statement, and no other.
 
 use bonsaidb_core::Error;
 use bonsaidb_core::admin::{PermissionGroup, Role, User};
@@ -331,7 +331,7 @@ mod behaviours_async {
             |limited| Note::all_async(&limited).count().await
         );
         assert_eq!(count, 3);
-        // An absent document is not told from one that must not be seen.
+        // A missing document is indistinguishable from a forbidden one.
         let limited = restricted(world, &db, Vec::new()).await;
         assert_refused(
             Note::get_async(&9, &limited).await,

@@ -1,4 +1,4 @@
-//! Publishing messages and subscribing to them.
+//! Conformance tests of pub/sub.
 
 use bonsaidb_core::Error;
 use bonsaidb_core::admin::{PermissionGroup, User};
@@ -24,7 +24,7 @@ behaviours! { $ publishing:
     a_subscriber_loses_what_its_user_may_not_hear_any_more,
 }
 
-/// What comes before the text "end". Over a network, messages take a while.
+/// Receives all messages before the text "end". Over a network, delivery takes a while.
 #[twin]
 async fn texts_async(receiver: &Receiver) -> Vec<String> {
     let mut texts = Vec::new();

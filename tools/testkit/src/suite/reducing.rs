@@ -1,4 +1,4 @@
-//! Reducing: all mappings of a view that match, or those of each key.
+//! Conformance tests of plain and grouped reductions.
 
 use bonsaidb_core::Error;
 use bonsaidb_core::schema::SerializedCollection;

@@ -1,4 +1,4 @@
-//! What outlives the handles of a storage. For worlds whose storage does.
+//! Conformance tests of durability across reopening, for persistent storages.
 
 use std::time::{Duration, SystemTime};
 

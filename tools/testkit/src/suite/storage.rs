@@ -1,4 +1,4 @@
-//! Storages: databases created, opened, listed and deleted.
+//! Conformance tests of creating, opening, listing and deleting databases.
 
 use bonsaidb_core::Error;
 use bonsaidb_core::admin::{ADMIN_DATABASE_NAME, Admin};
@@ -37,7 +37,7 @@ mod behaviours_async {
     use super::*;
     use crate::suite::{AsyncWorld, Schemas, at_once_async, basic_async};
 
-    /// Opens a database and asks it something: over a network, a wrong name shows with the first question.
+    /// Opens a database and sends a request, because a client detects a wrong name only then.
     async fn opened_async<DB: Schema, S: AsyncStorageConnection>(
         storage: &S,
         name: &str,

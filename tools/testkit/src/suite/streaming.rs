@@ -1,4 +1,4 @@
-//! Streams: documents and mappings one by one, from one moment, and going on later.
+//! Conformance tests of streamed lists and queries: snapshot isolation and continuation tokens.
 
 use std::collections::BTreeSet;
 

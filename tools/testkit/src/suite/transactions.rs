@@ -1,4 +1,4 @@
-//! Transactions: all or nothing, in order, alone.
+//! Conformance tests of transactions: atomicity, order and isolation.
 
 use bonsaidb_core::Error;
 use bonsaidb_core::document::{DocumentId, HasHeader, Header, Revision};

@@ -1,4 +1,4 @@
-//! Unique views: a key belongs to one document at a time.
+//! Conformance tests of unique views.
 
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::AccessPolicy;

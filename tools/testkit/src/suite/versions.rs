@@ -1,4 +1,4 @@
-//! Documents that programs of other versions wrote.
+//! Conformance tests of document versions and their migration.
 
 use bonsaidb_core::Error;
 use bonsaidb_core::schema::{SerializedCollection, versions};

@@ -1,4 +1,4 @@
-//! The environment of a behaviour: it opens storages and restricts handles. One implementation per kind of connection.
+//! The test fixture of the conformance suite, implemented once per kind of connection.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
@@ -15,7 +15,7 @@ use bonsaidb_macros::twin;
 
 use super::schema::{Album, Basic, Evolved, Evolving, Keys, Note, Other};
 
-/// A place where one storage lives.
+/// A fixture that provides one storage.
 ///
 /// @async The blocking twin is [`World`].
 /// @blocking The asynchronous twin is [`AsyncWorld`].
@@ -39,8 +39,8 @@ pub trait AsyncWorld: Send + Sync + 'static {
     /// [share](crate::conformance) is opened once by each, and is empty each time.
     async fn open(&self, schemas: Schemas) -> Self::Storage;
 
-    /// Whether a network lies before the storage. Then programs are believed which schema a database has, and do not know
-    /// what they may do before they log in.
+    /// Returns whether the storage is remote. A client checks no schema when it opens a database, and knows no
+    /// permissions before it logs in.
     fn is_remote(&self) -> bool {
         false
     }
@@ -49,7 +49,7 @@ pub trait AsyncWorld: Send + Sync + 'static {
     async fn restricted(&self, storage: &Self::Storage, permissions: Permissions) -> Self::Storage;
 }
 
-/// Which schemas a storage is opened with.
+/// The set of schemas that a storage is opened with.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Schemas {
     /// [`Basic`], [`Keys`], [`Other`], [`Album`] and [`Evolving`].
@@ -59,7 +59,7 @@ pub enum Schemas {
 }
 
 impl Schemas {
-    /// Tells `registry` the schemas.
+    /// Registers the schemas with `registry`.
     pub fn register<R: Registry>(self, registry: R) -> R {
         let registry = registry.with::<Basic>().with::<Keys>();
         let registry = registry.with::<Other>().with::<Album>();
@@ -70,7 +70,7 @@ impl Schemas {
     }
 }
 
-/// Whatever schemas are registered with before a storage is opened.
+/// A configuration that accepts schemas before a storage is opened.
 pub trait Registry {
     /// Registers `S`.
     #[must_use]
@@ -208,7 +208,7 @@ pub(crate) fn succeeds<T, E>(work: impl FnOnce() -> Result<T, E>) -> bool {
     matches!(catch_unwind(AssertUnwindSafe(work)), Ok(Ok(_)))
 }
 
-/// How long [`pause`] takes.
+/// The duration of [`pause`].
 const PAUSE: Duration = Duration::from_millis(5);
 
 /// Waits for a moment.

@@ -1,4 +1,4 @@
-//! Writing through the trait of Tokio, which asks again and again instead of waiting.
+//! The buffered file writer for Tokio's `AsyncWrite`.
 
 use std::fmt::{self, Debug};
 use std::future::poll_fn;
@@ -19,10 +19,10 @@ use crate::direct::{Async, File, changes};
 /// The bytes come back, so that nothing is lost if they could not be appended.
 type Appending = Pin<Box<dyn Future<Output = (Vec<u8>, Result<(), Error>)> + Send>>;
 
-/// Appends to a file what is written to it, a buffer at a time, as [`BufferedAppend`](super::BufferedAppend) does.
+/// The async counterpart of [`BufferedAppend`](super::BufferedAppend).
 ///
-/// It implements `AsyncWrite` of Tokio. Dropping it has a task append what is left, which cannot tell whether that has worked, and
-/// does nothing outside of a runtime: call `flush` before.
+/// It implements Tokio's `AsyncWrite`. Dropping it spawns a task that appends the rest and ignores errors. Outside a
+/// runtime the rest is lost, so call `flush` first.
 pub struct AsyncBufferedAppend<'a, Config, D>
 where
     Config: FileConfig,
@@ -47,11 +47,11 @@ where
         }
     }
 
-    /// Appends what was written so far, and sets how much is gathered from now on.
+    /// Flushes, then sets the buffer size.
     ///
     /// # Errors
     ///
-    /// That of appending. The size stays then.
+    /// Those of the flush, which leave the size unchanged.
     pub async fn set_buffer_size(&mut self, size_in_bytes: usize) -> io::Result<()> {
         poll_fn(|context| self.poll_append(context)).await?;
         self.gathered = Gathered {
@@ -68,7 +68,7 @@ where
         }
     }
 
-    /// Appends what was gathered. Nothing is gathered before that has ended.
+    /// Appends the buffer. No write is accepted until that completes.
     fn poll_append(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         if self.appending().is_none() && !self.gathered.bytes.is_empty() {
             let bytes = std::mem::take(&mut self.gathered.bytes);

@@ -1,4 +1,4 @@
-//! Writers that gather what is written, and append it a buffer at a time.
+//! Buffered writers that append to a file.
 
 #[cfg(feature = "async")]
 mod asynchronous;
@@ -13,7 +13,7 @@ pub use self::asynchronous::AsyncBufferedAppend;
 use super::{Blocking, File};
 use crate::FileConfig;
 
-/// What is gathered unless a program says otherwise, as far as whole blocks fit.
+/// The default buffer size, before rounding down to whole blocks.
 const BUFFER_BYTES: usize = 1_048_576;
 
 /// Whole blocks, and at least one.
@@ -22,7 +22,7 @@ fn default_buffer_size<Config: FileConfig>() -> usize {
     block * (BUFFER_BYTES / block).max(1)
 }
 
-/// What was written and is not appended yet.
+/// Written bytes that are not appended yet.
 #[derive(Debug)]
 struct Gathered {
     bytes: Vec<u8>,
@@ -53,12 +53,12 @@ impl Gathered {
     }
 }
 
-/// Appends to a file what is written to it, a buffer at a time: a mebibyte, unless that is [set](Self::set_buffer_size).
+/// A buffered writer that appends to a file. The [buffer size](Self::set_buffer_size) defaults to 1 MiB.
 ///
 /// Each buffer is one transaction. So if the program ends before the last one, the file has all that was appended before, and
 /// nothing of the rest.
 ///
-/// Dropping it appends what is left, but cannot tell whether that has worked: call [`flush`](Write::flush) before.
+/// Dropping it appends the rest, but ignores errors: call [`flush`](Write::flush) first.
 ///
 /// ```
 /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -91,11 +91,11 @@ impl<'a, Config: FileConfig, D: Connection + Clone> BufferedAppend<'a, Config, D
         }
     }
 
-    /// Appends what was written so far, and sets how much is gathered from now on.
+    /// Flushes, then sets the buffer size.
     ///
     /// # Errors
     ///
-    /// That of appending. The size stays then.
+    /// Those of the flush, which leave the size unchanged.
     pub fn set_buffer_size(&mut self, size_in_bytes: usize) -> io::Result<()> {
         self.flush()?;
         self.gathered = Gathered {
@@ -124,7 +124,7 @@ impl<Config: FileConfig, D: Connection + Clone> Write for BufferedAppend<'_, Con
 
 impl<Config: FileConfig, D: Connection + Clone> Drop for BufferedAppend<'_, Config, D> {
     fn drop(&mut self) {
-        // There is nothing to tell it to.
+        // `drop` cannot report an error.
         drop(self.flush());
     }
 }

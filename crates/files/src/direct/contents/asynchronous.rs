@@ -1,4 +1,4 @@
-//! Reading through the traits of Tokio and `futures`, which ask again and again instead of waiting.
+//! `AsyncRead`, `AsyncSeek` and `Stream` for the file reader.
 
 use std::io::{self, Seek, SeekFrom};
 use std::ops::Range;
@@ -18,7 +18,7 @@ use crate::direct::Async;
 
 type Fetched = (Range<u32>, Result<Vec<OwnedDocument>, Error>);
 
-/// Blocks that are on their way. It is never locked: the lock makes it `Sync`.
+/// The fetch in flight. The mutex is never locked; it only provides `Sync`.
 #[derive(Default)]
 pub(super) struct Fetching(Mutex<Option<Pin<Box<dyn Future<Output = Fetched> + Send>>>>);
 
@@ -40,7 +40,7 @@ where
     D: AsyncConnection + Clone + Unpin + 'static,
     Config: FileConfig,
 {
-    /// Does what [`load`](Self::load) does.
+    /// Like [`load`](Self::load).
     fn poll_load(&mut self, context: &mut Context<'_>) -> Poll<io::Result<bool>> {
         while let Some(wanted) = self.cursor.wanted().map_err(io::Error::other)? {
             let fetching = self.fetching.get().get_or_insert_with(|| {

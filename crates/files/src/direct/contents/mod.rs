@@ -1,5 +1,4 @@
-//! [`Contents`]: a reader of a file as it was at one moment. Where it is and what it needs is the business of its
-//! [`Cursor`]; here it is fetched.
+//! The file reader, which fetches the blocks that its [`Cursor`] needs.
 
 #[cfg(feature = "async")]
 mod asynchronous;
@@ -23,8 +22,8 @@ use crate::FileConfig;
 /// Of a [`Blocking`] file it is a [`Read`] and an iterator of blocks. Of an [`Async`](super::Async) one, with the feature `async`, it implements
 /// `AsyncRead` and `AsyncSeek` of Tokio, and `Stream` of the crate `futures`. [`Seek`] never waits.
 ///
-/// What is appended meanwhile does not show. If the blocks that come next were deleted, reading is an error.
-/// Of a file of any length, no more than the [buffer](Self::with_buffer_size) is in memory.
+/// It does not see later appends, and fails if the next blocks were deleted. It holds at most one
+/// [buffer](Self::with_buffer_size) in memory.
 ///
 /// ```
 /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -67,7 +66,7 @@ impl<Database: Clone, Config: FileConfig> Contents<Database, Config> {
         }
     }
 
-    /// The next item of an iterator or stream. The first error is the last item: otherwise, a program that collects them would never end.
+    /// Returns the next item of an iterator or stream. The first error is the last item: otherwise, a program that collects them would never end.
     fn next_block(&mut self, loaded: io::Result<bool>) -> Option<io::Result<Vec<u8>>> {
         match loaded {
             Ok(true) => self.cursor.take_block().map(Ok),
@@ -97,7 +96,7 @@ impl<Database: Clone, Config: FileConfig> Contents<Database, Config> {
         self.cursor.extent().is_empty()
     }
 
-    /// Returns when bytes were appended last, or nothing if the file was empty.
+    /// Returns when bytes were appended last, or `None` if the file was empty.
     pub fn last_appended_at(&self) -> Option<TimestampAsNanoseconds> {
         self.cursor.extent().last_appended_at()
     }
@@ -191,7 +190,7 @@ impl<D: Connection + Clone, Config: FileConfig> Iterator for Contents<Blocking<D
     }
 }
 
-/// Beyond the end is the end.
+/// A seek past the end stops at the end.
 impl<Database: Clone, Config: FileConfig> Seek for Contents<Database, Config> {
     fn seek(&mut self, to: SeekFrom) -> io::Result<u64> {
         #[cfg(feature = "async")]
@@ -201,7 +200,7 @@ impl<Database: Clone, Config: FileConfig> Seek for Contents<Database, Config> {
     }
 }
 
-/// The clone is at the same place, and goes on by itself.
+/// A clone is an independent reader at the same position.
 impl<Database: Clone, Config: FileConfig> Clone for Contents<Database, Config> {
     fn clone(&self) -> Self {
         Self {

@@ -1,4 +1,4 @@
-//! Files: ordinary ones, and photos with captions in very short blocks.
+//! A test schema of files: ordinary ones, and photos with captions in very short blocks.
 
 use bonsaidb_core::schema::Schema;
 use bonsaidb_files::{BonsaiFiles, FileConfig, FilesSchema};
@@ -20,6 +20,6 @@ pub struct Album;
 )]
 pub struct Photos;
 
-/// What is said of a photo.
+/// The metadata of a photo.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Caption(pub String);

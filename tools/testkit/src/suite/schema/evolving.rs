@@ -20,7 +20,7 @@ pub struct Evolved;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, Collection)]
 #[collection(name = "entries", authority = "suite", views = [ByTitle, Titles])]
 pub struct Entry {
-    /// What the views are made of.
+    /// The source of the view keys.
     pub title: String,
 }
 
@@ -65,7 +65,7 @@ impl CollectionMapReduce for Titles {
     views = [later::ByTitle, later::Titles, BySize, UniqueTitles]
 )]
 pub struct EvolvedEntry {
-    /// What the views are made of.
+    /// The source of the view keys.
     pub title: String,
 }
 

@@ -20,7 +20,7 @@ use bonsaidb_core::schema::{
 
 /// A type of key, and values of it.
 pub trait SampleKey: for<'k> Key<'k> + Ord + Debug + 'static {
-    /// What the type is called in the suites.
+    /// The type's name in the suites.
     const NAME: &'static str;
 
     /// Returns values in ascending order, none twice.

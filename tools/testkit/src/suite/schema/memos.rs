@@ -6,22 +6,22 @@ use bonsaidb_core::schema::{
 };
 use serde::{Deserialize, Serialize};
 
-/// What the first program stores.
+/// Version 1 of a memo.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, Collection)]
 #[collection(name = "memos", authority = "suite")]
 pub struct First(pub String);
 
-/// What the second program stores.
+/// Version 2 of a memo.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, Collection)]
 #[collection(name = "memos", authority = "suite", previous = [First])]
 pub struct Second {
-    /// What the first program had alone.
+    /// The content of version 1.
     pub text: String,
-    /// How often it was read.
+    /// The read count.
     pub reads: u32,
 }
 
-/// What the present program stores.
+/// The current version of a memo.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, Collection)]
 #[collection(
     name = "memos",
@@ -32,11 +32,11 @@ pub struct Second {
 pub struct Memo {
     /// The text, in upper case if an earlier program wrote it.
     pub title: String,
-    /// How often it was read.
+    /// The read count.
     pub reads: u32,
 }
 
-/// What a later program stores.
+/// A future version of a memo.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, Collection)]
 #[collection(name = "memos", authority = "suite", previous = [_, _, Memo])]
 pub struct Later(pub u8);

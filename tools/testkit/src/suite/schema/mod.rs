@@ -1,4 +1,4 @@
-//! What the suites store: the schemas, and the collections and views in them.
+//! The schemas, collections and views of the conformance suite.
 
 mod accounts;
 mod album;

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
     views = [ByTag, TagPositions, ByRating, TextsByRating, TagsEagerly]
 )]
 pub struct Note {
-    /// What it says.
+    /// The text.
     pub text: String,
     /// The keys of [`ByTag`], [`TagPositions`] and [`TagsEagerly`].
     pub tags: Vec<String>,
@@ -88,8 +88,8 @@ impl CollectionMapReduce for ByRating {
     }
 }
 
-/// The texts by rating. Reduce joins them in the order in which it gets them, so that a wrong order shows, and tells of
-/// an empty list how it was asked.
+/// The texts by rating. Reduce joins them in input order, which exposes a wrong order, and marks a call with an empty
+/// list.
 #[derive(Clone, Debug, View, ViewSchema)]
 #[view(collection = Note, key = i32, value = String, name = "texts-by-rating")]
 pub struct TextsByRating;

@@ -1,4 +1,4 @@
-//! Numbers, with a view whose functions are another type's.
+//! A test collection of numbers, with a view whose functions are defined on another type.
 
 use bonsaidb_core::Error;
 use bonsaidb_core::document::{CollectionDocument, Emit};

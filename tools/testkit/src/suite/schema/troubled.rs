@@ -20,7 +20,7 @@ impl Troubled {
     }
 }
 
-/// Fails where told to.
+/// A view that fails on demand.
 #[derive(Clone, Debug, View, ViewSchema)]
 #[view(collection = Troubled, key = String, value = u32, name = "failing")]
 pub struct Failing;
@@ -42,7 +42,7 @@ impl CollectionMapReduce for Failing {
     }
 }
 
-/// Panics where told to.
+/// A view that panics on demand.
 #[derive(Clone, Debug, View, ViewSchema)]
 #[view(collection = Troubled, key = String, value = u32, name = "panicking")]
 pub struct Panicking;
@@ -65,7 +65,7 @@ impl CollectionMapReduce for Panicking {
     }
 }
 
-/// Never in trouble.
+/// A view that always succeeds.
 #[derive(Clone, Debug, View, ViewSchema)]
 #[view(collection = Troubled, key = String, name = "healthy")]
 pub struct Healthy;
@@ -88,7 +88,7 @@ impl EagerlyTroubled {
     }
 }
 
-/// Fails or panics where told to, inside the transaction.
+/// An eager view that fails or panics on demand.
 #[derive(Clone, Debug, View, ViewSchema)]
 #[view(collection = EagerlyTroubled, key = String, name = "failing-eagerly")]
 #[view_schema(policy = Eager)]
