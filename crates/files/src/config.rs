@@ -130,7 +130,7 @@ pub trait FileConfig: Sized + Send + Sync + Unpin + 'static {
         path: &str,
         database: &D,
     ) -> Result<Option<File<AsyncMode<D>, Self>>, Error> {
-        let FilePath { folder, name } = FilePath::sought(path)?;
+        let FilePath { folder, name } = FilePath::for_lookup(path)?;
         let key = (folder, name);
         let view = ByPath::<Self>::entries_async(database).with_key(&key);
         let document = view.document().await?;

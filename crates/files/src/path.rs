@@ -26,7 +26,7 @@ impl FilePath {
     }
 
     /// Returns the path of a file that is looked for.
-    pub fn sought(path: &str) -> Result<Self, Error> {
+    pub fn for_lookup(path: &str) -> Result<Self, Error> {
         match path.strip_suffix('/').unwrap_or(path) {
             "" if path.is_empty() => Err(Error::InvalidPath),
             path => Ok(Self::new(path)),
@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_path_of_a_file_is_refused() {
+    fn an_invalid_path_is_refused() {
         for text in ["", "/", "//", "a/", "a/b"] {
             let refused = FilePath::new(text).check();
             assert!(matches!(refused, Err(Error::InvalidName)), "{text}");
@@ -128,7 +128,7 @@ mod tests {
 
     #[test]
     fn a_file_is_found_with_or_without_the_final_slash() {
-        assert!(matches!(FilePath::sought(""), Err(Error::InvalidPath)));
+        assert!(matches!(FilePath::for_lookup(""), Err(Error::InvalidPath)));
         for (text, folder, name) in [
             ("/a/b/", "/a/", "b"),
             ("/a/b", "/a/", "b"),
@@ -136,7 +136,7 @@ mod tests {
             ("a/b", "/", "a/b"),
             ("/", "/", ""),
         ] {
-            assert_eq!(FilePath::sought(text).unwrap(), path(folder, name));
+            assert_eq!(FilePath::for_lookup(text).unwrap(), path(folder, name));
         }
     }
 

@@ -11,7 +11,7 @@ use percent_encoding::percent_decode_str;
 use crate::Error;
 use crate::aws_sdk_s3::config::Region;
 use crate::bucket::Bucket;
-use crate::place::{Credentials, below, settings};
+use crate::settings::{Credentials, below, settings};
 
 /// A backup location in a bucket on S3 or a compatible service.
 ///

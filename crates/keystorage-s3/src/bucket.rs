@@ -10,14 +10,14 @@ use object_store::path::Path;
 use object_store::{ClientConfigKey, ObjectStore, ObjectStoreExt, RetryConfig};
 
 use crate::Error;
-use crate::error::is_of_bucket;
+use crate::error::is_missing_bucket;
 use crate::thread::RequestThread;
 use crate::uploads::{Uploads, write};
 
 /// The maximum number of retries after a transient failure.
-const REPETITIONS_MAX: usize = 3;
+const RETRIES_MAX: usize = 3;
 /// The time after which a request is not retried.
-const REPEATING_MAX: Duration = Duration::from_secs(30);
+const RETRY_TIMEOUT: Duration = Duration::from_secs(30);
 /// The idle timeout, and the total timeout of a response, which may be a large object.
 const TIMEOUTS: [(ClientConfigKey, &str); 2] = [
     (ClientConfigKey::ReadTimeout, "60 seconds"),
@@ -54,13 +54,13 @@ impl Bucket {
             if !(scheme.as_deref() == Some("https")
                 || (scheme.as_deref() == Some("http") && allows_http))
             {
-                return Err(Error::Failed { place: name, source: "the endpoint has to begin with https://, or with http:// if AWS_ALLOW_HTTP is true".into() });
+                return Err(Error::Failed { location: name, source: "the endpoint has to begin with https://, or with http:// if AWS_ALLOW_HTTP is true".into() });
             }
         }
         let is_signed = value(Key::SkipSignature).as_deref() != Some("true");
         let mut client = client.with_retry(RetryConfig {
-            max_retries: REPETITIONS_MAX,
-            retry_timeout: REPEATING_MAX,
+            max_retries: RETRIES_MAX,
+            retry_timeout: RETRY_TIMEOUT,
             ..RetryConfig::default()
         });
         for (key, duration) in TIMEOUTS {
@@ -69,7 +69,7 @@ impl Bucket {
         let client = client.build();
         let client = client.map_err(|error| Error::new(name.clone(), &name, error))?;
         let thread = RequestThread::start().map_err(|error| Error::Failed {
-            place: name.clone(),
+            location: name.clone(),
             source: Box::new(error),
         })?;
         if is_signed {
@@ -95,7 +95,7 @@ impl Bucket {
                 Err(object_store::Error::NotFound { .. }) => {
                     // Some servers return the same error for a missing bucket. A listing distinguishes the two.
                     return match client.list(Some(&path)).next().await {
-                        Some(Err(error)) if is_of_bucket(&error) => Err(error),
+                        Some(Err(error)) if is_missing_bucket(&error) => Err(error),
                         _ => Ok(None),
                     };
                 }
@@ -132,14 +132,14 @@ impl Bucket {
             self.finish_writing()?;
         }
         let uploads = self.uploads.clone();
-        let (place, bucket) = (self.place(object), self.name.clone());
+        let (location, bucket) = (self.location(object), self.name.clone());
         self.request(object, |client, path| async move {
-            let room = uploads.room(content.len()).await;
+            let permit = uploads.permit(content.len()).await;
             tokio::spawn(async move {
                 if let Err(error) = write(client, path, content).await {
-                    uploads.fail(Error::new(place, &bucket, error));
+                    uploads.fail(Error::new(location, &bucket, error));
                 }
-                drop(room);
+                drop(permit);
             });
             Ok(())
         })
@@ -198,7 +198,7 @@ impl Bucket {
     /// Returns the error for a missing object or folder.
     pub fn missing(&self, object: &str) -> Error {
         Error::Missing {
-            place: self.place(object),
+            location: self.location(object),
         }
     }
 
@@ -209,12 +209,12 @@ impl Bucket {
         source: impl std::error::Error + Send + Sync + 'static,
     ) -> Error {
         Error::Damaged {
-            place: self.place(object),
+            location: self.location(object),
             source: Box::new(source),
         }
     }
 
-    fn place(&self, object: &str) -> String {
+    fn location(&self, object: &str) -> String {
         format!("`{object}` in {}", self.name)
     }
 
@@ -227,8 +227,8 @@ impl Bucket {
         F: Future<Output = Result<T, object_store::Error>> + Send + 'static,
     {
         let path = Path::parse(object).map_err(object_store::Error::from);
-        let answer = path.and_then(|path| self.thread.wait(request(self.client.clone(), path)));
-        answer.map_err(|error| Error::new(self.place(object), &self.name, error))
+        let response = path.and_then(|path| self.thread.wait(request(self.client.clone(), path)));
+        response.map_err(|error| Error::new(self.location(object), &self.name, error))
     }
 }
 
@@ -243,7 +243,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn missing_credentials_are_told_from_a_missing_server() {
+    fn missing_credentials_differ_from_a_missing_server() {
         let client = AmazonS3Builder::new().with_bucket_name("keys");
         // The instance metadata service.
         let client = client.with_metadata_endpoint("http://127.0.0.1:1");

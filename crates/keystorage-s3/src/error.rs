@@ -27,59 +27,59 @@ pub enum Error {
     },
     /// The credentials are wrong, or lack a permission.
     #[error(
-        "{place}: access was refused, check the credentials and what they are allowed to do ({})",
+        "{location}: access was refused, check the credentials and what they are allowed to do ({})",
         cause(&**source)
     )]
     Refused {
         /// The object in question.
-        place: String,
+        location: String,
         /// The server's response.
         source: Source,
     },
     /// A required object is missing.
-    #[error("there is no {place}")]
+    #[error("there is no {location}")]
     Missing {
         /// The object in question.
-        place: String,
+        location: String,
     },
     /// An object is corrupt.
-    #[error("{place} is damaged, put it back from a backup ({})", cause(&**source))]
+    #[error("{location} is damaged, put it back from a backup ({})", cause(&**source))]
     Damaged {
         /// The object in question.
-        place: String,
+        location: String,
         /// The decoding error.
         source: Source,
     },
     /// Any other failure, such as an unreachable endpoint.
-    #[error("{place} cannot be read or written: {}", cause(&**source))]
+    #[error("{location} cannot be read or written: {}", cause(&**source))]
     Failed {
         /// The bucket or object in question.
-        place: String,
+        location: String,
         /// The underlying error.
         source: Source,
     },
 }
 
 impl Error {
-    pub(crate) fn new(place: String, bucket: &str, error: object_store::Error) -> Self {
+    pub(crate) fn new(location: String, bucket: &str, error: object_store::Error) -> Self {
         use object_store::Error::{PermissionDenied, Unauthenticated};
 
-        if is_of_bucket(&error) {
+        if is_missing_bucket(&error) {
             let bucket = bucket.to_owned();
             return Self::NoBucket { bucket };
         }
         let is_refused = matches!(error, PermissionDenied { .. } | Unauthenticated { .. });
         let source = Box::new(error);
         if is_refused {
-            Self::Refused { place, source }
+            Self::Refused { location, source }
         } else {
-            Self::Failed { place, source }
+            Self::Failed { location, source }
         }
     }
 }
 
 /// Returns whether the bucket is missing. `object_store` exposes S3's error code only as text.
-pub(crate) fn is_of_bucket(error: &object_store::Error) -> bool {
+pub(crate) fn is_missing_bucket(error: &object_store::Error) -> bool {
     cause(error).starts_with("NoSuchBucket")
 }
 

@@ -24,7 +24,7 @@ mod backups;
 mod bucket;
 mod environment;
 mod error;
-mod place;
+mod settings;
 mod thread;
 mod uploads;
 mod vault_keys;

@@ -44,11 +44,11 @@ impl RequestThread {
         &self,
         request: impl Future<Output = Result<T, Error>> + Send + 'static,
     ) -> Result<T, Error> {
-        let (sender, answer) = mpsc::sync_channel(1);
+        let (sender, response) = mpsc::sync_channel(1);
         self.runtime.spawn(async move {
             let _ = sender.send(request.await);
         });
-        answer.recv().unwrap_or_else(|error| {
+        response.recv().unwrap_or_else(|error| {
             Err(Error::Generic {
                 store: "S3",
                 source: Box::new(error),

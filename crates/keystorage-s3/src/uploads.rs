@@ -12,11 +12,11 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use crate::Error;
 
 /// The limit on uploads in flight, both in objects and in MiB. A larger object is uploaded alone.
-const AT_ONCE: u32 = 32;
+const IN_FLIGHT_MAX: u32 = 32;
 const UNIT_BYTES: usize = 1 << 20;
 /// The part size of multipart uploads. Each part is retried separately.
 const PART_BYTES: usize = 8 << 20;
-const PARTS_AT_ONCE: usize = 4;
+const PARTS_IN_FLIGHT_MAX: usize = 4;
 
 /// Stores an object atomically.
 pub(crate) async fn write(
@@ -35,7 +35,7 @@ pub(crate) async fn write(
         upload.put_part(PutPayload::from(content.slice(start..end)))
     });
     let parts = stream::iter(parts.collect::<Vec<_>>());
-    let sent = parts.buffer_unordered(PARTS_AT_ONCE);
+    let sent = parts.buffer_unordered(PARTS_IN_FLIGHT_MAX);
     let mut stored = sent.try_for_each(|()| async { Ok(()) }).await;
     if stored.is_ok() {
         stored = upload.complete().await.map(drop);
@@ -57,21 +57,23 @@ pub(crate) struct Uploads {
 impl Uploads {
     pub fn new() -> Self {
         Self {
-            free: Arc::new(Semaphore::new(AT_ONCE as usize)),
+            free: Arc::new(Semaphore::new(IN_FLIGHT_MAX as usize)),
             failed: Arc::default(),
         }
     }
 
     /// Waits for a permit to upload an object.
-    pub async fn room(&self, bytes: usize) -> Option<OwnedSemaphorePermit> {
-        let units = u32::try_from(bytes.div_ceil(UNIT_BYTES)).unwrap_or(AT_ONCE);
+    pub async fn permit(&self, bytes: usize) -> Option<OwnedSemaphorePermit> {
+        let units = u32::try_from(bytes.div_ceil(UNIT_BYTES)).unwrap_or(IN_FLIGHT_MAX);
         let free = Arc::clone(&self.free);
-        free.acquire_many_owned(units.clamp(1, AT_ONCE)).await.ok()
+        free.acquire_many_owned(units.clamp(1, IN_FLIGHT_MAX))
+            .await
+            .ok()
     }
 
     /// Waits until all of them have arrived or failed.
     pub async fn finish(&self) {
-        let _ = self.free.acquire_many(AT_ONCE).await;
+        let _ = self.free.acquire_many(IN_FLIGHT_MAX).await;
     }
 
     pub fn fail(&self, error: Error) {

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use tokio::runtime::Handle;
 
 use crate::aws_sdk_s3::config::Region;
-use crate::place::{Credentials, below, settings};
+use crate::settings::{Credentials, below, settings};
 
 /// Far more than a key has.
 const KEY_BYTES_MAX: u64 = 1 << 16;

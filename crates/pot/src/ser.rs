@@ -2,7 +2,7 @@
 
 use serde::ser::{self, Serialize, Serializer};
 
-use crate::writer::{Open, Writer};
+use crate::writer::{OpenContainer, Writer};
 use crate::{Error, atom};
 
 macro_rules! scalars {
@@ -172,7 +172,7 @@ impl<'a> Serializer for &'a mut Writer {
 #[derive(Debug)]
 pub(crate) struct Compound<'a> {
     writer: &'a mut Writer,
-    open: Open,
+    open: OpenContainer,
 }
 
 impl<'a> Compound<'a> {

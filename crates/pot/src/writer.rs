@@ -34,7 +34,7 @@ struct Symbols {
 
 /// A list or map whose elements are being written.
 #[derive(Debug)]
-pub(crate) struct Open {
+pub(crate) struct OpenContainer {
     header: Header,
     /// The offset of the header.
     place: std::ops::Range<usize>,
@@ -237,18 +237,18 @@ impl Writer {
     }
 
     /// Begins a list or map. `expected` may be wrong: types do not always know their length.
-    pub fn open(&mut self, kind: u8, expected: usize) -> Result<Open, Error> {
+    pub fn open(&mut self, kind: u8, expected: usize) -> Result<OpenContainer, Error> {
         self.enter()?;
         let (header, start) = (Header::new(kind, expected), self.bytes.len());
         header.push(&mut self.bytes);
-        Ok(Open {
+        Ok(OpenContainer {
             header,
             place: start..self.bytes.len(),
             count: 0,
         })
     }
 
-    pub fn close(&mut self, open: Open) {
+    pub fn close(&mut self, open: OpenContainer) {
         self.depth -= 1;
         let header = Header::new(open.header.kind, open.count);
         if header != open.header {

@@ -17,19 +17,19 @@ pub(crate) struct Boundary {
 pub(crate) struct Block {
     pub start: Boundary,
     /// The extent's generation when this block was written.
-    pub cuts: u64,
+    pub generation: u64,
     pub bytes: Vec<u8>,
 }
 
 impl Block {
-    const PLACE_BYTES: usize = 16;
+    const TRAILER_BYTES: usize = 16;
 
     /// Encodes a block as a document's contents.
-    pub fn contents(bytes: &[u8], offset: u64, cuts: u64) -> Vec<u8> {
-        let mut contents = Vec::with_capacity(bytes.len() + Self::PLACE_BYTES);
+    pub fn contents(bytes: &[u8], offset: u64, generation: u64) -> Vec<u8> {
+        let mut contents = Vec::with_capacity(bytes.len() + Self::TRAILER_BYTES);
         contents.extend_from_slice(bytes);
         contents.extend(offset.to_be_bytes());
-        contents.extend(cuts.to_be_bytes());
+        contents.extend(generation.to_be_bytes());
         contents
     }
 
@@ -37,16 +37,20 @@ impl Block {
     pub fn from_document(document: OwnedDocument) -> Result<Self, Error> {
         let (_, number) = from_id(&document.header.id)?;
         let mut bytes = document.contents.0;
-        let place = bytes
-            .split_last_chunk::<{ Self::PLACE_BYTES }>()
+        let trailer = bytes
+            .split_last_chunk::<{ Self::TRAILER_BYTES }>()
             .filter(|(bytes, _)| !bytes.is_empty())
-            .map(|(_, place)| u128::from_be_bytes(*place))
+            .map(|(_, trailer)| u128::from_be_bytes(*trailer))
             .ok_or_else(|| damaged(&document.header.id))?;
-        bytes.truncate(bytes.len() - Self::PLACE_BYTES);
+        bytes.truncate(bytes.len() - Self::TRAILER_BYTES);
         #[allow(clippy::cast_possible_truncation)] // the two halves
-        let (offset, cuts) = ((place >> 64) as u64, place as u64);
+        let (offset, generation) = ((trailer >> 64) as u64, trailer as u64);
         let start = Boundary { number, offset };
-        Ok(Self { start, cuts, bytes })
+        Ok(Self {
+            start,
+            generation,
+            bytes,
+        })
     }
 
     /// Returns the start of the next block.
@@ -105,7 +109,7 @@ mod tests {
         };
         let expected = Block {
             start,
-            cuts: u64::MAX,
+            generation: u64::MAX,
             bytes: b"abc".to_vec(),
         };
         assert_eq!(block, expected);
@@ -113,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_block_is_refused() {
+    fn a_malformed_block_is_refused() {
         for length in [0, 15, 16] {
             let error = Block::from_document(document(vec![0; length])).unwrap_err();
             assert!(error.to_string().contains("block 3 of file 7"), "{error}");

@@ -20,7 +20,7 @@ use crate::{FileConfig, Truncate};
 const REMOVED_AT_ONCE: u32 = 16_384;
 
 /// The extent of a file as it is stored.
-pub(super) struct Stored {
+pub(super) struct StoredExtent {
     header: Header,
     pub extent: Extent,
 }
@@ -30,14 +30,14 @@ pub(super) struct Stored {
 pub(super) async fn extent_async<Config: FileConfig, D: AsyncConnection>(
     file: u32,
     database: &D,
-) -> Result<Option<Stored>, Error> {
+) -> Result<Option<StoredExtent>, Error> {
     let blocks = Config::blocks_name();
     let found = database.get_from_collection(id(file, 0), &blocks);
     let Some(document) = found.await? else {
         return Ok(None);
     };
     let extent = Extent::from_bytes(&document.contents);
-    Ok(Some(Stored {
+    Ok(Some(StoredExtent {
         extent: extent.ok_or_else(|| damaged(&document.header.id))?,
         header: document.header,
     }))
@@ -60,7 +60,7 @@ pub(super) fn append_in_transaction<Config: FileConfig>(
         transaction.push(Operation::insert(
             Config::blocks_name(),
             Some(id(file, number)),
-            Block::contents(bytes, offset, extent.cuts),
+            Block::contents(bytes, offset, extent.generation),
         ));
         extent.next = Boundary {
             number: next,
@@ -97,7 +97,7 @@ pub(super) async fn append_async<Config: FileConfig, D: AsyncConnection>(
 /// Applies a transaction together with the new extent. Returns false if another one has changed the file meanwhile.
 #[twin]
 async fn replace_async<Config: FileConfig, D: AsyncConnection>(
-    stored: Stored,
+    stored: StoredExtent,
     extent: Extent,
     mut transaction: Transaction,
     database: &D,
@@ -116,13 +116,13 @@ async fn replace_async<Config: FileConfig, D: AsyncConnection>(
     transaction.operations.rotate_right(1);
     match database.apply_transaction(transaction).await {
         Ok(_) => Ok(true),
-        Err(error) if is_about(&error, &id) => Ok(false),
+        Err(error) if is_conflict_on(&error, &id) => Ok(false),
         Err(error) => Err(error),
     }
 }
 
 /// Returns whether a document has changed or is gone.
-fn is_about(error: &Error, id: &DocumentId) -> bool {
+fn is_conflict_on(error: &Error, id: &DocumentId) -> bool {
     match error {
         Error::DocumentConflict(_, header) => header.id == *id,
         Error::DocumentNotFound(_, missing) => **missing == *id,
@@ -186,7 +186,7 @@ pub(super) async fn truncate_async<Config: FileConfig, D: AsyncConnection>(
 #[twin]
 async fn remove_async<Config: FileConfig, D: AsyncConnection>(
     file: u32,
-    stored: Stored,
+    stored: StoredExtent,
     cut: Boundary,
     from: Truncate,
     database: &D,
@@ -233,7 +233,7 @@ async fn find_async<Config: FileConfig, D: AsyncConnection>(
     let mut search = Search::new(extent, offset);
     while let Some(number) = search.guess(Config::BLOCK_SIZE as u64) {
         let block = block_async::<Config, D>(file, number, database).await?;
-        if search.look_at(&block) {
+        if search.narrow(&block) {
             return Ok(block);
         }
     }

@@ -98,7 +98,7 @@ impl Cursor {
     }
 
     /// Accepts the fetched blocks that were [wanted](Self::wanted).
-    pub fn take_in(
+    pub fn accept(
         &mut self,
         wanted: Range<u32>,
         documents: Vec<OwnedDocument>,
@@ -109,21 +109,21 @@ impl Cursor {
             let id = id(self.file, number);
             let document = documents.next().filter(|found| found.header.id == id);
             let block = Block::from_document(document.ok_or_else(changed)?)?;
-            if block.cuts > self.extent.cuts {
+            if block.generation > self.extent.generation {
                 return Err(changed());
             }
             longest = longest.max(block.bytes.len() as u64);
             match self.loaded.back() {
                 Some(last) if last.end() != block.start => return Err(damaged(&id)),
                 Some(_) => self.loaded.push_back(block),
-                None if self.search.look_at(&block) => self.loaded.push_back(block),
+                None if self.search.narrow(&block) => self.loaded.push_back(block),
                 None => {}
             }
         }
         self.expected_block = longest;
         if let Some(last) = self.loaded.back() {
             let end = last.end();
-            self.search = Search::behind(end, &self.extent, end.offset);
+            self.search = Search::after(end, &self.extent, end.offset);
         }
         Ok(())
     }
@@ -213,7 +213,7 @@ fn changed() -> Error {
 impl Clone for Cursor {
     fn clone(&self) -> Self {
         let search = match self.loaded.front() {
-            Some(block) => Search::behind(block.start, &self.extent, self.position),
+            Some(block) => Search::after(block.start, &self.extent, self.position),
             None => self.search,
         };
         Self {
@@ -233,12 +233,12 @@ mod tests {
     const FILE: u32 = 9;
 
     /// A file with blocks of some lengths, in which each byte says where it is. Some were there before them.
-    struct Stored {
+    struct StoredExtent {
         extent: Extent,
         documents: Vec<OwnedDocument>,
     }
 
-    impl Stored {
+    impl StoredExtent {
         fn new(lengths: &[usize]) -> Self {
             let mut extent = Extent::empty();
             (extent.next.number, extent.next.offset) = (4, 1_000);
@@ -279,7 +279,7 @@ mod tests {
                 });
                 let documents: Vec<_> = documents.cloned().collect();
                 count += documents.len();
-                cursor.take_in(wanted, documents)?;
+                cursor.accept(wanted, documents)?;
             }
             Ok(count)
         }
@@ -292,7 +292,7 @@ mod tests {
 
     #[test]
     fn every_byte_is_found_from_every_other() {
-        let stored = Stored::new(&[3, 1, 10, 10, 2, 7, 10, 1]);
+        let stored = StoredExtent::new(&[3, 1, 10, 10, 2, 7, 10, 1]);
         let length = stored.extent.len();
         let mut cursor = stored.cursor(10);
         cursor.set_buffer_size(20);
@@ -320,7 +320,7 @@ mod tests {
 
     #[test]
     fn blocks_are_taken_from_where_the_reader_is() {
-        let stored = Stored::new(&[4, 4, 2]);
+        let stored = StoredExtent::new(&[4, 4, 2]);
         let mut cursor = stored.cursor(4);
         cursor.seek(SeekFrom::Start(6)).unwrap();
         let mut blocks = Vec::new();
@@ -333,7 +333,7 @@ mod tests {
 
     #[test]
     fn seeking_ends_at_the_end_and_not_before_the_start() {
-        let mut cursor = Stored::new(&[4, 4]).cursor(4);
+        let mut cursor = StoredExtent::new(&[4, 4]).cursor(4);
         assert_eq!(cursor.seek(SeekFrom::Start(u64::MAX)).unwrap(), 8);
         assert_eq!(cursor.seek(SeekFrom::Current(i64::MAX)).unwrap(), 8);
         assert_eq!(cursor.seek(SeekFrom::End(-8)).unwrap(), 0);
@@ -346,7 +346,7 @@ mod tests {
 
     #[test]
     fn no_more_is_loaded_than_the_buffer_holds() {
-        let stored = Stored::new(&[100; 50]);
+        let stored = StoredExtent::new(&[100; 50]);
         for (buffer, expected) in [(0, 1), (99, 1), (100, 1), (350, 3), (5_000, 50)] {
             let mut cursor = stored.cursor(100);
             cursor.set_buffer_size(buffer);
@@ -357,7 +357,7 @@ mod tests {
     /// A log to which single lines were appended would take a request for every few lines.
     #[test]
     fn more_short_blocks_are_loaded_at_once() {
-        let stored = Stored::new(&[2; 500]);
+        let stored = StoredExtent::new(&[2; 500]);
         let mut cursor = stored.cursor(100);
         cursor.set_buffer_size(200);
         assert_eq!(stored.load(&mut cursor).unwrap(), 32);
@@ -369,7 +369,7 @@ mod tests {
 
     #[test]
     fn missing_and_replaced_blocks_are_errors() {
-        let mut stored = Stored::new(&[4, 4, 4]);
+        let mut stored = StoredExtent::new(&[4, 4, 4]);
         let replaced = Block::contents(b"new!", 1_004, 1);
         stored.documents[1].contents = replaced.into();
         let error = stored.load(&mut stored.cursor(4)).unwrap_err();
@@ -381,7 +381,7 @@ mod tests {
 
     #[test]
     fn blocks_that_do_not_join_are_damage() {
-        let mut stored = Stored::new(&[4, 4, 4]);
+        let mut stored = StoredExtent::new(&[4, 4, 4]);
         stored.documents[1].contents = Block::contents(b"five!", 1_003, 0).into();
         let error = stored.load(&mut stored.cursor(4)).unwrap_err();
         assert!(error.to_string().contains("damaged"), "{error}");

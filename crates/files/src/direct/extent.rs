@@ -24,7 +24,7 @@ pub(crate) struct Extent {
     /// The start of the next block to append.
     pub next: Boundary,
     /// The number of truncations at the end.
-    pub cuts: u64,
+    pub generation: u64,
     /// The time of the last append.
     pub appended_at: TimestampAsNanoseconds,
 }
@@ -42,7 +42,7 @@ impl Extent {
         Self {
             first: Self::BEGINNING,
             next: Self::BEGINNING,
-            cuts: 0,
+            generation: 0,
             appended_at: TimestampAsNanoseconds::from_representation(0),
         }
     }
@@ -75,7 +75,7 @@ impl Extent {
                 self.first
             },
             next,
-            cuts: self.cuts.saturating_add(1),
+            generation: self.generation.saturating_add(1),
             ..self
         }
     }
@@ -98,7 +98,7 @@ impl Extent {
             bytes.extend(boundary.number.to_be_bytes());
             bytes.extend(boundary.offset.to_be_bytes());
         }
-        bytes.extend(self.cuts.to_be_bytes());
+        bytes.extend(self.generation.to_be_bytes());
         bytes.extend(self.appended_at.representation().to_be_bytes());
         bytes
     }
@@ -114,7 +114,7 @@ impl Extent {
                 number: u32::from_be_bytes(take(&mut bytes)?),
                 offset: u64::from_be_bytes(take(&mut bytes)?),
             },
-            cuts: u64::from_be_bytes(take(&mut bytes)?),
+            generation: u64::from_be_bytes(take(&mut bytes)?),
             appended_at: TimestampAsNanoseconds::from_representation(i64::from_be_bytes(take(
                 &mut bytes,
             )?)),
@@ -146,7 +146,7 @@ mod tests {
         Extent {
             first: at(3, 200),
             next: at(6, 450),
-            cuts: 7,
+            generation: 7,
             appended_at: TimestampAsNanoseconds::now(),
         }
     }
@@ -161,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_extent_is_refused() {
+    fn a_malformed_extent_is_refused() {
         let bytes = extent().to_bytes();
         assert_eq!(Extent::from_bytes(&[]), None);
         assert_eq!(Extent::from_bytes(&bytes[1..]), None);
@@ -185,10 +185,13 @@ mod tests {
     #[test]
     fn blocks_go_at_either_end() {
         let end = extent().ending_at(at(5, 400));
-        assert_eq!((end.first, end.next, end.cuts), (at(3, 200), at(5, 400), 8));
+        assert_eq!(
+            (end.first, end.next, end.generation),
+            (at(3, 200), at(5, 400), 8)
+        );
         let start = extent().starting_at(at(4, 300));
         assert_eq!(
-            (start.first, start.next, start.cuts),
+            (start.first, start.next, start.generation),
             (at(4, 300), at(6, 450), 7)
         );
     }
@@ -201,7 +204,7 @@ mod tests {
             extent().starting_at(at(6, 450)),
         ] {
             assert_eq!((empty.first, empty.next), (at(1, 0), at(1, 0)));
-            assert_eq!(empty.cuts, 8);
+            assert_eq!(empty.generation, 8);
             assert_eq!(empty.last_appended_at(), None);
         }
     }

@@ -20,11 +20,11 @@ pub(crate) struct Search {
 impl Search {
     /// Returns the byte must be in the extent.
     pub const fn new(extent: &Extent, offset: u64) -> Self {
-        Self::behind(extent.first, extent, offset)
+        Self::after(extent.first, extent, offset)
     }
 
     /// Returns the search for a byte that is after a known boundary.
-    pub const fn behind(boundary: Boundary, extent: &Extent, offset: u64) -> Self {
+    pub const fn after(boundary: Boundary, extent: &Extent, offset: u64) -> Self {
         Self {
             offset,
             low: boundary,
@@ -62,7 +62,7 @@ impl Search {
     }
 
     /// Narrows the search by a probed block. Returns whether it contains the byte.
-    pub fn look_at(&mut self, block: &Block) -> bool {
+    pub fn narrow(&mut self, block: &Block) -> bool {
         let end = block.end();
         if self.offset < block.start.offset {
             self.high = block.start;
@@ -87,24 +87,24 @@ mod tests {
         for length in lengths {
             let block = Block {
                 start: extent.next,
-                cuts: 0,
+                generation: 0,
                 bytes: vec![0; *length],
             };
             extent.next = block.end();
             blocks.push(block);
         }
         let mut worst = 0;
-        for sought in &blocks {
-            for offset in [sought.start.offset, sought.end().offset - 1] {
+        for for_lookup in &blocks {
+            for offset in [for_lookup.start.offset, for_lookup.end().offset - 1] {
                 let mut search = Search::new(&extent, offset);
                 let found = loop {
                     let number = search.guess(block_size).unwrap();
                     let block = &blocks[number as usize - 1];
-                    if search.look_at(block) {
+                    if search.narrow(block) {
                         break block;
                     }
                 };
-                assert_eq!(found.start, sought.start);
+                assert_eq!(found.start, for_lookup.start);
                 worst = worst.max(search.misses + 1);
             }
         }
@@ -150,10 +150,10 @@ mod tests {
                     };
                     let block = Block {
                         start,
-                        cuts: 0,
+                        generation: 0,
                         bytes: Vec::new(),
                     };
-                    assert!(!search.look_at(&block));
+                    assert!(!search.narrow(&block));
                 }
             }
         }

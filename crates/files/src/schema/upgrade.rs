@@ -20,7 +20,7 @@ use crate::direct::extent::Extent;
 
 #[derive(Deserialize)]
 #[serde(bound = "")]
-struct FormerEntry<Config: FileConfig> {
+struct EntryV05<Config: FileConfig> {
     path: Option<String>,
     name: String,
     created_at: TimestampAsNanoseconds,
@@ -41,7 +41,7 @@ pub(crate) fn begin<Config: FileConfig>() -> Box<dyn Upgrade> {
 
 impl<Config: FileConfig> Files<Config> {
     fn entry(&mut self, id: DocumentId, contents: &[u8]) -> Result<Upgraded, Error> {
-        let FormerEntry::<Config> {
+        let EntryV05::<Config> {
             path,
             name,
             created_at,

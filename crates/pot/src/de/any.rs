@@ -13,7 +13,7 @@ use crate::reader::{Reader, Token};
 use crate::scalar::key_text;
 
 /// The value passed to a visitor.
-enum Shown<'de> {
+enum Visited<'de> {
     Token(Token<'de>),
     Text(String),
     BytesAsList(&'de [u8]),
@@ -24,9 +24,9 @@ pub(super) fn visit<'de, V: Visitor<'de>>(
     visitor: V,
 ) -> Result<V::Value, Error> {
     let token = match next(reader, type_name::<V>())? {
-        Shown::Token(token) => token,
-        Shown::Text(text) => return visitor.visit_string(text),
-        Shown::BytesAsList(bytes) => return visit_bytes_as_list(bytes, visitor),
+        Visited::Token(token) => token,
+        Visited::Text(text) => return visitor.visit_string(text),
+        Visited::BytesAsList(bytes) => return visit_bytes_as_list(bytes, visitor),
     };
     match token {
         Token::None(_) => visitor.visit_none(),
@@ -52,7 +52,7 @@ pub(super) fn visit<'de, V: Visitor<'de>>(
 }
 
 /// Reads the next token, and makes the [guesses](crate::guess) about it. `visitor` is the name of the visitor's type.
-fn next<'de>(reader: &mut Reader<'de>, visitor: &str) -> Result<Shown<'de>, Error> {
+fn next<'de>(reader: &mut Reader<'de>, visitor: &str) -> Result<Visited<'de>, Error> {
     let (is_key, entered) = (reader.is_at_key(), reader.entered_somes());
     let token = match reader.token()? {
         // A nested option would have called `deserialize_option`, so the type has no outer one.
@@ -67,7 +67,7 @@ fn next<'de>(reader: &mut Reader<'de>, visitor: &str) -> Result<Shown<'de>, Erro
             Token::Bytes(text.as_bytes())
         }
         Token::Bytes(bytes) if reader.is_marked && is_list(reader, bytes, visitor) => {
-            return Ok(Shown::BytesAsList(bytes));
+            return Ok(Visited::BytesAsList(bytes));
         }
         Token::Variant => {
             let (name_start, name) = (reader.rest, reader.name()?);
@@ -81,11 +81,11 @@ fn next<'de>(reader: &mut Reader<'de>, visitor: &str) -> Result<Shown<'de>, Erro
         token @ (Token::Bool(_) | Token::Signed(_) | Token::Unsigned(_) | Token::Float(_))
             if is_key && reader.guesses.ask(Guess::KeyIsText) =>
         {
-            return Ok(key_text(token).map_or(Shown::Token(token), Shown::Text));
+            return Ok(key_text(token).map_or(Visited::Token(token), Visited::Text));
         }
         token => token,
     };
-    Ok(Shown::Token(token))
+    Ok(Visited::Token(token))
 }
 
 /// Returns whether 16 bytes have the version and the variant of RFC 9562, or a zero, which text seldom has.

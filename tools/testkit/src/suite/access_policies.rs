@@ -19,13 +19,13 @@ behaviours! { $ access_policies:
     each_mapping_matches_its_document_while_others_write,
 }
 
-type Found = MappedDocuments<CollectionDocument<Note>, ByRating>;
+type MappedNotes = MappedDocuments<CollectionDocument<Note>, ByRating>;
 
 fn keys(mappings: &ViewMappings<ByRating>) -> Vec<i32> {
     mappings.iter().map(|mapping| mapping.key).collect()
 }
 
-fn ratings(found: &Found) -> Vec<i32> {
+fn ratings(found: &MappedNotes) -> Vec<i32> {
     keys(&found.mappings)
 }
 
@@ -118,7 +118,7 @@ mod behaviours_async {
     }
 
     /// Queries the view, and compares each mapping with its document.
-    async fn found_async<D: AsyncConnection>(db: &D, policy: AccessPolicy) -> Found {
+    async fn found_async<D: AsyncConnection>(db: &D, policy: AccessPolicy) -> MappedNotes {
         let query = db.view::<ByRating>().with_access_policy(policy);
         let found = query.query_with_collection_docs().await.unwrap();
         for mapping in &found.mappings {

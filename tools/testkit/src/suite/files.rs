@@ -25,7 +25,7 @@ behaviours! { $ files:
     whole_blocks_are_removed_at_either_end,
     a_file_moves_and_keeps_its_id_and_contents,
     metadata_and_appends_do_not_disturb_each_other,
-    what_changed_the_path_first_wins,
+    the_first_change_of_a_path_wins,
     a_deleted_file_is_gone_with_its_contents,
     one_of_many_creates_a_file,
     folders_are_what_paths_begin_with,
@@ -284,7 +284,7 @@ mod behaviours_async {
         assert!(found == file && other != file);
     }
 
-    pub async fn what_changed_the_path_first_wins<W: AsyncWorld>(world: &W) {
+    pub async fn the_first_change_of_a_path_wins<W: AsyncWorld>(world: &W) {
         let db = album(world).await;
         let mut first = Photos::build("f").create_async(&db).await.unwrap();
         let mut second = first.clone();

@@ -20,7 +20,7 @@ behaviours! { $ key_value:
     the_value_before_is_returned,
     numbers_take_the_type_of_the_amount,
     numbers_saturate_or_wrap,
-    what_cannot_be_counted_is_left_as_it_is,
+    incrementing_a_non_number_changes_nothing,
     counts_of_many_tasks_add_up,
     a_key_is_absent_from_its_expiration_on,
     setting_a_key_again_decides_on_its_expiration,
@@ -229,7 +229,7 @@ mod behaviours_async {
         }
     }
 
-    pub async fn what_cannot_be_counted_is_left_as_it_is<W: AsyncWorld>(world: &W) {
+    pub async fn incrementing_a_non_number_changes_nothing<W: AsyncWorld>(world: &W) {
         let db = basic_async(world).await;
         run(&db, "bytes", Command::Set(set(bytes(b"7")))).await;
         let counted = operation("bytes", increment(1_u64, true));

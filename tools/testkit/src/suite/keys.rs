@@ -15,7 +15,7 @@ use bonsaidb_core::schema::view::map::ViewMappings;
 use bonsaidb_macros::twin;
 
 use super::World;
-use super::schema::{ByKey, Color, Keyed, Place, SampleKey, Shape, Version};
+use super::schema::{ByKey, Color, CompositeKey, Keyed, SampleKey, Shape, Version};
 
 behaviours! { $ keys:
     integers,
@@ -71,7 +71,7 @@ pub fn every_type_is_sorted<W: World>(world: &W) {
     behaviours::is_sorted::<(String, String), _>(&db);
     behaviours::is_sorted::<(Option<u16>, Vec<u8>, bool), _>(&db);
     behaviours::is_sorted::<((i8, String), Option<String>), _>(&db);
-    behaviours::is_sorted::<Place, _>(&db);
+    behaviours::is_sorted::<CompositeKey, _>(&db);
     behaviours::is_sorted::<Version, _>(&db);
     behaviours::is_sorted::<Color, _>(&db);
     behaviours::is_sorted::<Shape, _>(&db);

@@ -15,7 +15,7 @@ behaviours! { $ logins:
     a_password_can_be_changed,
     a_token_proves_its_identity,
     a_challenge_can_be_answered_once,
-    what_is_wrong_with_credentials_is_not_told,
+    a_failed_login_does_not_reveal_its_reason,
     sessions_have_ids_of_their_own,
 }
 
@@ -192,7 +192,7 @@ mod behaviours_async {
         );
     }
 
-    pub async fn what_is_wrong_with_credentials_is_not_told<W: AsyncWorld>(world: &W) {
+    pub async fn a_failed_login_does_not_reveal_its_reason<W: AsyncWorld>(world: &W) {
         let storage = world.open(Schemas::Current).await;
         ada_async(&storage).await;
         storage.create_user("without-password").await.unwrap();

@@ -145,7 +145,7 @@ macro_rules! sample {
             failing_views: a_panicking_map_fails_its_calls_only;
             eager_views: every_write_shows_without_updating;
             unique_views: a_violation_names_both_headers;
-            streaming: what_is_written_meanwhile_does_not_show a_stream_belongs_to_nobody_else;
+            streaming: a_stream_does_not_see_later_writes a_stream_belongs_to_nobody_else;
             executed: changes_are_recorded_in_order;
             following: changes_come_once_and_in_order;
             key_value: keys_are_as_long_as_half_a_mebibyte documents_and_keys_change_together_or_not_at_all;

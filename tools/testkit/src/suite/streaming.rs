@@ -19,12 +19,12 @@ behaviours! { $ streaming:
     a_stream_of_a_list_yields_what_its_query_returns,
     a_stream_of_a_view_yields_what_its_query_returns,
     mappings_come_with_their_documents,
-    what_is_written_meanwhile_does_not_show,
+    a_stream_does_not_see_later_writes,
     a_list_goes_on_behind_a_token,
     a_view_goes_on_behind_a_token_in_the_middle_of_a_key,
     a_unique_view_goes_on_behind_a_token,
     a_token_selects_nothing_that_its_query_does_not,
-    what_is_no_token_is_an_error,
+    a_malformed_token_is_an_error,
     filters_look_at_contents,
     an_unreadable_document_is_one_error,
     a_stream_belongs_to_nobody_else,
@@ -147,7 +147,7 @@ mod behaviours_async {
         );
     }
 
-    pub async fn what_is_written_meanwhile_does_not_show<W: AsyncWorld>(world: &W) {
+    pub async fn a_stream_does_not_see_later_writes<W: AsyncWorld>(world: &W) {
         let db = many_notes_async(world).await;
         let mut notes = Note::all_async(&db).stream().await.unwrap();
         let mut mappings = db.view::<ByTag>().stream().await.unwrap();
@@ -278,7 +278,7 @@ mod behaviours_async {
         assert_eq!(third.len(), 100);
     }
 
-    pub async fn what_is_no_token_is_an_error<W: AsyncWorld>(world: &W) {
+    pub async fn a_malformed_token_is_an_error<W: AsyncWorld>(world: &W) {
         let db = many_notes_async(world).await;
         let mut notes = Note::all_async(&db).stream().await.unwrap();
         take_async(&mut notes, 1).await;

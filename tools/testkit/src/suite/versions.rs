@@ -10,7 +10,7 @@ use super::schema::{Memo, MemosByTitle};
 
 behaviours! { $ versions:
     earlier_documents_are_read_as_the_present_type,
-    what_is_written_is_of_the_present_version,
+    writes_use_the_current_version,
     views_map_what_was_converted,
     a_migration_converts_each_document_once,
     a_migration_may_end_after_any_step,
@@ -58,7 +58,7 @@ mod behaviours_async {
         assert_eq!(stored_async(&db).await, [1, 2, 3]);
     }
 
-    pub async fn what_is_written_is_of_the_present_version<W: AsyncWorld>(world: &W) {
+    pub async fn writes_use_the_current_version<W: AsyncWorld>(world: &W) {
         let db = memos_async(world).await;
         let mut first = Memo::get_async(&1, &db).await.unwrap().unwrap();
         first.contents.reads = 7;

@@ -12,7 +12,7 @@ use bonsaidb_core::connection::AsyncConnection;
 use tokio::io::AsyncWrite;
 use tokio::runtime::Handle;
 
-use super::Gathered;
+use super::WriteBuffer;
 use crate::FileConfig;
 use crate::direct::{Async, File, changes};
 
@@ -29,7 +29,7 @@ where
     D: AsyncConnection + Clone + 'static,
 {
     file: &'a mut File<Async<D>, Config>,
-    gathered: Gathered,
+    buffer: WriteBuffer,
     /// It is never locked: the lock makes it `Sync`.
     appending: Mutex<Option<Appending>>,
 }
@@ -42,7 +42,7 @@ where
     pub(crate) fn new(file: &'a mut File<Async<D>, Config>) -> Self {
         Self {
             file,
-            gathered: Gathered::new::<Config>(),
+            buffer: WriteBuffer::new::<Config>(),
             appending: Mutex::new(None),
         }
     }
@@ -54,7 +54,7 @@ where
     /// Those of the flush, which leave the size unchanged.
     pub async fn set_buffer_size(&mut self, size_in_bytes: usize) -> io::Result<()> {
         poll_fn(|context| self.poll_append(context)).await?;
-        self.gathered = Gathered {
+        self.buffer = WriteBuffer {
             bytes: Vec::new(),
             size: size_in_bytes.max(1),
         };
@@ -70,8 +70,8 @@ where
 
     /// Appends the buffer. No write is accepted until that completes.
     fn poll_append(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        if self.appending().is_none() && !self.gathered.bytes.is_empty() {
-            let bytes = std::mem::take(&mut self.gathered.bytes);
+        if self.appending().is_none() && !self.buffer.bytes.is_empty() {
+            let bytes = std::mem::take(&mut self.buffer.bytes);
             *self.appending() = Some(append::<Config, D>(self.file, bytes));
         }
         let Some(appending) = self.appending() else {
@@ -82,7 +82,7 @@ where
         if appended.is_ok() {
             bytes.clear();
         }
-        self.gathered.bytes = bytes;
+        self.buffer.bytes = bytes;
         Poll::Ready(appended.map_err(io::Error::other))
     }
 }
@@ -110,10 +110,10 @@ where
         data: &[u8],
     ) -> Poll<io::Result<usize>> {
         let writer = self.get_mut();
-        if writer.gathered.is_full() || writer.appending().is_some() {
+        if writer.buffer.is_full() || writer.appending().is_some() {
             ready!(writer.poll_append(context))?;
         }
-        Poll::Ready(Ok(writer.gathered.take_in(data)))
+        Poll::Ready(Ok(writer.buffer.fill(data)))
     }
 
     fn poll_flush(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
@@ -131,7 +131,7 @@ where
     D: AsyncConnection + Clone + 'static,
 {
     fn drop(&mut self) {
-        let bytes = std::mem::take(&mut self.gathered.bytes);
+        let bytes = std::mem::take(&mut self.buffer.bytes);
         let begun = self.appending().take();
         let begun = begun.or_else(|| {
             let has_rest = !bytes.is_empty();
@@ -151,7 +151,7 @@ where
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("AsyncBufferedAppend")
             .field("file", &self.file)
-            .field("gathered", &self.gathered.bytes.len())
+            .field("buffered", &self.buffer.bytes.len())
             .finish_non_exhaustive()
     }
 }

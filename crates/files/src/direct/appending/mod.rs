@@ -24,12 +24,12 @@ fn default_buffer_size<Config: FileConfig>() -> usize {
 
 /// Written bytes that are not appended yet.
 #[derive(Debug)]
-struct Gathered {
+struct WriteBuffer {
     bytes: Vec<u8>,
     size: usize,
 }
 
-impl Gathered {
+impl WriteBuffer {
     fn new<Config: FileConfig>() -> Self {
         Self {
             bytes: Vec::new(),
@@ -42,7 +42,7 @@ impl Gathered {
     }
 
     /// Takes as much as fits, and returns how much that is.
-    fn take_in(&mut self, data: &[u8]) -> usize {
+    fn fill(&mut self, data: &[u8]) -> usize {
         let room = self.size.saturating_sub(self.bytes.len());
         let count = room.min(data.len());
         if self.bytes.capacity() == 0 && count > 0 {
@@ -80,14 +80,14 @@ impl Gathered {
 /// ```
 pub struct BufferedAppend<'a, Config: FileConfig, D: Connection + Clone> {
     file: &'a mut File<Blocking<D>, Config>,
-    gathered: Gathered,
+    buffer: WriteBuffer,
 }
 
 impl<'a, Config: FileConfig, D: Connection + Clone> BufferedAppend<'a, Config, D> {
     pub(super) fn new(file: &'a mut File<Blocking<D>, Config>) -> Self {
         Self {
             file,
-            gathered: Gathered::new::<Config>(),
+            buffer: WriteBuffer::new::<Config>(),
         }
     }
 
@@ -98,7 +98,7 @@ impl<'a, Config: FileConfig, D: Connection + Clone> BufferedAppend<'a, Config, D
     /// Those of the flush, which leave the size unchanged.
     pub fn set_buffer_size(&mut self, size_in_bytes: usize) -> io::Result<()> {
         self.flush()?;
-        self.gathered = Gathered {
+        self.buffer = WriteBuffer {
             bytes: Vec::new(),
             size: size_in_bytes.max(1),
         };
@@ -108,16 +108,16 @@ impl<'a, Config: FileConfig, D: Connection + Clone> BufferedAppend<'a, Config, D
 
 impl<Config: FileConfig, D: Connection + Clone> Write for BufferedAppend<'_, Config, D> {
     fn write(&mut self, data: &[u8]) -> io::Result<usize> {
-        if self.gathered.is_full() {
+        if self.buffer.is_full() {
             self.flush()?;
         }
-        Ok(self.gathered.take_in(data))
+        Ok(self.buffer.fill(data))
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        let appended = self.file.append(&self.gathered.bytes);
+        let appended = self.file.append(&self.buffer.bytes);
         appended.map_err(io::Error::other)?;
-        self.gathered.bytes.clear();
+        self.buffer.bytes.clear();
         Ok(())
     }
 }
@@ -133,7 +133,7 @@ impl<Config: FileConfig, D: Connection + Clone> Debug for BufferedAppend<'_, Con
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("BufferedAppend")
             .field("file", &self.file)
-            .field("gathered", &self.gathered.bytes.len())
+            .field("buffered", &self.buffer.bytes.len())
             .finish_non_exhaustive()
     }
 }

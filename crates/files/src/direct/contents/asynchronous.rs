@@ -54,7 +54,7 @@ where
             });
             let (wanted, fetched) = ready!(fetching.as_mut().poll(context));
             self.fetching.stop();
-            let taken = fetched.and_then(|fetched| self.cursor.take_in(wanted, fetched));
+            let taken = fetched.and_then(|fetched| self.cursor.accept(wanted, fetched));
             taken.map_err(io::Error::other)?;
         }
         Poll::Ready(Ok(self.cursor.remaining() > 0))

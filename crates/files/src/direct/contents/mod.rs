@@ -157,7 +157,7 @@ impl<D: AsyncConnection + Clone, Config: FileConfig> Contents<AsyncMode<D>, Conf
             let name = Config::blocks_name();
             let fetched = self.database.0.get_multiple_from_collection(&ids, &name);
             let fetched = fetched.await.map_err(io::Error::other)?;
-            let taken = self.cursor.take_in(wanted, fetched);
+            let taken = self.cursor.accept(wanted, fetched);
             taken.map_err(io::Error::other)?;
         }
         Ok(self.cursor.remaining() > 0)

@@ -87,7 +87,7 @@ impl<K: SampleKey> MapReduce for ByKey<K> {
 
 /// A key of several fields.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Key)]
-pub struct Place {
+pub struct CompositeKey {
     /// The first field decides.
     pub country: String,
     /// The second breaks ties.
@@ -258,9 +258,9 @@ sample_keys! {
         ((0, String::from("\0")), None),
         ((1, String::new()), None),
     ];
-    "struct": Place = texts().into_iter().flat_map(|country| {
+    "struct": CompositeKey = texts().into_iter().flat_map(|country| {
         [(-1, None), (-1, Some("")), (-1, Some("\0")), (0, None), (1, Some("x"))]
-            .map(|(altitude, district)| Place {
+            .map(|(altitude, district)| CompositeKey {
                 country: country.clone(),
                 altitude,
                 district: district.map(str::to_owned),

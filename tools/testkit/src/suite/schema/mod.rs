@@ -18,7 +18,7 @@ pub use album::{Album, Caption, Photos};
 pub use evolving::{
     BySize, ByTitle, Entry, Evolved, EvolvedEntry, Evolving, Titles, UniqueTitles, later,
 };
-pub use keyed::{ByKey, Color, Keyed, Keys, Place, SampleKey, Shape, Version};
+pub use keyed::{ByKey, Color, CompositeKey, Keyed, Keys, SampleKey, Shape, Version};
 pub use lines::{ByWord, Line};
 pub use memos::{ByTitle as MemosByTitle, Memo};
 pub use notes::{ByRating, ByTag, Note, TagPositions, TagsEagerly, TextsByRating};

@@ -19,7 +19,7 @@ pub(crate) struct Credentials {
 
 impl Credentials {
     /// Makes a client use only these credentials. A session token in the environment belongs to others.
-    fn give_to(&self, client: AmazonS3Builder) -> AmazonS3Builder {
+    fn apply_to(&self, client: AmazonS3Builder) -> AmazonS3Builder {
         client.with_credentials(Arc::new(StaticCredentialProvider::new(AwsCredential {
             key_id: self.access_key_id.clone(),
             secret_key: self.secret_access_key.clone(),
@@ -56,7 +56,7 @@ pub(crate) fn connect(
         client = client.with_region(region.as_ref());
     }
     if let Some(credentials) = credentials {
-        client = credentials.give_to(client);
+        client = credentials.apply_to(client);
     }
     Bucket::connect(client)
 }
@@ -98,7 +98,7 @@ macro_rules! settings {
             access_key_id: impl Into<String>,
             secret_access_key: impl Into<String>,
         ) -> Self {
-            self.credentials = Some(crate::place::Credentials {
+            self.credentials = Some(crate::settings::Credentials {
                 access_key_id: access_key_id.into(),
                 secret_access_key: secret_access_key.into(),
             });
@@ -106,7 +106,7 @@ macro_rules! settings {
         }
 
         fn connect(&self) -> Result<crate::bucket::Bucket, crate::Error> {
-            crate::place::connect(
+            crate::settings::connect(
                 &self.bucket,
                 self.credentials.as_ref(),
                 self.endpoint.as_deref(),
@@ -133,7 +133,7 @@ mod tests {
             access_key_id: "given".to_owned(),
             secret_access_key: "given secret".to_owned(),
         };
-        let client = given.give_to(of_environment).build().unwrap();
+        let client = given.apply_to(of_environment).build().unwrap();
         let credentials = Arc::clone(client.credentials());
         let thread = RequestThread::start().unwrap();
         let sent = thread.wait(async move { credentials.get_credential().await });
