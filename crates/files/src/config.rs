@@ -1,23 +1,23 @@
 //! The `FileConfig` trait, which configures a set of files and creates, finds and lists them.
 
-use std::fmt::Debug;
+use std::fmt::{self, Debug};
+use std::marker::PhantomData;
 
 use bonsaidb_core as core;
 use bonsaidb_core::async_trait::async_trait;
 use bonsaidb_core::connection::{AsyncConnection, Connection};
-use bonsaidb_core::document::CollectionDocument;
 use bonsaidb_core::schema::{
-    CollectionName, Qualified, Schematic, SerializedCollection, SerializedView,
+    CollectionName, Qualified, Schema, SchemaName, Schematic, SerializedCollection, SerializedView,
 };
 use bonsaidb_macros::twin;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::direct::{AsyncHandle, AsyncMode, File, FileBuilder, Handle, Mode};
-use crate::path::{FilePath, below, folder};
+use crate::path::{FilePath, below};
 use crate::schema::upgrade;
 use crate::schema::{Blocks, ByFile, ByPath, Entry};
-use crate::{Error, Statistics};
+use crate::{BonsaiFiles, Error, Statistics};
 
 /// The number of files per statistics request.
 const FILES_AT_ONCE: usize = 1_024;
@@ -81,7 +81,7 @@ pub trait FileConfig: Sized + Send + Sync + Unpin + 'static {
     /// Returns the name of the collection with contents.
     fn blocks_name() -> CollectionName;
 
-    /// Defines both collections, for schemas that are written by hand. Others include a [`FilesSchema`](crate::FilesSchema).
+    /// Defines both collections, for schemas that are written by hand. Others include a [`FilesSchema`].
     ///
     /// # Errors
     ///
@@ -207,10 +207,7 @@ pub trait FileConfig: Sized + Send + Sync + Unpin + 'static {
         path: &str,
         database: &D,
     ) -> Result<Vec<File<AsyncMode<D>, Self>>, core::Error> {
-        let folder = folder(path);
-        let view = ByPath::<Self>::entries_async(database).with_first_field(&folder);
-        let documents = view.documents().await?;
-        Ok(handles_async(documents, database))
+        AsyncHandle::list(path, database).await
     }
 
     /// Returns the files whose containing path begins with `path`, by containing path and name. This is a comparison of texts: `/so` has the files in
@@ -225,7 +222,8 @@ pub trait FileConfig: Sized + Send + Sync + Unpin + 'static {
     ) -> Result<Vec<File<AsyncMode<D>, Self>>, core::Error> {
         let view = ByPath::<Self>::entries_async(database).with_key_range(below(path));
         let documents = view.documents().await?;
-        Ok(handles_async(documents, database))
+        let handle = |document| AsyncHandle::new(document, database);
+        Ok(documents.into_iter().map(handle).collect())
     }
 
     /// Returns how many files there are, and how much is in them. O(log n) in the number of files.
@@ -260,21 +258,6 @@ pub trait FileConfig: Sized + Send + Sync + Unpin + 'static {
     }
 }
 
-#[twin]
-fn handles_async<D: AsyncConnection + Clone, Config: FileConfig>(
-    documents: Vec<CollectionDocument<Entry<Config>>>,
-    database: &D,
-) -> Vec<File<AsyncMode<D>, Config>> {
-    let documents = documents.into_iter();
-    documents
-        .map(|document| AsyncHandle::new(document, database))
-        .collect()
-}
-
-/// Files without metadata, in blocks of 64 KiB.
-#[derive(Debug)]
-pub struct BonsaiFiles;
-
 impl FileConfig for BonsaiFiles {
     type Metadata = Option<()>;
 
@@ -286,5 +269,62 @@ impl FileConfig for BonsaiFiles {
 
     fn blocks_name() -> CollectionName {
         CollectionName::new("bonsaidb", "blocks")
+    }
+}
+
+impl<Config: FileConfig> crate::layout::FileLayout for Config {
+    type Metadata = <Config as FileConfig>::Metadata;
+    const BLOCK_SIZE: usize = <Config as FileConfig>::BLOCK_SIZE;
+
+    fn files_name() -> CollectionName {
+        <Config as FileConfig>::files_name()
+    }
+
+    fn blocks_name() -> CollectionName {
+        <Config as FileConfig>::blocks_name()
+    }
+}
+
+/// The collections of a [`FileConfig`] as a schema: of a database that has nothing but files, or to be included in another
+/// one.
+///
+/// ```
+/// use bonsaidb_core::schema::{Collection, Schema};
+/// use bonsaidb_files::{BonsaiFiles, FilesSchema};
+/// use serde::{Deserialize, Serialize};
+///
+/// #[derive(Serialize, Deserialize, Collection)]
+/// #[collection(name = "notes")]
+/// struct Note {
+///     text: String,
+/// }
+///
+/// #[derive(Schema)]
+/// #[schema(name = "diary", collections = [Note], include = [FilesSchema<BonsaiFiles>])]
+/// struct Diary;
+/// # Diary::schematic()?;
+/// # Ok::<(), bonsaidb_core::Error>(())
+/// ```
+pub struct FilesSchema<Config: FileConfig = BonsaiFiles>(PhantomData<Config>);
+
+impl<Config: FileConfig> Schema for FilesSchema<Config> {
+    fn schema_name() -> SchemaName {
+        SchemaName::from(Config::files_name())
+    }
+
+    fn define_collections(schema: &mut Schematic) -> Result<(), core::Error> {
+        Config::register_collections(schema)
+    }
+}
+
+impl<Config: FileConfig> Default for FilesSchema<Config> {
+    fn default() -> Self {
+        Self(PhantomData)
+    }
+}
+
+impl<Config: FileConfig> Debug for FilesSchema<Config> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "FilesSchema({})", Config::files_name())
     }
 }

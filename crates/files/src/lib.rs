@@ -47,9 +47,12 @@
 // The derive names this crate by its own name, also inside of it.
 extern crate self as bonsaidb_files;
 
+mod block;
 mod config;
 pub mod direct;
 mod error;
+mod extent;
+mod layout;
 mod path;
 mod schema;
 mod statistics;
@@ -57,8 +60,8 @@ mod truncate;
 
 pub use bonsaidb_macros::FileConfig;
 
-pub use self::config::{BonsaiFiles, FileConfig};
+pub use self::config::{FileConfig, FilesSchema};
 pub use self::error::Error;
-pub use self::schema::FilesSchema;
+pub use self::layout::BonsaiFiles;
 pub use self::statistics::Statistics;
 pub use self::truncate::Truncate;

@@ -8,21 +8,23 @@ use bonsaidb_core::document::{CollectionDocument, DocumentId, Header};
 use bonsaidb_core::transaction::{Operation, OperationResult, Transaction};
 use bonsaidb_macros::twin;
 
-use super::extent::Extent;
-use super::{AsyncHandle, AsyncMode, File, Handle, Mode, block, changes};
+use super::{AsyncHandle, AsyncMode, File, Handle, Mode, changes};
+use crate::Error;
+use crate::block;
+use crate::extent::Extent;
+use crate::layout::FileLayout;
 use crate::path::{FilePath, folder};
 use crate::schema::Entry;
-use crate::{Error, FileConfig};
 
 /// A builder for a new file, from [`FileConfig::build`](crate::FileConfig::build).
 #[must_use]
-pub struct FileBuilder<'a, Config: FileConfig> {
+pub struct FileBuilder<'a, Config: FileLayout> {
     path: FilePath,
     contents: &'a [u8],
     metadata: Config::Metadata,
 }
 
-impl<'a, Config: FileConfig> FileBuilder<'a, Config> {
+impl<'a, Config: FileLayout> FileBuilder<'a, Config> {
     pub(crate) fn new(name_or_path: &str, metadata: Config::Metadata) -> Self {
         Self {
             path: FilePath::new(name_or_path),
@@ -51,7 +53,7 @@ impl<'a, Config: FileConfig> FileBuilder<'a, Config> {
 }
 
 #[twin(methods)]
-impl<Config: FileConfig> FileBuilder<'_, Config> {
+impl<Config: FileLayout> FileBuilder<'_, Config> {
     /// Creates the file with its contents, in one transaction.
     ///
     /// # Errors
@@ -95,7 +97,7 @@ fn random_id() -> Result<u32, core::Error> {
     }
 }
 
-fn creation<Config: FileConfig>(
+fn creation<Config: FileLayout>(
     id: u32,
     entry: &Entry<Config>,
     contents: &[u8],
@@ -124,7 +126,7 @@ fn created(results: Vec<OperationResult>) -> Result<Header, core::Error> {
     }
 }
 
-impl<Config: FileConfig> Clone for FileBuilder<'_, Config> {
+impl<Config: FileLayout> Clone for FileBuilder<'_, Config> {
     fn clone(&self) -> Self {
         Self {
             path: self.path.clone(),
@@ -134,7 +136,7 @@ impl<Config: FileConfig> Clone for FileBuilder<'_, Config> {
     }
 }
 
-impl<Config: FileConfig> Debug for FileBuilder<'_, Config> {
+impl<Config: FileLayout> Debug for FileBuilder<'_, Config> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("FileBuilder")
             .field("path", &self.path)

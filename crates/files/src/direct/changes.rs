@@ -11,10 +11,11 @@ use bonsaidb_core::key::time::TimestampAsNanoseconds;
 use bonsaidb_core::transaction::{Operation, Transaction};
 use bonsaidb_macros::twin;
 
-use super::block::{Block, Boundary, damaged, id};
-use super::extent::Extent;
 use super::search::Search;
-use crate::{FileConfig, Truncate};
+use crate::Truncate;
+use crate::block::{Block, Boundary, damaged, id};
+use crate::extent::Extent;
+use crate::layout::FileLayout;
 
 /// The maximum number of blocks removed per transaction: 1 GiB at the default block size.
 const REMOVED_AT_ONCE: u32 = 16_384;
@@ -27,7 +28,7 @@ pub(super) struct StoredExtent {
 
 /// Returns the extent of a file, if the file is there.
 #[twin]
-pub(super) async fn extent_async<Config: FileConfig, D: AsyncConnection>(
+pub(super) async fn extent_async<Config: FileLayout, D: AsyncConnection>(
     file: u32,
     database: &D,
 ) -> Result<Option<StoredExtent>, Error> {
@@ -44,7 +45,7 @@ pub(super) async fn extent_async<Config: FileConfig, D: AsyncConnection>(
 }
 
 /// Adds the blocks of `bytes` to a transaction, and returns the extent with them.
-pub(super) fn append_in_transaction<Config: FileConfig>(
+pub(super) fn append_in_transaction<Config: FileLayout>(
     file: u32,
     mut extent: Extent,
     bytes: &[u8],
@@ -75,7 +76,7 @@ pub(super) fn append_in_transaction<Config: FileConfig>(
 
 /// Appends `bytes` in one transaction.
 #[twin]
-pub(super) async fn append_async<Config: FileConfig, D: AsyncConnection>(
+pub(super) async fn append_async<Config: FileLayout, D: AsyncConnection>(
     file: u32,
     bytes: &[u8],
     database: &D,
@@ -96,7 +97,7 @@ pub(super) async fn append_async<Config: FileConfig, D: AsyncConnection>(
 
 /// Applies a transaction together with the new extent. Returns false if another one has changed the file meanwhile.
 #[twin]
-async fn replace_async<Config: FileConfig, D: AsyncConnection>(
+async fn replace_async<Config: FileLayout, D: AsyncConnection>(
     stored: StoredExtent,
     extent: Extent,
     mut transaction: Transaction,
@@ -130,13 +131,13 @@ fn is_conflict_on(error: &Error, id: &DocumentId) -> bool {
     }
 }
 
-pub(super) fn not_found<Config: FileConfig>(file: u32) -> Error {
+pub(super) fn not_found<Config: FileLayout>(file: u32) -> Error {
     Error::DocumentNotFound(Config::files_name(), Box::new(DocumentId::from_u32(file)))
 }
 
 /// Removes whole blocks at one end, as long as `new_length` bytes are left.
 #[twin]
-pub(super) async fn truncate_async<Config: FileConfig, D: AsyncConnection>(
+pub(super) async fn truncate_async<Config: FileLayout, D: AsyncConnection>(
     file: u32,
     new_length: u64,
     from: Truncate,
@@ -184,7 +185,7 @@ pub(super) async fn truncate_async<Config: FileConfig, D: AsyncConnection>(
 
 /// Removes the blocks on one side of `cut`, unless the file was changed meanwhile.
 #[twin]
-async fn remove_async<Config: FileConfig, D: AsyncConnection>(
+async fn remove_async<Config: FileLayout, D: AsyncConnection>(
     file: u32,
     stored: StoredExtent,
     cut: Boundary,
@@ -204,7 +205,7 @@ async fn remove_async<Config: FileConfig, D: AsyncConnection>(
 
 /// Adds the deletion of blocks to a transaction. Blocks that are missing are gone already.
 #[twin]
-async fn delete_blocks_async<Config: FileConfig, D: AsyncConnection>(
+async fn delete_blocks_async<Config: FileLayout, D: AsyncConnection>(
     file: u32,
     numbers: Range<u32>,
     transaction: &mut Transaction,
@@ -224,7 +225,7 @@ async fn delete_blocks_async<Config: FileConfig, D: AsyncConnection>(
 
 /// Returns the block with a byte.
 #[twin]
-async fn find_async<Config: FileConfig, D: AsyncConnection>(
+async fn find_async<Config: FileLayout, D: AsyncConnection>(
     file: u32,
     extent: &Extent,
     offset: u64,
@@ -241,7 +242,7 @@ async fn find_async<Config: FileConfig, D: AsyncConnection>(
 }
 
 #[twin]
-async fn block_async<Config: FileConfig, D: AsyncConnection>(
+async fn block_async<Config: FileLayout, D: AsyncConnection>(
     file: u32,
     number: u32,
     database: &D,
@@ -257,7 +258,7 @@ async fn block_async<Config: FileConfig, D: AsyncConnection>(
 ///
 /// A very long file gets shorter first, in several transactions.
 #[twin]
-pub(super) async fn delete_async<Config: FileConfig, D: AsyncConnection>(
+pub(super) async fn delete_async<Config: FileLayout, D: AsyncConnection>(
     file: u32,
     database: &D,
 ) -> Result<(), Error> {

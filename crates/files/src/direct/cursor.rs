@@ -11,9 +11,9 @@ use std::ops::Range;
 use bonsaidb_core::Error;
 use bonsaidb_core::document::OwnedDocument;
 
-use super::block::{Block, damaged, id};
-use super::extent::Extent;
 use super::search::Search;
+use crate::block::{Block, damaged, id};
+use crate::extent::Extent;
 
 /// A position in a file as of one extent.
 #[derive(Debug)]

@@ -6,19 +6,22 @@ use bonsaidb_core as core;
 use bonsaidb_core::connection::{AsyncConnection, Connection};
 use bonsaidb_core::document::CollectionDocument;
 use bonsaidb_core::key::time::TimestampAsNanoseconds;
+use bonsaidb_core::schema::SerializedView;
 use bonsaidb_macros::twin;
 
 #[cfg(feature = "async")]
 use super::AsyncBufferedAppend;
 use super::{Async, AsyncMode, Blocking, BufferedAppend, Contents, Mode, changes};
-use crate::path::{FilePath, check_name};
-use crate::schema::Entry;
-use crate::{BonsaiFiles, Error, FileConfig, Truncate};
+use crate::layout::FileLayout;
+use crate::path::{FilePath, check_name, folder};
+use crate::schema::{ByPath, Entry};
+use crate::{BonsaiFiles, Error, Truncate};
 
 /// A file in a database.
 ///
 /// It is a handle: path and metadata are those of the moment when it was loaded, the contents are always read from the database.
-/// `Database` is [`Blocking`] or [`Async`], and says of which kind the methods are.
+/// `Database` is [`Blocking`] or [`Async`], and says of which kind the methods are. `Config` is any
+/// [`FileConfig`](crate::FileConfig).
 ///
 /// Files grow at the end, and lose whole blocks at either end; nothing is overwritten. To replace a file as a whole, write a new one
 /// and [move](File::move_to) it to the place of the old one, which is deleted or renamed before.
@@ -41,7 +44,7 @@ use crate::{BonsaiFiles, Error, FileConfig, Truncate};
 /// # Ok(())
 /// # }
 /// ```
-pub struct File<Database: Clone, Config: FileConfig = BonsaiFiles> {
+pub struct File<Database: Clone, Config: FileLayout = BonsaiFiles> {
     document: CollectionDocument<Entry<Config>>,
     pub(super) database: Database,
 }
@@ -49,7 +52,7 @@ pub struct File<Database: Clone, Config: FileConfig = BonsaiFiles> {
 pub(crate) type Handle<D, Config> = File<Blocking<D>, Config>;
 pub(crate) type AsyncHandle<D, Config> = File<Async<D>, Config>;
 
-impl<Database: Clone, Config: FileConfig> File<Database, Config> {
+impl<Database: Clone, Config: FileLayout> File<Database, Config> {
     /// Returns the file's unique id. [`FileConfig::get`](crate::FileConfig::get) finds the file by it, even after a
     /// move.
     pub const fn id(&self) -> u32 {
@@ -88,7 +91,7 @@ impl<Database: Clone, Config: FileConfig> File<Database, Config> {
 }
 
 #[twin]
-impl<D: AsyncConnection + Clone, Config: FileConfig> AsyncHandle<D, Config> {
+impl<D: AsyncConnection + Clone, Config: FileLayout> AsyncHandle<D, Config> {
     pub(crate) fn new(document: CollectionDocument<Entry<Config>>, database: &D) -> Self {
         #[only(async)]
         let database = Async(database.clone());
@@ -103,7 +106,15 @@ impl<D: AsyncConnection + Clone, Config: FileConfig> AsyncHandle<D, Config> {
     ///
     /// Those of querying a view.
     pub async fn children(&self) -> Result<Vec<Self>, core::Error> {
-        Config::list_async(&self.path(), &self.database.0).await
+        Self::list(&self.path(), &self.database.0).await
+    }
+
+    /// Returns the files directly in a folder, by name.
+    pub(crate) async fn list(path: &str, database: &D) -> Result<Vec<Self>, core::Error> {
+        let folder = folder(path);
+        let view = ByPath::<Config>::entries_async(database).with_first_field(&folder);
+        let handle = |document| Self::new(document, database);
+        Ok(view.documents().await?.into_iter().map(handle).collect())
     }
 
     /// Moves the file. If `new_path` ends with `/`, it is a folder, and the file keeps its name. Files below the path of this one stay where they are.
@@ -234,7 +245,7 @@ impl<D: AsyncConnection + Clone, Config: FileConfig> AsyncHandle<D, Config> {
     }
 }
 
-impl<D: Connection + Clone, Config: FileConfig> File<Blocking<D>, Config> {
+impl<D: Connection + Clone, Config: FileLayout> File<Blocking<D>, Config> {
     /// Returns a writer that appends to the file, a mebibyte at a time.
     pub fn append_buffered(&mut self) -> BufferedAppend<'_, Config, D> {
         BufferedAppend::new(self)
@@ -242,14 +253,14 @@ impl<D: Connection + Clone, Config: FileConfig> File<Blocking<D>, Config> {
 }
 
 #[cfg(feature = "async")]
-impl<D: AsyncConnection + Clone + 'static, Config: FileConfig> File<Async<D>, Config> {
+impl<D: AsyncConnection + Clone + 'static, Config: FileLayout> File<Async<D>, Config> {
     /// Returns a writer that appends to the file, a mebibyte at a time.
     pub fn append_buffered(&mut self) -> AsyncBufferedAppend<'_, Config, D> {
         AsyncBufferedAppend::new(self)
     }
 }
 
-impl<Database: Clone, Config: FileConfig> Clone for File<Database, Config> {
+impl<Database: Clone, Config: FileLayout> Clone for File<Database, Config> {
     fn clone(&self) -> Self {
         Self {
             document: self.document.clone(),
@@ -258,7 +269,7 @@ impl<Database: Clone, Config: FileConfig> Clone for File<Database, Config> {
     }
 }
 
-impl<Database: Clone, Config: FileConfig> Debug for File<Database, Config> {
+impl<Database: Clone, Config: FileLayout> Debug for File<Database, Config> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("File")
             .field("id", &self.id())
@@ -269,7 +280,7 @@ impl<Database: Clone, Config: FileConfig> Debug for File<Database, Config> {
 }
 
 /// Two handles are equal if they have the same file with the same path and metadata.
-impl<Database: Clone, Config: FileConfig> PartialEq for File<Database, Config> {
+impl<Database: Clone, Config: FileLayout> PartialEq for File<Database, Config> {
     fn eq(&self, other: &Self) -> bool {
         self.document.header == other.document.header
     }

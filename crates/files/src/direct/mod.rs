@@ -1,12 +1,10 @@
 //! File handles: [`File`], its reader [`Contents`] and its writer [`BufferedAppend`].
 
 mod appending;
-pub(crate) mod block;
 mod builder;
 mod changes;
 mod contents;
 mod cursor;
-pub(crate) mod extent;
 mod file;
 mod search;
 

@@ -3,8 +3,8 @@
 //! Most files have full blocks, so the first guess is right. Otherwise interpolation and bisection steps alternate,
 //! which takes at most 2 log₂ n probes for any block lengths.
 
-use super::block::{Block, Boundary};
-use super::extent::Extent;
+use crate::block::{Block, Boundary};
+use crate::extent::Extent;
 
 /// The search for the block with the byte at `offset`.
 #[derive(Clone, Copy, Debug)]

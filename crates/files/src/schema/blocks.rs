@@ -12,14 +12,15 @@ use bonsaidb_core::schema::{
     ViewMapResult, ViewSchema,
 };
 
-use crate::direct::block;
-use crate::direct::extent::Extent;
-use crate::{FileConfig, Statistics};
+use crate::Statistics;
+use crate::block;
+use crate::extent::Extent;
+use crate::layout::FileLayout;
 
 /// The contents of files.
 pub(crate) struct Blocks<Config>(PhantomData<Config>);
 
-impl<Config: FileConfig> Collection for Blocks<Config> {
+impl<Config: FileLayout> Collection for Blocks<Config> {
     type PrimaryKey = u64;
 
     fn collection_name() -> CollectionName {
@@ -40,7 +41,7 @@ impl<Config> Clone for ByFile<Config> {
     }
 }
 
-impl<Config: FileConfig> View for ByFile<Config> {
+impl<Config: FileLayout> View for ByFile<Config> {
     type Collection = Blocks<Config>;
     type Key = u32;
     type Value = Statistics;
@@ -56,9 +57,9 @@ impl<Config: FileConfig> View for ByFile<Config> {
     }
 }
 
-impl<Config: FileConfig> DefaultViewSerialization for ByFile<Config> {}
+impl<Config: FileLayout> DefaultViewSerialization for ByFile<Config> {}
 
-impl<Config: FileConfig> ViewSchema for ByFile<Config> {
+impl<Config: FileLayout> ViewSchema for ByFile<Config> {
     type MappedKey<'doc> = u32;
     type View = Self;
 
@@ -72,7 +73,7 @@ impl<Config: FileConfig> ViewSchema for ByFile<Config> {
     }
 }
 
-impl<Config: FileConfig> MapReduce for ByFile<Config> {
+impl<Config: FileLayout> MapReduce for ByFile<Config> {
     fn map<'doc>(&self, document: &'doc BorrowedDocument<'_>) -> ViewMapResult<'doc, Self> {
         let (file, 0) = block::from_id(&document.header.id)? else {
             return Ok(Mappings::none());

@@ -13,13 +13,13 @@ use bonsaidb_core::schema::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::FileConfig;
+use crate::layout::FileLayout;
 use crate::path::FilePath;
 
 /// A file's path, creation time and metadata.
 #[derive(Serialize, Deserialize)]
 #[serde(bound = "")]
-pub(crate) struct Entry<Config: FileConfig> {
+pub(crate) struct Entry<Config: FileLayout> {
     /// The containing path, with a `/` at the end.
     pub folder: String,
     pub name: String,
@@ -27,7 +27,7 @@ pub(crate) struct Entry<Config: FileConfig> {
     pub metadata: Config::Metadata,
 }
 
-impl<Config: FileConfig> Entry<Config> {
+impl<Config: FileLayout> Entry<Config> {
     pub fn new(path: FilePath, metadata: Config::Metadata) -> Self {
         Self {
             folder: path.folder,
@@ -38,7 +38,7 @@ impl<Config: FileConfig> Entry<Config> {
     }
 }
 
-impl<Config: FileConfig> Clone for Entry<Config> {
+impl<Config: FileLayout> Clone for Entry<Config> {
     fn clone(&self) -> Self {
         Self {
             folder: self.folder.clone(),
@@ -49,7 +49,7 @@ impl<Config: FileConfig> Clone for Entry<Config> {
     }
 }
 
-impl<Config: FileConfig> Debug for Entry<Config> {
+impl<Config: FileLayout> Debug for Entry<Config> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Entry")
             .field("folder", &self.folder)
@@ -60,7 +60,7 @@ impl<Config: FileConfig> Debug for Entry<Config> {
     }
 }
 
-impl<Config: FileConfig> Collection for Entry<Config> {
+impl<Config: FileLayout> Collection for Entry<Config> {
     type PrimaryKey = u32;
 
     fn collection_name() -> CollectionName {
@@ -76,7 +76,7 @@ impl<Config: FileConfig> Collection for Entry<Config> {
     }
 }
 
-impl<Config: FileConfig> DefaultSerialization for Entry<Config> {}
+impl<Config: FileLayout> DefaultSerialization for Entry<Config> {}
 
 /// Files by folder and name.
 pub(crate) struct ByPath<Config>(PhantomData<Config>);
@@ -87,7 +87,7 @@ impl<Config> Clone for ByPath<Config> {
     }
 }
 
-impl<Config: FileConfig> View for ByPath<Config> {
+impl<Config: FileLayout> View for ByPath<Config> {
     type Collection = Entry<Config>;
     type Key = (String, String);
     type Value = ();
@@ -97,9 +97,9 @@ impl<Config: FileConfig> View for ByPath<Config> {
     }
 }
 
-impl<Config: FileConfig> DefaultViewSerialization for ByPath<Config> {}
+impl<Config: FileLayout> DefaultViewSerialization for ByPath<Config> {}
 
-impl<Config: FileConfig> ViewSchema for ByPath<Config> {
+impl<Config: FileLayout> ViewSchema for ByPath<Config> {
     type MappedKey<'doc> = (String, String);
     type View = Self;
 
@@ -112,7 +112,7 @@ impl<Config: FileConfig> ViewSchema for ByPath<Config> {
     }
 }
 
-impl<Config: FileConfig> CollectionMapReduce for ByPath<Config> {
+impl<Config: FileLayout> CollectionMapReduce for ByPath<Config> {
     fn map<'doc>(&self, entry: CollectionDocument<Entry<Config>>) -> ViewMapResult<'doc, Self> {
         let key = (entry.contents.folder, entry.contents.name);
         entry.header.emit_key(key)

@@ -14,13 +14,13 @@ use bonsaidb_core::schema::{CollectionName, SerializedCollection};
 use serde::Deserialize;
 
 use super::Entry;
-use crate::FileConfig;
-use crate::direct::block::{self, Block};
-use crate::direct::extent::Extent;
+use crate::block::{self, Block};
+use crate::extent::Extent;
+use crate::layout::FileLayout;
 
 #[derive(Deserialize)]
 #[serde(bound = "")]
-struct EntryV05<Config: FileConfig> {
+struct EntryV05<Config: FileLayout> {
     path: Option<String>,
     name: String,
     created_at: TimestampAsNanoseconds,
@@ -32,14 +32,14 @@ struct Files<Config> {
     config: PhantomData<Config>,
 }
 
-pub(crate) fn begin<Config: FileConfig>() -> Box<dyn Upgrade> {
+pub(crate) fn begin<Config: FileLayout>() -> Box<dyn Upgrade> {
     Box::new(Files::<Config> {
         extents: BTreeMap::new(),
         config: PhantomData,
     })
 }
 
-impl<Config: FileConfig> Files<Config> {
+impl<Config: FileLayout> Files<Config> {
     fn entry(&mut self, id: DocumentId, contents: &[u8]) -> Result<Upgraded, Error> {
         let EntryV05::<Config> {
             path,
@@ -84,7 +84,7 @@ impl<Config: FileConfig> Files<Config> {
     }
 }
 
-impl<Config: FileConfig> Upgrade for Files<Config> {
+impl<Config: FileLayout> Upgrade for Files<Config> {
     fn sources(&self) -> Vec<CollectionName> {
         vec![Config::files_name(), Config::blocks_name()]
     }

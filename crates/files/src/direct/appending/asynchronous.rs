@@ -13,8 +13,8 @@ use tokio::io::AsyncWrite;
 use tokio::runtime::Handle;
 
 use super::WriteBuffer;
-use crate::FileConfig;
 use crate::direct::{Async, File, changes};
+use crate::layout::FileLayout;
 
 /// The bytes come back, so that nothing is lost if they could not be appended.
 type Appending = Pin<Box<dyn Future<Output = (Vec<u8>, Result<(), Error>)> + Send>>;
@@ -25,7 +25,7 @@ type Appending = Pin<Box<dyn Future<Output = (Vec<u8>, Result<(), Error>)> + Sen
 /// runtime the rest is lost, so call `flush` first.
 pub struct AsyncBufferedAppend<'a, Config, D>
 where
-    Config: FileConfig,
+    Config: FileLayout,
     D: AsyncConnection + Clone + 'static,
 {
     file: &'a mut File<Async<D>, Config>,
@@ -36,7 +36,7 @@ where
 
 impl<'a, Config, D> AsyncBufferedAppend<'a, Config, D>
 where
-    Config: FileConfig,
+    Config: FileLayout,
     D: AsyncConnection + Clone + 'static,
 {
     pub(crate) fn new(file: &'a mut File<Async<D>, Config>) -> Self {
@@ -89,7 +89,7 @@ where
 
 fn append<Config, D>(file: &File<Async<D>, Config>, bytes: Vec<u8>) -> Appending
 where
-    Config: FileConfig,
+    Config: FileLayout,
     D: AsyncConnection + Clone + 'static,
 {
     let (id, database) = (file.id(), file.database.0.clone());
@@ -101,7 +101,7 @@ where
 
 impl<Config, D> AsyncWrite for AsyncBufferedAppend<'_, Config, D>
 where
-    Config: FileConfig,
+    Config: FileLayout,
     D: AsyncConnection + Clone + 'static,
 {
     fn poll_write(
@@ -127,7 +127,7 @@ where
 
 impl<Config, D> Drop for AsyncBufferedAppend<'_, Config, D>
 where
-    Config: FileConfig,
+    Config: FileLayout,
     D: AsyncConnection + Clone + 'static,
 {
     fn drop(&mut self) {
@@ -145,7 +145,7 @@ where
 
 impl<Config, D> Debug for AsyncBufferedAppend<'_, Config, D>
 where
-    Config: FileConfig,
+    Config: FileLayout,
     D: AsyncConnection + Clone + 'static,
 {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -11,13 +11,13 @@ use bonsaidb_core::connection::Connection;
 #[cfg(feature = "async")]
 pub use self::asynchronous::AsyncBufferedAppend;
 use super::{Blocking, File};
-use crate::FileConfig;
+use crate::layout::FileLayout;
 
 /// The default buffer size, before rounding down to whole blocks.
 const BUFFER_BYTES: usize = 1_048_576;
 
 /// Whole blocks, and at least one.
-fn default_buffer_size<Config: FileConfig>() -> usize {
+fn default_buffer_size<Config: FileLayout>() -> usize {
     let block = Config::BLOCK_SIZE.max(1);
     block * (BUFFER_BYTES / block).max(1)
 }
@@ -30,7 +30,7 @@ struct WriteBuffer {
 }
 
 impl WriteBuffer {
-    fn new<Config: FileConfig>() -> Self {
+    fn new<Config: FileLayout>() -> Self {
         Self {
             bytes: Vec::new(),
             size: default_buffer_size::<Config>(),
@@ -78,12 +78,12 @@ impl WriteBuffer {
 /// # Ok(())
 /// # }
 /// ```
-pub struct BufferedAppend<'a, Config: FileConfig, D: Connection + Clone> {
+pub struct BufferedAppend<'a, Config: FileLayout, D: Connection + Clone> {
     file: &'a mut File<Blocking<D>, Config>,
     buffer: WriteBuffer,
 }
 
-impl<'a, Config: FileConfig, D: Connection + Clone> BufferedAppend<'a, Config, D> {
+impl<'a, Config: FileLayout, D: Connection + Clone> BufferedAppend<'a, Config, D> {
     pub(super) fn new(file: &'a mut File<Blocking<D>, Config>) -> Self {
         Self {
             file,
@@ -106,7 +106,7 @@ impl<'a, Config: FileConfig, D: Connection + Clone> BufferedAppend<'a, Config, D
     }
 }
 
-impl<Config: FileConfig, D: Connection + Clone> Write for BufferedAppend<'_, Config, D> {
+impl<Config: FileLayout, D: Connection + Clone> Write for BufferedAppend<'_, Config, D> {
     fn write(&mut self, data: &[u8]) -> io::Result<usize> {
         if self.buffer.is_full() {
             self.flush()?;
@@ -122,14 +122,14 @@ impl<Config: FileConfig, D: Connection + Clone> Write for BufferedAppend<'_, Con
     }
 }
 
-impl<Config: FileConfig, D: Connection + Clone> Drop for BufferedAppend<'_, Config, D> {
+impl<Config: FileLayout, D: Connection + Clone> Drop for BufferedAppend<'_, Config, D> {
     fn drop(&mut self) {
         // `drop` cannot report an error.
         drop(self.flush());
     }
 }
 
-impl<Config: FileConfig, D: Connection + Clone> Debug for BufferedAppend<'_, Config, D> {
+impl<Config: FileLayout, D: Connection + Clone> Debug for BufferedAppend<'_, Config, D> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("BufferedAppend")
             .field("file", &self.file)

@@ -13,8 +13,8 @@ use futures_core::Stream;
 use tokio::io::{AsyncRead, AsyncSeek, ReadBuf};
 
 use super::{Contents, ids};
-use crate::FileConfig;
 use crate::direct::Async;
+use crate::layout::FileLayout;
 
 type Fetched = (Range<u32>, Result<Vec<OwnedDocument>, Error>);
 
@@ -38,7 +38,7 @@ impl Fetching {
 impl<D, Config> Contents<Async<D>, Config>
 where
     D: AsyncConnection + Clone + Unpin + 'static,
-    Config: FileConfig,
+    Config: FileLayout,
 {
     /// Like [`load`](Self::load).
     fn poll_load(&mut self, context: &mut Context<'_>) -> Poll<io::Result<bool>> {
@@ -64,7 +64,7 @@ where
 impl<D, Config> AsyncRead for Contents<Async<D>, Config>
 where
     D: AsyncConnection + Clone + Unpin + 'static,
-    Config: FileConfig,
+    Config: FileLayout,
 {
     fn poll_read(
         self: Pin<&mut Self>,
@@ -83,7 +83,7 @@ where
 impl<D, Config> AsyncSeek for Contents<Async<D>, Config>
 where
     D: AsyncConnection + Clone + Unpin + 'static,
-    Config: FileConfig,
+    Config: FileLayout,
 {
     fn start_seek(self: Pin<&mut Self>, position: SeekFrom) -> io::Result<()> {
         self.get_mut().seek(position).map(drop)
@@ -98,7 +98,7 @@ where
 impl<D, Config> Stream for Contents<Async<D>, Config>
 where
     D: AsyncConnection + Clone + Unpin + 'static,
-    Config: FileConfig,
+    Config: FileLayout,
 {
     type Item = io::Result<Vec<u8>>;
 

@@ -13,9 +13,10 @@ use bonsaidb_core::key::time::TimestampAsNanoseconds;
 use bonsaidb_macros::twin;
 
 use super::cursor::Cursor;
-use super::extent::Extent;
-use super::{AsyncMode, Blocking, Mode, block};
-use crate::FileConfig;
+use super::{AsyncMode, Blocking, Mode};
+use crate::block;
+use crate::extent::Extent;
+use crate::layout::FileLayout;
 
 /// The contents of a file as they were when [`File::contents`](super::File::contents) was called.
 ///
@@ -44,7 +45,7 @@ use crate::FileConfig;
 /// # }
 /// ```
 #[must_use]
-pub struct Contents<Database: Clone, Config: FileConfig> {
+pub struct Contents<Database: Clone, Config: FileLayout> {
     database: Database,
     cursor: Cursor,
     /// Whether the iterator or stream has ended with an error.
@@ -54,7 +55,7 @@ pub struct Contents<Database: Clone, Config: FileConfig> {
     config: PhantomData<Config>,
 }
 
-impl<Database: Clone, Config: FileConfig> Contents<Database, Config> {
+impl<Database: Clone, Config: FileLayout> Contents<Database, Config> {
     pub(super) fn new(file: u32, extent: Extent, database: Database) -> Self {
         Self {
             database,
@@ -103,7 +104,7 @@ impl<Database: Clone, Config: FileConfig> Contents<Database, Config> {
 }
 
 #[twin]
-impl<D: AsyncConnection + Clone, Config: FileConfig> Contents<AsyncMode<D>, Config> {
+impl<D: AsyncConnection + Clone, Config: FileLayout> Contents<AsyncMode<D>, Config> {
     /// Returns the bytes from here to the end. The reader stays where it is.
     ///
     /// # Errors
@@ -168,7 +169,7 @@ fn ids(file: u32, numbers: std::ops::Range<u32>) -> Vec<DocumentId> {
     numbers.map(|number| block::id(file, number)).collect()
 }
 
-impl<D: Connection + Clone, Config: FileConfig> Read for Contents<Blocking<D>, Config> {
+impl<D: Connection + Clone, Config: FileLayout> Read for Contents<Blocking<D>, Config> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         if buffer.is_empty() || !self.load()? {
             return Ok(0);
@@ -178,7 +179,7 @@ impl<D: Connection + Clone, Config: FileConfig> Read for Contents<Blocking<D>, C
 }
 
 /// The rest of the file block by block. If the reader is in a block, the first item is the rest of that. An error is the last item.
-impl<D: Connection + Clone, Config: FileConfig> Iterator for Contents<Blocking<D>, Config> {
+impl<D: Connection + Clone, Config: FileLayout> Iterator for Contents<Blocking<D>, Config> {
     type Item = io::Result<Vec<u8>>;
 
     fn next(&mut self) -> Option<Self::Item> {
@@ -191,7 +192,7 @@ impl<D: Connection + Clone, Config: FileConfig> Iterator for Contents<Blocking<D
 }
 
 /// A seek past the end stops at the end.
-impl<Database: Clone, Config: FileConfig> Seek for Contents<Database, Config> {
+impl<Database: Clone, Config: FileLayout> Seek for Contents<Database, Config> {
     fn seek(&mut self, to: SeekFrom) -> io::Result<u64> {
         #[cfg(feature = "async")]
         self.fetching.stop();
@@ -201,7 +202,7 @@ impl<Database: Clone, Config: FileConfig> Seek for Contents<Database, Config> {
 }
 
 /// A clone is an independent reader at the same position.
-impl<Database: Clone, Config: FileConfig> Clone for Contents<Database, Config> {
+impl<Database: Clone, Config: FileLayout> Clone for Contents<Database, Config> {
     fn clone(&self) -> Self {
         Self {
             database: self.database.clone(),
@@ -214,7 +215,7 @@ impl<Database: Clone, Config: FileConfig> Clone for Contents<Database, Config> {
     }
 }
 
-impl<Database: Clone, Config: FileConfig> Debug for Contents<Database, Config> {
+impl<Database: Clone, Config: FileLayout> Debug for Contents<Database, Config> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Contents")
             .field("length", &self.len())

@@ -14,7 +14,7 @@
 
 use bonsaidb_core::key::time::TimestampAsNanoseconds;
 
-use super::block::Boundary;
+use crate::block::Boundary;
 
 /// The stored range of a file's blocks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

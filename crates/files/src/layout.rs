@@ -1,0 +1,21 @@
+//! The storage layout of a set of files: the part of a `FileConfig` that handles and collections depend on.
+
+use std::fmt::Debug;
+
+use bonsaidb_core::schema::CollectionName;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+/// The settings of a [`FileConfig`](crate::FileConfig) without its operations. Every `FileConfig` implements it.
+///
+/// It is not exported, because a glob import would make these names ambiguous.
+pub trait FileLayout: Sized + Send + Sync + Unpin + 'static {
+    type Metadata: Serialize + DeserializeOwned + Send + Sync + Debug + Clone;
+    const BLOCK_SIZE: usize;
+    fn files_name() -> CollectionName;
+    fn blocks_name() -> CollectionName;
+}
+
+/// Files without metadata, in blocks of 64 KiB.
+#[derive(Debug)]
+pub struct BonsaiFiles;
