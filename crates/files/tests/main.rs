@@ -1,4 +1,5 @@
 //! The tests of this crate from outside, a module for each behaviour. They are one program, because that compiles much faster.
 
 mod accidents;
+mod generic;
 mod long_file;
