@@ -1,4 +1,4 @@
-//! What is stored: one collection, and the views that answer questions about it.
+//! The schema: one collection of earthquakes, and its views.
 //!
 //! A view's `map` turns a document into keys and values, kept in order of the keys; its `reduce` makes one value of
 //! many. Counting is emitting 1 and summing up.

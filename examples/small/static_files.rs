@@ -68,10 +68,11 @@ async fn answer(db: &AsyncDatabase, asked_path: &str, asked: &HeaderMap) -> Outc
     }
     let is_current = text(header::IF_RANGE).is_none_or(|known| known == tag);
     let range = text(header::RANGE).filter(|_| is_current);
-    let (status, start, end) = match range.map_or(Asked::All, |range| parse(range, length)) {
-        Asked::All => (StatusCode::OK, 0, length),
-        Asked::Part(start, end) => (StatusCode::PARTIAL_CONTENT, start, end),
-        Asked::Nothing => {
+    let (status, start, end) = match range.map_or(RequestedRange::All, |range| parse(range, length))
+    {
+        RequestedRange::All => (StatusCode::OK, 0, length),
+        RequestedRange::Part(start, end) => (StatusCode::PARTIAL_CONTENT, start, end),
+        RequestedRange::Nothing => {
             let all = [(header::CONTENT_RANGE, format!("bytes */{length}"))];
             return Ok((StatusCode::RANGE_NOT_SATISFIABLE, all).into_response());
         }
@@ -110,30 +111,30 @@ fn body(contents: Reader, length: u64) -> Body {
 }
 
 /// The part of a file that is asked for, without the byte at its end.
-enum Asked {
+enum RequestedRange {
     All,
     Part(u64, u64),
     Nothing,
 }
 
 /// `bytes=0-99`, `bytes=100-` or `bytes=-100`. A request for several ranges gets the whole file, as the standard allows.
-fn parse(range: &str, length: u64) -> Asked {
+fn parse(range: &str, length: u64) -> RequestedRange {
     let bounds = range
         .strip_prefix("bytes=")
         .and_then(|range| range.split_once('-'));
     let Some((first, last)) = bounds else {
-        return Asked::All;
+        return RequestedRange::All;
     };
     let (start, end) = match (first.trim().parse(), last.trim().parse::<u64>()) {
         (Ok(first), Ok(last)) if first <= last => (first, length.min(last.saturating_add(1))),
         (Ok(first), _) if last.trim().is_empty() => (first, length),
         (_, Ok(last)) if first.trim().is_empty() => (length.saturating_sub(last), length),
-        _ => return Asked::All,
+        _ => return RequestedRange::All,
     };
     if start < end {
-        Asked::Part(start, end)
+        RequestedRange::Part(start, end)
     } else {
-        Asked::Nothing
+        RequestedRange::Nothing
     }
 }
 

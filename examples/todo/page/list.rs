@@ -1,4 +1,4 @@
-//! What is on the page: the tasks, a form for new ones, and a line that tells how things are. It knows no database.
+//! The page's user interface: the task list, a form and a status line. It does not use the database.
 
 use std::fmt::Display;
 
@@ -9,8 +9,8 @@ use web_sys::{Document, Element, Event, HtmlElement, HtmlInputElement, HtmlTempl
 
 use crate::Task;
 
-/// What the page is asked to do.
-pub enum Asked {
+/// A user action on the page.
+pub enum Command {
     Add(String),
     /// Whether it is done.
     Tick(u64, bool),
@@ -53,13 +53,13 @@ impl List {
     }
 
     /// Calls `ask` with everything that is asked for from now on.
-    pub fn listen(&self, ask: impl Fn(Asked) + Clone + 'static) {
+    pub fn listen(&self, ask: impl Fn(Command) + Clone + 'static) {
         let (text, add) = (self.text.clone(), ask.clone());
         on(&part(&self.document, "new"), "submit", move |event| {
             event.prevent_default();
             let text = text.value().trim().to_owned();
             if !text.is_empty() {
-                add(Asked::Add(text));
+                add(Command::Add(text));
             }
         });
         let tick = ask.clone();
@@ -68,13 +68,13 @@ impl List {
                 return;
             };
             if let Some(id) = task_of(&tick_box) {
-                tick(Asked::Tick(id, tick_box.checked()));
+                tick(Command::Tick(id, tick_box.checked()));
             }
         });
         on(&self.tasks, "click", move |event| {
             let button = target::<Element>(&event).filter(|target| target.tag_name() == "BUTTON");
             if let Some(id) = button.and_then(|button| task_of(&button)) {
-                ask(Asked::Delete(id));
+                ask(Command::Delete(id));
             }
         });
     }
@@ -150,9 +150,9 @@ impl List {
     }
 
     /// What was asked for is done.
-    pub fn has_done(&self, asked: &Asked) {
+    pub fn has_done(&self, asked: &Command) {
         self.tell("");
-        if let Asked::Add(text) = asked
+        if let Command::Add(text) = asked
             && self.text.value().trim() == text
         {
             self.text.set_value("");
@@ -160,9 +160,9 @@ impl List {
     }
 
     /// What was asked for is not done. A text stays in its field, to be sent again.
-    pub fn has_not_done(&self, asked: &Asked, why: &dyn Display) {
+    pub fn has_not_done(&self, asked: &Command, why: &dyn Display) {
         self.tell(&format!("This is not saved: {why}."));
-        if let Asked::Tick(id, done) = asked
+        if let Command::Tick(id, done) = asked
             && let Ok(Some(item)) = self.tasks.query_selector(&format!("[{ID}='{id}']"))
         {
             child::<HtmlInputElement>(&item, "input").set_checked(!done);

@@ -16,7 +16,7 @@ use js_sys::Promise;
 use js_sys::futures::{JsFuture, spawn_local};
 
 use crate::{DATABASE, Task};
-use list::{Asked, List};
+use list::{Command, List};
 
 /// Begins.
 pub fn start() {
@@ -76,20 +76,20 @@ async fn follow(database: &AsyncRemoteDatabase, list: &List) -> Result<Infallibl
 }
 
 /// Does what was asked for with a key or a click. What another page has deleted meanwhile stays deleted.
-async fn carry_out(asked: &Asked, database: &AsyncRemoteDatabase) -> Result<(), Error> {
+async fn carry_out(asked: &Command, database: &AsyncRemoteDatabase) -> Result<(), Error> {
     match asked {
-        Asked::Add(text) => {
+        Command::Add(text) => {
             let text = text.clone();
             let task = Task { text, done: false };
             task.push_into_async(database).await?;
         }
-        Asked::Tick(id, done) => {
+        Command::Tick(id, done) => {
             if let Some(mut task) = Task::get_async(id, database).await? {
                 let tick = |task: &mut CollectionDocument<Task>| task.contents.done = *done;
                 task.modify_async(database, tick).await?;
             }
         }
-        Asked::Delete(id) => {
+        Command::Delete(id) => {
             if let Some(task) = Task::get_async(id, database).await? {
                 task.delete_async(database).await?;
             }

@@ -13,7 +13,7 @@ const CREATE: &str = "CREATE TABLE IF NOT EXISTS documents \
 const INSERT: &str = "INSERT INTO documents (id, key, value, rest) VALUES (?, ?, ?, ?)";
 const UPDATE: &str = "UPDATE documents SET key = ?2, value = ?3, rest = ?4 WHERE id = ?1";
 const HEADER_BYTES: usize = 16;
-const PATIENCE: Duration = Duration::from_secs(30);
+const BUSY_TIMEOUT: Duration = Duration::from_secs(30);
 
 pub(crate) const SETTINGS: &str = "bundled, WAL, synchronous=FULL (fsync per commit), a connection per thread, cache 1 GiB; threads take turns at writing by a mutex of the program, since waiting in SQLite's busy handler is far slower";
 pub(crate) const VIEW: &str =
@@ -38,7 +38,7 @@ pub(crate) fn contender() -> Contender {
 /// Opens a connection the way both kinds of table are used.
 pub(crate) fn connect(path: &Path) -> Outcome<Connection> {
     let connection = Connection::open(path)?;
-    connection.busy_timeout(PATIENCE)?;
+    connection.busy_timeout(BUSY_TIMEOUT)?;
     connection.pragma_update(None, "journal_mode", "WAL")?;
     connection.pragma_update(None, "synchronous", "FULL")?;
     let kibibytes = i64::try_from(CACHE_BYTES / 1024)?;

@@ -28,14 +28,14 @@ fn main() -> Outcome {
 
     let db = Database::open::<FilesSchema>(StorageConfiguration::new(folder.path()))?;
     let mut file = BonsaiFiles::build("long").create(&db)?;
-    told("written", pieces, || {
+    measure_and_print("written", pieces, || {
         let mut writer = file.append_buffered();
         for number in 0..pieces {
             writer.write_all(&piece(number))?;
         }
         Ok(writer.flush()?)
     })?;
-    told("read", pieces, || {
+    measure_and_print("read", pieces, || {
         let mut contents = file.contents()?;
         let mut found = vec![0; PIECE];
         for number in 0..pieces {
@@ -59,10 +59,10 @@ fn main() -> Outcome {
         file.len()?;
     }
     each("asked for the length", begun.elapsed());
-    told("half of it truncated", pieces / 2, || {
+    measure_and_print("half of it truncated", pieces / 2, || {
         Ok(file.truncate(pieces / 2 * PIECE as u64, Truncate::RemovingStart)?)
     })?;
-    told("deleted", pieces - pieces / 2, || Ok(file.delete()?))
+    measure_and_print("deleted", pieces - pieces / 2, || Ok(file.delete()?))
 }
 
 /// Bytes that tell where they belong.
@@ -78,7 +78,7 @@ fn piece(number: u64) -> Vec<u8> {
     words.take(PIECE / 8).flatten().collect()
 }
 
-fn told(what: &str, pieces: u64, work: impl FnOnce() -> Outcome) -> Outcome {
+fn measure_and_print(what: &str, pieces: u64, work: impl FnOnce() -> Outcome) -> Outcome {
     let begun = Instant::now();
     work()?;
     let took = begun.elapsed();

@@ -1,4 +1,4 @@
-//! What was asked for on the command line.
+//! The benchmark's command-line arguments.
 
 use std::ffi::OsString;
 use std::path::PathBuf;

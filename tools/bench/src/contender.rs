@@ -1,4 +1,4 @@
-//! What a database has to be able to do to be measured. Implemented once for each, in a file of its own.
+//! The interface that each benchmarked database implements.
 
 use std::error::Error;
 use std::ops::Range;

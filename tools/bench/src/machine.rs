@@ -1,4 +1,4 @@
-//! What was measured on: as much as `/proc` and a few programs say, nothing where they do not.
+//! A description of the benchmark machine, from `/proc` and system tools.
 
 use std::fs;
 use std::path::Path;

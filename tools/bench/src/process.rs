@@ -1,4 +1,4 @@
-//! This program started again, for one measurement, or to write until it is killed.
+//! Child processes that run one measurement, or write until they are killed.
 
 use std::ffi::OsString;
 use std::io::Read;

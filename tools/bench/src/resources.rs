@@ -1,4 +1,4 @@
-//! What the operating system has counted for this process. On Linux only; elsewhere nothing is known.
+//! This process's resource usage counters, on Linux only.
 
 use std::fs;
 

@@ -1,4 +1,4 @@
-//! Which measurement comes when.
+//! The scheduling of measurements in rounds.
 //!
 //! A round does every workload with every database: all databases do a workload before the next one begins,
 //! and each round begins with another database, so that a disturbance meets all of them alike. In a round, a database
@@ -50,28 +50,28 @@ fn round(
         .iter()
         .filter(|contender| run.contenders.contains(&contender.name));
     let mut places = chosen
-        .map(|contender| Place::new(contender, run, folder, number))
+        .map(|contender| Trial::new(contender, run, folder, number))
         .collect::<Vec<_>>();
     let (first, count) = (usize::try_from(number)?, places.len());
     for workload in &run.workloads {
         collected.load(machine::load());
         for turn in 0..count {
-            let place = &mut places[(turn + first) % count];
-            if workload.needs_view() && place.contender.view.is_none() {
+            let trial = &mut places[(turn + first) % count];
+            if workload.needs_view() && trial.contender.view.is_none() {
                 continue;
             }
-            if let Err(error) = place.measure(*workload, collected) {
-                let name = place.contender.name;
+            if let Err(error) = trial.measure(*workload, collected) {
+                let name = trial.contender.name;
                 eprintln!("{name} {}: {error}", workload.name());
                 collected.failed(name, *workload, &error.to_string());
             }
         }
     }
-    places.into_iter().try_for_each(Place::clear)
+    places.into_iter().try_for_each(Trial::clear)
 }
 
-/// Where one database is in one round.
-struct Place<'a> {
+/// The state of one database in one round.
+struct Trial<'a> {
     contender: &'a Contender,
     run: &'a Run,
     folder: PathBuf,
@@ -80,7 +80,7 @@ struct Place<'a> {
     stage: Option<Stage>,
 }
 
-impl<'a> Place<'a> {
+impl<'a> Trial<'a> {
     fn new(contender: &'a Contender, run: &'a Run, folder: &Path, round: u64) -> Self {
         Self {
             contender,
@@ -139,7 +139,7 @@ impl<'a> Place<'a> {
     /// Measures what is wanted, and the bare disk before and after it.
     fn report(&mut self, workload: Workload, folder: &Path, collected: &mut Collected) -> Outcome {
         fs::create_dir_all(folder)?;
-        settle();
+        flush_disks();
         let seconds = self.run.scale.seconds * RAW_SHARE;
         let mut raw = Raw::default();
         raw.measure(folder, seconds)?;
@@ -175,7 +175,7 @@ impl<'a> Place<'a> {
 }
 
 /// Has the system write what earlier measurements left to be written, so that the next one does not pay for it.
-fn settle() {
+fn flush_disks() {
     // Without the program, measurements are noisier, no more.
     let _ = Command::new("sync").status();
 }

@@ -1,4 +1,4 @@
-//! What came out of all rounds, and the arithmetic from one to the other. Written and read as JSON.
+//! The aggregated results of all rounds, stored as JSON.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,4 @@
-//! What BonsaiDb has to reach, and whether it did in one run. Ratios wherever a ratio makes sense: disks and processors
-//! differ.
+//! BonsaiDb's performance targets and their evaluation. Most are ratios, because hardware differs.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,4 +1,4 @@
-//! What is measured.
+//! The benchmark workloads.
 
 use crate::contender::Rows;
 

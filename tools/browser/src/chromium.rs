@@ -1,4 +1,4 @@
-//! Chromium without a window, told what to do by its `DevTools` protocol.
+//! A driver for headless Chromium, over the `DevTools` protocol.
 
 use std::os::unix::fs::MetadataExt;
 use std::path::PathBuf;
@@ -15,7 +15,7 @@ use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::{WebSocketStream, client_async};
 
 /// How long anything may take.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Returns the folder with the compiled pages, which `.ci/ignored` has made.
 #[must_use]
@@ -90,7 +90,7 @@ impl Chromium {
                 break (port.parse::<u16>()?, path.trim().to_owned());
             }
             ensure!(
-                begun.elapsed() < PATIENCE,
+                begun.elapsed() < TIMEOUT,
                 "`chromium` does not say where it listens"
             );
             sleep(Duration::from_millis(20)).await;
@@ -161,7 +161,7 @@ impl Chromium {
                 return Ok(());
             }
             ensure!(
-                begun.elapsed() < PATIENCE,
+                begun.elapsed() < TIMEOUT,
                 "`{expression}` should be {value}, and is {found:?}"
             );
             sleep(Duration::from_millis(20)).await;
@@ -182,7 +182,7 @@ impl Chromium {
         let middle = loop {
             match self.evaluate(tab, &middle).await {
                 Ok(middle) => break middle,
-                Err(error) if begun.elapsed() > PATIENCE => return Err(error),
+                Err(error) if begun.elapsed() > TIMEOUT => return Err(error),
                 Err(_) => sleep(Duration::from_millis(20)).await,
             }
         };
@@ -248,7 +248,7 @@ impl Chromium {
             }
             bail!("the browser has ended")
         };
-        let mut answer = timeout(PATIENCE, answer)
+        let mut answer = timeout(TIMEOUT, answer)
             .await
             .with_context(|| format!("no answer to {method}"))??;
         if let Some(error) = answer.get("error") {

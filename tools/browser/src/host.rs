@@ -36,11 +36,11 @@ const PAGE: &str = r#"<!doctype html>
 /// Serves the page of the suites.
 pub struct Host {
     address: SocketAddr,
-    told: mpsc::UnboundedReceiver<Told>,
+    told: mpsc::UnboundedReceiver<PageEvent>,
 }
 
-/// What the page tells.
-enum Told {
+/// A progress report from the page.
+enum PageEvent {
     Run(String),
     Passed,
     Failed(String),
@@ -101,23 +101,23 @@ impl Host {
     ///
     /// # Errors
     ///
-    /// If nothing is heard of the page for longer than `patience`.
-    pub async fn results(&mut self, patience: Duration) -> anyhow::Result<Vec<String>> {
+    /// If nothing is heard of the page for longer than `time_limit`.
+    pub async fn results(&mut self, time_limit: Duration) -> anyhow::Result<Vec<String>> {
         let (mut passed, mut failed) = (0, Vec::new());
         let (mut name, mut begun) = ("the page".to_owned(), Instant::now());
         loop {
-            let told = timeout(patience, self.told.recv()).await;
-            match told.with_context(|| format!("{name} takes more than {patience:?}"))? {
-                Some(Told::Run(next)) => (name, begun) = (next, Instant::now()),
-                Some(Told::Passed) => {
+            let told = timeout(time_limit, self.told.recv()).await;
+            match told.with_context(|| format!("{name} takes more than {time_limit:?}"))? {
+                Some(PageEvent::Run(next)) => (name, begun) = (next, Instant::now()),
+                Some(PageEvent::Passed) => {
                     println!("{name} ... ok, {} ms", begun.elapsed().as_millis());
                     passed += 1;
                 }
-                Some(Told::Failed(why)) => {
+                Some(PageEvent::Failed(why)) => {
                     println!("{name} ... FAILED: {why}");
                     failed.push(name.clone());
                 }
-                Some(Told::Over) | None => break,
+                Some(PageEvent::Over) | None => break,
             }
         }
         println!("{passed} passed, {} failed", failed.len());
@@ -129,7 +129,7 @@ impl Host {
 struct Stage {
     address: SocketAddr,
     filter: String,
-    tell: mpsc::UnboundedSender<Told>,
+    tell: mpsc::UnboundedSender<PageEvent>,
     /// The behaviours that have had their turn.
     begun: BTreeSet<String>,
     folder: TempDir,
@@ -164,11 +164,11 @@ impl Stage {
                 self.present = None;
                 self.reached.clear();
                 self.begun.insert(text());
-                Told::Run(text())
+                PageEvent::Run(text())
             }
-            "passed" => Told::Passed,
-            "failed" => Told::Failed(text()),
-            "over" => Told::Over,
+            "passed" => PageEvent::Passed,
+            "failed" => PageEvent::Failed(text()),
+            "over" => PageEvent::Over,
             _ => bail!("the host knows nothing of `{what}`"),
         };
         self.tell.send(told)?;

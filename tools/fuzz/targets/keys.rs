@@ -1,4 +1,4 @@
-//! Whatever bytes come as a key, decoding them does not panic. Keys that decode sort as their encodings do.
+//! A fuzz target for key decoding: it never panics, and decoded keys sort like their encodings.
 //!
 //! `.ci/campaign fuzz`
 #![no_main]

@@ -1,4 +1,4 @@
-//! Whatever bytes come, a side of a connection does not panic and keeps no more than its limits say.
+//! A fuzz target for the wire protocol: no input causes a panic or exceeds the buffer limits.
 //!
 //! `.ci/campaign fuzz`
 #![no_main]

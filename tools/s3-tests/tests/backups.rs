@@ -1,4 +1,4 @@
-//! Backups on S3: they restore, take the place of earlier ones, and tell what is wrong.
+//! Tests of backups on S3: restoring, replacing, and error messages.
 
 use std::collections::BTreeSet;
 use std::fs;

@@ -1,4 +1,4 @@
-//! Storages whose vault key is on S3: they open with it, and tell what is wrong without.
+//! Tests of vault keys on S3: opening a storage, and error messages.
 
 use std::collections::BTreeMap;
 use std::fs;

@@ -49,7 +49,7 @@ pub enum Attack {
     UnreadList,
 }
 
-pub const STRANGERS: &[Attack] = &[
+pub const ANONYMOUS: &[Attack] = &[
     MalformedFilter,
     ManyParameters,
     ManyParametersBySocket,

@@ -25,7 +25,7 @@ use bonsaidb::core::schema::SerializedCollection;
 use tokio::runtime::{Builder, Runtime};
 use tokio::sync::oneshot;
 
-use self::attacks::{Attack, READER, STRANGERS};
+use self::attacks::{ANONYMOUS, Attack, READER};
 use self::clients::Http;
 use self::server::{NOTES, Note, Ready};
 
@@ -80,19 +80,24 @@ fn main() -> Result<()> {
         "| misbehaving | gets by HTTP | gets by WebSocket | inserts by HTTP | peak memory |\n|---|--:|--:|--:|--:|"
     );
     let rows = [
-        ("200 strangers of one address", 200, 1, &[][..]),
-        ("200 strangers of 200 addresses", 200, 200, &[]),
+        ("200 anonymous clients of one address", 200, 1, &[][..]),
+        ("200 anonymous clients of 200 addresses", 200, 200, &[]),
         ("the reader, by expensive requests", 0, 1, &computing),
-        ("the strangers, and that reader", 200, 1, &computing),
-        ("the strangers, and the reader in every way", 200, 1, READER),
+        ("the anonymous clients, and that reader", 200, 1, &computing),
+        (
+            "the anonymous clients, and the reader in every way",
+            200,
+            1,
+            READER,
+        ),
     ];
     let rows = (1..)
         .zip(rows)
         .filter(|(row, _)| only.is_none_or(|only| only == *row));
-    for (_, (name, strangers, addresses, reader)) in rows {
-        let stranger = |number: u8| {
+    for (_, (name, anonymous, addresses, reader)) in rows {
+        let attacker = |number: u8| {
             (
-                STRANGERS[usize::from(number) % STRANGERS.len()],
+                ANONYMOUS[usize::from(number) % ANONYMOUS.len()],
                 Ipv4Addr::new(127, 0, 1, 1 + number % addresses),
             )
         };
@@ -100,7 +105,7 @@ fn main() -> Result<()> {
             .iter()
             .flat_map(|attack| vec![(*attack, Ipv4Addr::new(127, 0, 2, 1)); attack.connections()]);
         let row = measure(
-            (0..strangers).map(stranger).chain(readers).collect(),
+            (0..anonymous).map(attacker).chain(readers).collect(),
             Duration::from_secs(seconds),
         )?;
         println!("| {name} | {row} |");

@@ -43,10 +43,10 @@ fn allowing(actions: &[&str]) -> Result<Statement> {
 }
 
 pub async fn serve(folder: &str) -> Result<()> {
-    let strangers = allowing(&["Server.Connect", "Server.Authenticate"])?;
+    let anonymous = allowing(&["Server.Connect", "Server.Authenticate"])?;
     let server = Server::open(
         ServerConfiguration::new(folder)
-            .default_permissions(strangers)
+            .default_permissions(anonymous)
             .with_schema::<Note>()?,
     )
     .await?;

@@ -1,4 +1,4 @@
-//! The table, and the processes behind each of its cells.
+//! The network benchmark's result matrix, and the processes that measure each cell.
 
 use std::error::Error;
 use std::fs;

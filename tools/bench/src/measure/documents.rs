@@ -1,4 +1,4 @@
-//! The workloads that know documents only.
+//! The document workloads.
 
 use std::ops::Range;
 use std::sync::atomic::Ordering;

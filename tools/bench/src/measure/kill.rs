@@ -1,4 +1,4 @@
-//! Opening what a process left that was killed while it wrote.
+//! The crash recovery workload: opens a database whose writer was killed.
 //!
 //! The writing process says which documents are durable, a line for each, after the database has said so. Whatever it
 //! said before it was killed has to be there afterwards.

@@ -1,4 +1,4 @@
-//! Doing one thing over and over for a while, in one thread or in several, and taking the time of each.
+//! The timing loop, which repeats an operation in one or more threads and records its latencies.
 
 use std::sync::{Barrier, OnceLock};
 use std::thread;

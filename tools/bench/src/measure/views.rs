@@ -1,4 +1,4 @@
-//! The workloads that ask a view.
+//! The view workloads.
 
 use std::ops::Range;
 use std::time::Instant;

@@ -1,4 +1,4 @@
-//! What was measured, for people.
+//! Human-readable benchmark reports.
 
 mod markdown;
 mod plot;

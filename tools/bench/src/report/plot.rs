@@ -1,4 +1,4 @@
-//! A picture: for each workload a bar for each database, as long as its rate is high.
+//! A bar chart of throughput by workload and database.
 //!
 //! An SVG without scripts, fonts or background, whose colors can be read on white and on black; where the viewer tells
 //! which of the two it is, they suit it better.

@@ -1,4 +1,4 @@
-//! The page that runs the suites: one behaviour after the other, and tells the host what came out.
+//! The page that runs the conformance suite in a browser, and reports the results to the host.
 //!
 //! A behaviour that fails panics, which ends the program. Then the page is loaded again, and the host says what is left.
 

@@ -1,5 +1,5 @@
-//! What many would write instead: a service of axum with a pool of connections to PostgreSQL, which has the documents as `jsonb`.
-//! Statements are prepared once. PostgreSQL listens on a socket in the file system, and has more memory than by default: all is in it.
+//! The baseline service: axum with a connection pool to PostgreSQL, which stores documents as `jsonb`. Statements are
+//! prepared once. PostgreSQL listens on a Unix socket, and has enough memory for all data.
 
 use std::os::unix::fs::{MetadataExt, chown};
 use std::path::Path;

@@ -8,10 +8,10 @@ mod cells;
 mod echo;
 #[path = "../../../../bench/examples/network/ours.rs"]
 mod ours;
-mod published;
+mod v05;
 
 fn main() -> cells::Outcome {
     let ours = ours::database::contender("BonsaiDb");
-    let published = published::database::contender("published 0.5");
+    let published = v05::database::contender("published 0.5");
     cells::run(&cells::all(), &[echo::CONTENDER, ours, published])
 }

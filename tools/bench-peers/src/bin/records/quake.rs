@@ -28,7 +28,7 @@ pub struct Quake {
     priority: u8,
     created_at: i64,
     magnitude: Magnitude,
-    place: Place,
+    place: Location,
     felt_by: Option<u32>,
     networks: Vec<String>,
     products: Vec<String>,
@@ -41,7 +41,7 @@ struct Magnitude {
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-struct Place {
+struct Location {
     name: String,
     coordinates: [f64; 3],
 }
@@ -77,7 +77,7 @@ static REPORTS: LazyLock<Vec<Quake>> = LazyLock::new(|| {
                     value: properties["mag"].as_f64(),
                     scale: text("magType"),
                 },
-                place: Place {
+                place: Location {
                     name: text("place"),
                     coordinates,
                 },
@@ -167,7 +167,7 @@ impl Columns for Quake {
                 value: row.get(7)?,
                 scale: row.get(8)?,
             },
-            place: Place {
+            place: Location {
                 name: row.get(9)?,
                 coordinates: [row.get(10)?, row.get(11)?, row.get(12)?],
             },
