@@ -174,7 +174,7 @@ impl Database {
     /// Like [`transact`](Self::transact), for node-local tables that can be rebuilt from replicated ones. Derived
     /// writes get no index, and cannot [append](Plan::append).
     ///
-    /// They become durable with the next transaction or [`settle`](Self::settle). A crash leaves a prefix of all
+    /// They become durable with the next transaction or [`flush`](Self::flush). A crash leaves a prefix of all
     /// writes, so a transaction never survives without the derived writes before it.
     ///
     /// # Errors
@@ -196,7 +196,7 @@ impl Database {
     ///
     /// [`Error::CommitFailed`], [`Error::Poisoned`], [`Error::ReadOnly`], [`Error::Closed`] or
     /// [`Error::DatabaseDeleted`].
-    pub fn settle(&self) -> Result<(), Error> {
+    pub fn flush(&self) -> Result<(), Error> {
         self.inner.check_write()?;
         self.inner.pipeline.check_usable()?;
         let synced = self.inner.pipeline.sync();
@@ -360,8 +360,8 @@ impl Database {
     /// Returns the number of rollbacks of submitted transactions, as on a full disk.
     ///
     /// If two plans see the same number, the later transaction never commits without the earlier one.
-    pub fn undos(&self) -> u64 {
-        self.inner.pipeline.undos()
+    pub fn rollbacks(&self) -> u64 {
+        self.inner.pipeline.rollbacks()
     }
 }
 

@@ -129,7 +129,7 @@ pub enum Error {
         /// The name and number of the table.
         table: String,
         /// The neighbouring keys.
-        keys: Between,
+        keys: KeyGap,
     },
     /// A file is encrypted, and there is no key that fits.
     #[error("{} is encrypted, and cannot be read: {detail}", path.display())]
@@ -273,7 +273,7 @@ pub enum Error {
     },
     /// A Raft snapshot arrived while another one was being received.
     #[error("database `{database}` is receiving another copy: try again")]
-    CopyUnderWay {
+    SnapshotInProgress {
         /// The database.
         database: String,
     },
@@ -287,14 +287,14 @@ pub enum Error {
 
 /// The readable keys on both sides of lost values. `None` means unknown or absent.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Between {
+pub struct KeyGap {
     /// The last key before them.
     pub after: Option<Vec<u8>>,
     /// The first key after them.
     pub before: Option<Vec<u8>>,
 }
 
-impl Display for Between {
+impl Display for KeyGap {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match [&self.after, &self.before].map(|key| key.as_deref().map(display_key)) {
             [Some(after), Some(before)] => write!(f, " between keys {after} and {before}"),

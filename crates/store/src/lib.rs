@@ -80,8 +80,8 @@ mod write_set;
 
 pub use self::database::Database;
 #[cfg(feature = "encryption")]
-pub use self::encryption::{MasterKeys, Unreadable, find_encrypted};
-pub use self::error::{Between, Error};
+pub use self::encryption::{DecryptError, MasterKeys, find_encrypted};
+pub use self::error::{Error, KeyGap};
 pub use self::fs::{Backing, DiskFolder, Folder, MemoryFolder, OpenMode, write_secret};
 pub use self::histogram::{Durations, Histogram};
 pub use self::ids::{LogIndex, Scope, Sequence, TableId};
@@ -98,10 +98,12 @@ pub use self::raft_log::{
     Content, Entry, EntryId, Members, Proposal, RaftLog, Step, SyncPoint, WriteSet,
 };
 #[cfg(feature = "replication")]
-pub use self::replica::{BlockHash, CopiedState, Copy, Own, ReceivedCopy, Replica};
+pub use self::replica::{
+    BlockHash, LocalEffects, RaftSnapshot, RaftSnapshotMeta, Replica, SnapshotReceiver,
+};
 pub use self::rows::{Direction, DuplicateKey, KEY_BYTES_MAX, VALUE_BYTES_MAX};
 #[cfg(feature = "salvage")]
-pub use self::salvage::{Gap, IsNewer, Mark, Place, Salvaged, salvage};
+pub use self::salvage::{Gap, IsNewer, Mark, Salvaged, TableKey, salvage};
 pub use self::statistics::{DatabaseStatistics, Health, Statistics, Writing};
 pub use self::store::Store;
 pub use self::txn::Plan;

@@ -111,7 +111,7 @@ impl Store {
 
     /// Discards the WAL records of deleted databases. Keeps those of databases without a file for which `is_lost` is
     /// true, and returns their names. The WAL removes no segment until they are restored or
-    /// [discarded](Self::give_up_lost).
+    /// [discarded](Self::discard_lost).
     ///
     /// # Errors
     ///
@@ -135,7 +135,7 @@ impl Store {
     }
 
     /// Discards the WAL records of a database that has no file and is no longer on the caller's list.
-    pub fn give_up_lost(&self, name: &str) {
+    pub fn discard_lost(&self, name: &str) {
         if let Some(wal) = self.registry.wal() {
             wal.forget_recovered(|found| found == Some(name));
         }
@@ -284,7 +284,7 @@ impl Store {
     /// # Errors
     ///
     /// [`Error::Closed`] or [`Error::Io`].
-    pub fn namesake(&self, name: &str) -> Result<Option<String>, Error> {
+    pub fn find_case_variant(&self, name: &str) -> Result<Option<String>, Error> {
         self.registry.check_open()?;
         let lower = name.to_lowercase();
         for other in self.registry.folder_names()? {
@@ -341,7 +341,7 @@ impl Store {
             inner.forget_streams();
         }
         // A database that failed to open has left its recovered records.
-        self.give_up_lost(name);
+        self.discard_lost(name);
         // If this fails, the next opening does it.
         let _ = closed.remove();
         Ok(())

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::ops::{Bound, ControlFlow};
 use std::sync::Arc;
 
-use bonsaidb_store::{Between, Database, Direction, Error, Read, Snapshot, Store, TableId};
+use bonsaidb_store::{Database, Direction, Error, KeyGap, Read, Snapshot, Store, TableId};
 use bonsaidb_testkit::disk::FaultyFolder;
 use bonsaidb_testkit::seeds::{effort, fault_points};
 
@@ -55,7 +55,7 @@ fn damaged(folder: &FaultyFolder, pages: &[usize]) -> FaultyFolder {
 struct ScanResult {
     keys: BTreeSet<Vec<u8>>,
     /// The keys that damaged pages are reported under, and those beside what they had.
-    gaps: Vec<(Vec<u8>, Between)>,
+    gaps: Vec<(Vec<u8>, KeyGap)>,
 }
 
 impl ScanResult {

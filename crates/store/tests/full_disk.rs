@@ -83,7 +83,7 @@ struct One {
     logged: Content,
     derived: Content,
     /// The state that must survive a crash.
-    settled: Content,
+    flushed: Content,
 }
 
 impl One {
@@ -91,12 +91,12 @@ impl One {
         let database = store.database(name).unwrap();
         database.table("logged").unwrap();
         crate::support::node_table(&database, "derived").unwrap();
-        database.settle().unwrap();
+        database.flush().unwrap();
         Self {
             database,
             logged: Content::new(),
             derived: Content::new(),
-            settled: Content::new(),
+            flushed: Content::new(),
         }
     }
 
@@ -121,15 +121,15 @@ impl One {
             }
             Ok(()) => {
                 self.logged.insert(key, value);
-                self.settled = self.derived.clone();
+                self.flushed = self.derived.clone();
             }
             Err(error) => is_refused(&error),
         }
     }
 
-    fn settle(&mut self) {
-        match self.database.settle() {
-            Ok(()) => self.settled = self.derived.clone(),
+    fn flush(&mut self) {
+        match self.database.flush() {
+            Ok(()) => self.flushed = self.derived.clone(),
             Err(error) => is_refused(&error),
         }
     }
@@ -145,7 +145,7 @@ impl One {
         let table = |name| crate::support::find_table(&database, name).unwrap();
         assert!(content(&database, table("logged")) == self.logged);
         let derived = content(&database, table("derived"));
-        for key in self.settled.keys() {
+        for key in self.flushed.keys() {
             assert!(derived.contains_key(key), "settled, and lost");
         }
         assert!(database.verify().unwrap().is_sound());
@@ -170,7 +170,7 @@ fn exactly_the_acknowledged_writes_survive() {
             match random.below(20) {
                 0 | 1 => with_room(&folder, Some(random.below(6_000))),
                 2 | 3 => with_room(&folder, None),
-                4 => both[which].settle(),
+                4 => both[which].flush(),
                 5 => both.iter().for_each(One::check),
                 _ => both[which].write(&mut random),
             }

@@ -268,7 +268,7 @@ fn threads_that_only_raise_one_key_never_plan_twice() {
                     database
                         .transact(|plan| {
                             plans.fetch_add(1, Ordering::SeqCst);
-                            plan.raise(table, b"mark".to_vec(), vec![round, thread]);
+                            plan.merge_max(table, b"mark".to_vec(), vec![round, thread]);
                             Ok::<_, Error>(())
                         })
                         .unwrap();

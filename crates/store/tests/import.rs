@@ -115,7 +115,7 @@ fn writes_from_before_do_not_come_over_imported_rows() {
     assert_eq!(database.import(&mut import).unwrap(), None);
     assert_eq!(content(&database, table).len(), 2);
     derive(&database, table, b"l", None);
-    database.settle().unwrap();
+    database.flush().unwrap();
     let found = Arc::new(folder.restart(3));
     let (_store, database) = open_in(&found).unwrap();
     assert_eq!(get(&database, table, b"k").as_deref(), Some(&b"new"[..]));

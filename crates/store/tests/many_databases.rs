@@ -140,7 +140,7 @@ fn threads_that_use_many_databases_lose_nothing() {
                     put(database, table, &[thread, round], &[1; 100]);
                     match round % 20 {
                         3 => database.compact().unwrap(),
-                        5 => database.settle().unwrap(),
+                        5 => database.flush().unwrap(),
                         7 => assert!(database.verify().unwrap().is_sound()),
                         _ => assert!(get(database, table, &[thread, round]).is_some()),
                     }

@@ -107,12 +107,12 @@ fn transact(database: &Database, model: &mut Model, counts: &mut Counts, random:
                 }
                 5 | 6 => {
                     if random.below(2) == 0 {
-                        let read = plan.get_to_raise(table, &key)?.map(Into::into);
+                        let read = plan.get_for_max_merge(table, &key)?.map(Into::into);
                         assert_eq!(read, content.get(&key).cloned());
                     }
                     let raised = content.entry(key.clone()).or_default();
                     *raised = raised.clone().max(value.clone());
-                    plan.raise(table, key, value);
+                    plan.merge_max(table, key, value);
                 }
                 _ => {
                     appended.push((table, key.clone(), value.clone()));

@@ -31,7 +31,7 @@ struct Workload {
     states: Vec<Content>,
     acknowledged: usize,
     /// The last flushed derived value.
-    settled: Option<Vec<u8>>,
+    flushed: Option<Vec<u8>>,
     /// The number of acknowledged imports.
     imported: usize,
 }
@@ -51,7 +51,7 @@ impl Workload {
             limits: Random::new(seed ^ 0x1357),
             states: vec![Content::new()],
             acknowledged: 0,
-            settled: None,
+            flushed: None,
             imported: 0,
         }
     }
@@ -101,8 +101,8 @@ impl Workload {
             Ok::<_, Error>(())
         })?;
         if self.random.chance(30) {
-            database.settle()?;
-            self.settled = Some(number);
+            database.flush()?;
+            self.flushed = Some(number);
         }
         Ok(())
     }
@@ -198,11 +198,11 @@ impl Workload {
             let left = snapshot.get(derived, b"left").unwrap();
             assert_eq!(left, snapshot.get(derived, b"right").unwrap(), "4");
             let left = left.map(|left| left.to_vec());
-            assert!(left >= self.settled, "4: {left:?}, {:?}", self.settled);
+            assert!(left >= self.flushed, "4: {left:?}, {:?}", self.flushed);
             let index = index.as_u64().to_be_bytes().to_vec();
             assert!(left <= Some(index), "4: from lost transactions");
         } else {
-            assert_eq!(self.settled, None, "4");
+            assert_eq!(self.flushed, None, "4");
         }
         self.check_imported(&database);
         crate::support::put(&database, table, b"after", b"crash");

@@ -95,7 +95,7 @@ fn own(plan: &mut Plan<'_>, entry: &Entry) -> Result<(), Error> {
 
 /// Whether there is this entry, or was.
 fn has(entries: &RaftLog, id: EntryId) -> bool {
-    if id.index <= entries.given_up().index {
+    if id.index <= entries.purged().index {
         return true; // They were agreed on.
     }
     let before = LogIndex::from(id.index.as_u64() - 1);
@@ -152,10 +152,10 @@ impl Up {
     /// Takes in a copy of another node.
     fn install(self, from: &Replica) -> Self {
         // The first time, the connection ends.
-        let state = from.copy().unwrap().state();
+        let state = from.snapshot().unwrap().state();
         let cut_off = self.store.receive("test", state).unwrap();
         let second = self.store.receive("test", state);
-        assert!(matches!(second, Err(Error::CopyUnderWay { .. })));
+        assert!(matches!(second, Err(Error::SnapshotInProgress { .. })));
         drop(cut_off);
         self.check();
         copy(from, &self.store).unwrap();
@@ -174,7 +174,7 @@ impl Up {
             Ok::<_, Error>(())
         });
         made.unwrap();
-        installed.database.settle().unwrap();
+        installed.database.flush().unwrap();
         installed
     }
 
@@ -301,10 +301,7 @@ impl Cluster {
         };
         let count = self.random.below(5) as u64;
         if let (Some(from), Some(follower)) = (self.up(leader), self.up(to))
-            && !has(
-                follower.replica.entries(),
-                from.replica.entries().given_up(),
-            )
+            && !has(follower.replica.entries(), from.replica.entries().purged())
         {
             return self.copy(leader, to);
         }
@@ -313,7 +310,7 @@ impl Cluster {
         };
         let (theirs, ours) = (from.replica.entries(), follower.replica.entries());
         let mut common = theirs.last().index.min(ours.last().index).as_u64();
-        let first = theirs.given_up().index.max(ours.given_up().index).as_u64();
+        let first = theirs.purged().index.max(ours.purged().index).as_u64();
         let id = |entries: &RaftLog, index: u64| {
             let entry = entries.read(LogIndex::from(index - 1), LogIndex::from(index));
             entry.first().map(|entry| entry.id)
@@ -389,11 +386,11 @@ impl Cluster {
             return 0;
         };
         let (theirs, ours) = (from.replica.entries(), up.replica.entries());
-        if !has(ours, theirs.given_up()) {
+        if !has(ours, theirs.purged()) {
             return 0; // Its entries may be from another leader, and a snapshot replaces them.
         }
         let last = theirs.last().index.as_u64().min(synced);
-        let first = theirs.given_up().index.max(ours.given_up().index).as_u64();
+        let first = theirs.purged().index.max(ours.purged().index).as_u64();
         let range = |entries: &RaftLog| entries.read(LogIndex::from(first), LogIndex::from(last));
         let (theirs, ours) = (range(theirs), range(ours));
         let same = theirs.iter().zip(&ours).take_while(|(a, b)| a.id == b.id);
@@ -507,10 +504,10 @@ impl Cluster {
     }
 
     /// Purges a node's entries, even if others still need them.
-    fn give_up(&mut self, node: usize) {
+    fn purge(&mut self, node: usize) {
         if let Some(up) = self.up(node) {
             let applied = up.replica.applied().unwrap().index;
-            up.replica.give_up(applied);
+            up.replica.purge(applied);
             up.replica.trim_log().unwrap();
         }
     }
@@ -527,7 +524,7 @@ impl Cluster {
             75..90 => self.apply(node),
             90..96 => self.lead(),
             96 => self.start(node),
-            97 => self.give_up(node),
+            97 => self.purge(node),
             98 if self.random.chance(50) => self.stop(node),
             _ if self.leader.is_none() || self.random.chance(20) => self.elect(),
             _ => {}

@@ -266,9 +266,9 @@ fn raising_keeps_the_greatest_of_all_threads() {
                         .transact(|plan| {
                             let value = (round * 8 + thread).to_be_bytes().to_vec();
                             if thread % 2 == 0 {
-                                plan.get_to_raise(table, b"mark")?;
+                                plan.get_for_max_merge(table, b"mark")?;
                             }
-                            plan.raise(table, b"mark".to_vec(), value.clone());
+                            plan.merge_max(table, b"mark".to_vec(), value.clone());
                             // The plan sees what it will be at least.
                             let seen = plan.get(table, b"mark")?.unwrap();
                             assert!(*seen >= *value);
@@ -291,7 +291,7 @@ fn raising_to_less_or_the_same_commits_nothing() {
     let raise = |value: &[u8]| {
         let ((), index) = database
             .transact(|plan| {
-                plan.raise(table, b"mark".to_vec(), value.to_vec());
+                plan.merge_max(table, b"mark".to_vec(), value.to_vec());
                 Ok::<_, Error>(())
             })
             .unwrap();

@@ -86,7 +86,7 @@ fn check(reader: &impl Read, table: TableId, content: &Content, random: &mut Ran
     for key in 0..64 {
         let mut looked = None;
         let found = reader
-            .look_at(table, &[key], &mut |value| looked = Some(value.to_vec()))
+            .visit_value(table, &[key], &mut |value| looked = Some(value.to_vec()))
             .unwrap();
         assert_eq!(looked.as_ref(), content.get(&vec![key]));
         assert_eq!(found, looked.is_some());

@@ -557,7 +557,7 @@ fn derived_writes_are_durable_with_the_next_transaction_or_when_settled() {
     derive(b"1");
     assert_eq!(folder.counts().syncs, syncs, "derived writes need no sync");
     assert_eq!(after_crash(), None);
-    database.settle().unwrap();
+    database.flush().unwrap();
     assert_eq!(after_crash().as_deref(), Some(&b"1"[..]));
     derive(b"2");
     assert_eq!(after_crash().as_deref(), Some(&b"1"[..]));

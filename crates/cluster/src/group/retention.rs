@@ -43,12 +43,12 @@ impl Group {
     /// The same with other limits.
     pub async fn retain(&self, retention: Retention) -> io::Result<()> {
         let replica = self.current.get();
-        let given_up = replica.entries().given_up().index.as_u64();
+        let given_up = replica.entries().purged().index.as_u64();
         let purged = self.raft.data_metrics().borrow_watched().purged;
         // The file may not have had them when the library purged them.
         let purged = entry_id(purged.as_ref()).index;
         blocking(move || {
-            replica.give_up(purged);
+            replica.purge(purged);
             replica.trim_log()
         })
         .await?;

@@ -95,7 +95,7 @@ impl Shared {
             .common
             .store
             .database(ADMIN_DATABASE_NAME)?
-            .settle()
+            .flush()
             .map_err(Into::into);
         for running in self
             .due(SECOND / 4)

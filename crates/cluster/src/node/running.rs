@@ -47,7 +47,7 @@ impl Running {
             .err()
             .and_then(|error| error.get_ref()?.downcast_ref());
         *lock(&self.copy_error) = match cause {
-            None | Some(bonsaidb_store::Error::CopyUnderWay { .. }) => None,
+            None | Some(bonsaidb_store::Error::SnapshotInProgress { .. }) => None,
             Some(error) => {
                 let error = if error.is_disk_full() {
                     "the disk is full".to_owned()

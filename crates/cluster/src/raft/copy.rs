@@ -14,7 +14,7 @@ use std::io;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 
-use bonsaidb_store::{CopiedState, EntryId, LogIndex, ReceivedCopy, Sequence};
+use bonsaidb_store::{EntryId, LogIndex, RaftSnapshotMeta, Sequence, SnapshotReceiver};
 use openraft::async_runtime::WatchReceiver;
 use openraft::raft::AppendEntriesRequest;
 use serde::{Deserialize, Serialize};
@@ -36,7 +36,7 @@ type Snapshot = openraft::alias::SnapshotOf<Types, Copied>;
 type Meta = openraft::alias::SnapshotMetaOf<Types>;
 
 /// What the throttle counts for one message of digests. Rows that are only read and hashed count a quarter.
-const COMPARISON_BYTES: usize = ReceivedCopy::COMPARED_BYTES / 4;
+const COMPARISON_BYTES: usize = SnapshotReceiver::COMPARED_BYTES / 4;
 
 /// The copies that one group sends and receives on this node.
 pub(crate) struct Copies {
@@ -144,7 +144,7 @@ impl Copies {
         }
         self.superseded.notify_waiters();
         let superseded = self.superseded.notified();
-        let state = CopiedState {
+        let state = RaftSnapshotMeta {
             last: entry_id(id_at(begin.last).as_ref()),
             sequence: Sequence::from(begin.sequence),
             is_encrypted: begin.is_encrypted,
@@ -168,10 +168,10 @@ impl Copies {
 
 /// Receives all parts.
 async fn fill(
-    mut copy: ReceivedCopy,
+    mut copy: SnapshotReceiver,
     stream: &mut Chunks<'_>,
     done_bytes: &AtomicU64,
-) -> io::Result<ReceivedCopy> {
+) -> io::Result<SnapshotReceiver> {
     loop {
         let digests;
         (copy, digests) = blocking(move || copy.next_digests(hash)).await?;
@@ -192,7 +192,7 @@ async fn fill(
 }
 
 /// Hands a whole copy to the library, and returns the vote of this node.
-async fn install(raft: &Raft, begin: Begin, copy: ReceivedCopy) -> io::Result<Vote> {
+async fn install(raft: &Raft, begin: Begin, copy: SnapshotReceiver) -> io::Result<Vote> {
     let last = id_at(begin.last);
     let ((term, index), members) = begin.members;
     let index = LogIndex::from(index);

@@ -223,7 +223,7 @@ impl RaftLogStorage<Types> for LogStore {
         let replica = self.current.get();
         let entries = replica.entries();
         Ok(LogState {
-            last_purged_log_id: log_id(entries.given_up()),
+            last_purged_log_id: log_id(entries.purged()),
             last_log_id: log_id(entries.last()),
         })
     }
@@ -268,7 +268,7 @@ impl RaftLogStorage<Types> for LogStore {
 
     async fn purge(&mut self, last: LogId) -> io::Result<()> {
         let last = entry_id(Some(&last));
-        self.current.with(|replica| replica.give_up(last.index));
+        self.current.with(|replica| replica.purge(last.index));
         Ok(())
     }
 }

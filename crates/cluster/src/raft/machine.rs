@@ -3,7 +3,9 @@
 use std::io;
 use std::sync::{Arc, PoisonError, RwLock};
 
-use bonsaidb_store::{Copy, Entry, Error, Plan, Proposal, ReceivedCopy, Replica, Store};
+use bonsaidb_store::{
+    Entry, Error, Plan, Proposal, RaftSnapshot, Replica, SnapshotReceiver, Store,
+};
 use futures_util::{Stream, StreamExt};
 use openraft::storage::{EntryResponder, RaftStateMachine};
 use openraft::{OptionalSend, RaftSnapshotBuilder};
@@ -63,7 +65,10 @@ impl Current {
     }
 
     /// Begins to receive a copy, beside the replica.
-    pub fn receive(&self, state: bonsaidb_store::CopiedState) -> Result<ReceivedCopy, Error> {
+    pub fn receive(
+        &self,
+        state: bonsaidb_store::RaftSnapshotMeta,
+    ) -> Result<SnapshotReceiver, Error> {
         self.store.receive(&self.name, state)
     }
 
@@ -80,7 +85,7 @@ impl Current {
         Ok(is_stopped)
     }
 
-    fn install(&self, copy: ReceivedCopy) -> Result<(), Error> {
+    fn install(&self, copy: SnapshotReceiver) -> Result<(), Error> {
         // Its memory is freed after the lock is released: threads of the runtime wait for that.
         let _old = self.get();
         let mut replica = self.replica.write().unwrap_or_else(PoisonError::into_inner);
@@ -94,9 +99,9 @@ impl Current {
 #[derive(Debug)]
 pub(crate) enum Copied {
     /// To be read.
-    Read(Box<Copy>),
+    Read(Box<RaftSnapshot>),
     /// To be installed.
-    Received(Box<ReceivedCopy>),
+    Received(Box<SnapshotReceiver>),
 }
 
 pub(crate) struct Machine {
@@ -124,7 +129,7 @@ impl Machine {
     }
 }
 
-fn snapshot(copy: Copy) -> io::Result<Snapshot> {
+fn snapshot(copy: RaftSnapshot) -> io::Result<Snapshot> {
     let members = copy.members().map_err(io::Error::other)?;
     Ok(Snapshot {
         meta: Meta {
@@ -142,7 +147,7 @@ impl RaftSnapshotBuilder<Types> for Builder {
 
     /// Costs next to nothing: a copy is read when it is sent.
     async fn build_snapshot(&mut self) -> io::Result<Snapshot> {
-        snapshot(self.0.get().copy().map_err(io::Error::other)?)
+        snapshot(self.0.get().snapshot().map_err(io::Error::other)?)
     }
 }
 
@@ -196,7 +201,7 @@ impl RaftStateMachine<Types> for Machine {
     }
 
     async fn get_current_snapshot(&mut self) -> io::Result<Option<Snapshot>> {
-        let copy = self.current.get().copy().map_err(io::Error::other)?;
+        let copy = self.current.get().snapshot().map_err(io::Error::other)?;
         let has_any = copy.state().last.index.as_u64() > 0;
         has_any.then(|| snapshot(copy)).transpose()
     }

@@ -172,7 +172,7 @@ impl Cluster {
             self.load(1, usize::from(!has_written)).await;
         }
         let rows = |node: &Node| {
-            let mut copy = node.replica().copy().unwrap();
+            let mut copy = node.replica().snapshot().unwrap();
             std::iter::from_fn(|| copy.next_part().unwrap()).collect::<Vec<_>>()
         };
         let expected = rows(&self.nodes[0]);

@@ -187,7 +187,7 @@ fn log_and_memory_stay_bounded_with_an_idle_group_and_a_dead_follower() {
                 assert!(files.len() < 12, "{files:?}");
                 let replica = node.replica();
                 let entries = replica.entries();
-                let kept = entries.last().index.as_u64() - entries.given_up().index.as_u64();
+                let kept = entries.last().index.as_u64() - entries.purged().index.as_u64();
                 assert!(kept < 70, "{entries:?}");
             }
         }

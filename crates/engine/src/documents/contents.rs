@@ -101,7 +101,7 @@ enum Piece {
 }
 
 fn find(reader: &impl Read, table: TableId, id: &[u8], number: usize) -> Result<Piece, Error> {
-    match reader.look_at(table, &key(id, number), &mut |_| ()) {
+    match reader.visit_value(table, &key(id, number), &mut |_| ()) {
         Ok(true) => Ok(Piece::Whole),
         Ok(false) => Ok(Piece::Missing),
         Err(store::Error::Damaged { .. }) => Ok(Piece::Damaged),
@@ -168,7 +168,7 @@ fn read_pieces(
     let mut contents = Vec::with_capacity(length);
     for number in 0..count {
         let mut appended = Ok(());
-        let is_there = reader.look_at(table, &key(id, number), &mut |piece| {
+        let is_there = reader.visit_value(table, &key(id, number), &mut |piece| {
             let length = PIECE_BYTES.min(length - number * PIECE_BYTES);
             appended = append(piece, length, &mut contents);
         })?;

@@ -91,7 +91,7 @@ impl FreeIdCursor {
     pub fn store(&self, plan: &mut Plan<'_>, collection: &Collection) {
         let id = self.id.as_deref().unwrap_or_default();
         let row = [&self.round.to_be_bytes(), id].concat();
-        plan.raise(collection.meta, collection.free_id_key.clone(), row);
+        plan.merge_max(collection.meta, collection.free_id_key.clone(), row);
     }
 
     /// Advances to the next unused id. Returns `None` if all are taken.

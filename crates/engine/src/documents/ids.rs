@@ -114,7 +114,7 @@ impl IdAssigner {
     pub fn finish(&self, plan: &mut Plan<'_>, collection: &Collection) {
         if let Some(greatest) = &self.attempt.greatest {
             let key = collection.greatest_id_key.clone();
-            plan.raise(collection.meta, key, greatest.to_vec());
+            plan.merge_max(collection.meta, key, greatest.to_vec());
         }
         if let Some(cursor) = &self.attempt.cursor {
             cursor.store(plan, collection);
@@ -130,7 +130,7 @@ impl Attempt {
         collection: &Collection,
     ) -> Result<Option<&DocumentId>, Error> {
         if !self.is_stored_read {
-            let stored = plan.get_to_raise(collection.meta, &collection.greatest_id_key)?;
+            let stored = plan.get_for_max_merge(collection.meta, &collection.greatest_id_key)?;
             self.stored = match stored {
                 Some(id) => Some(DocumentId::try_from(&id[..])?),
                 None => last_followed(plan, collection)?,

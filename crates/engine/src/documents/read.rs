@@ -7,7 +7,7 @@ use bonsaidb_core::connection::{self, DamagedDocument, FlatDocuments, Page, Rang
 use bonsaidb_core::document::{DocumentId, Header, OwnedDocument};
 use bonsaidb_core::schema::CollectionName;
 use bonsaidb_core::shown;
-use bonsaidb_store::{self as store, Between, Direction, Read};
+use bonsaidb_store::{self as store, Direction, KeyGap, Read};
 
 use crate::Error;
 use crate::documents::Collection;
@@ -61,7 +61,7 @@ impl List {
 
 impl<R: Read> Documents<'_, R> {
     pub fn get(&self, id: &DocumentId) -> Result<Option<OwnedDocument>, Error> {
-        self.look_at(id, |bytes, id| self.document(bytes, id))
+        self.visit_value(id, |bytes, id| self.document(bytes, id))
     }
 
     fn document(&self, bytes: &[u8], id: DocumentId) -> Result<OwnedDocument, Error> {
@@ -70,13 +70,13 @@ impl<R: Read> Documents<'_, R> {
 
     /// Returns the header and the decoded size of a document.
     pub fn outline(&self, id: &DocumentId) -> Result<Option<(Header, usize)>, Error> {
-        self.look_at(id, |bytes, id| {
+        self.visit_value(id, |bytes, id| {
             let length = packed::length(bytes, &id)?;
             Ok((packed::header(bytes, id)?, length))
         })
     }
 
-    fn look_at<T>(
+    fn visit_value<T>(
         &self,
         id: &DocumentId,
         decode: impl Fn(&[u8], DocumentId) -> Result<T, Error>,
@@ -86,7 +86,7 @@ impl<R: Read> Documents<'_, R> {
         }
         let mut decoded = None;
         self.reader
-            .look_at(self.collection.documents, id, &mut |bytes| {
+            .visit_value(self.collection.documents, id, &mut |bytes| {
                 decoded = Some(decode(bytes, id.clone()));
             })?;
         decoded.transpose()
@@ -251,7 +251,7 @@ impl Documents<'_, store::Snapshot> {
             page.documents.reserve(ids.len());
             let keys = ids.iter().map(|id| &id[..]).collect::<Vec<_>>();
             self.reader
-                .look_at_each(self.collection.documents, &keys, |position, stored| {
+                .visit_many(self.collection.documents, &keys, |position, stored| {
                     let document = stored
                         .map_err(Error::from)
                         .and_then(|stored| self.document(stored, ids[position].clone()));
@@ -263,7 +263,7 @@ impl Documents<'_, store::Snapshot> {
 }
 
 /// Describes the documents of a damaged page by the ids of their neighbours.
-pub fn lost(collection: &CollectionName, keys: &Between) -> String {
+pub fn lost(collection: &CollectionName, keys: &KeyGap) -> String {
     let ids = [&keys.after, &keys.before].map(|key| DocumentId::try_from(key.as_deref()?).ok());
     shown::lost(collection, [ids[0].as_ref(), ids[1].as_ref()])
 }

@@ -175,7 +175,7 @@ impl KeyValueStore {
         changes: Changes,
     ) -> Result<PlannedBatch<'a>, Error> {
         let planning = lock(&self.planning);
-        let undos = self.context.store.undos();
+        let undos = self.context.store.rollbacks();
         let mut cache = self.cache.lock();
         while !cache.admit_batch(undos) {
             cache = cache.wait(&self.released);

@@ -36,7 +36,7 @@ pub fn verify(
             Err(error) => return Err(error),
         };
         if let Some(time) = expiration
-            && !snapshot.look_at(expirations, &expiration_row(time, row), &mut |_| ())?
+            && !snapshot.visit_value(expirations, &expiration_row(time, row), &mut |_| ())?
         {
             let (_, key) = split_row_key(row).unwrap_or_default();
             found(format!(

@@ -50,7 +50,7 @@ impl Indexer<'_> {
         let (done, outcome) = self.import(tables, snapshot, batch)?;
         if let Some(state) = done {
             self.write_state(&state, |_| Ok(()))?;
-            self.context.store.settle()?;
+            self.context.store.flush()?;
         }
         outcome
     }
@@ -88,7 +88,7 @@ impl Indexer<'_> {
         mut batch: Batch<State>,
     ) -> Result<(Option<State>, Result<(), Error>), Error> {
         // Fail early if writes fail, and keep the durable cursor at most one bulk load behind.
-        self.context.store.settle()?;
+        self.context.store.flush()?;
         let mut rows = Import::default();
         let memory = self.context.store.memory();
         let (reservation, mut done) = (memory.reserve(Usage::Imports), None);

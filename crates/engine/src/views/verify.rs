@@ -211,7 +211,7 @@ impl Verifier<'_> {
     fn is_listed(&self, id: &[u8]) -> Result<bool, Error> {
         Ok(self
             .snapshot
-            .look_at(self.tables.skipped, id, &mut |_| ())?)
+            .visit_value(self.tables.skipped, id, &mut |_| ())?)
     }
 
     /// Returns how many entries the document has.

@@ -76,7 +76,7 @@ impl IdCounters {
                 }
             }
         }
-        plan.raise(context.meta, greatest, self.greatest.clone());
+        plan.merge_max(context.meta, greatest, self.greatest.clone());
         Ok(())
     }
 }

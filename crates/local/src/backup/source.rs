@@ -229,7 +229,7 @@ impl Source {
             let found = self
                 .moment
                 .snapshot
-                .look_at(collection.documents, id, &mut |_| ());
+                .visit_value(collection.documents, id, &mut |_| ());
             found.unwrap_or(true)
         })
     }

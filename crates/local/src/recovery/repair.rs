@@ -14,7 +14,7 @@ use bonsaidb_core::schema::CollectionName;
 use bonsaidb_engine::tables::{
     META_TABLE, changes_name, collection_of, contents_name, greatest_id_key, table_name,
 };
-use bonsaidb_store::{Database, Direction, Place, Read, Salvaged, Scope, Snapshot, TableId};
+use bonsaidb_store::{Database, Direction, Read, Salvaged, Scope, Snapshot, TableId, TableKey};
 
 use super::{RecoveredCollection, RecoveredDatabase, UNFINISHED};
 use crate::Error;
@@ -167,7 +167,7 @@ impl Repair<'_> {
     ) -> Result<RecoveredCollection, Error> {
         let mut lost = Lost::default();
         let (documents_name, contents_name) = (table_name(name), contents_name(name));
-        for Place { table, key } in &self.salvaged.damaged {
+        for TableKey { table, key } in &self.salvaged.damaged {
             let id = match key.split_last_chunk::<4>() {
                 Some((id, _)) if *table == contents_name => id,
                 _ if *table == documents_name => key,
@@ -212,7 +212,7 @@ impl Repair<'_> {
 
     /// Notes that a document is lost, if it is not there.
     fn note_missing(&self, documents: TableId, id: &[u8], lost: &mut Lost) -> Result<(), Error> {
-        if !self.snapshot.look_at(documents, id, &mut |_| ())? {
+        if !self.snapshot.visit_value(documents, id, &mut |_| ())? {
             lost.add(id);
         }
         Ok(())
@@ -261,7 +261,7 @@ impl Repair<'_> {
         };
         self.database.transact(|plan| {
             let meta = plan.table(META_TABLE, Scope::Replicated)?;
-            plan.raise(meta, greatest_id_key(name), greatest.clone());
+            plan.merge_max(meta, greatest_id_key(name), greatest.clone());
             Ok::<_, Error>(())
         })?;
         Ok(())
@@ -274,8 +274,8 @@ impl Repair<'_> {
             return Ok((0, 0));
         };
         let (mut kept, mut lost) = (0, 0);
-        for Place { table, key } in &self.salvaged.damaged {
-            if table == KEYS_TABLE && !self.snapshot.look_at(keys, key, &mut |_| ())? {
+        for TableKey { table, key } in &self.salvaged.damaged {
+            if table == KEYS_TABLE && !self.snapshot.visit_value(keys, key, &mut |_| ())? {
                 lost += 1;
             }
         }
@@ -292,7 +292,7 @@ impl Repair<'_> {
             if let Some(expiration) = expiration
                 && !self
                     .snapshot
-                    .look_at(expirations, &expiration, &mut |_| ())?
+                    .visit_value(expirations, &expiration, &mut |_| ())?
             {
                 changes.push(Change::Add(expirations, expiration));
             }

@@ -35,7 +35,7 @@ struct KeyRing {
 /// The reason for a failed decryption.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
-pub enum Unreadable {
+pub enum DecryptError {
     /// The key is not among those that were given.
     #[error("master key {0} is not in the vault")]
     NoKey(u32),
@@ -122,24 +122,24 @@ impl MasterKeys {
     ///
     /// # Errors
     ///
-    /// [`Unreadable`] if authentication fails or the key is missing.
-    pub fn decrypt(&self, associated: &[u8], encrypted: &[u8]) -> Result<Vec<u8>, Unreadable> {
+    /// [`DecryptError`] if authentication fails or the key is missing.
+    pub fn decrypt(&self, associated: &[u8], encrypted: &[u8]) -> Result<Vec<u8>, DecryptError> {
         let (number, rest) = encrypted
             .split_first_chunk()
-            .ok_or(Unreadable::Incomplete)?;
+            .ok_or(DecryptError::Incomplete)?;
         let (nonce, rest) = rest
             .split_first_chunk::<NONCE_BYTES>()
-            .ok_or(Unreadable::Incomplete)?;
+            .ok_or(DecryptError::Incomplete)?;
         let (content, tag) = rest
             .split_last_chunk::<TAG_BYTES>()
-            .ok_or(Unreadable::Incomplete)?;
+            .ok_or(DecryptError::Incomplete)?;
         let number = u32::from_le_bytes(*number);
         let keys = crate::sync::read(&self.0.keys);
-        let key = keys.get(&number).ok_or(Unreadable::NoKey(number))?;
+        let key = keys.get(&number).ok_or(DecryptError::NoKey(number))?;
         let mut content = content.to_vec();
         let (nonce, tag) = (XNonce::from(*nonce), Tag::from(*tag));
         key.decrypt_inout_detached(&nonce, associated, content.as_mut_slice().into(), &tag)
-            .map_err(|_| Unreadable::Changed(number))?;
+            .map_err(|_| DecryptError::Changed(number))?;
         Ok(content)
     }
 }
@@ -167,7 +167,7 @@ mod tests {
         assert_eq!(keys.decrypt(b"here", encrypted).unwrap(), b"secret");
         assert_eq!(
             keys.decrypt(b"there", encrypted),
-            Err(Unreadable::Changed(1))
+            Err(DecryptError::Changed(1))
         );
         for byte in 0..encrypted.len() {
             let mut changed = encrypted.to_vec();
@@ -180,12 +180,15 @@ mod tests {
         let mut later = b"secret".to_vec();
         keys.encrypt(b"here", &mut later, 0);
         keys.remove(1);
-        assert_eq!(keys.decrypt(b"here", encrypted), Err(Unreadable::NoKey(1)));
+        assert_eq!(
+            keys.decrypt(b"here", encrypted),
+            Err(DecryptError::NoKey(1))
+        );
         assert_eq!(keys.decrypt(b"here", &later).unwrap(), b"secret");
         keys.add(1, &[3; 32]);
         assert_eq!(
             keys.decrypt(b"here", encrypted),
-            Err(Unreadable::Changed(1))
+            Err(DecryptError::Changed(1))
         );
     }
 

@@ -33,7 +33,7 @@ pub(crate) use self::file::has_encrypted_file;
 #[cfg(feature = "encryption")]
 pub use self::{
     file::find_encrypted,
-    keys::{MasterKeys, Unreadable},
+    keys::{DecryptError, MasterKeys},
 };
 use crate::btree::has_header;
 use crate::fs::Backing;

@@ -6,7 +6,7 @@ use std::ops::{Bound, ControlFlow};
 use std::sync::Arc;
 
 use super::OnProgress;
-use crate::error::{Between, Error, display_key};
+use crate::error::{Error, KeyGap, display_key};
 use crate::ids::{LogIndex, TableId};
 use crate::instance::Instance;
 use crate::mvcc::{FileVersion, Merge, ScanItem, Version};
@@ -42,7 +42,7 @@ pub struct Problem {
     /// The key, if it is about one value.
     pub key: Option<Vec<u8>>,
     /// The neighbouring keys, if a whole page is damaged.
-    pub between: Option<Between>,
+    pub between: Option<KeyGap>,
     /// A description for people.
     pub detail: String,
 }

@@ -4,7 +4,7 @@ use std::ops::Bound;
 
 use super::Version;
 use crate::btree::Cursor;
-use crate::error::{Between, Error};
+use crate::error::{Error, KeyGap};
 use crate::ids::TableId;
 use crate::rows::{Direction, KeyRange, TABLE_BYTES, split_row_key, with_row_range};
 
@@ -30,7 +30,7 @@ pub(crate) struct Lost {
     pub(crate) table: TableId,
     /// A key after all lost rows in scan order, and before the next readable one.
     sort_key: Vec<u8>,
-    pub(crate) keys: Between,
+    pub(crate) keys: KeyGap,
 }
 
 /// One item of a scan.
@@ -149,7 +149,7 @@ impl<'a> FileRange<'a> {
         let keys = with_row_range(
             table,
             (Bound::Unbounded, Bound::Unbounded),
-            |(first, last)| Between {
+            |(first, last)| KeyGap {
                 after: lower.and_then(|lower| {
                     first_key((first, Bound::Included(lower)), Direction::Descending)
                 }),

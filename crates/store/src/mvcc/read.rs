@@ -26,7 +26,7 @@ pub trait Read {
     /// # Errors
     ///
     /// Those of [`get`](Self::get).
-    fn look_at(
+    fn visit_value(
         &self,
         table: TableId,
         key: &[u8],

@@ -59,7 +59,7 @@ impl Snapshot {
     /// # Errors
     ///
     /// The first one of `visitor`, [`Error::TableMissing`], [`Error::Closed`] and [`Error::DatabaseDeleted`].
-    pub fn look_at_each<E: From<Error>>(
+    pub fn visit_many<E: From<Error>>(
         &self,
         table: TableId,
         keys: &[&[u8]],
@@ -108,7 +108,7 @@ impl Read for Snapshot {
         self.published.row(table, key)
     }
 
-    fn look_at(
+    fn visit_value(
         &self,
         table: TableId,
         key: &[u8],

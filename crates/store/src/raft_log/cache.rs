@@ -15,7 +15,7 @@ pub(crate) struct RaftLogCache {
     /// Each with the number of its record.
     pub(super) entries: VecDeque<(u64, Entry)>,
     /// The last purged entry.
-    pub(super) given_up: EntryId,
+    pub(super) purged: EntryId,
     /// The last entry that the WAL may drop.
     pub(super) released: EntryId,
     /// The value of `released` in the last hard state record.
@@ -52,14 +52,14 @@ impl RaftLogCache {
             cache.state = Arc::new(files.open_record(record)?.into_owned());
             cache.state_record = record.progress.records;
             let (term, index) = (record.term, record.progress.index);
-            cache.give_up(EntryId { term, index });
+            cache.purge(EntryId { term, index });
             cache.saved_released = cache.released;
         }
         for record in records.iter().filter(|record| record.kind != HARD_STATE) {
             let index = record.progress.index;
             // An entry after a gap was replaced later. Otherwise the WAL would have kept those before it.
             let is_behind_gap = index > cache.last().index.plus(1);
-            if index <= cache.given_up.index {
+            if index <= cache.purged.index {
                 cache.entries.clear();
             } else if !is_behind_gap
                 && let Some(entry) = Entry::of(record, files.open_record(record)?.into_owned())
@@ -73,7 +73,7 @@ impl RaftLogCache {
     /// Advances the start of the log to `id`, after bootstrap or a snapshot.
     pub(crate) fn advance_start(&mut self, id: EntryId) {
         if self.last().index < id.index {
-            self.give_up(id);
+            self.purge(id);
             self.has_jumped = true;
         }
     }
@@ -95,7 +95,7 @@ impl RaftLogCache {
 
     pub(super) fn last(&self) -> EntryId {
         let last = self.entries.back();
-        last.map_or(self.given_up, |(_, entry)| entry.id)
+        last.map_or(self.purged, |(_, entry)| entry.id)
     }
 
     /// Returns the content of a proposal appended as `id` (invariant 3), and the new `last_accepted`.
@@ -117,7 +117,7 @@ impl RaftLogCache {
     /// Appends an entry, replacing those with the same or a higher index.
     pub(super) fn push(&mut self, record: u64, entry: Entry) {
         let index = entry.id.index;
-        if index <= self.given_up.index {
+        if index <= self.purged.index {
             return; // It is already checkpointed.
         }
         self.truncate(LogIndex::from(index.as_u64().saturating_sub(1)));
@@ -135,21 +135,21 @@ impl RaftLogCache {
     }
 
     /// Purges the entries through `last`.
-    pub(super) fn give_up(&mut self, last: EntryId) {
+    pub(super) fn purge(&mut self, last: EntryId) {
         while let Some((_, first)) = self.entries.front()
             && first.id.index <= last.index
         {
             self.entries.pop_front();
         }
-        if self.given_up.index <= last.index {
-            self.given_up = last;
+        if self.purged.index <= last.index {
+            self.purged = last;
         }
         self.released = self.released.max(last);
     }
 
     /// Returns the number of cached entries through `index`.
     pub(super) fn count_up_to(&self, index: LogIndex) -> usize {
-        let count = index.as_u64().saturating_sub(self.given_up.index.as_u64());
+        let count = index.as_u64().saturating_sub(self.purged.index.as_u64());
         usize::try_from(count)
             .unwrap_or(usize::MAX)
             .min(self.entries.len())
@@ -161,7 +161,7 @@ impl RaftLogCache {
             .entries
             .partition_point(|(number, _)| *number <= record);
         let last = count.min(self.count_up_to(index)).checked_sub(1);
-        last.map_or(self.given_up, |last| self.entries[last].1.id)
+        last.map_or(self.purged, |last| self.entries[last].1.id)
     }
 
     /// Returns the cached entries after `after`, through `up_to`.
@@ -178,7 +178,7 @@ impl RaftLogCache {
         after: LogIndex,
         up_to: LogIndex,
     ) -> Option<impl Iterator<Item = &Entry>> {
-        let has_all = after >= self.given_up.index && up_to <= self.last().index;
+        let has_all = after >= self.purged.index && up_to <= self.last().index;
         (has_all || up_to <= after).then(|| self.range(after, up_to))
     }
 }

@@ -65,8 +65,8 @@ impl RaftLog {
     }
 
     /// Returns the id of the last purged entry.
-    pub fn given_up(&self) -> EntryId {
-        lock(&self.cache).given_up
+    pub fn purged(&self) -> EntryId {
+        lock(&self.cache).purged
     }
 
     /// Returns the id of the last entry that the WAL may drop. Released entries stay in memory until they are purged.
@@ -93,7 +93,7 @@ impl RaftLog {
                 None => return entry.id.index,
             }
         }
-        cache.given_up.index
+        cache.purged.index
     }
 
     /// Returns the available entries after `after`, through `up_to`.
@@ -254,10 +254,10 @@ impl RaftLog {
     }
 
     /// Purges the entries through `index`, which must be checkpointed.
-    pub(crate) fn give_up(&self, index: LogIndex) {
+    pub(crate) fn purge(&self, index: LogIndex) {
         let mut cache = lock(&self.cache);
         let last = cache.last_up_to(index, u64::MAX);
-        cache.give_up(last);
+        cache.purge(last);
     }
 
     /// Returns the last record and the last index in segments that are overdue for removal.
@@ -311,7 +311,7 @@ impl std::fmt::Debug for RaftLog {
         let cache = lock(&self.cache);
         f.debug_struct("RaftLog")
             .field("database", &self.database)
-            .field("given_up", &cache.given_up)
+            .field("given_up", &cache.purged)
             .field("last", &cache.last())
             .finish_non_exhaustive()
     }

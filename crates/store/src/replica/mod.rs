@@ -20,8 +20,8 @@ mod snapshot_sender;
 use std::sync::Arc;
 
 pub use self::snapshot_format::BlockHash;
-pub use self::snapshot_receiver::ReceivedCopy;
-pub use self::snapshot_sender::{CopiedState, Copy};
+pub use self::snapshot_receiver::SnapshotReceiver;
+pub use self::snapshot_sender::{RaftSnapshot, RaftSnapshotMeta};
 use crate::error::Error;
 use crate::ids::LogIndex;
 use crate::instance::Instance;
@@ -33,7 +33,7 @@ use crate::txn::{Kind, Plan, Quorum};
 use crate::wal::WalClient;
 
 /// A callback that adds node-local writes to an entry from another leader.
-pub type Own<'a> = &'a dyn Fn(&mut Plan<'_>, &Entry) -> Result<(), Error>;
+pub type LocalEffects<'a> = &'a dyn Fn(&mut Plan<'_>, &Entry) -> Result<(), Error>;
 
 /// The consensus protocol's handle of a replicated database; see [`Store::replica`](crate::Store::replica). Other code
 /// uses an ordinary [`Database`](crate::Database), which accepts transactions on the leader.
@@ -85,10 +85,14 @@ impl Replica {
     /// # Errors
     ///
     /// Read errors.
-    pub fn copy(&self) -> Result<Copy, Error> {
+    pub fn snapshot(&self) -> Result<RaftSnapshot, Error> {
         let published = self.inner.file.published()?;
         let last = last_entry(&published)?;
-        Ok(Copy::new(published, last, self.inner.files.is_encrypted()))
+        Ok(RaftSnapshot::new(
+            published,
+            last,
+            self.inner.files.is_encrypted(),
+        ))
     }
 
     /// Returns the applied membership and the id of its entry.
@@ -168,7 +172,7 @@ impl Replica {
     /// # Errors
     ///
     /// Those of [`transact`](crate::Database::transact) and of `local_effects`. Earlier entries stay applied.
-    pub fn apply(&self, up_to: LogIndex, local_effects: Own<'_>) -> Result<(), Error> {
+    pub fn apply(&self, up_to: LogIndex, local_effects: LocalEffects<'_>) -> Result<(), Error> {
         let after = LogIndex::from(self.quorum().committed());
         let applied = self
             .raft_log
@@ -213,7 +217,7 @@ impl Replica {
     }
 
     /// Applies an entry that another node planned.
-    fn apply_foreign(&self, entry: &Entry, local_effects: Own<'_>) -> Result<(), Error> {
+    fn apply_foreign(&self, entry: &Entry, local_effects: LocalEffects<'_>) -> Result<(), Error> {
         let pipeline = &self.inner.pipeline;
         // A transaction that is admitted meanwhile would take the index of this entry.
         self.follow();
@@ -243,9 +247,9 @@ impl Replica {
     }
 
     /// Purges checkpointed entries through `index`. A follower that lacks them then needs a snapshot.
-    pub fn give_up(&self, index: LogIndex) {
+    pub fn purge(&self, index: LogIndex) {
         self.raft_log
-            .give_up(index.min(self.inner.pipeline.stored_index()));
+            .purge(index.min(self.inner.pipeline.stored_index()));
     }
 
     /// Lets the WAL drop purged entries, and applied ones that retain its oldest segments. The latter stay in memory.

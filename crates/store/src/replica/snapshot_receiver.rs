@@ -7,7 +7,7 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use super::snapshot_format::{BlockHash, Part, push_pair};
-use super::{CopiedState, Replica};
+use super::{RaftSnapshotMeta, Replica};
 use crate::btree::{BTreeFile, Cursor, PackedTables};
 use crate::error::Error;
 use crate::files::DatabaseFiles;
@@ -26,9 +26,9 @@ const COMMIT_BYTES: usize = 4 << 20;
 
 /// An incoming Raft snapshot. If it is dropped and not [installed](Store::install), its file stays for the next
 /// attempt, until the replica receives entries again.
-pub struct ReceivedCopy {
+pub struct SnapshotReceiver {
     database: String,
-    state: CopiedState,
+    state: RaftSnapshotMeta,
     files: DatabaseFiles,
     /// The Raft log of the database to replace, and its last entry at the start.
     raft_log: Arc<RaftLog>,
@@ -47,11 +47,11 @@ pub struct ReceivedCopy {
     done_bytes: u64,
 }
 
-impl ReceivedCopy {
+impl SnapshotReceiver {
     /// About how many bytes of rows one call of [`next_digests`](Self::next_digests) covers.
     pub const COMPARED_BYTES: usize = 2 << 20;
 
-    /// Returns digests of the next rows that earlier attempts have left, for [`Copy::compare`](super::Copy::compare). They are empty when
+    /// Returns digests of the next rows that earlier attempts have left, for [`RaftSnapshot::compare`](super::RaftSnapshot::compare). They are empty when
     /// there are no more.
     ///
     /// # Errors
@@ -141,7 +141,7 @@ impl ReceivedCopy {
     }
 }
 
-impl Drop for ReceivedCopy {
+impl Drop for SnapshotReceiver {
     fn drop(&mut self) {
         let mut left = IncomingSnapshot::Nothing;
         if self.fresh.take().is_some() {
@@ -156,7 +156,7 @@ impl Drop for ReceivedCopy {
     }
 }
 
-impl std::fmt::Debug for ReceivedCopy {
+impl std::fmt::Debug for SnapshotReceiver {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("ReceivedCopy")
             .field("database", &self.database)
@@ -171,8 +171,8 @@ impl Store {
     ///
     /// # Errors
     ///
-    /// Those of [`replica`](Self::replica) and of writing, and [`Error::CopyUnderWay`].
-    pub fn receive(&self, name: &str, state: CopiedState) -> Result<ReceivedCopy, Error> {
+    /// Those of [`replica`](Self::replica) and of writing, and [`Error::SnapshotInProgress`].
+    pub fn receive(&self, name: &str, state: RaftSnapshotMeta) -> Result<SnapshotReceiver, Error> {
         let Replica {
             inner, raft_log, ..
         } = self.replica(name)?;
@@ -181,9 +181,9 @@ impl Store {
         let before =
             std::mem::replace(&mut *lock(&raft_log.incoming), IncomingSnapshot::InProgress);
         if before == IncomingSnapshot::InProgress {
-            return Err(Error::CopyUnderWay { database });
+            return Err(Error::SnapshotInProgress { database });
         }
-        let mut received = ReceivedCopy {
+        let mut received = SnapshotReceiver {
             database,
             state,
             files: self.registry.files(name),
@@ -218,7 +218,7 @@ impl Store {
     ///
     /// Those of [`replica`](Self::replica) and of writing. The database is then unchanged, or the store must be
     /// reopened.
-    pub fn install(&self, mut received: ReceivedCopy) -> Result<(), Error> {
+    pub fn install(&self, mut received: SnapshotReceiver) -> Result<(), Error> {
         let name = received.database.clone();
         let inner = self.database(&name)?.inner;
         let is_the_same = |raft_log: &&Arc<RaftLog>| Arc::ptr_eq(raft_log, &received.raft_log);
@@ -249,7 +249,7 @@ impl Store {
 fn write_end(
     fresh: &BTreeFile,
     database: &str,
-    state: CopiedState,
+    state: RaftSnapshotMeta,
     hard_state: &[u8],
 ) -> Result<(), Error> {
     let progress = Progress {

@@ -1,7 +1,7 @@
 //! The sending side of a Raft snapshot.
 //!
 //! A snapshot has the replicated tables only. The sender reads them in key order, and skips the blocks that the
-//! [receiver](super::ReceivedCopy) kept from an earlier attempt.
+//! [receiver](super::SnapshotReceiver) kept from an earlier attempt.
 
 use std::collections::VecDeque;
 use std::ops::ControlFlow;
@@ -21,7 +21,7 @@ const PART_BYTES: usize = 256 << 10;
 
 /// The metadata of a Raft snapshot.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct CopiedState {
+pub struct RaftSnapshotMeta {
     /// The last entry.
     pub last: EntryId,
     /// The number of rows appended to replicated tables.
@@ -31,9 +31,9 @@ pub struct CopiedState {
 }
 
 /// A snapshot of a replicated database as of one entry, read in parts.
-pub struct Copy {
+pub struct RaftSnapshot {
     published: Arc<Version>,
-    state: CopiedState,
+    state: RaftSnapshotMeta,
     /// Rows up to this key are read.
     after: Vec<u8>,
     /// The ranges that follow.
@@ -58,12 +58,12 @@ fn is_copied(published: &Version, table: TableId, key: &[u8]) -> bool {
     }
 }
 
-impl Copy {
+impl RaftSnapshot {
     pub(super) fn new(published: Arc<Version>, last: EntryId, is_encrypted: bool) -> Self {
         let sequence = published.progress.sequence;
         Self {
             published,
-            state: CopiedState {
+            state: RaftSnapshotMeta {
                 last,
                 sequence,
                 is_encrypted,
@@ -74,7 +74,7 @@ impl Copy {
     }
 
     /// Returns the snapshot's metadata.
-    pub fn state(&self) -> CopiedState {
+    pub fn state(&self) -> RaftSnapshotMeta {
         self.state
     }
 
@@ -87,7 +87,7 @@ impl Copy {
         read_members(&self.published)
     }
 
-    /// Accepts the receiver's [next digests](super::ReceivedCopy::next_digests). The next parts cover the blocks that
+    /// Accepts the receiver's [next digests](super::SnapshotReceiver::next_digests). The next parts cover the blocks that
     /// differ, or all remaining rows if `digests` is empty. Returns `None` if they are malformed.
     #[must_use]
     pub fn compare(&mut self, mut digests: &[u8], hash: BlockHash) -> Option<()> {
@@ -167,9 +167,9 @@ impl Copy {
     }
 }
 
-impl std::fmt::Debug for Copy {
+impl std::fmt::Debug for RaftSnapshot {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Copy")
+        f.debug_struct("RaftSnapshot")
             .field("state", &self.state)
             .finish_non_exhaustive()
     }

@@ -41,7 +41,7 @@ pub struct Salvaged {
     /// The number of recovered entries in all tables.
     pub entries: u64,
     /// The damaged entries. The reported key may itself be damaged.
-    pub damaged: Vec<Place>,
+    pub damaged: Vec<TableKey>,
     /// The key ranges in which entries may be missing.
     pub gaps: Vec<Gap>,
     /// The number of entries dropped because their table's name is lost.
@@ -64,7 +64,7 @@ impl Salvaged {
 
 /// A key in a table.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Place {
+pub struct TableKey {
     /// The name of the table; empty if it is lost, or the table is a system table.
     pub table: String,
     /// The key.
@@ -219,7 +219,7 @@ impl<'a> Salvage<'a> {
                 None => {}
             },
             Finding::Damaged(row_key) => {
-                self.damaged_bytes += size_of::<Place>() + row_key.len();
+                self.damaged_bytes += size_of::<TableKey>() + row_key.len();
                 if self.damaged_bytes <= DAMAGED_BYTES_MAX {
                     self.damaged.push(row_key.to_vec());
                 } else if self.gaps.first() != Some(&(None, None)) {
@@ -345,7 +345,7 @@ impl<'a> Salvage<'a> {
         };
         let place = |row_key: &Vec<u8>| {
             let (table, key) = split_row_key(row_key)?;
-            Some(Place {
+            Some(TableKey {
                 table: names.get(&table).cloned().unwrap_or_default(),
                 key: key.to_vec(),
             })

@@ -151,7 +151,7 @@ fn page_map(bytes: &[u8]) -> Vec<PageLocation> {
 
 /// Returns whether the report covers a lost entry.
 fn is_told(salvaged: &Salvaged, (table, key): &(String, Vec<u8>)) -> bool {
-    let place = Place {
+    let place = TableKey {
         table: table.clone(),
         key: key.clone(),
     };

@@ -249,12 +249,16 @@ impl<'a> Plan<'a> {
         self.draft.sequence_min = self.draft.sequence_min.max(sequence);
     }
 
-    /// Reads a value, and caches it as the base of a later [max merge](Self::raise).
+    /// Reads a value, and caches it as the base of a later [max merge](Self::merge_max).
     ///
     /// # Errors
     ///
     /// Those of [`Read::get`].
-    pub fn get_to_raise(&mut self, table: TableId, key: &[u8]) -> Result<Option<Value>, Error> {
+    pub fn get_for_max_merge(
+        &mut self,
+        table: TableId,
+        key: &[u8],
+    ) -> Result<Option<Value>, Error> {
         let value = self.get(table, key)?;
         if self.draft.writes.get(table, key).is_none() {
             self.draft.max_merges.push(MaxMerge {
@@ -267,7 +271,7 @@ impl<'a> Plan<'a> {
     }
 
     /// Stores the byte-wise maximum of `value` and the key's value at admission. Concurrent max merges do not conflict.
-    pub fn raise(&mut self, table: TableId, key: Vec<u8>, value: Vec<u8>) {
+    pub fn merge_max(&mut self, table: TableId, key: Vec<u8>, value: Vec<u8>) {
         if !self.accepts(table, key.len(), value.len()) {
             return;
         }

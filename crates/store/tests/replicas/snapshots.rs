@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use bonsaidb_store::{
-    CopiedState, EntryId, Error, Folder, LogIndex, OpenMode, ReceivedCopy, Replica, Scope, Step,
-    Store,
+    EntryId, Error, Folder, LogIndex, OpenMode, RaftSnapshotMeta, Replica, Scope, SnapshotReceiver,
+    Step, Store,
 };
 use bonsaidb_testkit::disk::{Faults, FaultyFolder, Random};
 
@@ -24,8 +24,8 @@ pub fn transfer(
     from: &Replica,
     to: &Store,
     bytes_max: usize,
-) -> Result<(ReceivedCopy, usize), Error> {
-    let mut copy = from.copy()?;
+) -> Result<(SnapshotReceiver, usize), Error> {
+    let mut copy = from.snapshot()?;
     let (mut received, mut sent) = (to.receive("test", copy.state())?, 0);
     loop {
         let digests;
@@ -45,7 +45,7 @@ pub fn transfer(
 
 pub fn assert_equal(first: &Up, second: &Up) {
     let [first_parts, second_parts] = [first, second].map(|up| {
-        let mut copy = up.replica.copy().unwrap();
+        let mut copy = up.replica.snapshot().unwrap();
         std::iter::from_fn(|| copy.next_part().unwrap()).collect::<Vec<_>>()
     });
     assert!(first_parts == second_parts, "the rows differ");
@@ -166,7 +166,10 @@ fn a_partial_copy_is_removed_when_the_replica_gets_entries() {
 #[test]
 fn an_empty_copy_has_nothing_of_a_partial_one() {
     let (folder, up) = interrupted(&source(40), 1);
-    let empty = up.store.receive("test", CopiedState::default()).unwrap();
+    let empty = up
+        .store
+        .receive("test", RaftSnapshotMeta::default())
+        .unwrap();
     up.store.install(empty).unwrap();
     assert!(!folder.exists(FILE).unwrap());
     assert_eq!(crate::support::count_tables(&Up::of(up.store).database), 0);

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use bonsaidb_local::StorageNonBlocking;
-use bonsaidb_store::{CopiedState, DiskFolder, Folder, write_secret};
+use bonsaidb_store::{DiskFolder, Folder, RaftSnapshotMeta, write_secret};
 
 use crate::Error;
 use crate::node::Shared;
@@ -61,7 +61,7 @@ impl Shared {
     pub(in crate::node) fn empty(&self, name: &str) -> Result<(), Error> {
         let store = &self.common.store;
         store.replicate(name, None)?;
-        let empty = store.receive(name, CopiedState::default())?;
+        let empty = store.receive(name, RaftSnapshotMeta::default())?;
         Ok(store.install(empty)?)
     }
 }

@@ -71,7 +71,7 @@ impl Shared {
     pub(in crate::node) fn fork(&self, id: u64) -> Result<Fork, Error> {
         let replica = self.group(id)?.group.replica();
         let (transaction, last) = (
-            replica.copy()?.state().sequence.as_u64(),
+            replica.snapshot()?.state().sequence.as_u64(),
             replica.entries().last(),
         );
         Ok(Fork {
@@ -105,7 +105,7 @@ impl Shared {
             return Ok(());
         };
         // A crash must not take this node back to the old one.
-        self.common.store.database(ADMIN_DATABASE_NAME)?.settle()?;
+        self.common.store.database(ADMIN_DATABASE_NAME)?.flush()?;
         let last = replica.entries().last();
         // After an epoch that did not know of a later failover, the source may have set its data aside.
         if source == self.id && last.index.as_u64() > 0 {

@@ -207,7 +207,7 @@ impl Shared {
                 && replica.entries().last().index.as_u64() > 0;
             if id == ADMIN_GROUP || follows_admin {
                 self.apply_all(&replica)?;
-                let state = replica.copy()?.state();
+                let state = replica.snapshot()?.state();
                 let (index, transaction) = (state.last.index.as_u64(), state.sequence.as_u64());
                 forks.insert(
                     id,

@@ -105,7 +105,7 @@ impl Shared {
     pub(in crate::node) fn delete(&self, id: u64, name: &str) -> Result<(), Error> {
         if self.replica(name)?.is_some_and(|(group, _)| group == id) {
             // A crash must not take back that it is off the list.
-            self.common.store.database(ADMIN_DATABASE_NAME)?.settle()?;
+            self.common.store.database(ADMIN_DATABASE_NAME)?.flush()?;
             self.storage.delete_replica(name)?;
         }
         if lock(&self.file).state.was_in(id) && self.known().placement(id).is_none() {

@@ -389,7 +389,7 @@ impl<'a> TreeMaintainer<'a> {
                 self.put(plan, stale.clone());
                 Ok::<_, Error>(())
             })?;
-            store.settle()?;
+            store.flush()?;
             gathered.is_begun = true;
         }
         let mut rows = Import::default();

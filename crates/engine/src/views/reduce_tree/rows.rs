@@ -29,7 +29,7 @@ impl<'a> Rows<'a> {
     pub fn record(&self, row: &[u8]) -> Result<Option<Record>, Error> {
         let mut record = None;
         self.reader
-            .look_at(self.tables.reduce_tree, row, &mut |bytes| {
+            .visit_value(self.tables.reduce_tree, row, &mut |bytes| {
                 record = Some(Record::decode(bytes).ok_or_else(damaged));
             })?;
         record.transpose()

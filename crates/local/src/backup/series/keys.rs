@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::io;
 
-use bonsaidb_store::{MasterKeys, Unreadable};
+use bonsaidb_store::{DecryptError, MasterKeys};
 use zeroize::Zeroizing;
 
 use super::archive::{Damage, Name, at, name_of, numbers};
@@ -134,7 +134,7 @@ impl Keys {
         let keys = self.opened.as_ref().ok_or(Damage::NoKey)?;
         keys.decrypt(associated, encrypted)
             .map_err(|error| match error {
-                Unreadable::NoKey(number) => match self.unreadable.get(&number) {
+                DecryptError::NoKey(number) => match self.unreadable.get(&number) {
                     Some(why) => Damage::UnreadableKey(name_of(number), why.clone()),
                     None => Damage::NoKey,
                 },

@@ -71,6 +71,6 @@ pub(super) fn make(
         plan.put(table, series.as_bytes().to_vec(), marks.clone());
         Ok::<_, Error>(())
     })?;
-    data.store.settle()?;
+    data.store.flush()?;
     Ok(mark)
 }

@@ -48,7 +48,8 @@ impl Shared {
 
     /// Sees to it that there are no files under the name of a database that is to be created, nor shards of these.
     pub fn make_way(&self, place: &Place<'_>, name: &str) -> Result<(), Error> {
-        if self.store.namesake(name)?.is_some() || lock(&self.filled).contains(&place.name) {
+        if self.store.find_case_variant(name)?.is_some() || lock(&self.filled).contains(&place.name)
+        {
             return Err(core::Error::DatabaseNameAlreadyTaken(name.to_owned()).into());
         }
         if !self.store.database_exists(name)? {
@@ -85,7 +86,7 @@ impl Shared {
             self.store.delete_listed_database(name, forget)?;
         } else {
             forget()?;
-            self.store.give_up_lost(name);
+            self.store.discard_lost(name);
         }
         if let Some(data) = slot.take() {
             data.key_value.end();

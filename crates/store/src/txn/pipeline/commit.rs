@@ -135,7 +135,7 @@ impl Pipeline {
             for entry in commit_queue::between(&state.committed, &state.tail) {
                 entry.withdraw(memtables);
             }
-            self.undos.fetch_add(1, Ordering::AcqRel);
+            self.rollbacks.fetch_add(1, Ordering::AcqRel);
             let origin = commit_queue::roll_back(&state.committed, &state.tail, cause);
             state.tail = Arc::clone(&origin);
             state.committed = Arc::clone(&origin);

@@ -69,7 +69,7 @@ pub(crate) struct Pipeline {
     /// Called after that has changed.
     on_commit: OnceLock<Box<dyn Fn() + Send + Sync>>,
     /// The number of rollbacks. Changes under the `state` lock.
-    undos: AtomicU64,
+    rollbacks: AtomicU64,
     /// Held while a write set is admitted. Taken before `state`, never the other way around.
     admission_lock: Mutex<()>,
     state: Mutex<State>,
@@ -115,7 +115,7 @@ impl Pipeline {
             is_stalled: AtomicBool::new(false),
             committed: AtomicU64::new(origin.position),
             on_commit: OnceLock::new(),
-            undos: AtomicU64::new(0),
+            rollbacks: AtomicU64::new(0),
             admission_lock: Mutex::new(()),
             state: Mutex::new(State {
                 filling: Arc::clone(&published.active),
@@ -188,8 +188,8 @@ impl Pipeline {
     }
 
     /// Returns the number of rollbacks.
-    pub(crate) fn undos(&self) -> u64 {
-        self.undos.load(Ordering::Acquire)
+    pub(crate) fn rollbacks(&self) -> u64 {
+        self.rollbacks.load(Ordering::Acquire)
     }
 
     /// Returns the published version, or `None` while suspended. Works after a failed commit. `is_use` sets the

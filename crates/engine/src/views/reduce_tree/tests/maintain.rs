@@ -62,7 +62,7 @@ fn write(
     } else {
         database
             .derive(plan)
-            .and_then(|()| database.settle().map_err(Into::into))
+            .and_then(|()| database.flush().map_err(Into::into))
     };
     if written.is_err() {
         *model = before;

@@ -54,7 +54,7 @@ pub(super) fn tables(database: &Database, name: &str, is_eager: bool) -> Tables 
             return database.table(&name).unwrap();
         }
         let created = database.derive(|plan| plan.table(&name, Scope::Node));
-        database.settle().unwrap();
+        database.flush().unwrap();
         created.unwrap()
     };
     Tables {
