@@ -209,7 +209,7 @@ pub enum Error {
         table: TableId,
     },
     /// All numbers for tables are used up.
-    #[error("database `{database}` has given all numbers for tables")]
+    #[error("database `{database}` has run out of table numbers")]
     TooManyTables {
         /// The database.
         database: String,
@@ -248,13 +248,13 @@ pub enum Error {
     )]
     Forked,
     /// A plan attempted another write to its own database.
-    #[error("a plan for database `{database}` asked for another write to it")]
+    #[error("a plan for database `{database}` attempted a nested write to it")]
     NestedWrite {
         /// The database.
         database: String,
     },
     /// An import overlapped concurrent writes.
-    #[error("an import into database `{database}` met other writes to the same rows")]
+    #[error("an import into database `{database}` overlapped concurrent writes")]
     ImportDisturbed {
         /// The database.
         database: String,
@@ -272,7 +272,7 @@ pub enum Error {
         table: TableId,
     },
     /// A Raft snapshot arrived while another one was being received.
-    #[error("database `{database}` is receiving another copy: try again")]
+    #[error("database `{database}` is receiving another snapshot: try again")]
     SnapshotInProgress {
         /// The database.
         database: String,

@@ -200,7 +200,7 @@ fn replay(
             };
             for entry in raft_log {
                 let Some(writes) = entry.writes() else {
-                    return corrupted("an entry of it in the log is unreadable");
+                    return corrupted("a Raft entry in the WAL is unreadable");
                 };
                 active.add(&writes, position);
                 position += 1;
@@ -210,7 +210,7 @@ fn replay(
         let added = for_each_write(&writes, |table, key, value| rows.push((table, key, value)));
         active.add_logged(rows.into_iter(), position);
         if added.is_none() || after.index < before.index || after.sequence < before.sequence {
-            return corrupted("a record of it in the log is unreadable");
+            return corrupted("a WAL record is unreadable");
         }
         published.position = position;
         published.progress = after;
@@ -255,12 +255,12 @@ impl StoredMetadata {
         let position = meta(WAL_POSITION_KEY)?.map(|position| decode_wal_position(&position));
         let (stream, records, index) = match position {
             Some(Some([stream, records, index])) => (Some(Stream(stream)), records, index),
-            Some(None) => return Err(corrupted("its place in the log is unreadable")),
+            Some(None) => return Err(corrupted("its WAL position is unreadable")),
             None if format == 1 => (None, 0, 0),
-            None => return Err(corrupted("it has no place in the log")),
+            None => return Err(corrupted("it has no WAL position")),
         };
         let raft_log = published.row(TableId::NODE_META, RAFT_LOG_KEY)?;
-        let unplaced = || corrupted("the place of its entries is unreadable");
+        let unplaced = || corrupted("the stream of its Raft log is unreadable");
         let raft_log = raft_log.map(|row| {
             let (stream, hard_state) = row.split_first_chunk().ok_or_else(unplaced)?;
             Ok((Stream(u64::from_be_bytes(*stream)), hard_state.to_vec()))

@@ -68,7 +68,7 @@ impl DatabaseFiles {
     /// Decrypts a WAL or journal record.
     pub(crate) fn decrypt(&self, associated: &[u8], encrypted: &[u8]) -> Result<Vec<u8>, Error> {
         let decrypted = self.keys()?.decrypt(associated, encrypted);
-        decrypted.map_err(|reason| self.encrypted(format!("a record of it in the log: {reason}")))
+        decrypted.map_err(|reason| self.encrypted(format!("a WAL record: {reason}")))
     }
 
     /// Returns whether the file of the database is encrypted.
@@ -118,7 +118,7 @@ impl DatabaseFiles {
     pub(crate) fn open_record<'r>(&self, record: &'r Record) -> Result<Cow<'r, [u8]>, Error> {
         match &record.associated {
             None if self.is_encrypted() => {
-                Err(self.encrypted("a record of it in the log is not".to_owned()))
+                Err(self.encrypted("a WAL record is not encrypted".to_owned()))
             }
             None => Ok(Cow::Borrowed(&record.content)),
             Some(associated) => self.decrypt(associated, &record.content).map(Cow::Owned),

@@ -103,7 +103,7 @@ impl SnapshotReceiver {
         let is_first = !std::mem::take(&mut self.is_kept);
         let fresh = self.fresh.as_ref().ok_or(Error::Closed)?;
         let Some(is_last) = Part::decode(&part).map(|part| part.is_last()) else {
-            return Err(fresh.identity.corrupted("a part of the copy"));
+            return Err(fresh.identity.corrupted("a snapshot part is malformed"));
         };
         if self.compared.is_none() {
             self.done_bytes += part.len() as u64;
