@@ -98,7 +98,7 @@ pub enum Error {
         /// A description of the damage.
         detail: String,
     },
-    /// A file cannot be [salvaged](crate::salvage), because its catalog is lost.
+    /// A file cannot be [salvaged](crate::salvage()), because its catalog is lost.
     #[error(
         "nothing can be saved of {}: the names of its tables are lost, or its key if it was encrypted. \
          Put it back from a backup",
