@@ -88,5 +88,5 @@ pub mod internal {
     pub use crate::http::parse_origin;
     #[cfg(unix)]
     pub use crate::listen::unix::bind as bind_socket;
-    pub use crate::service::BoxedStream;
+    pub use crate::service::{AnyTcpService, BoxedStream};
 }

@@ -115,7 +115,8 @@ pub type BoxedStream = Pin<Box<dyn ByteStream>>;
 
 /// A [`TcpService`] without its types.
 #[async_trait]
-pub(crate) trait AnyTcpService: Send + Sync {
+pub trait AnyTcpService: Send + Sync {
+    /// Returns the ALPN names of its protocols.
     fn alpn_names(&self) -> Vec<&'static [u8]>;
 
     /// Offers a connection to the service. `protocol` is an index into [`alpn_names`](Self::alpn_names).

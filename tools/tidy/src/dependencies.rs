@@ -9,7 +9,7 @@ use crate::Finding;
 use crate::workspace::Package;
 
 /// (package, rank, packages of a lower rank that it knows nothing of)
-const RANKS: [(&str, u8, &[&str]); 23] = [
+const RANKS: [(&str, u8, &[&str]); 24] = [
     ("bonsaidb-macros", 0, &[]),
     ("bonsaidb-pot", 0, &[]),
     ("bonsaidb-store", 0, &[]),
@@ -27,7 +27,8 @@ const RANKS: [(&str, u8, &[&str]); 23] = [
     ("bonsaidb-gateway", 4, &["bonsaidb-store"]),
     ("bonsaidb-server", 5, &["bonsaidb-store"]),
     ("bonsaidb-keystorage-s3", 4, &["bonsaidb-store"]),
-    ("bonsaidb", 6, &["bonsaidb-store"]),
+    ("bonsaidb-cli", 7, &["bonsaidb-store"]),
+    ("bonsaidb", 8, &["bonsaidb-store"]),
     ("bonsaidb-examples", EXAMPLES, &[]),
     ("small-examples", EXAMPLES, &["bonsaidb-store"]),
     ("bonsaidb-todo", EXAMPLES, &["bonsaidb-store"]),
@@ -39,10 +40,10 @@ const RANKS: [(&str, u8, &[&str]); 23] = [
     ("bonsaidb-fuzz", TOOLS, &[]),
 ];
 
-const EXAMPLES: u8 = 7;
-const TOOLS: u8 = 8;
+const EXAMPLES: u8 = 9;
+const TOOLS: u8 = 10;
 /// What is built on a tool.
-const PEERS: u8 = 9;
+const PEERS: u8 = 11;
 
 /// Checks the dependencies of all packages.
 pub(crate) fn check(packages: &[Package]) -> Vec<Finding> {

@@ -45,39 +45,22 @@
 //! }
 //! ```
 
-mod answers;
 mod arguments;
-mod documents;
-mod export;
-mod failure;
-mod import;
-mod import_input;
-mod input;
-mod keys;
-mod logins;
-mod output;
-mod overview;
-mod program;
-mod reindex;
-mod selection;
-mod serving;
-mod shell;
-mod target;
 
 use std::ffi::OsString;
 use std::fmt::Debug;
 
 use anyhow::Context;
+use bonsaidb_cli::internal::inner;
+pub use bonsaidb_cli::{
+    BackupsCommand, Command as BuiltinCommand, exit_code, main, main_with, run_binary,
+};
 use bonsaidb_core::async_trait::async_trait;
 use bonsaidb_local::AsyncStorage;
 use bonsaidb_server::{Backend, CustomServer, NoBackend, ServerConfiguration};
 use clap::{Parser, Subcommand};
 
 pub use self::arguments::{Args, Command};
-pub use self::documents::DocumentCommand;
-pub use self::failure::exit_code;
-use self::failure::inner;
-pub use self::program::{main, main_with, run_binary};
 use crate::AnyServerConnection;
 
 /// A program with commands for its server.

@@ -4,7 +4,6 @@ use std::path::PathBuf;
 
 use clap::Subcommand;
 
-#[cfg(feature = "async")]
 use crate::AsyncStorage;
 use crate::BackupPlace;
 use crate::{Error, Storage};
@@ -47,7 +46,6 @@ impl Location {
     /// # Errors
     ///
     /// Those of [`Storage::backup`].
-    #[cfg(feature = "async")]
     pub async fn backup_async(&self, storage: &AsyncStorage) -> Result<(), Error> {
         match self {
             Self::Path { path } => storage.backup(BackupPlace::open(path)?).await,
@@ -59,7 +57,6 @@ impl Location {
     /// # Errors
     ///
     /// Those of [`Storage::restore`].
-    #[cfg(feature = "async")]
     pub async fn restore_async(&self, storage: &AsyncStorage) -> Result<(), Error> {
         match self {
             Self::Path { path } => storage.restore(BackupPlace::open(path)?).await,

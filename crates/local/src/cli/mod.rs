@@ -24,7 +24,6 @@
 //! ```
 
 pub mod admin;
-mod backups;
 mod location;
 #[cfg(feature = "password-hashing")]
 mod password;
@@ -33,13 +32,11 @@ mod time;
 
 use clap::Subcommand;
 
-pub use self::backups::BackupsCommand;
 pub use self::location::Location;
 #[cfg(feature = "password-hashing")]
 pub use self::password::{ReadPasswordError, read_password_from_stdin};
 #[doc(hidden)] // for the commands of servers
 pub use self::time::parse_time;
-#[cfg(feature = "async")]
 use crate::AsyncStorage;
 use crate::config::StorageConfiguration;
 use crate::{Error, Storage};
@@ -53,9 +50,6 @@ pub enum StorageCommand {
     /// Bring back the databases of a backup
     #[command(subcommand)]
     Restore(Location),
-    /// Make and restore backups of which each has what changed since the last one
-    #[command(subcommand)]
-    Backups(BackupsCommand),
     /// Manage who may do what
     #[command(subcommand)]
     Admin(admin::Command),
@@ -69,7 +63,7 @@ impl StorageCommand {
     pub const fn only_reads(&self) -> bool {
         match self {
             Self::Backup(_) | Self::Schema(_) => true,
-            Self::Restore(_) | Self::Backups(_) => false,
+            Self::Restore(_) => false,
             Self::Admin(command) => command.only_reads(),
         }
     }
@@ -91,10 +85,7 @@ impl StorageCommand {
     ///
     /// Those of the command.
     pub fn execute_on(self, storage: &Storage) -> Result<(), Error> {
-        if matches!(
-            self,
-            Self::Backup(_) | Self::Backups(BackupsCommand::Add { .. })
-        ) {
+        if matches!(self, Self::Backup(_)) {
             for name in storage.databases_elsewhere()? {
                 eprintln!("database `{name}` is left out: other nodes have it");
             }
@@ -102,7 +93,6 @@ impl StorageCommand {
         match self {
             Self::Backup(location) => location.backup(storage),
             Self::Restore(location) => location.restore(storage),
-            Self::Backups(command) => command.execute(storage),
             Self::Admin(command) => command.execute(storage),
             Self::Schema(command) => command.execute(storage),
         }
@@ -113,7 +103,6 @@ impl StorageCommand {
     /// # Errors
     ///
     /// Those of the command.
-    #[cfg(feature = "async")]
     pub async fn execute_on_async(self, storage: &AsyncStorage) -> Result<(), Error> {
         // Which may also wait for a password to be typed.
         storage.block(move |storage| self.execute_on(storage)).await

@@ -3,8 +3,11 @@
 use std::io;
 use std::marker::PhantomData;
 use std::net::{Ipv6Addr, SocketAddr, ToSocketAddrs};
+use std::sync::Arc;
 use std::time::Duration;
 
+use async_trait::async_trait;
+use bonsaidb_core::boxed;
 #[cfg(unix)]
 use bonsaidb_core::permissions::Permissions;
 #[cfg(unix)]
@@ -13,19 +16,18 @@ use clap::Args;
 use tokio::net::TcpListener;
 use tokio::time::sleep;
 
-use super::Backups;
 #[cfg(unix)]
 use super::CONTROL_SOCKET;
-use super::console::{Before, Console};
 use super::log::Log;
 use super::redirect::Redirect;
-use crate::Error;
 use crate::certificates::Origin;
-use crate::http::parse_origin;
-use crate::{Backend, BackendError, BonsaiListenConfig, CustomServer, NoBackend, TcpService};
+use crate::service::{AnyTcpService, BoxedStream};
+use crate::{
+    Backend, BackendError, BonsaiListenConfig, CustomServer, Error, NoBackend, Server, TcpService,
+};
 
 /// Where to listen to clients unless told.
-pub(super) const PORT: u16 = 5645;
+const PORT: u16 = 5645;
 
 /// Serves clients until the process is told to end.
 #[derive(Args, Debug)]
@@ -46,12 +48,6 @@ pub struct Serve<B: Backend = NoBackend> {
     /// Where to listen by HTTPS, for the JSON API, the console and WebSockets; with a domain, port 443 unless set
     #[arg(long = "https", env = "BONSAIDB_HTTPS", value_name = "HOST:PORT", value_parser = parse_address)]
     pub https_port: Option<SocketAddr>,
-    /// The console for people, at /admin/: `on`, `off`, or an address of its own; `on` unless there is a domain
-    #[arg(long, env = "BONSAIDB_CONSOLE", value_name = "on|off|HOST:PORT")]
-    pub console: Option<Console>,
-    /// Another address for /metrics, /livez and /readyz, without authentication
-    #[arg(long, env = "BONSAIDB_METRICS", value_name = "HOST:PORT", value_parser = parse_address)]
-    pub metrics: Option<SocketAddr>,
     /// Log format
     #[arg(
         long,
@@ -60,27 +56,51 @@ pub struct Serve<B: Backend = NoBackend> {
         default_value = "text"
     )]
     pub log: Log,
-    /// Trust reverse proxies that terminate TLS: those on this machine, or these addresses, such as 10.0.0.0/8,192.168.1.5
-    #[arg(long, env = "BONSAIDB_BEHIND_PROXY", value_name = "ADDRESSES", num_args = 0..=1, default_missing_value = "loopback")]
-    pub behind_proxy: Option<crate::TrustedProxies>,
-    /// Pages of this site may use the API, such as `https://notes.example.org`
-    #[arg(
-        long,
-        env = "BONSAIDB_ALLOW_ORIGIN",
-        value_name = "URL",
-        value_delimiter = ',',
-        value_parser = parse_origin
-    )]
-    pub allow_origin: Vec<String>,
-    /// Allow `cluster init` and `cluster add` although the vault key is kept elsewhere. The owner of the folder can then copy all data
-    #[cfg(all(feature = "cluster", unix))]
-    #[arg(long, env = "BONSAIDB_ALLOW_INVITATIONS")]
-    pub allow_invitations: bool,
-    /// Which backups are made meanwhile.
-    #[command(flatten)]
-    pub backups: Backups,
+    #[arg(skip)]
+    #[doc(hidden)]
+    pub extension: Option<Arc<dyn Extension>>,
     #[arg(skip)]
     backend: PhantomData<B>,
+}
+
+/// The part of `serve` that crates above the server provide: the JSON API, the console, metrics and scheduled backups.
+#[doc(hidden)]
+#[async_trait]
+pub trait Extension: std::fmt::Debug + Send + Sync {
+    /// Runs before the listeners start. Returns the service for connections that the application declines, and a task that
+    /// runs beside the listeners.
+    async fn start(
+        &self,
+        serve: &Serve,
+        server: &Server,
+    ) -> Result<(Arc<dyn AnyTcpService>, Task), Error>;
+}
+
+/// A task that ends at shutdown. Its error stops the server.
+#[doc(hidden)]
+pub type Task = std::pin::Pin<Box<dyn Future<Output = Result<(), Error>> + Send>>;
+
+/// The application's service, followed by the one for the connections that it declines.
+struct Chain(Arc<dyn AnyTcpService>, Arc<dyn AnyTcpService>);
+
+#[async_trait]
+impl AnyTcpService for Chain {
+    fn alpn_names(&self) -> Vec<&'static [u8]> {
+        self.0.alpn_names()
+    }
+
+    async fn offer(
+        &self,
+        stream: BoxedStream,
+        address: SocketAddr,
+        secure: bool,
+        protocol: usize,
+    ) -> Result<(), BoxedStream> {
+        match self.0.offer(stream, address, secure, protocol).await {
+            Ok(()) => Ok(()),
+            Err(stream) => self.1.offer(stream, address, secure, 0).await,
+        }
+    }
 }
 
 #[cfg(feature = "acme")]
@@ -94,7 +114,8 @@ fn parse_domain(text: &str) -> Result<String, String> {
 }
 
 /// Reads an address whose host may have a name.
-pub(super) fn parse_address(text: &str) -> Result<SocketAddr, String> {
+#[doc(hidden)]
+pub fn parse_address(text: &str) -> Result<SocketAddr, String> {
     let has_port = text
         .rsplit_once(':')
         .is_some_and(|(_, port)| port.parse::<u16>().is_ok());
@@ -129,6 +150,30 @@ impl<B: Backend> Serve<B> {
         server: &CustomServer<B>,
         service: S,
     ) -> Result<(), BackendError<B::Error>> {
+        let (command, server) = (self.for_backend::<NoBackend>(), server.erased());
+        Ok(command.run(&server, Arc::new(service)).await?)
+    }
+
+    /// Returns the same options for another backend type.
+    #[doc(hidden)]
+    pub fn for_backend<Other: Backend>(&self) -> Serve<Other> {
+        Serve {
+            #[cfg(feature = "acme")]
+            domain: self.domain.clone(),
+            listen_on: self.listen_on,
+            reuse_address: self.reuse_address,
+            http_port: self.http_port,
+            https_port: self.https_port,
+            log: self.log,
+            extension: self.extension.clone(),
+            backend: PhantomData,
+        }
+    }
+}
+
+impl Serve {
+    #[boxed]
+    async fn run(&self, server: &Server, mut service: Arc<dyn AnyTcpService>) -> Result<(), Error> {
         self.log.begin();
         server
             .state()
@@ -141,35 +186,25 @@ impl<B: Backend> Serve<B> {
         tracing::info!(address = %quic.address, "serving by QUIC");
         allow_many_connections();
         listen_to_commands(server);
-        #[cfg(all(feature = "cluster", unix))]
-        if self.allow_invitations {
-            server.state().cluster.allow_invitations();
-        }
         #[cfg(feature = "cluster")]
         server.state().cluster.listen(&server.state().storage);
-        let http = self.http(server);
         if self.domain().is_none() {
             // Before anything is said of this address, which may be that of another server.
             let address = self.http_address(server);
             let bound = TcpListener::bind(&*address).await;
             bound.map_err(|error| named(error.into(), &address))?;
         }
-        server
-            .state()
-            .when_available(|| self.invite(server))
-            .await?;
-        let service = Before {
-            service,
-            http: http.clone(),
-        };
+        let mut extension: Task = Box::pin(async { Ok(()) });
+        if let Some(options) = &self.extension {
+            let (fallback, task) = options.start(self, server).await?;
+            (service, extension) = (Arc::new(Chain(service, fallback)), task);
+        }
         let serving = async {
             tokio::try_join!(
                 self.listen_by_quic(server, quic),
                 self.listen_by_http(server, service.clone()),
                 self.listen_by_https(server, service),
-                self.listen_for_console(server, http),
-                self.listen_for_metrics(server),
-                self.backups.make(server),
+                extension,
                 server.listen_for_shutdown()
             )
         };
@@ -188,7 +223,7 @@ impl<B: Backend> Serve<B> {
     }
 
     /// Chooses the certificate, and makes one if there is none and none is ordered.
-    async fn prepare_certificate(&self, server: &CustomServer<B>) -> Result<(), Error> {
+    async fn prepare_certificate(&self, server: &Server) -> Result<(), Error> {
         let certificates = &server.state().certificates;
         if let Some(domain) = self.domain() {
             certificates.name_host(domain).await?;
@@ -205,31 +240,34 @@ impl<B: Backend> Serve<B> {
     }
 
     #[cfg(feature = "acme")]
-    pub(super) fn domain(&self) -> Option<&str> {
+    #[doc(hidden)]
+    pub fn domain(&self) -> Option<&str> {
         self.domain.as_deref()
     }
 
     #[cfg(not(feature = "acme"))]
     #[allow(clippy::unused_self)]
-    pub(super) const fn domain(&self) -> Option<&str> {
+    #[doc(hidden)]
+    pub const fn domain(&self) -> Option<&str> {
         None
     }
 
     /// Where to listen by HTTP without a domain.
-    fn http_address(&self, server: &CustomServer<B>) -> String {
+    fn http_address(&self, server: &Server) -> String {
         let usual = || format!("localhost:{}", usual_port(server));
         self.http_port
             .map_or_else(usual, |address| address.to_string())
     }
 
     /// Where to listen by HTTPS, if at all.
-    pub(super) fn https(&self) -> Option<SocketAddr> {
+    #[doc(hidden)]
+    pub fn https(&self) -> Option<SocketAddr> {
         let of_domain = || self.domain().map(|_| (Ipv6Addr::UNSPECIFIED, 443).into());
         self.https_port.or_else(of_domain)
     }
 
     /// Whether listening by HTTPS has an authority make the certificate: for a domain that was named, or a name that others can look up.
-    fn orders_certificate(&self, server: &CustomServer<B>) -> bool {
+    fn orders_certificate(&self, server: &Server) -> bool {
         let is_known = self.domain().is_some() || server.primary_domain().contains('.');
         cfg!(feature = "acme") && self.https().is_some() && is_known
     }
@@ -237,7 +275,7 @@ impl<B: Backend> Serve<B> {
     /// Listens by QUIC as soon as there is a certificate.
     async fn listen_by_quic(
         &self,
-        server: &CustomServer<B>,
+        server: &Server,
         address: BonsaiListenConfig,
     ) -> Result<(), Error> {
         while self.orders_certificate(server) && server.certificate_chain().await.is_err() {
@@ -249,10 +287,10 @@ impl<B: Backend> Serve<B> {
         server.listen_on(address).await
     }
 
-    async fn listen_by_http<S: TcpService>(
+    async fn listen_by_http(
         &self,
-        server: &CustomServer<B>,
-        service: S,
+        server: &Server,
+        service: Arc<dyn AnyTcpService>,
     ) -> Result<(), Error> {
         if let (Some(domain), Some(https)) = (self.domain(), self.https()) {
             let every = || (Ipv6Addr::UNSPECIFIED, 80).into();
@@ -264,40 +302,33 @@ impl<B: Backend> Serve<B> {
         }
         let address = self.http_address(server);
         tracing::info!(address, "serving by HTTP");
-        let listened = server.listen_for_tcp_on(&*address, service).await;
+        let listened = server
+            .listen_for_streams_on(&*address, service, false)
+            .await;
         listened.map_err(|error| named(error, &address))
     }
 
-    async fn listen_for_metrics(&self, server: &CustomServer<B>) -> Result<(), Error> {
-        let Some(address) = self.metrics else {
-            return Ok(());
-        };
-        tracing::info!(%address, "serving metrics by HTTP");
-        let listened = server.listen_for_tcp_on(address, server.http().for_metrics());
-        let listened = listened.await;
-        listened.map_err(|error| named(error, &address.to_string()))
-    }
-
-    async fn listen_by_https<S: TcpService>(
+    async fn listen_by_https(
         &self,
-        server: &CustomServer<B>,
-        service: S,
+        server: &Server,
+        service: Arc<dyn AnyTcpService>,
     ) -> Result<(), Error> {
         let Some(address) = self.https() else {
             return Ok(());
         };
         tracing::info!(%address, "serving by HTTPS");
-        let listened = server.listen_for_secure_tcp_on(address, service).await;
+        let listened = server.listen_for_streams_on(address, service, true).await;
         listened.map_err(|error| named(error, &address.to_string()))
     }
 }
 
 /// Where to listen to clients unless told. Nodes on one machine have a port each.
 #[cfg_attr(not(all(feature = "cluster", unix)), allow(unused_variables))]
-pub(super) fn usual_port<B: Backend>(server: &CustomServer<B>) -> u16 {
+#[doc(hidden)]
+pub fn usual_port(server: &Server) -> u16 {
     #[cfg(all(feature = "cluster", unix))]
     if let Some(node) = server.state().cluster.node() {
-        return super::cluster::client_port(&node.address());
+        return crate::cluster::addresses::client_port(&node.address());
     }
     PORT
 }
@@ -321,7 +352,7 @@ fn allow_many_connections() {
 
 /// Serves commands for the folder of the storage, which cannot open it now. Where the vault key is elsewhere, the folder alone must open
 /// nothing.
-fn listen_to_commands<B: Backend>(server: &CustomServer<B>) {
+fn listen_to_commands(server: &Server) {
     #[cfg(unix)]
     if !server.state().keeps_vault_key_elsewhere
         && !server.as_blocking().is_memory_only()
@@ -337,7 +368,8 @@ fn listen_to_commands<B: Backend>(server: &CustomServer<B>) {
 }
 
 /// Says of a port that cannot be had which one it is.
-pub(super) fn named(error: Error, address: &str) -> Error {
+#[doc(hidden)]
+pub fn named(error: Error, address: &str) -> Error {
     match error {
         Error::Io(error) => {
             let help = match error.kind() {

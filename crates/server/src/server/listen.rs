@@ -69,7 +69,7 @@ impl<B: Backend> CustomServer<B> {
             .await
     }
 
-    async fn listen_for_streams_on(
+    pub(crate) async fn listen_for_streams_on(
         &self,
         address: impl ToSocketAddrs,
         service: Arc<dyn AnyTcpService>,

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::cluster::{Labels, NodeId, Plan, Replicas, Settings, Status};
+use bonsaidb_server::cluster::{Labels, NodeId, Plan, Replicas, Settings, Status};
 
 /// Lines up columns.
 fn table<const N: usize>(heads: [&str; N], rows: impl Iterator<Item = [String; N]>) -> String {

@@ -13,7 +13,7 @@ use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::UnixStream;
 use tokio::task::JoinSet;
 
-use super::{addresses, refuse};
+use super::addresses;
 use crate::Error;
 use crate::cluster::{Labels, Mode, Node, NodeError, NodeId, Place, Plan, Settings, Status, Wish};
 use crate::internal::bind_socket;
@@ -23,7 +23,7 @@ const SOCKET: &str = "_cluster";
 
 /// What the process is asked. It answers with what the method of its node returns, or with a text to print.
 #[derive(Serialize, Deserialize)]
-pub(super) enum Asked {
+pub enum Asked {
     Status,
     CheckTakeOver(NodeId),
     Init(Option<String>),
@@ -40,6 +40,10 @@ pub(super) enum Asked {
     Apply(Plan),
 }
 
+fn refuse<T>(text: String) -> Result<T, Error> {
+    Err(NodeError::Refused(text).into())
+}
+
 async fn write(stream: &mut UnixStream, value: &impl Serialize) -> io::Result<()> {
     let line = serde_json::to_string(value)? + "\n";
     stream.write_all(line.as_bytes()).await
@@ -53,7 +57,7 @@ async fn read<T: DeserializeOwned>(stream: &mut UnixStream) -> io::Result<T> {
     Ok(serde_json::from_str(&line)?)
 }
 
-pub(super) async fn ask<A: DeserializeOwned>(folder: &Path, asked: &Asked) -> Result<A, Error> {
+pub async fn ask<A: DeserializeOwned>(folder: &Path, asked: &Asked) -> Result<A, Error> {
     let Ok(mut stream) = UnixStream::connect(folder.join(SOCKET)).await else {
         return refuse(format!(
             "no server runs on {}: start it by `serve`",
@@ -159,7 +163,7 @@ async fn answer(asked: Asked, storage: &AsyncStorage, place: &Place) -> Result<V
         }
         Asked::TakeOver => {
             node()?.take_over().await?;
-            super::report::after_failover(&node()?.status().await?)
+            return Ok(json!(node()?.status().await?));
         }
         Asked::Mode(mode) => {
             node()?.set_mode(mode).await?;

@@ -4,6 +4,13 @@
 //! [`Node::invite`] on the first server, and on each other machine [`Node::join`] and [`Node::stop`] with a new storage, before it opens its
 //! server on that folder.
 
+#[cfg(all(feature = "cli", unix))]
+#[doc(hidden)]
+pub mod addresses;
+#[cfg(all(feature = "cli", unix))]
+#[doc(hidden)]
+pub mod socket;
+
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -51,7 +58,7 @@ impl Place {
 pub struct Cluster {
     place: Arc<Place>,
     #[cfg(all(feature = "cli", unix))]
-    commands: crate::cli::cluster::Listening,
+    commands: socket::Listening,
 }
 
 impl Cluster {
@@ -69,7 +76,7 @@ impl Cluster {
                 selector,
             }),
             #[cfg(all(feature = "cli", unix))]
-            commands: crate::cli::cluster::Listening::default(),
+            commands: socket::Listening::default(),
         };
         let Some(node) = Node::open(storage.as_blocking()).await? else {
             return Ok(cluster);

@@ -9,8 +9,8 @@ use bonsaidb_gateway::{Body, LINES};
 use clap::Args;
 use indicatif::HumanCount;
 
-use super::failure::{DAMAGED, Failure, USAGE};
-use super::target::{Target, get};
+use crate::failure::{DAMAGED, Failure, USAGE};
+use crate::target::{Target, get};
 
 /// Writes collections to files.
 #[derive(Args, Clone, Debug)]

@@ -6,10 +6,10 @@ use std::time::{Duration, Instant};
 use clap::Args;
 use tokio::time::sleep;
 
-use super::socket::{Asked, ask};
 use super::{print, refuse, status};
-use crate::Error;
-use crate::cluster::Status;
+use bonsaidb_server::Error;
+use bonsaidb_server::cluster::Status;
+use bonsaidb_server::cluster::socket::{Asked, ask};
 
 const LOOK: Duration = Duration::from_millis(250);
 const TELL: Duration = Duration::from_secs(2);

@@ -7,11 +7,10 @@ use std::time::Duration;
 
 use bonsaidb_local::cli::parse_time;
 use bonsaidb_local::{self as local, BackupSeries, Storage};
+use bonsaidb_server::{Error, Server};
 use clap::Args;
 use tokio::sync::oneshot;
 use tokio::time::sleep;
-
-use crate::{Backend, CustomServer, Error};
 
 /// How long it takes at most until it is looked whether one is due: a clock may be set, and a machine sleep.
 const LOOK_EVERY: Duration = Duration::from_secs(600);
@@ -37,12 +36,12 @@ pub struct Backups {
 
 impl Backups {
     /// Makes backups until the server ends.
-    pub(super) async fn make<B: Backend>(&self, server: &CustomServer<B>) -> Result<(), Error> {
+    pub(super) async fn make(&self, server: &Server) -> Result<(), Error> {
         let Some(folder) = &self.folder else {
             return Ok(());
         };
         let place = local::BackupPlace::open(folder)?;
-        server.state().tasks.add_backups_to(folder.clone());
+        server.http().add_backups_to(folder.clone());
         loop {
             // One node of a cluster makes them, as long as each has all databases.
             #[cfg(feature = "cluster")]

@@ -13,9 +13,9 @@ use clap::{Args, ValueEnum};
 use indicatif::{HumanCount, ProgressBar, ProgressStyle};
 use tokio::sync::mpsc;
 
-use super::failure::Refused;
 use super::import_input::{self, Batch};
-use super::target::Target;
+use crate::failure::Refused;
+use crate::target::Target;
 
 /// How many batches are read ahead.
 const AHEAD: usize = 2;

@@ -8,8 +8,8 @@ use indicatif::{HumanBytes, HumanCount};
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
-use super::output::Output;
-use super::target::{Target, get, whole};
+use crate::output::Output;
+use crate::target::{Target, get, whole};
 
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 

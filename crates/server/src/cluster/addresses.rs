@@ -3,7 +3,6 @@
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket};
 use std::ops::Range;
 
-use crate::cli::serve;
 use crate::cluster::NodeError;
 
 /// Where nodes listen to each other: at the first of these that is free.
@@ -13,17 +12,17 @@ fn port(address: &str) -> Option<u16> {
     address.rsplit_once(':')?.1.parse().ok()
 }
 
-pub(super) fn host(address: &str) -> &str {
+pub fn host(address: &str) -> &str {
     let parts = port(address).and(address.rsplit_once(':'));
     parts.map_or(address, |(host, _)| host)
 }
 
-pub(super) fn is_own(address: &str) -> bool {
+pub fn is_own(address: &str) -> bool {
     UdpSocket::bind(format!("{}:0", host(address))).is_ok()
 }
 
 /// The address of this machine as another one sees it.
-pub(super) fn own_host(towards: &str) -> String {
+pub fn own_host(towards: &str) -> String {
     let from = |any: IpAddr| {
         let socket = UdpSocket::bind((any, 0))?;
         socket.connect(towards)?; // Nothing is sent.
@@ -37,7 +36,7 @@ pub(super) fn own_host(towards: &str) -> String {
 }
 
 /// The address itself if it has a port, and otherwise the host with each port that is free.
-pub(super) fn candidates(address: &str) -> Vec<String> {
+pub fn candidates(address: &str) -> Vec<String> {
     if port(address).is_some() {
         return vec![address.to_owned()];
     }
@@ -45,7 +44,7 @@ pub(super) fn candidates(address: &str) -> Vec<String> {
     free.map(|port| format!("{address}:{port}")).collect()
 }
 
-pub(super) fn none_free() -> NodeError {
+pub fn none_free() -> NodeError {
     NodeError::Refused(format!(
         "the UDP ports from {} on are taken: name an address with another one",
         PORTS.start
@@ -53,7 +52,7 @@ pub(super) fn none_free() -> NodeError {
 }
 
 /// Where the node at an address listens to clients: the first one of a machine at 5645, the next ones at 5745, 5845 and so on.
-pub(in crate::cli) fn client_port(address: &str) -> u16 {
+pub fn client_port(address: &str) -> u16 {
     let place = port(address).filter(|port| PORTS.contains(port));
-    serve::PORT + 100 * place.map_or(0, |port| port - PORTS.start)
+    PORTS.start - 1 + 100 * place.map_or(0, |port| port - PORTS.start)
 }

@@ -6,9 +6,9 @@ use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use indicatif::HumanBytes;
 use serde_json::Value;
 
-use super::failure::{DAMAGED, Failure, NOT_ALLOWED, NOT_FOUND, Refused};
-use super::output::Output;
-use super::target::{Target, get};
+use crate::failure::{DAMAGED, Failure, NOT_ALLOWED, NOT_FOUND, Refused};
+use crate::output::Output;
+use crate::target::{Target, get};
 
 /// The names of databases, but for that of users and roles, which has commands of its own.
 fn names(databases: &Value) -> impl Iterator<Item = &str> {
@@ -18,7 +18,7 @@ fn names(databases: &Value) -> impl Iterator<Item = &str> {
 }
 
 /// The database that is meant: the one that was named, or the only one there is.
-pub(super) async fn database(target: &Target, chosen: Option<String>) -> anyhow::Result<String> {
+pub(crate) async fn database(target: &Target, chosen: Option<String>) -> anyhow::Result<String> {
     if let Some(name) = chosen {
         return Ok(name);
     }

@@ -1,13 +1,12 @@
 //! Commands for series of backups.
 
+use std::collections::BTreeSet;
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::time::SystemTime;
 
+use bonsaidb_local::{BackupPlace, BackupSeries, Error, RestoreOptions, Storage};
 use clap::Subcommand;
-
-use crate::BackupPlace;
-use crate::{BackupSeries, Error, RestoreOptions, Storage};
 
 /// Commands for a [series of backups](BackupSeries) in a folder.
 #[derive(Subcommand, Debug)]
@@ -66,10 +65,13 @@ impl BackupsCommand {
     /// Those of [`BackupSeries`], and [`Error::Backup`] if some of the backups cannot be read.
     pub fn execute(self, storage: &Storage) -> Result<(), Error> {
         match self {
-            Self::Add { folder, keep } => add(
-                &BackupSeries::new(storage, BackupPlace::open(&folder)?),
-                keep,
-            ),
+            Self::Add { folder, keep } => {
+                warn_of_skipped(storage.databases_elsewhere()?);
+                add(
+                    &BackupSeries::new(storage, BackupPlace::open(&folder)?),
+                    keep,
+                )
+            }
             Self::List { folder } => {
                 let backups = BackupSeries::new(storage, existing(&folder)?).list()?;
                 if backups.is_empty() {
@@ -150,6 +152,13 @@ impl BackupsCommand {
                 })
             }
         }
+    }
+}
+
+/// Names the databases that a backup of this cluster node lacks.
+pub(crate) fn warn_of_skipped(databases: BTreeSet<String>) {
+    for name in databases {
+        eprintln!("database `{name}` is left out: other nodes have it");
     }
 }
 

@@ -13,20 +13,20 @@ use bonsaidb_core::connection::{AsyncStorageConnection, HasSession, Identity, Id
 use clap::Args;
 use serde::{Deserialize, Serialize};
 
-use super::failure::USAGE;
-use super::failure::{Failure, NOT_ALLOWED, NOT_FOUND};
-use super::target::{TOKEN, Target, Token};
+use crate::failure::USAGE;
+use crate::failure::{Failure, NOT_ALLOWED, NOT_FOUND};
+use crate::target::{TOKEN, Target, Token};
 
 /// Keeps the login of `--url` and `--username`.
 #[derive(Args, Clone, Debug)]
-pub(super) struct Keep {
+pub(crate) struct Keep {
     /// What it is called from now on
     name: String,
 }
 
 /// A login that is kept.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Kept {
+pub(crate) struct Kept {
     pub url: String,
     /// The certificate that the server has to have, in DER.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -58,7 +58,7 @@ fn read() -> anyhow::Result<BTreeMap<String, Kept>> {
 }
 
 /// Returns the login of this name, if there is one.
-pub(super) fn find(name: &str) -> anyhow::Result<Option<Kept>> {
+pub(crate) fn find(name: &str) -> anyhow::Result<Option<Kept>> {
     Ok(read()?.remove(name))
 }
 
@@ -133,7 +133,7 @@ fn write(logins: &BTreeMap<String, Kept>) -> anyhow::Result<()> {
 }
 
 /// The login that a name stands for, or an error.
-pub(super) fn expect(name: &str) -> anyhow::Result<Kept> {
+pub(crate) fn expect(name: &str) -> anyhow::Result<Kept> {
     let found = find(name)?;
     found.ok_or_else(|| {
         let text = format!("`{name}` is no folder, no address and no login that `login` has kept. For a new storage, create its folder first");

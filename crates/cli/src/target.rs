@@ -15,33 +15,29 @@ use bonsaidb_core::connection::{AsyncStorageConnection, Authentication, Sensitiv
 use bonsaidb_core::networking;
 use bonsaidb_gateway::{Access, Body, Method, Parts, Problem, Request, Response, answer};
 use bonsaidb_local::AsyncStorage;
-use bonsaidb_local::cli::{Location, StorageCommand, read_password_from_stdin};
-use bonsaidb_server::{Backend, CONTROL_SOCKET, HOSTED, cli};
+use bonsaidb_local::cli::read_password_from_stdin;
+use bonsaidb_server::{CONTROL_SOCKET, HOSTED};
 
-use super::failure::{Failure, Refused, UNREACHABLE};
-use super::serving::served_already;
+use crate::failure::{Failure, Refused, UNREACHABLE};
 
 /// Where the secret of a token is looked for whose id was given.
 const TOKEN_SECRET: &str = "BONSAIDB_TOKEN_SECRET";
 /// Where a whole token is looked for, as `admin token create` prints it, for servers elsewhere.
-pub(super) const TOKEN: &str = "BONSAIDB_TOKEN";
-
-/// What to do where `backups` cannot open the storage.
-pub(super) const BACKUPS_ADVICE: &str = "To make backups, use `serve --backups` or `backup path`. To list, verify or restore them, create an empty folder and name it before `backups`";
+pub(crate) const TOKEN: &str = "BONSAIDB_TOKEN";
 
 /// People wait.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// What a program logs in by.
 #[derive(Clone, Debug)]
-pub(super) struct Token {
+pub(crate) struct Token {
     pub id: u64,
     pub secret: SensitiveString,
 }
 
 /// Who the command is from.
 #[derive(Debug)]
-pub(super) struct Login {
+pub struct Login {
     pub username: Option<String>,
     pub token_id: Option<u64>,
     /// The secret of the token, if it is not in the environment.
@@ -77,10 +73,10 @@ impl Login {
 
     /// Logs in, unless there is nothing to do that with.
     pub async fn apply<C: AsyncStorageConnection<Authenticated = C>>(
-        self,
+        &self,
         connection: C,
     ) -> anyhow::Result<C> {
-        if let Some(username) = self.username {
+        if let Some(username) = self.username.clone() {
             let password = read_password_from_stdin(false)?;
             let authentication = Authentication::password(username, password)?;
             return Ok(connection.authenticate(authentication).await?);
@@ -104,23 +100,41 @@ impl Login {
     }
 }
 
-pub(super) fn connect(url: Url, certificate: Option<Certificate>) -> anyhow::Result<AsyncClient> {
-    let mut client = AsyncClient::build(url).with_connect_timeout(CONNECT_TIMEOUT);
-    if let Some(certificate) = certificate {
-        client = client.with_certificate(certificate);
-    }
-    Ok(client.build()?)
-}
-
 /// Where a server is, and how it is known.
 #[derive(Clone, Debug)]
-pub(super) struct Address {
+pub(crate) struct Address {
     pub url: Url,
     pub certificate: Option<Certificate>,
 }
 
+impl Address {
+    /// Returns the control socket of the server that has `folder` open, if it accepts commands.
+    pub fn of_folder(folder: &Path) -> Option<Self> {
+        let socket = folder.join(CONTROL_SOCKET).canonicalize().ok()?;
+        #[cfg(unix)]
+        std::os::unix::net::UnixStream::connect(&socket).ok()?; // It may be stale.
+        let file = Url::from_file_path(socket).ok()?;
+        Some(Self {
+            url: format!("bonsaidb+unix://{}", file.path()).parse().ok()?,
+            certificate: None,
+        })
+    }
+
+    pub async fn connect(&self, login: &Login) -> anyhow::Result<AsyncClient> {
+        let mut client = AsyncClient::build(self.url.clone()).with_connect_timeout(CONNECT_TIMEOUT);
+        if let Some(certificate) = &self.certificate {
+            client = client.with_certificate(certificate.clone());
+        }
+        let client = login.apply(client.build()?).await;
+        client.map_err(|error| match error.downcast() {
+            Ok(error) => unreachable(error, &self.url),
+            Err(error) => error,
+        })
+    }
+}
+
 #[derive(Debug)]
-pub(super) enum Target {
+pub(crate) enum Target {
     Here(AsyncStorage),
     There {
         client: AsyncClient,
@@ -131,56 +145,11 @@ pub(super) enum Target {
 }
 
 impl Target {
-    /// A server elsewhere.
-    pub fn at(url: Url, certificate: Option<Certificate>) -> anyhow::Result<Self> {
-        let client = connect(url.clone(), certificate.clone())?;
-        let address = Address { url, certificate };
+    pub async fn connect(address: Address, login: &Login) -> anyhow::Result<Self> {
         Ok(Self::There {
-            client,
+            token: login.token()?,
+            client: address.connect(login).await?,
             address,
-            token: None,
-        })
-    }
-
-    /// A storage that was opened, or the server that has it open.
-    pub fn open(opened: anyhow::Result<AsyncStorage>) -> anyhow::Result<Self> {
-        match opened {
-            Ok(storage) => Ok(Self::Here(storage)),
-            Err(error) => Self::running(error),
-        }
-    }
-
-    /// The server that has a folder open, if it takes commands.
-    pub fn running_on(folder: &Path) -> Option<anyhow::Result<Self>> {
-        let socket = folder.join(CONTROL_SOCKET).canonicalize().ok()?;
-        #[cfg(unix)]
-        std::os::unix::net::UnixStream::connect(&socket).ok()?; // It may be left over.
-        Some(address(&socket).and_then(|url| Self::at(url, None)))
-    }
-
-    /// The server that runs on a folder, given the error of opening that. Without one, it is that error.
-    pub fn running(error: anyhow::Error) -> anyhow::Result<Self> {
-        let folder = error.downcast_ref::<bonsaidb_local::Error>();
-        let folder = folder.and_then(bonsaidb_local::Error::folder_in_use);
-        folder.and_then(Self::running_on).unwrap_or(Err(error))
-    }
-
-    #[boxed]
-    pub async fn log_in(self, login: Login) -> anyhow::Result<Self> {
-        Ok(match self {
-            Self::Here(storage) => Self::Here(login.apply(storage).await?),
-            Self::There {
-                client, address, ..
-            } => {
-                let token = login.token()?;
-                let client = login.apply(client).await;
-                let client = client.map_err(|error| naming(error, &address.url))?;
-                Self::There {
-                    client,
-                    address,
-                    token,
-                }
-            }
         })
     }
 
@@ -221,70 +190,12 @@ impl Target {
         }
     }
 
-    async fn databases_elsewhere(&self) -> anyhow::Result<std::collections::BTreeSet<String>> {
+    pub async fn databases_elsewhere(&self) -> anyhow::Result<std::collections::BTreeSet<String>> {
         if let Self::Here(storage) = self {
             return Ok(storage.as_blocking().databases_elsewhere()?);
         }
         let status = self.ask_json(Request::new(Method::Get, ["status"])).await?;
         Ok(serde_json::from_value(status["cluster"]["elsewhere"].clone()).unwrap_or_default())
-    }
-
-    /// Runs a command that a server does for itself.
-    pub async fn execute<B: Backend>(&self, command: cli::Command<B>) -> anyhow::Result<()> {
-        let copy = |name, location| {
-            let Location::Path { path } = location;
-            let path = if bonsaidb_local::BackupPlace::is_url(&path) {
-                path
-            } else {
-                std::path::absolute(path)?
-            };
-            let body = serde_json::json!({ "path": path }).to_string();
-            anyhow::Ok(Request::new(Method::Post, [name]).with_body(body))
-        };
-        match (command, self) {
-            (cli::Command::Storage(command), _) => match (command, self) {
-                (StorageCommand::Backup(location), _) => {
-                    self.ask(copy("backup", location)?).await?;
-                    for name in self.databases_elsewhere().await? {
-                        eprintln!("database `{name}` is left out: other nodes have it");
-                    }
-                    Ok(())
-                }
-                (StorageCommand::Restore(location), _) => {
-                    self.ask(copy("restore", location)?).await.map(drop)
-                }
-                (StorageCommand::Backups(command), Self::Here(storage)) => {
-                    Ok(StorageCommand::Backups(command)
-                        .execute_on_async(storage)
-                        .await?)
-                }
-                (StorageCommand::Backups(_), Self::There { .. }) => {
-                    anyhow::bail!("a server has this storage open. {BACKUPS_ADVICE}")
-                }
-                (StorageCommand::Admin(command), Self::Here(storage)) => {
-                    Ok(command.execute_async(storage).await?)
-                }
-                (StorageCommand::Admin(command), Self::There { client, .. }) => {
-                    Ok(command.execute_async(client).await?)
-                }
-                (StorageCommand::Schema(command), Self::Here(storage)) => {
-                    Ok(command.execute_async(storage).await?)
-                }
-                (StorageCommand::Schema(command), Self::There { client, .. }) => {
-                    Ok(command.execute_async(client).await?)
-                }
-            },
-            (cli::Command::Serve(_), _) => Err(served_already().into()),
-            #[cfg(all(feature = "cluster", unix))]
-            (cli::Command::Cluster(_), _) => {
-                let text = "run `cluster` commands on a node, with its storage folder instead of an address";
-                Err(Failure::new(UNREACHABLE, text).into())
-            }
-            (cli::Command::Certificate(_), _) => {
-                let text = "the server is running: stop it, then run `certificate` on its folder";
-                Err(Failure::new(UNREACHABLE, text).into())
-            }
-        }
     }
 
     /// Whether this process has the folder open, so that no other one can change anything.
@@ -299,12 +210,6 @@ impl Target {
             Self::There { .. } => Ok(()),
         }
     }
-}
-
-fn address(socket: &Path) -> anyhow::Result<Url> {
-    let url = Url::from_file_path(socket).map_err(|()| anyhow::anyhow!("no path"))?;
-    let url = format!("bonsaidb+unix{}", url.as_str().trim_start_matches("file"));
-    Ok(Url::parse(&url)?)
 }
 
 async fn elsewhere(client: &AsyncClient, request: Request) -> Result<Response, Error> {
@@ -337,14 +242,6 @@ fn unreachable(error: Error, url: &Url) -> anyhow::Error {
     error.into()
 }
 
-/// Names the server in an error that says that it cannot be reached. Others stay as they are.
-pub(super) fn naming(error: anyhow::Error, url: &Url) -> anyhow::Error {
-    match error.downcast::<Error>() {
-        Ok(error) => unreachable(error, url),
-        Err(error) => error,
-    }
-}
-
 struct Remote(GatewayBody);
 
 #[async_trait]
@@ -355,12 +252,12 @@ impl Parts for Remote {
 }
 
 /// A question, by the names in its path.
-pub(super) fn get<'a>(names: impl IntoIterator<Item = &'a str>) -> Request {
+pub(crate) fn get<'a>(names: impl IntoIterator<Item = &'a str>) -> Request {
     Request::new(Method::Get, names)
 }
 
 /// Reads a body that has an end.
-pub(super) async fn whole(body: Body) -> Result<Vec<u8>, Error> {
+pub(crate) async fn whole(body: Body) -> Result<Vec<u8>, Error> {
     match body {
         Body::Whole(body) => Ok(body),
         Body::Parts(mut parts) => {

@@ -10,18 +10,18 @@ use bonsaidb_server::BackendError;
 
 /// A failure with the status that it ends the process with.
 #[derive(Debug)]
-pub(super) struct Failure {
+pub(crate) struct Failure {
     pub status: u8,
     pub text: String,
 }
 
-pub(super) const USAGE: u8 = 2;
-pub(super) const NOT_FOUND: u8 = 3;
+pub(crate) const USAGE: u8 = 2;
+pub(crate) const NOT_FOUND: u8 = 3;
 const CONFLICT: u8 = 4;
-pub(super) const NOT_ALLOWED: u8 = 5;
+pub(crate) const NOT_ALLOWED: u8 = 5;
 /// Nothing answers, or the folder is in use.
-pub(super) const UNREACHABLE: u8 = 6;
-pub(super) const DAMAGED: u8 = 7;
+pub(crate) const UNREACHABLE: u8 = 6;
+pub(crate) const DAMAGED: u8 = 7;
 
 impl Failure {
     pub fn new(status: u8, text: impl Into<String>) -> Self {
@@ -40,7 +40,7 @@ impl std::error::Error for Failure {}
 
 /// What a request was refused with.
 #[derive(Debug)]
-pub(super) struct Refused(pub Problem);
+pub(crate) struct Refused(pub Problem);
 
 impl Refused {
     pub const fn is_about_rights(&self) -> bool {
@@ -68,7 +68,7 @@ const fn of_status(status: u16) -> u8 {
 }
 
 /// What an error says, and those that have caused it, unless it repeats them itself.
-pub(super) fn told(error: &anyhow::Error) -> String {
+pub(crate) fn told(error: &anyhow::Error) -> String {
     if let Some(missing) = error.chain().find(|cause| is_about_types(*cause)) {
         let text = missing.to_string();
         let (missing, _) = text.split_once(':').unwrap_or((&text, ""));
@@ -123,7 +123,7 @@ pub fn exit_code(error: &anyhow::Error) -> ExitCode {
 }
 
 /// The error that one of a backend is about, without saying that it comes from a server, which is in this process.
-pub(super) fn inner<E: std::error::Error + Send + Sync + 'static>(
+pub fn inner<E: std::error::Error + Send + Sync + 'static>(
     error: BackendError<E>,
 ) -> anyhow::Error {
     match error {

@@ -1,34 +1,45 @@
 //! Commands for what is in databases. Each is a request, or a few, to the gateway of the storage.
 
+mod answers;
+mod export;
+mod import;
+mod import_input;
+mod input;
+mod keys;
+mod overview;
+mod reindex;
+mod selection;
+
 use std::time::Duration;
 
 use bonsaidb_core::boxed;
 use bonsaidb_gateway::{LINES, Method, Request};
 use clap::{ArgMatches, Args, Error, FromArgMatches, Subcommand};
 
-use super::answers::{lines, show, unchanged};
-use super::export::Export;
-use super::failure::{Failure, NOT_FOUND, Refused, USAGE};
-use super::import::Import;
-use super::input::{json_or_text, text};
-use super::keys::Keys;
-use super::logins;
-use super::output::Output;
-use super::overview::{database, info, ping, verify};
-use super::reindex::reindex;
-use super::selection::{Place, Range, ViewPath};
-use super::target::{Target, get};
+use self::answers::{lines, show, unchanged};
+use self::export::Export;
+use self::import::Import;
+use self::input::{json_or_text, text};
+use self::keys::Keys;
+pub(crate) use self::overview::database;
+use self::overview::{info, ping, verify};
+use self::reindex::reindex;
+use self::selection::{Place, Range, ViewPath};
+use crate::failure::{Failure, NOT_FOUND, Refused, USAGE};
+use crate::logins;
+use crate::output::Output;
+use crate::target::{Target, get};
 
 /// A command for what is in databases.
 #[derive(Clone, Debug)]
 pub struct DocumentCommand {
-    pub(super) settings: Settings,
+    pub(crate) settings: Settings,
     action: Action,
 }
 
 // What all of these commands take. The text of a documentation would take the place of theirs.
 #[derive(Args, Clone, Debug, Default)]
-pub(super) struct Settings {
+pub(crate) struct Settings {
     /// The database, if there are several
     #[arg(short, long, global = true, value_name = "NAME")]
     pub database: Option<String>,
@@ -194,12 +205,19 @@ impl Action {
 }
 
 impl DocumentCommand {
-    pub(super) const fn is_shell(&self) -> bool {
+    /// Selects `database`, unless the command names another one or takes none.
+    pub(crate) fn default_to(&mut self, database: &str) {
+        if self.settings.database.is_none() && self.action.takes_database() {
+            self.settings.database = Some(database.to_owned());
+        }
+    }
+
+    pub(crate) const fn is_shell(&self) -> bool {
         matches!(self.action, Action::Shell)
     }
 
     /// Whether it may write to the program's own database.
-    pub(super) const fn needs_database(&self) -> bool {
+    pub(crate) const fn needs_database(&self) -> bool {
         let is_chosen = self.settings.database.is_some();
         self.is_shell()
             || !(self.only_reads()
@@ -214,7 +232,7 @@ impl DocumentCommand {
     }
 
     /// Whether nothing is written, so that a storage can be read whose types the program does not have.
-    pub(super) const fn only_reads(&self) -> bool {
+    pub(crate) const fn only_reads(&self) -> bool {
         match &self.action {
             Action::Kv(keys) => keys.only_reads(),
             action => matches!(
@@ -232,7 +250,7 @@ impl DocumentCommand {
     }
 
     /// The shell that is to complete commands, if that is asked.
-    pub(super) const fn completions(&self) -> Option<&clap_complete::Shell> {
+    pub(crate) const fn completions(&self) -> Option<&clap_complete::Shell> {
         match &self.action {
             Action::Completions { shell } => Some(shell),
             _ => None,
@@ -240,7 +258,7 @@ impl DocumentCommand {
     }
 
     #[boxed]
-    pub(super) async fn execute(self, target: &Target) -> anyhow::Result<()> {
+    pub(crate) async fn execute(self, target: &Target) -> anyhow::Result<()> {
         let output = Output::new(self.settings.json);
         self.print(target, &output).await?;
         output.finish()

@@ -1,10 +1,7 @@
 //! The commands one by one, over one open connection.
 
-use std::borrow::Cow;
 use std::io::IsTerminal;
 
-use bonsaidb_server::NoBackend;
-use bonsaidb_server::cli;
 use clap::{FromArgMatches, Subcommand};
 use rustyline::completion::Completer;
 use rustyline::error::ReadlineError;
@@ -14,11 +11,10 @@ use rustyline::history::DefaultHistory;
 use rustyline::validate::Validator;
 use rustyline::{Context, Editor, Helper};
 
-use super::documents::{DocumentCommand, Settings};
-use super::failure::USAGE;
-use super::failure::{Failure, told};
-use super::overview::database;
-use super::target::{Target, get};
+use crate::command::Command;
+use crate::data::{Settings, database};
+use crate::failure::{Failure, USAGE, told};
+use crate::target::{Target, get};
 
 /// The words that a line may have.
 struct Words {
@@ -53,11 +49,7 @@ impl Hinter for Words {
     type Hint = String;
 }
 
-impl Highlighter for Words {
-    fn highlight_hint<'h>(&self, hint: &'h str) -> Cow<'h, str> {
-        Cow::Borrowed(hint)
-    }
-}
+impl Highlighter for Words {}
 
 impl Validator for Words {}
 
@@ -68,14 +60,13 @@ fn commands() -> clap::Command {
     let all = clap::Command::new("")
         .no_binary_name(true)
         .disable_help_flag(true);
-    let all = DocumentCommand::augment_subcommands(all);
-    let all = cli::Command::<NoBackend>::augment_subcommands(all);
+    let all = Command::augment_subcommands(all);
     all.subcommand_required(true)
         .help_template("{subcommands}\n  exit         End")
 }
 
 /// Reads commands and runs them, until the input ends. That fails like the first one of a script that has failed.
-pub(super) async fn run(target: &Target, settings: Settings) -> anyhow::Result<()> {
+pub(crate) async fn run(target: &Target, settings: Settings) -> anyhow::Result<()> {
     let database = database(target, settings.database).await?;
     let words = words(target, &database).await?;
     let mut editor = Editor::<Words, DefaultHistory>::new()?;
@@ -125,17 +116,10 @@ async fn execute(target: &Target, database: &str, words: Vec<String>) -> anyhow:
         }
         Err(error) => return Ok(error.print()?), // It was asked for help.
     };
-    let name = matches.subcommand_name().unwrap_or_default();
-    if !DocumentCommand::has_subcommand(name) {
-        let command = cli::Command::<NoBackend>::from_arg_matches(&matches)?;
-        return target.execute(command).await;
+    let mut command = Command::from_arg_matches(&matches)?;
+    if let Command::Documents(command) = &mut command {
+        command.default_to(database);
     }
-    let mut command = DocumentCommand::from_arg_matches(&matches)?;
-    let database = command
-        .settings
-        .database
-        .get_or_insert_with(|| database.to_owned());
-    anyhow::ensure!(!database.is_empty(), "there is no database");
     command.execute(target).await
 }
 

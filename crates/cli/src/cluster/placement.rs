@@ -7,10 +7,10 @@ use bonsaidb_local::cli::parse_time;
 use bonsaidb_local::replication::is_part_of;
 use clap::{Args, Subcommand};
 
-use super::socket::{Asked, ask};
 use super::{Waiting, parse_node, print, refuse, report, status};
-use crate::Error;
-use crate::cluster::{Hours, Labels, NodeError, NodeId, Plan, Replicas, Status, Wish};
+use bonsaidb_server::Error;
+use bonsaidb_server::cluster::socket::{Asked, ask};
+use bonsaidb_server::cluster::{Hours, Labels, NodeError, NodeId, Plan, Replicas, Status, Wish};
 
 /// With fewer replicas, the loss of one node stops a database.
 const SAFE_REPLICAS: usize = 3;

@@ -4,8 +4,8 @@ use bonsaidb_gateway::{Method, Request};
 use clap::Subcommand;
 
 use super::input::json_or_text;
-use super::output::Output;
-use super::target::{Target, get};
+use crate::output::Output;
+use crate::target::{Target, get};
 
 #[derive(Subcommand, Clone, Debug)]
 pub(super) enum Keys {

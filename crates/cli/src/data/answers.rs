@@ -2,9 +2,9 @@
 
 use bonsaidb_gateway::{Body, Request};
 
-use super::failure::Failure;
-use super::output::Output;
-use super::target::{Target, get, whole};
+use crate::failure::Failure;
+use crate::output::Output;
+use crate::target::{Target, get, whole};
 
 /// Why it makes no sense to wait for changes in a folder that is open.
 pub(super) fn unchanged() -> anyhow::Error {

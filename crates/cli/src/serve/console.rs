@@ -6,12 +6,9 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::str::FromStr;
 
-use async_trait::async_trait;
 use bonsaidb_local::StorageNonBlocking;
-use tokio::io::{AsyncRead, AsyncWrite};
-
-use super::serve::{Serve, named, parse_address, usual_port};
-use crate::{Backend, CustomServer, Error, Http, Peer, TcpService};
+use bonsaidb_server::cli::serve::{Serve, parse_address, usual_port};
+use bonsaidb_server::{Error, Server};
 
 /// The file with the link for the first administrator, in the folder of the storage. No database can have this name.
 const LINK_FILE: &str = "first_administrator.txt";
@@ -39,47 +36,22 @@ impl FromStr for Console {
     }
 }
 
-impl<B: Backend> Serve<B> {
-    fn console(&self) -> Console {
-        let usual = match self.domain() {
-            Some(_) => Console::Off,
-            None => Console::On,
-        };
-        self.console.unwrap_or(usual)
-    }
-
-    /// What answers by HTTP, as the arguments say.
-    pub(super) fn http(&self, server: &CustomServer<B>) -> Http {
-        let origins = self.allow_origin.iter();
-        let mut http = origins.fold(server.http(), Http::allow_origin);
-        if let Some(proxies) = &self.behind_proxy {
-            tracing::info!(?proxies, "trusting proxies");
-            http = http.trusted_proxies(proxies.clone());
-        }
-        if self.domain().is_some() {
-            http = http.for_domain();
-        }
-        match self.console() {
-            Console::On => http.with_console(),
-            Console::Off | Console::At(_) => http,
-        }
-    }
-
+impl Console {
     /// Tells where the console is, and has a new storage await its first administrator.
-    pub(super) async fn invite(&self, server: &CustomServer<B>) -> Result<(), Error> {
+    pub(super) async fn announce(self, serve: &Serve, server: &Server) -> Result<(), Error> {
         let file = (!server.as_blocking().is_memory_only()).then(|| server.path().join(LINK_FILE));
         if let Some(file) = &file {
             // The link of an earlier start does not work any more.
             let _ = fs::remove_file(file);
         }
-        let host = match (self.console(), self.domain()) {
+        let host = match (self, serve.domain()) {
             (Console::Off, _) => return Ok(()),
             (Console::At(address), _) => format!("http://{address}"),
-            (Console::On, Some(domain)) => match self.https().map(|address| address.port()) {
+            (Console::On, Some(domain)) => match serve.https().map(|address| address.port()) {
                 None | Some(443) => format!("https://{domain}"),
                 Some(port) => format!("https://{domain}:{port}"),
             },
-            (Console::On, None) => match self.http_port {
+            (Console::On, None) => match serve.http_port {
                 Some(address) if !address.ip().is_unspecified() => format!("http://{address}"),
                 address => {
                     let port = address.map_or(usual_port(server), |address| address.port());
@@ -108,22 +80,6 @@ impl<B: Backend> Serve<B> {
         }
         Ok(())
     }
-
-    /// Listens for the console where it has an address of its own.
-    pub(super) async fn listen_for_console(
-        &self,
-        server: &CustomServer<B>,
-        http: Http,
-    ) -> Result<(), Error> {
-        let Console::At(address) = self.console() else {
-            return Ok(());
-        };
-        tracing::info!(%address, "serving the console by HTTP");
-        let listened = server.listen_for_tcp_on(address, http.with_console());
-        listened
-            .await
-            .map_err(|error| named(error, &address.to_string()))
-    }
 }
 
 /// Writes a line to a new file that only its owner can read.
@@ -132,35 +88,6 @@ fn write_private(path: &Path, line: &str) -> io::Result<()> {
     #[cfg(unix)]
     std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
     writeln!(options.write(true).create_new(true).open(path)?, "{line}")
-}
-
-/// A service of the program, which takes connections before the server answers by HTTP.
-#[derive(Clone)]
-pub(super) struct Before<S> {
-    pub service: S,
-    pub http: Http,
-}
-
-#[async_trait]
-impl<S: TcpService> TcpService for Before<S> {
-    type ApplicationProtocols = S::ApplicationProtocols;
-
-    fn available_protocols(&self) -> &[Self::ApplicationProtocols] {
-        self.service.available_protocols()
-    }
-
-    async fn handle_connection<T: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
-        &self,
-        connection: T,
-        peer: &Peer<Self::ApplicationProtocols>,
-    ) -> Result<(), T> {
-        if let Err(connection) = self.service.handle_connection(connection, peer).await {
-            self.http
-                .serve(Box::pin(connection), peer.address, peer.secure)
-                .await;
-        }
-        Ok(())
-    }
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 /// Prints data: indented for people, and a value in each line for programs.
 #[derive(Debug)]
-pub(super) struct Output {
+pub(crate) struct Output {
     is_for_programs: bool,
     failure: OnceLock<io::Error>,
 }

@@ -1,28 +1,24 @@
 //! Commands for servers that take over from each other. The process that has the folder open carries them out.
 
-mod addresses;
 mod placement;
 mod progress;
 mod report;
-mod socket;
 
 use std::io::{self, IsTerminal, Write};
 use std::path::Path;
 use std::time::Duration;
 
-use bonsaidb_core::boxed;
 use bonsaidb_local::AsyncStorage;
 use bonsaidb_local::config::StorageConfiguration;
 use clap::Subcommand;
 use tokio::time::timeout;
 
-pub(super) use self::addresses::client_port;
 pub use self::placement::PlacementCommand;
 pub use self::progress::Waiting;
-pub(crate) use self::socket::Listening;
-use self::socket::{Asked, ask};
-use crate::cluster::{Invitation, Mode, Node, NodeError, NodeId, Status, Wish};
-use crate::{Error, ServerConfiguration};
+use bonsaidb_server::Error;
+use bonsaidb_server::cluster::addresses::{self, client_port};
+use bonsaidb_server::cluster::socket::{Asked, ask};
+use bonsaidb_server::cluster::{Invitation, Mode, Node, NodeError, NodeId, Status, Wish};
 
 /// Commands for servers that take over from each other.
 #[derive(Subcommand, Debug)]
@@ -109,18 +105,7 @@ impl Command {
     /// # Errors
     ///
     /// Those of the command; [`Error::Core`] if no server runs there.
-    pub async fn execute<B: crate::Backend>(
-        self,
-        configuration: ServerConfiguration<B>,
-    ) -> Result<(), Error> {
-        self.execute_on(configuration.storage).await
-    }
-
-    #[boxed]
-    async fn execute_on(
-        self,
-        configuration: bonsaidb_local::config::StorageConfiguration,
-    ) -> Result<(), Error> {
+    pub(crate) async fn execute(self, configuration: StorageConfiguration) -> Result<(), Error> {
         let folder = configuration.path.clone();
         let folder = folder.unwrap_or_else(|| "db.bonsaidb".into());
         let asked = match self {
@@ -148,7 +133,9 @@ impl Command {
                 yes,
             } => {
                 confirm_failover(&folder, node, yes).await?;
-                Asked::TakeOver
+                return print(&report::after_failover(
+                    &ask(&folder, &Asked::TakeOver).await?,
+                ));
             }
             Self::Promote { node, .. } => Asked::Promote(node),
             Self::Mode {

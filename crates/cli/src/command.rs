@@ -1,0 +1,99 @@
+//! The built-in commands, and their execution on an open target.
+
+use bonsaidb_gateway::{Method, Request};
+use bonsaidb_local::cli::{Location, StorageCommand};
+use bonsaidb_local::{BackupPlace, run_blocking};
+use bonsaidb_server::cli::certificate;
+use clap::Subcommand;
+
+use crate::backups::{BackupsCommand, warn_of_skipped};
+use crate::data::DocumentCommand;
+use crate::failure::{Failure, UNREACHABLE};
+use crate::serve::ServeCommand;
+use crate::target::Target;
+
+/// What to do where `backups` cannot open the storage.
+pub(crate) const BACKUPS_ADVICE: &str = "To make backups, use `serve --backups` or `backup path`. To list, verify or restore them, create an empty folder and name it before `backups`";
+
+/// A built-in command.
+#[derive(Subcommand, Debug)]
+pub enum Command {
+    /// Commands for documents, views, the key-value store and pub/sub
+    #[command(flatten)]
+    Documents(DocumentCommand),
+    /// Manage the server's certificate
+    #[command(subcommand)]
+    Certificate(certificate::Command),
+    /// Manage a cluster: nodes, failover and placement
+    #[cfg(all(feature = "cluster", unix))]
+    #[command(subcommand)]
+    Cluster(crate::cluster::Command),
+    /// Serve clients until the process is stopped
+    Serve(ServeCommand),
+    /// Create, list, verify and restore incremental backups
+    #[command(subcommand)]
+    Backups(BackupsCommand),
+    /// Commands for full backups, accounts and schemas
+    #[command(flatten)]
+    Storage(StorageCommand),
+}
+
+impl Command {
+    pub(crate) const fn only_reads(&self) -> bool {
+        match self {
+            Self::Documents(command) => command.only_reads(),
+            Self::Storage(command) => command.only_reads(),
+            _ => false,
+        }
+    }
+
+    pub(crate) async fn execute(self, target: &Target) -> anyhow::Result<()> {
+        let refusal = match (self, target) {
+            (Self::Documents(command), _) => return command.execute(target).await,
+            (Self::Storage(command), _) => return execute_storage_command(command, target).await,
+            (Self::Backups(command), Target::Here(storage)) => {
+                let storage = storage.to_blocking();
+                return Ok(run_blocking(move || command.execute(&storage)).await?);
+            }
+            (Self::Backups(_), _) => {
+                anyhow::bail!("a server has this storage open. {BACKUPS_ADVICE}")
+            }
+            (Self::Serve(_), _) => "there is a server for this storage already",
+            #[cfg(all(feature = "cluster", unix))]
+            (Self::Cluster(_), _) => {
+                "run `cluster` commands on a node, with its storage folder instead of an address"
+            }
+            (Self::Certificate(_), _) => {
+                "the server is running: stop it, then run `certificate` on its folder"
+            }
+        };
+        Err(Failure::new(UNREACHABLE, refusal).into())
+    }
+}
+
+async fn execute_storage_command(command: StorageCommand, target: &Target) -> anyhow::Result<()> {
+    let request = |name, Location::Path { mut path }| {
+        if !BackupPlace::is_url(&path) {
+            path = std::path::absolute(path)?;
+        }
+        let body = serde_json::json!({ "path": serde_json::to_value(path)? }).to_string();
+        anyhow::Ok(Request::new(Method::Post, [name]).with_body(body))
+    };
+    match (command, target) {
+        (StorageCommand::Backup(location), _) => {
+            target.ask(request("backup", location)?).await?;
+            warn_of_skipped(target.databases_elsewhere().await?);
+        }
+        (StorageCommand::Restore(location), _) => {
+            target.ask(request("restore", location)?).await?;
+        }
+        (command, Target::Here(storage)) => command.execute_on_async(storage).await?,
+        (StorageCommand::Admin(command), Target::There { client, .. }) => {
+            command.execute_async(client).await?
+        }
+        (StorageCommand::Schema(command), Target::There { client, .. }) => {
+            command.execute_async(client).await?
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,196 @@
+//! Command dispatch: chooses the target of a command, which is the application's storage or a server.
+
+use std::path::{Path, PathBuf};
+
+use anyhow::Context;
+use bonsaidb_client::AsyncClient;
+use bonsaidb_client::fabruic::Certificate;
+use bonsaidb_client::url::Url;
+use bonsaidb_core::async_trait::async_trait;
+use bonsaidb_core::boxed;
+use bonsaidb_local::AsyncStorage;
+use bonsaidb_local::config::StorageConfiguration;
+use bonsaidb_server::Server;
+
+use crate::command::Command;
+use crate::failure::{Failure, USAGE, inner};
+use crate::output::Output;
+use crate::serve::ServeCommand;
+use crate::shell;
+use crate::target::{Address, Login, Target};
+
+/// The application, without its type parameters. Commands are therefore compiled here, and not in each of its builds.
+#[async_trait]
+pub trait Application: Send {
+    /// Opens the server.
+    async fn open_server(&mut self) -> anyhow::Result<Server>;
+    /// Opens the storage, which may be read-only for a command that `only_reads`.
+    async fn open_storage(&mut self, only_reads: bool) -> anyhow::Result<AsyncStorage>;
+    /// Returns the configuration without opening anything.
+    async fn storage_configuration(&mut self) -> anyhow::Result<StorageConfiguration>;
+    /// Returns all arguments and commands, for shell completions.
+    fn parser(&self) -> clap::Command;
+}
+
+/// The server and the credentials that the global options select.
+#[derive(Debug)]
+pub struct Invocation {
+    /// `None` selects the application's storage.
+    pub(crate) address: Option<Address>,
+    /// The credentials.
+    pub login: Login,
+}
+
+impl Invocation {
+    /// # Errors
+    ///
+    /// Fails for a certificate without a URL, and for a malformed token in the environment.
+    pub fn new(
+        url: Option<Url>,
+        certificate: Option<Certificate>,
+        username: Option<String>,
+        token_id: Option<u64>,
+    ) -> anyhow::Result<Self> {
+        #[cfg(feature = "keystorage-s3")]
+        bonsaidb_local::BackupPlace::support_s3(|bucket, prefix| {
+            bonsaidb_local::BackupPlace::new(
+                bonsaidb_keystorage_s3::S3BackupLocation::new(bucket).path(prefix),
+            )
+        });
+        let mut login = Login {
+            username,
+            token_id,
+            secret: None,
+        };
+        if url.is_some() {
+            login = login.or_from_environment()?;
+        } else if certificate.is_some() {
+            return Err(no_certificate_needed().into());
+        }
+        let address = url.map(|url| Address { url, certificate });
+        Ok(Self { address, login })
+    }
+
+    /// Connects and logs in, if a server was selected.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the server is unreachable or refuses the login.
+    #[boxed]
+    pub async fn connect(&self) -> anyhow::Result<Option<AsyncClient>> {
+        let Some(address) = &self.address else {
+            return Ok(None);
+        };
+        address.connect(&self.login).await.map(Some)
+    }
+
+    /// Runs a command. If a server has the application's storage open, that server runs it.
+    ///
+    /// # Errors
+    ///
+    /// Those of opening, connecting, logging in and the command.
+    #[boxed]
+    pub async fn run(
+        self,
+        command: Command,
+        application: &mut dyn Application,
+    ) -> anyhow::Result<()> {
+        if let Command::Documents(command) = &command
+            && let Some(shell) = command.completions()
+        {
+            return print_completions(*shell, application.parser());
+        }
+        if let Some(address) = self.address {
+            return run_on(Target::connect(address, &self.login).await?, command).await;
+        }
+        let error = match command {
+            Command::Documents(_) | Command::Storage(_) => {
+                match application.open_storage(command.only_reads()).await {
+                    Ok(storage) => {
+                        return run_on(Target::Here(self.login.apply(storage).await?), command)
+                            .await;
+                    }
+                    Err(error) => error,
+                }
+            }
+            _ if self.login.is_given() => {
+                let text = "this command runs as the owner of the folder, and takes no `--username` or `--token`";
+                return Err(Failure::new(USAGE, text).into());
+            }
+            #[cfg(all(feature = "cluster", unix))]
+            Command::Cluster(command) => {
+                let configuration = application.storage_configuration().await?;
+                return Ok(command.execute(configuration).await?);
+            }
+            _ => {
+                if let Command::Serve(ServeCommand(serve)) = &command {
+                    serve.log.begin(); // A cluster node logs while it opens.
+                }
+                match application.open_server().await {
+                    Ok(server) => return run_on_server(server, command).await,
+                    Err(error) => error,
+                }
+            }
+        };
+        let folder = error
+            .downcast_ref()
+            .and_then(bonsaidb_local::Error::folder_in_use);
+        let address = folder.and_then(Address::of_folder).ok_or(error)?;
+        run_on(Target::connect(address, &self.login).await?, command).await
+    }
+}
+
+async fn run_on(target: Target, command: Command) -> anyhow::Result<()> {
+    let result = match command {
+        Command::Documents(command) if command.is_shell() => {
+            shell::run(&target, command.settings).await
+        }
+        command => command.execute(&target).await,
+    };
+    target.close().await?;
+    result
+}
+
+async fn run_on_server(server: Server, command: Command) -> anyhow::Result<()> {
+    // The application may go on using its server after another command.
+    let must_close = matches!(command, Command::Serve(_)) || server.state().node_id().is_some();
+    let result = match command {
+        Command::Serve(ServeCommand(serve)) => serve.execute(&server).await.map_err(inner),
+        Command::Certificate(command) => command.execute(&server).await.map_err(inner),
+        command => command.execute(&Target::Here((*server).clone())).await,
+    };
+    if !must_close {
+        return result;
+    }
+    // Dropping the server would hide write errors.
+    result.and(server.close().await.map_err(Into::into))
+}
+
+fn print_completions(shell: clap_complete::Shell, mut parser: clap::Command) -> anyhow::Result<()> {
+    let program = PathBuf::from(std::env::args_os().next().unwrap_or_default());
+    let name = program.file_stem().unwrap_or_default().to_string_lossy();
+    let mut text = Vec::new();
+    clap_complete::generate(shell, &mut parser, name, &mut text);
+    let output = Output::new(true);
+    output.print_lines(&text);
+    output.finish()
+}
+
+/// Reads the DER file of `--pinned-certificate`, if there is one.
+///
+/// # Errors
+///
+/// Fails if the file is unreadable or is not a certificate.
+pub fn read_certificate(path: Option<&Path>) -> anyhow::Result<Option<Certificate>> {
+    let Some(path) = path else { return Ok(None) };
+    let bytes = std::fs::read(path).with_context(|| format!("cannot read {}", path.display()))?;
+    let certificate = Certificate::from_der(bytes).map(Some);
+    certificate.with_context(|| format!("{} is no certificate", path.display()))
+}
+
+pub(crate) fn no_certificate_needed() -> Failure {
+    Failure::new(
+        USAGE,
+        "`--pinned-certificate` is for a server that is named by its address",
+    )
+}

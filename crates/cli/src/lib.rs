@@ -1,0 +1,34 @@
+//! The command line of BonsaiDb: commands for data, accounts, backups, serving and clusters.
+//!
+//! Applications use it as `bonsaidb::cli`. [`main`] is a complete program for one schema. The commands that BonsaiDb 0.5 defines in
+//! `bonsaidb_local::cli` and `bonsaidb_server::cli` stay there, and [`Command`] includes them.
+
+// Cargo cannot make a dependency conditional on three features of `bonsaidb`, so this crate is empty without these two.
+#![cfg(all(feature = "client", feature = "server"))]
+
+mod backups;
+#[cfg(all(feature = "cluster", unix))]
+mod cluster;
+mod command;
+mod data;
+mod failure;
+mod invocation;
+mod logins;
+mod output;
+mod program;
+mod serve;
+mod shell;
+mod target;
+
+pub use backups::BackupsCommand;
+pub use command::Command;
+pub use failure::exit_code;
+pub use program::{main, main_with, run_binary};
+
+/// The interface for `bonsaidb::cli::CommandLine`. It is not covered by semantic versioning.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::failure::inner;
+    pub use crate::invocation::{Application, Invocation, read_certificate};
+    pub use crate::serve::ServeCommand;
+}

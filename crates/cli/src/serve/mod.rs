@@ -1,0 +1,129 @@
+//! The `serve` command: the server's listeners, extended by the JSON API, the console, metrics and scheduled backups.
+
+mod backups;
+mod console;
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use bonsaidb_core::async_trait::async_trait;
+use bonsaidb_server::cli::serve::{Extension, Serve, Task, named, parse_address};
+use bonsaidb_server::internal::{AnyTcpService, parse_origin};
+use bonsaidb_server::{Error, Http, Server, TrustedProxies};
+use clap::{ArgMatches, Args, FromArgMatches};
+
+use self::backups::Backups;
+use self::console::Console;
+
+/// The server's `serve` command, with this crate's options as its extension.
+#[derive(Debug)]
+pub struct ServeCommand(pub Serve);
+
+impl Args for ServeCommand {
+    fn augment_args(command: clap::Command) -> clap::Command {
+        Options::augment_args(<Serve>::augment_args(command))
+    }
+
+    fn augment_args_for_update(command: clap::Command) -> clap::Command {
+        Self::augment_args(command)
+    }
+}
+
+impl FromArgMatches for ServeCommand {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
+        let mut serve = Serve::from_arg_matches(matches)?;
+        serve.extension = Some(Arc::new(Options::from_arg_matches(matches)?));
+        Ok(Self(serve))
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        Self::from_arg_matches(matches).map(|parsed| *self = parsed)
+    }
+}
+
+#[derive(Args, Debug)]
+struct Options {
+    /// The console for people, at /admin/: `on`, `off`, or an address of its own; `on` unless there is a domain
+    #[arg(long, env = "BONSAIDB_CONSOLE", value_name = "on|off|HOST:PORT")]
+    console: Option<Console>,
+    /// Another address for /metrics, /livez and /readyz, without authentication
+    #[arg(long, env = "BONSAIDB_METRICS", value_name = "HOST:PORT", value_parser = parse_address)]
+    metrics: Option<SocketAddr>,
+    /// Trust reverse proxies that terminate TLS: those on this machine, or these addresses, such as 10.0.0.0/8,192.168.1.5
+    #[arg(long, env = "BONSAIDB_BEHIND_PROXY", value_name = "ADDRESSES", num_args = 0..=1, default_missing_value = "loopback")]
+    behind_proxy: Option<TrustedProxies>,
+    /// Pages of this site may use the API, such as `https://notes.example.org`
+    #[arg(
+        long,
+        env = "BONSAIDB_ALLOW_ORIGIN",
+        value_name = "URL",
+        value_delimiter = ',',
+        value_parser = parse_origin
+    )]
+    allow_origin: Vec<String>,
+    /// Allow `cluster init` and `cluster add` although the vault key is kept elsewhere. The owner of the folder can then copy all data
+    #[cfg(all(feature = "cluster", unix))]
+    #[arg(long, env = "BONSAIDB_ALLOW_INVITATIONS")]
+    allow_invitations: bool,
+    /// Which backups are made meanwhile.
+    #[command(flatten)]
+    backups: Backups,
+}
+
+#[async_trait]
+impl Extension for Options {
+    async fn start(
+        &self,
+        serve: &Serve,
+        server: &Server,
+    ) -> Result<(Arc<dyn AnyTcpService>, Task), Error> {
+        #[cfg(all(feature = "cluster", unix))]
+        if self.allow_invitations {
+            server.state().cluster.allow_invitations();
+        }
+        let origins = self.allow_origin.iter();
+        let mut http = origins.fold(server.http(), Http::allow_origin);
+        if let Some(proxies) = &self.behind_proxy {
+            tracing::info!(?proxies, "trusting proxies");
+            http = http.trusted_proxies(proxies.clone());
+        }
+        let mut console = self.console.unwrap_or(Console::On);
+        if serve.domain().is_some() {
+            http = http.for_domain();
+            console = self.console.unwrap_or(Console::Off);
+        }
+        let announce = || console.announce(serve, server);
+        server.state().when_available(announce).await?;
+
+        let (service, console_address) = match console {
+            Console::On => (http.clone().with_console(), None),
+            Console::Off => (http.clone(), None),
+            Console::At(address) => (http.clone(), Some(address)),
+        };
+        let (server, metrics, backups) = (server.clone(), self.metrics, self.backups.clone());
+        let task = async move {
+            tokio::try_join!(
+                listen(&server, "the console", console_address, http.with_console()),
+                listen(&server, "metrics", metrics, server.http().for_metrics()),
+                backups.make(&server),
+            )
+            .map(drop)
+        };
+        Ok((Arc::new(service), Box::pin(task)))
+    }
+}
+
+/// Serves `http` at a separate address, if there is one.
+async fn listen(
+    server: &Server,
+    name: &str,
+    address: Option<SocketAddr>,
+    http: Http,
+) -> Result<(), Error> {
+    let Some(address) = address else {
+        return Ok(());
+    };
+    tracing::info!(%address, "serving {name} by HTTP");
+    let result = server.listen_for_tcp_on(address, http).await;
+    result.map_err(|error| named(error, &address.to_string()))
+}
