@@ -8,10 +8,9 @@ use std::sync::Arc;
 
 use bonsaidb_core as core;
 use bonsaidb_core::api::{Api, ApiName};
-use bonsaidb_core::arc_bytes::serde::Bytes;
+
 use bonsaidb_core::serialization;
-use bonsaidb_wire::handles::{ApiMessage, CallApi};
-use serde::Serialize;
+use bonsaidb_wire::{ApiMessage, Control};
 
 use crate::{AsyncClient, Error};
 
@@ -35,16 +34,10 @@ impl From<ApiError<Self>> for core::Error {
     }
 }
 
-/// Serializes what belongs to an API.
-fn serialized<T: Serialize>(value: &T) -> Result<Bytes, Error> {
-    Ok(core::serialization::to_vec(value)?.into())
-}
-
-/// The request as the server gets it.
-pub(crate) fn call<A: Api>(request: &A) -> Result<CallApi, Error> {
-    let request = serialized(request)?;
-    let name = A::name();
-    Ok(CallApi { name, request })
+/// Encodes a call of a custom API.
+pub(crate) fn call<A: Api>(request: &A) -> Result<Control, Error> {
+    let request = serialization::to_vec(request)?;
+    Ok(Control::CallApi(A::name(), request.into()))
 }
 
 impl AsyncClient {
@@ -57,7 +50,10 @@ impl AsyncClient {
         &self,
         request: &A,
     ) -> Result<A::Response, ApiError<A::Error>> {
-        match self.ask(None, &call(request)?).await {
+        match self
+            .control::<core::arc_bytes::serde::Bytes>(call(request)?)
+            .await
+        {
             Ok(answer) => Ok(serialization::from_slice(&answer).map_err(Error::from)?),
             Err(Error::Api { error, .. }) => Err(ApiError::Api(
                 serialization::from_slice(&error).map_err(Error::from)?,

@@ -1,23 +1,19 @@
 //! The same handles for programs that are not async. The calling thread sleeps; what carries the connection runs elsewhere.
 
-use std::fmt::{self, Debug};
-use std::future::Future;
-use std::pin::pin;
-use std::sync::Arc;
-use std::task::{Context, Poll, Wake, Waker};
-use std::thread::{self, Thread};
 use std::time::Duration;
 
+use bonsaidb_core::Error;
 use bonsaidb_core::api::Api;
+use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_core::connection::{
-    AsyncConnection, AsyncLowLevelConnection, AsyncPages, AsyncStorageConnection, Authentication,
-    Connection, HasSchema, HasSession, IdentityReference, LowLevelConnection, Page, Pages,
-    Selection, Session, StorageConnection,
+    self, Authentication, HasSchema, HasSession, IdentityReference, Page, Pages, Selection, Session,
 };
-use bonsaidb_core::keyvalue::{AsyncKeyValue, KeyValue};
-#[allow(clippy::wildcard_imports)] // the names in the tables' rows
-use bonsaidb_core::operations::*;
-use bonsaidb_core::pubsub::{AsyncPubSub, AsyncSubscriber, PubSub, Receiver, Subscriber};
+use bonsaidb_core::handle::{
+    AsyncDatabaseHandle, AsyncPubSubHandle, AsyncStorageHandle, DatabaseHandle, PubSubHandle,
+    StorageHandle,
+};
+use bonsaidb_core::pubsub::{AsyncSubscriber, Receiver, Subscriber};
+use bonsaidb_core::request::{AsyncService, Request, Response, Service, StorageRequest, block_on};
 use bonsaidb_core::schema::{Schema, Schematic};
 use url::Url;
 
@@ -42,12 +38,12 @@ use crate::{ApiError, AsyncClient, AsyncRemoteDatabase, AsyncRemoteSubscriber};
 /// # Ok(())
 /// # }
 /// ```
-#[derive(Clone)]
+#[derive(Clone, Debug)]
 #[must_use]
 pub struct BlockingClient(AsyncClient);
 
 /// A database at the other side of a network.
-#[derive(Clone)]
+#[derive(Clone, Debug)]
 pub struct BlockingRemoteDatabase(AsyncRemoteDatabase);
 
 /// Receives messages from a database at the other side of a network. When it is dropped, it is subscribed to nothing any
@@ -55,7 +51,7 @@ pub struct BlockingRemoteDatabase(AsyncRemoteDatabase);
 #[derive(Debug)]
 pub struct BlockingRemoteSubscriber(AsyncRemoteSubscriber);
 
-struct BlockingPages(Box<dyn AsyncPages>);
+struct BlockingPages(Box<dyn connection::AsyncPages>);
 
 impl Pages for BlockingPages {
     fn next_page(&mut self) -> Result<Option<Page>, Error> {
@@ -63,26 +59,9 @@ impl Pages for BlockingPages {
     }
 }
 
-/// Wakes a thread that waits for a future.
-struct Sleeper(Thread);
-
-impl Wake for Sleeper {
-    fn wake(self: Arc<Self>) {
-        self.0.unpark();
-    }
-}
-
-/// Has the thread sleep until the answer is there.
-fn wait<O>(answer: impl Future<Output = O>) -> O {
-    let mut answer = pin!(answer);
-    let waker = Waker::from(Arc::new(Sleeper(thread::current())));
-    let mut context = Context::from_waker(&waker);
-    loop {
-        match answer.as_mut().poll(&mut context) {
-            Poll::Ready(answer) => return answer,
-            Poll::Pending => thread::park(),
-        }
-    }
+/// Blocks the thread on a request. Inside a task, Tokio's cooperative budget would otherwise run out, and never be refilled.
+fn wait<O>(request: impl Future<Output = O>) -> O {
+    block_on(tokio::task::unconstrained(request))
 }
 
 impl BlockingClient {
@@ -132,7 +111,7 @@ impl BlockingClient {
     pub fn invoke_api_request<A: Api>(&self, request: &A) -> Result<(), crate::Error> {
         let (client, call) = (self.0.clone(), call(request)?);
         self.0.link.runtime.spawn(async move {
-            if let Err(error) = client.ask(None, &call).await {
+            if let Err(error) = client.control::<Bytes>(call).await {
                 tracing::warn!(%error, "a request without a waiting caller has failed");
             }
         });
@@ -178,141 +157,67 @@ impl HasSchema for BlockingRemoteDatabase {
     }
 }
 
-/// The implementation of one trait by its async twin.
-macro_rules! waiting {
-    ($trait:ident for $handle:ident by $async:ident, {$($others:tt)*}, $({
-        $(#[$cfg:meta])* $name:ident $operation:ident [$($generics:tt)*] (
-            $($argument:ident: $param:ty => $pass:ident $owned:ty as $seen:ty),*
-        ) -> $output:ty; $($needs:tt)*
-    })*) => {
-        impl $trait for $handle {
-            $($others)*
+impl Service for BlockingRemoteDatabase {
+    fn call(&self, request: Request) -> Result<Response, Error> {
+        wait(self.0.call(request))
+    }
 
-            $(fn $name<$($generics)*>(&self, $($argument: $param),*) -> Result<$output, Error> {
-                wait($async::$name(&self.0, $($argument),*))
-            })*
-        }
-    };
-}
-
-macro_rules! low_level {
-    ($($rows:tt)*) => {
-        waiting! {
-            LowLevelConnection for BlockingRemoteDatabase by AsyncLowLevelConnection,
-            {
-                fn read_in_pages(&self, selection: Selection) -> Result<Box<dyn Pages>, Error> {
-                    let pages = wait(self.0.read_in_pages(selection))?;
-                    Ok(Box::new(BlockingPages(pages)))
-                }
-            },
-            $($rows)*
-        }
-    };
-}
-bonsaidb_core::__low_level_operations!(low_level);
-
-macro_rules! connection {
-    ($($rows:tt)*) => {
-        waiting! {
-            Connection for BlockingRemoteDatabase by AsyncConnection,
-            {
-                type Storage = BlockingClient;
-
-                fn storage(&self) -> Self::Storage {
-                    BlockingClient(self.0.storage())
-                }
-            },
-            $($rows)*
-        }
-    };
-}
-bonsaidb_core::__connection_operations!(connection);
-
-macro_rules! key_value {
-    ($($rows:tt)*) => {
-        waiting! { KeyValue for BlockingRemoteDatabase by AsyncKeyValue, {}, $($rows)* }
-    };
-}
-bonsaidb_core::__key_value_operations!(key_value);
-
-macro_rules! publisher {
-    ($($rows:tt)*) => {
-        waiting! {
-            PubSub for BlockingRemoteDatabase by AsyncPubSub,
-            {
-                type Subscriber = BlockingRemoteSubscriber;
-
-                fn create_subscriber(&self) -> Result<Self::Subscriber, Error> {
-                    wait(self.0.create_subscriber()).map(BlockingRemoteSubscriber)
-                }
-            },
-            $($rows)*
-        }
-    };
-}
-bonsaidb_core::__pubsub_operations!(publisher);
-
-macro_rules! subscriber {
-    ($($rows:tt)*) => {
-        waiting! {
-            Subscriber for BlockingRemoteSubscriber by AsyncSubscriber,
-            {
-                fn receiver(&self) -> &Receiver {
-                    self.0.receiver()
-                }
-            },
-            $($rows)*
-        }
-    };
-}
-bonsaidb_core::__subscriber_operations!(subscriber);
-
-macro_rules! storage {
-    ($($rows:tt)*) => {
-        waiting! {
-            StorageConnection for BlockingClient by AsyncStorageConnection,
-            {
-                type Authenticated = Self;
-                type Database = BlockingRemoteDatabase;
-
-                fn admin(&self) -> Self::Database {
-                    BlockingRemoteDatabase(wait(self.0.admin()))
-                }
-
-                fn database<DB: Schema>(&self, name: &str) -> Result<Self::Database, Error> {
-                    wait(self.0.database::<DB>(name)).map(BlockingRemoteDatabase)
-                }
-
-                fn authenticate(
-                    &self,
-                    authentication: Authentication,
-                ) -> Result<Self::Authenticated, Error> {
-                    wait(self.0.authenticate(authentication)).map(Self)
-                }
-
-                fn assume_identity(
-                    &self,
-                    identity: IdentityReference<'_>,
-                ) -> Result<Self::Authenticated, Error> {
-                    wait(self.0.assume_identity(identity)).map(Self)
-                }
-            },
-            $($rows)*
-        }
-    };
-}
-bonsaidb_core::__storage_operations!(storage);
-
-impl Debug for BlockingClient {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("BlockingClient").field(&self.0).finish()
+    fn scan(&self, selection: Selection, page_bytes: usize) -> Result<Box<dyn Pages>, Error> {
+        let pages = wait(self.0.scan(selection, page_bytes))?;
+        Ok(Box::new(BlockingPages(pages)))
     }
 }
 
-impl Debug for BlockingRemoteDatabase {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("BlockingRemoteDatabase")
-            .field(&self.0)
-            .finish()
+impl DatabaseHandle for BlockingRemoteDatabase {
+    type Parent = BlockingClient;
+
+    fn parent(&self) -> Self::Parent {
+        BlockingClient(self.0.parent())
+    }
+}
+
+impl PubSubHandle for BlockingRemoteDatabase {
+    type Subscription = BlockingRemoteSubscriber;
+
+    fn subscription(&self) -> Result<Self::Subscription, Error> {
+        wait(self.0.subscription()).map(BlockingRemoteSubscriber)
+    }
+}
+
+impl Subscriber for BlockingRemoteSubscriber {
+    fn subscribe_to_bytes(&self, topic: Vec<u8>) -> Result<(), Error> {
+        wait(self.0.subscribe_to_bytes(topic))
+    }
+
+    fn unsubscribe_from_bytes(&self, topic: &[u8]) -> Result<(), Error> {
+        wait(self.0.unsubscribe_from_bytes(topic))
+    }
+
+    fn receiver(&self) -> &Receiver {
+        self.0.receiver()
+    }
+}
+
+impl StorageHandle for BlockingClient {
+    type Child = BlockingRemoteDatabase;
+
+    fn execute(&self, request: StorageRequest) -> Result<Response, Error> {
+        wait(self.0.execute(request))
+    }
+
+    fn admin_handle(&self) -> Self::Child {
+        BlockingRemoteDatabase(self.0.admin_handle())
+    }
+
+    fn database_handle<DB: Schema>(&self, name: &str) -> Result<Self::Child, Error> {
+        wait(self.0.database_handle::<DB>(name)).map(BlockingRemoteDatabase)
+    }
+
+    fn assumed(&self, identity: IdentityReference<'static>) -> Result<Self, Error> {
+        wait(self.0.assumed(identity)).map(Self)
+    }
+
+    fn authenticated(&self, authentication: Authentication) -> Result<Self, Error> {
+        wait(self.0.authenticated(authentication)).map(Self)
     }
 }

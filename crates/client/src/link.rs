@@ -8,10 +8,12 @@ use std::time::Duration;
 use bonsaidb_core as core;
 use bonsaidb_core::connection::{Bookmark, ReadLevel};
 use bonsaidb_core::networking;
-use bonsaidb_wire::cluster::{Envelope, is_recorded, is_repeatable_on_any_node};
-use bonsaidb_wire::handles::{ApiMessage, ListenToApis};
+use bonsaidb_core::request::Effect;
 use bonsaidb_wire::runtime::{Handle, Instant, sleep};
-use bonsaidb_wire::{Identity, Limits, Operation, Request, Side, WriteNumber, decode, encode};
+use bonsaidb_wire::{
+    ApiMessage, ClusterOptions, Control, Envelope, Identity, Limits, Side, WriteNumber, decode,
+    encode,
+};
 use tokio::sync::{mpsc, watch};
 
 use crate::Error;
@@ -74,9 +76,8 @@ enum Current {
 pub(crate) struct Asked<'a> {
     pub session: Option<&'a RemoteSession>,
     pub database: Option<&'a str>,
-    pub tag: u32,
-    pub arguments: &'a [u8],
-    pub is_repeatable: bool,
+    pub operation: Vec<u8>,
+    pub effect: Effect,
     pub timeout: Duration,
     pub level: Option<ReadLevel>,
 }
@@ -231,7 +232,7 @@ impl Link {
     pub async fn ask(self: &Arc<Self>, asked: &Asked<'_>) -> Result<Answer, Error> {
         let ask = |connection: Arc<InUse>, request| async move { connection.ask(request).await };
         let mut answer = self.ask_by(asked, ask).await?;
-        if self.has_envelope(asked) && !asked.is_repeatable {
+        if self.has_cluster_options(asked) && asked.effect != Effect::Read {
             let (bookmark, inner) = decode::<(Bookmark, &[u8])>(&answer.last)?;
             self.bookmarks.note(asked.database, bookmark);
             answer.last = inner.to_vec();
@@ -287,7 +288,7 @@ impl Link {
     where
         F: Future<Output = Result<A, Failure>>,
     {
-        let write = if asked.is_repeatable {
+        let write = if asked.effect == Effect::Read {
             None
         } else {
             Some(self.writes.begin().await)
@@ -353,8 +354,7 @@ impl Link {
             };
             let server = connection.server().await?;
             let lost = lost.get_or_insert_with(|| Lost::new(server));
-            let is_safe =
-                asked.is_repeatable || is_repeatable_on_any_node(asked.tag, asked.arguments);
+            let is_safe = asked.effect.is_retryable_elsewhere(true);
             // Only the same server knows what became of other writes, so it is tried first.
             if is_safe || unavailable.is_some() {
                 self.leave(&connection);
@@ -375,7 +375,7 @@ impl Link {
         self.options.ways.len() > 1
     }
 
-    fn has_envelope(&self, asked: &Asked<'_>) -> bool {
+    fn has_cluster_options(&self, asked: &Asked<'_>) -> bool {
         self.has_others() || asked.level.is_some()
     }
 
@@ -402,9 +402,9 @@ impl Link {
         first_server: Option<Identity>,
         deadline: Instant,
     ) -> Result<Vec<u8>, Failure> {
-        let has_envelope = self.has_envelope(asked);
+        let has_cluster_options = self.has_cluster_options(asked);
         if let Some(first) = first_server
-            && !(asked.is_repeatable || has_envelope || is_recorded(asked.tag))
+            && !(has_cluster_options || asked.effect.is_retryable_elsewhere(false))
             && connection.server().await.map_err(Failure::Final)? != first
         {
             // The server was started anew, and does not know what became of the request.
@@ -426,43 +426,19 @@ impl Link {
             });
         }
         let left = deadline.saturating_duration_since(Instant::now());
-        let Asked {
-            database,
-            tag,
-            arguments,
-            level,
-            ..
-        } = *asked;
-        let milliseconds = u32::try_from(left.as_millis()).unwrap_or(u32::MAX);
-        let request = Request {
+        let cluster = has_cluster_options.then(|| ClusterOptions {
+            level: asked.level,
+            bookmark: self.bookmarks.of(asked.database),
+            first_server,
+        });
+        let envelope = Envelope {
             session,
-            milliseconds,
+            timeout_ms: u32::try_from(left.as_millis()).unwrap_or(u32::MAX),
             write,
-            database,
-            subscriber: 0,
-            tag,
-            arguments,
+            cluster,
+            ..Envelope::new(asked.database, &asked.operation)
         };
-        let encoded = if has_envelope {
-            let bookmark = self.bookmarks.of(database);
-            encode(&Envelope {
-                level,
-                bookmark,
-                first_server,
-                tag,
-                arguments,
-            })
-            .and_then(|arguments| {
-                encode(&Request {
-                    tag: Envelope::TAG,
-                    arguments: &arguments,
-                    ..request
-                })
-            })
-        } else {
-            encode(&request)
-        };
-        encoded.map_err(|error| Failure::Final(error.into()))
+        encode(&envelope).map_err(|error| Failure::Final(error.into()))
     }
 }
 
@@ -525,22 +501,11 @@ impl Lost {
 }
 
 /// A request that makes sense on one connection alone.
-pub(crate) fn on_connection<O: Operation>(
-    session: u64,
-    database: Option<&str>,
-    subscriber: u32,
-    operation: &O,
-) -> Result<Vec<u8>, Error> {
-    let request = encode(&Request {
+pub(crate) fn on_connection(session: u64, control: &Control) -> Result<Vec<u8>, Error> {
+    Ok(encode(&Envelope {
         session,
-        milliseconds: u32::MAX,
-        write: None::<WriteNumber>,
-        database,
-        subscriber,
-        tag: O::TAG,
-        arguments: &encode(operation)?,
-    });
-    Ok(request?)
+        ..Envelope::new(None, &encode(control)?)
+    })?)
 }
 
 impl From<Failure> for Error {
@@ -571,7 +536,7 @@ async fn listen_to_apis(
         }
     });
     let on_message = Box::new(move |message| _ = sender.send(message));
-    let request = on_connection(0, None, 0, &ListenToApis {})?;
+    let request = on_connection(0, &Control::ListenToApis)?;
     connection.listen(request, on_message).await?;
     Ok(())
 }

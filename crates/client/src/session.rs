@@ -6,8 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use bonsaidb_core as core;
 use bonsaidb_core::connection::{Session, SessionAuthentication};
 use bonsaidb_core::opaque::Opaque;
-use bonsaidb_wire::decode;
-use bonsaidb_wire::handles::{EndSession, NewSession, ResumeSession, Secret};
+use bonsaidb_wire::{Control, Login, NewSession, Secret, decode};
 use tokio::sync::Mutex;
 
 use crate::Error;
@@ -70,8 +69,7 @@ impl RemoteSession {
             self.is_lost.store(true, Ordering::Relaxed);
             return Ok(0);
         }
-        let secret = self.secret;
-        let request = on_connection(0, None, 0, &ResumeSession { secret })?;
+        let request = on_connection(0, &Control::Login(Login::Resume(self.secret)))?;
         let number = match connection.ask(request).await {
             Ok(answer) => decode::<NewSession>(&answer.last)?.number,
             Err(Failure::Final(Error::Core(core::Error::InvalidCredentials))) => {
@@ -96,7 +94,7 @@ impl Drop for RemoteSession {
         let place = *self.place.get_mut();
         if place.number > 0
             && let Some(connection) = self.link.present(place.connection)
-            && let Ok(request) = on_connection(place.number, None, 0, &EndSession {})
+            && let Ok(request) = on_connection(place.number, &Control::EndSession)
         {
             connection.tell(request);
         }

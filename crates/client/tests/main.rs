@@ -1,5 +1,6 @@
 //! The tests of this crate from outside, a module for each behaviour. They are one program, because that compiles much faster.
 
+mod blocking_in_task;
 mod certificates;
 mod conformance;
 mod following;

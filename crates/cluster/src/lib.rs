@@ -17,6 +17,7 @@ mod outbox;
 mod placement;
 mod raft;
 mod roster;
+mod route;
 mod sha256;
 #[cfg(test)]
 mod simulation;

@@ -27,6 +27,7 @@ pub mod document;
 mod error;
 #[cfg(feature = "json")]
 pub mod filter;
+pub mod handle;
 #[doc(hidden)]
 pub mod hex;
 #[cfg(feature = "json")]
@@ -37,10 +38,9 @@ pub mod limits;
 pub mod networking;
 #[doc(hidden)]
 pub mod opaque;
-#[doc(hidden)]
-pub mod operations;
 pub mod permissions;
 pub mod pubsub;
+pub mod request;
 pub mod schema;
 pub mod serialization;
 pub mod transaction;

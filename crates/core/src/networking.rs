@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 /// The version of the protocol that clients and servers speak. Others are refused when a connection is made.
-pub const CURRENT_PROTOCOL_VERSION: &str = "bonsaidb.1";
+pub const CURRENT_PROTOCOL_VERSION: &str = "bonsaidb.2";
 
 /// A transport-level failure.
 #[derive(Clone, Debug, Serialize, Deserialize, thiserror::Error)]

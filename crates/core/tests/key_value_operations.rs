@@ -1,15 +1,18 @@
 //! Key operations as data: their serialized forms, and the table that guards and backends are made from.
 
+use bonsaidb_core::Error;
 use bonsaidb_core::connection::Session;
+use bonsaidb_core::connection::{Pages, Selection};
 use bonsaidb_core::keyvalue::{
-    Command, KeyCheck, KeyStatus, KeyValue, Numeric, SetCommand, Timestamp, Value,
+    Command, KeyCheck, KeyOperation, KeyStatus, KeyValue, Numeric, Output, SetCommand, Timestamp,
+    Value,
 };
-#[allow(clippy::wildcard_imports)] // the names in the table's rows
-use bonsaidb_core::operations::*;
 use bonsaidb_core::permissions::bonsai::{
-    BonsaiAction, database_resource_name, keyvalue_key_resource_name,
+    BonsaiAction, DatabaseAction, KeyValueAction, database_resource_name,
+    keyvalue_key_resource_name,
 };
 use bonsaidb_core::permissions::{Permissions, Statement};
+use bonsaidb_core::request::{Request, Response, Service};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -82,49 +85,25 @@ fn outputs_have_the_form_of_their_declaration() {
     );
 }
 
-/// A connection for a session that answers with nothing, made from the table as real ones are.
+/// A connection for a session that checks permissions, and finds nothing.
 struct Guarded {
     session: Option<Session>,
 }
 
-/// An answer that says nothing.
-trait Answer {
-    fn nothing() -> Self;
-}
+impl Service for Guarded {
+    fn call(&self, request: Request) -> Result<Response, Error> {
+        request.needs().check(self.session.as_ref(), "db")?;
+        Ok(match request {
+            Request::KeyOperation(_) => Output::Value(None).into(),
+            Request::ListKeys(_) => Response::Keys(Vec::new()),
+            _ => Response::KeyOutputs(None),
+        })
+    }
 
-impl Answer for Output {
-    fn nothing() -> Self {
-        Self::Value(None)
+    fn scan(&self, _: Selection, _: usize) -> Result<Box<dyn Pages>, Error> {
+        Err(Error::CollectionNotFound)
     }
 }
-
-impl<T> Answer for Option<T> {
-    fn nothing() -> Self {
-        None
-    }
-}
-
-impl Answer for Vec<String> {
-    fn nothing() -> Self {
-        Self::new()
-    }
-}
-
-macro_rules! guarded {
-    ($({ $name:ident $operation:ident [] (
-        $($argument:ident: $param:ty => give $owned:ty as $seen:ty),*
-    ) -> $output:ty; $($needs:tt)* })*) => {
-        impl KeyValue for Guarded {
-            $(fn $name(&self, $($argument: $param),*) -> Result<$output, Error> {
-                $(let $argument: $seen = &$argument;)*
-                let needs: Needs<'_> = $($needs)*;
-                needs.check(self.session.as_ref(), "db")?;
-                Ok(Answer::nothing())
-            })*
-        }
-    };
-}
-bonsaidb_core::__key_value_operations!(guarded);
 
 #[test]
 fn each_operation_needs_to_be_allowed_on_its_key() {

@@ -12,11 +12,13 @@ mod access;
 pub mod changeset;
 pub mod compression;
 mod context;
+mod cursor;
 mod database;
 pub mod description;
 pub mod documents;
 pub mod encryption;
 mod error;
+mod fold;
 mod housekeeping;
 pub mod index;
 pub mod jobs;
@@ -39,8 +41,7 @@ pub mod views;
 mod watch;
 pub mod write;
 
-pub use access::{Access, DELETE_ATTEMPTS_MAX, Policy, Unrestricted};
-
+pub use access::{Access, DeletionRetries, Policy, Unrestricted};
 pub use compression::Compression;
 pub use context::Context;
 #[cfg(feature = "replication")]
@@ -52,4 +53,8 @@ pub use documents::IdPartition;
 pub use error::VaultError;
 pub use error::{Error, ReadPasswordError};
 pub use options::{EngineOptions, KeyValuePersistence, PersistenceThreshold};
+
+pub use cursor::Cursor;
+pub use fold::Fold;
+
 pub use watch::{Position, Watch};

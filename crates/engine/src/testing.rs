@@ -15,7 +15,7 @@ use crate::jobs::Jobs;
 use crate::options::KeyValuePersistence;
 use crate::progress::ProgressListener;
 use crate::transactions::retention::Retention;
-use crate::{Access, Engine, EngineOptions, Error, Unrestricted, update_tables};
+use crate::{Access, Engine, EngineOptions, Error, update_tables};
 
 #[derive(Clone)]
 pub struct TestDatabase {
@@ -72,16 +72,15 @@ impl TestDatabase {
     }
 
     pub fn access(&self) -> Access<'_> {
-        Access {
-            data: self,
-            policy: &Unrestricted,
-        }
+        Access::new(self)
     }
 
     pub fn apply(&self, operations: impl IntoIterator<Item = Operation>) {
         let operations = operations.into_iter().collect();
         self.access()
-            .apply(&Transaction { operations }, None)
+            .execute(bonsaidb_core::request::Request::Transaction(Transaction {
+                operations,
+            }))
             .unwrap();
     }
 
@@ -108,10 +107,7 @@ impl TestDatabase {
     /// Returns the operation that deletes a document, if the document exists.
     pub fn deletion<C: SerializedCollection>(&self, id: &C::PrimaryKey) -> Option<Operation> {
         let id = DocumentId::new::<C::PrimaryKey, _>(id).unwrap();
-        let document = self
-            .access()
-            .get_from_collection(id, &C::collection_name())
-            .unwrap()?;
+        let document = self.access().get(&C::collection_name(), &id).unwrap()?;
         Some(Operation::delete(C::collection_name(), document.header))
     }
 
@@ -121,9 +117,10 @@ impl TestDatabase {
         view: &V,
         policy: AccessPolicy,
     ) -> Result<Vec<(V::Key, DocumentId)>, Error> {
-        let mappings =
-            self.access()
-                .query_by_name(&view.view_name(), None, Sort::Ascending, None, policy)?;
+        let mappings = self
+            .access()
+            .select(all(view, policy).select(Sort::Ascending, None, false))?
+            .mappings;
         let decode = |key: &[u8]| V::Key::from_ord_bytes(ByteSource::Ephemeral(key)).unwrap();
         Ok(mappings
             .into_iter()
@@ -140,7 +137,7 @@ impl TestDatabase {
     }
 
     pub fn reduce<V: SerializedView>(&self, query: ViewQuery) -> V::Value {
-        V::deserialize(&self.access().reduce_selected(query).unwrap()).unwrap()
+        V::deserialize(&self.access().reduce(query).unwrap()).unwrap()
     }
 }
 

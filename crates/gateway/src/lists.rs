@@ -291,6 +291,7 @@ pub async fn list(asked: Asked<'_>, query: &mut Query) -> Result<Response, Probl
         ids,
         order: part.order,
         limit: limit.filter(|_| filter.is_none()),
+        with_contents: true,
     };
     let pages = part.read(&database, selection).await?;
     let documents = Documents { collection, pages };

@@ -29,19 +29,18 @@ pub mod cli;
 pub mod config;
 mod database;
 #[cfg(feature = "async")]
-mod dispatch;
-mod fold;
-mod guard;
+mod offload;
+
 pub mod inspect;
-mod pages;
+
 #[cfg(feature = "password-hashing")]
 mod passwords;
 mod protection;
-mod read_ahead;
 #[cfg(feature = "recovery")]
 mod recovery;
 #[doc(hidden)]
 pub mod replication;
+mod service;
 mod shards;
 mod span;
 pub mod statistics;
@@ -54,10 +53,7 @@ mod verify;
 #[cfg(feature = "password-hashing")]
 pub use argon2;
 #[cfg(feature = "async")]
-pub use asynchronous::{AsyncDatabase, AsyncPages, AsyncStorage};
-#[cfg(feature = "async")]
-#[doc(hidden)] // for servers
-pub use asynchronous::{CpuMeter, run_blocking, with_cpu_meter};
+pub use asynchronous::{AsyncDatabase, AsyncStorage};
 #[cfg(feature = "backup")]
 #[doc(hidden)] // for command lines and servers
 pub use backup::BackupPlace;
@@ -94,7 +90,10 @@ pub use bonsaidb_engine::{Error, Position};
 #[doc(hidden)]
 pub use bonsaidb_store::write_secret;
 pub use database::{Database, DatabaseNonBlocking, Subscriber};
-pub use pages::Pages;
+#[cfg(feature = "async")]
+#[doc(hidden)] // for servers
+pub use offload::{CpuMeter, run_blocking, with_cpu_meter};
+
 #[cfg(feature = "recovery")]
 pub use recovery::{RecoveredCollection, RecoveredDatabase};
 #[cfg(feature = "async")]

@@ -1,22 +1,28 @@
-//! The `tracing` spans of the feature `instrument`: one for each operation, named like it, at the level `TRACE`.
+//! The `tracing` spans of the feature `instrument`: one named `bonsaidb` for each operation, at the level `TRACE`.
 //!
-//! The field `db.namespace` is the name of the database, as in OpenTelemetry's conventions. Without the feature there is no span.
-
-/// Returns the span of the operation `$name`, on the [`Database`](crate::Database) `$database` if there is one.
-#[cfg(feature = "instrument")]
-macro_rules! operation_span {
-    ($name:ident $(, $database:expr)?) => {
-        tracing::trace_span!(stringify!($name) $(, db.namespace = %$database.data.name)?)
-    };
-}
-#[cfg(feature = "instrument")]
-pub(crate) use operation_span;
+//! Its fields `db.operation.name` and `db.namespace` (the database) follow OpenTelemetry's conventions.
 
 /// Enters the span of an operation until the end of the block.
 macro_rules! enter_operation {
-    ($($operation:tt)*) => {
+    ($name:expr $(, $database:expr)?) => {
         #[cfg(feature = "instrument")]
-        let _span = $crate::span::operation_span!($($operation)*).entered();
+        let _span = tracing::trace_span!("bonsaidb", db.operation.name = %$name $(, db.namespace = %$database.data.name)?).entered();
     };
 }
 pub(crate) use enter_operation;
+
+/// Runs a future within the span of an operation.
+#[cfg(feature = "async")]
+#[cfg_attr(not(feature = "instrument"), allow(unused_variables))]
+pub(crate) fn instrument<F: Future>(
+    name: &str,
+    database: &str,
+    future: F,
+) -> impl Future<Output = F::Output> {
+    #[cfg(feature = "instrument")]
+    let future = tracing::Instrument::instrument(
+        future,
+        tracing::trace_span!("bonsaidb", db.operation.name = %name, db.namespace = %database),
+    );
+    future
+}

@@ -8,7 +8,8 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use bonsaidb_core::operations::{Needs, Resource, ServerAction};
+use bonsaidb_core::permissions::bonsai::ServerAction;
+use bonsaidb_core::request::{Needs, Resource};
 pub use bonsaidb_engine::statistics::{BEHIND_MAX, ViewStatistics};
 pub use bonsaidb_store::{Durations, Health, Histogram, Writing};
 

@@ -296,7 +296,9 @@ fn write_once(notes: &Database) -> AppliedWithKeys {
     let id = bonsaidb_core::document::DocumentId::try_from(&b"once"[..]).unwrap();
     let overwrite = Operation::overwrite(Note::collection_name(), id, b"Pot\x01\xe5after".to_vec());
     let keys = KeyTransaction::new().get("signed");
-    let applied = notes.apply_transaction_with_keys_once(token, overwrite.into(), keys);
+    let applied = notes
+        .with_token(token)
+        .apply_transaction_with_keys(overwrite.into(), keys);
     applied.unwrap().unwrap()
 }
 

@@ -1,6 +1,7 @@
 //! Sessions with few permissions: redacted errors, and limits on their requests.
 
 use bonsaidb_core::Error;
+use bonsaidb_core::connection::LowLevelConnection;
 use bonsaidb_core::connection::StorageConnection;
 use bonsaidb_core::keyvalue::{KeyTransaction, KeyValue};
 use bonsaidb_core::permissions::Statement;
@@ -113,11 +114,19 @@ fn a_reader_commits_nothing() {
         slot: 0,
         number: 1,
     };
-    bank.apply_transaction_once(token, check.clone()).unwrap();
+    bank.with_token(token)
+        .apply_transaction(check.clone())
+        .unwrap();
     // If the first one had been remembered, this would be refused: it is another transaction with the same token.
     let mut twice = check.clone();
     twice.operations.extend(check.operations);
-    assert_eq!(bank.apply_transaction_once(token, twice).unwrap().len(), 2);
+    assert_eq!(
+        bank.with_token(token)
+            .apply_transaction(twice)
+            .unwrap()
+            .len(),
+        2
+    );
 }
 
 #[test]

@@ -2,22 +2,26 @@
 
 use std::fmt::Debug;
 
+use bonsaidb_core::Error;
 use bonsaidb_core::connection::ViewQuery;
 use bonsaidb_core::connection::{
-    AccessPolicy, Bound, Connection, HasSchema, HasSession, LowLevelConnection, Page as Selected,
+    AccessPolicy, Bound, Connection, HasSchema, HasSession, LowLevelConnection, Page, Pages,
     Position, Range, Selection, SerializedQueryKey, Session, Sort,
 };
-use bonsaidb_core::document::{CollectionDocument, Emit};
-#[allow(clippy::wildcard_imports)] // the names in the table's rows
-use bonsaidb_core::operations::*;
-use bonsaidb_core::permissions::bonsai::BonsaiAction;
+use bonsaidb_core::document::{CollectionDocument, DocumentId, Emit, Header, OwnedDocument};
+use bonsaidb_core::permissions::bonsai::{BonsaiAction, DatabaseAction, ViewAction};
 use bonsaidb_core::permissions::{Permissions, Statement};
-use bonsaidb_core::schema::{
-    Collection, CollectionMapReduce, Schematic, SerializedCollection, View, ViewMapResult,
-    ViewSchema,
+use bonsaidb_core::request::Service;
+use bonsaidb_core::schema::view::map::{
+    MappedSerializedDocuments, MappedSerializedValue, Serialized,
 };
+use bonsaidb_core::schema::{
+    Collection, CollectionMapReduce, CollectionName, Schematic, SerializedCollection, View,
+    ViewMapResult, ViewName, ViewSchema,
+};
+use bonsaidb_core::transaction::{OperationResult, Transaction};
+use bonsaidb_local::Database;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
-use bonsaidb_local::{Database, Pages};
 use bonsaidb_testkit::disk::Random;
 use bonsaidb_testkit::seeds::with_seeds;
 use serde::{Deserialize, Serialize};
@@ -94,20 +98,33 @@ impl HasSchema for Wrapper {
     }
 }
 
-macro_rules! wrapped {
-    ($({
-        $name:ident $operation:ident [] (
-            $($argument:ident: $param:ty => $pass:ident $owned:ty as $seen:ty),*
-        ) -> $output:ty; $($needs:tt)*
-    })*) => {
-        impl LowLevelConnection for Wrapper {
-            $(fn $name(&self, $($argument: $param),*) -> Result<$output, Error> {
-                self.0.$name($($argument),*)
-            })*
-        }
+macro_rules! forward {
+    ($($name:ident($($argument:ident: $type:ty),*) -> $output:ty;)*) => {
+        $(fn $name(&self, $($argument: $type),*) -> Result<$output, Error> {
+            self.0.$name($($argument),*)
+        })*
     };
 }
-bonsaidb_core::__low_level_operations!(wrapped);
+
+type Keys = Option<SerializedQueryKey>;
+
+/// Exactly the required methods of BonsaiDb 0.5.
+impl LowLevelConnection for Wrapper {
+    forward! {
+        apply_transaction(transaction: Transaction) -> Vec<OperationResult>;
+        get_from_collection(id: DocumentId, name: &CollectionName) -> Option<OwnedDocument>;
+        get_multiple_from_collection(ids: &[DocumentId], name: &CollectionName) -> Vec<OwnedDocument>;
+        list_from_collection(ids: Range<DocumentId>, order: Sort, limit: Option<u32>, name: &CollectionName) -> Vec<OwnedDocument>;
+        list_headers_from_collection(ids: Range<DocumentId>, order: Sort, limit: Option<u32>, name: &CollectionName) -> Vec<Header>;
+        count_from_collection(ids: Range<DocumentId>, name: &CollectionName) -> u64;
+        compact_collection_by_name(name: CollectionName) -> ();
+        query_by_name(view: &ViewName, keys: Keys, order: Sort, limit: Option<u32>, policy: AccessPolicy) -> Vec<Serialized>;
+        query_by_name_with_docs(view: &ViewName, keys: Keys, order: Sort, limit: Option<u32>, policy: AccessPolicy) -> MappedSerializedDocuments;
+        reduce_by_name(view: &ViewName, keys: Keys, policy: AccessPolicy) -> Vec<u8>;
+        reduce_grouped_by_name(view: &ViewName, keys: Keys, policy: AccessPolicy) -> Vec<MappedSerializedValue>;
+        delete_docs_by_name(view: &ViewName, keys: Keys, policy: AccessPolicy) -> u64;
+    }
+}
 
 struct World {
     random: Random,
@@ -210,19 +227,40 @@ impl World {
     }
 
     /// Reads all pages, with changes in between, and returns what they hold together.
-    fn read<T: Page>(&mut self, mut pages: Pages<T>) -> T {
-        let mut whole = T::default();
-        while !pages.has_ended() {
-            let bytes = [0, 1, 100, 400, 3_000, 50_000, usize::MAX][self.random.below(7)];
-            let page = pages.next(bytes).unwrap();
-            let lengths = page.lengths();
-            assert!(!lengths.is_empty() || pages.has_ended());
-            assert!(lengths.iter().skip(1).sum::<usize>() <= bytes);
-            whole.append(page);
+    fn read(&mut self, selection: Selection) -> Page {
+        let bytes = [0, 1, 100, 400, 3_000, 50_000, usize::MAX][self.random.below(7)];
+        let mut pages = self.db.scan(selection, bytes).unwrap();
+        let mut all = Vec::<Page>::new();
+        while all.last().is_none_or(|page| page.has_more) {
+            let page = next(&mut *pages);
+            let lengths = lengths(&page);
+            assert!(lengths.iter().any(|items| !items.is_empty()) || !page.has_more);
+            assert!(
+                lengths
+                    .iter()
+                    .all(|items| items.iter().skip(1).sum::<usize>() <= bytes)
+            );
+            all.push(page);
             self.disturb();
         }
-        assert!(pages.next(1).unwrap().lengths().is_empty());
-        whole
+        assert!(pages.next_page().unwrap().is_none());
+        Page::concat(all)
+    }
+
+    /// Compares the pages with the result of the methods that read everything at once.
+    fn compare(&mut self, selection: Selection) {
+        let expected = next(
+            &mut *Wrapper(self.db.clone())
+                .read_in_pages(selection.clone())
+                .unwrap(),
+        );
+        same(
+            &Page {
+                epoch: 0,
+                ..self.read(selection)
+            },
+            &expected,
+        );
     }
 
     fn compare_lists(&mut self) {
@@ -233,16 +271,15 @@ impl World {
         let (start, end) = (self.bound(start), self.bound(end));
         let ids = Range { start, end };
         let (order, limit) = self.order_and_limit();
-        let expected = self
-            .db
-            .list_from_collection(ids.clone(), order, limit, &name);
-        let pages = self.db.list_in_pages(ids.clone(), order, limit, &name);
-        same(&self.read(pages.unwrap()), &expected.unwrap());
-        let expected = self
-            .db
-            .list_headers_from_collection(ids.clone(), order, limit, &name);
-        let pages = self.db.list_headers_in_pages(ids, order, limit, &name);
-        same(&self.read(pages.unwrap()), &expected.unwrap());
+        for with_contents in [true, false] {
+            self.compare(Selection::documents(
+                &name,
+                ids.clone(),
+                order,
+                limit,
+                with_contents,
+            ));
+        }
     }
 
     fn compare_queries(&mut self) {
@@ -255,20 +292,13 @@ impl World {
         let key = self.filter(view);
         let (order, limit) = self.order_and_limit();
         let policy = [AccessPolicy::UpdateBefore, AccessPolicy::NoUpdate][self.random.below(2)];
-        let expected = self
-            .db
-            .query_by_name(view, key.clone(), order, limit, policy);
-        let pages = self
-            .db
-            .query_in_pages(view, key.clone(), order, limit, policy);
-        same(&self.read(pages.unwrap()), &expected.unwrap());
-        let expected = self
-            .db
-            .query_by_name_with_docs(view, key.clone(), order, limit, policy);
-        let pages = self
-            .db
-            .query_with_docs_in_pages(view, key, order, limit, policy);
-        same(&self.read(pages.unwrap()), &expected.unwrap());
+        for with_documents in [false, true] {
+            self.compare(ViewQuery::new(view, key.clone(), policy).select(
+                order,
+                limit,
+                with_documents,
+            ));
+        }
     }
 
     /// What begins behind a mapping has the ones that follow it in the whole result.
@@ -323,8 +353,7 @@ impl World {
             .unwrap();
         same(&at_once.next_page().unwrap().unwrap().mappings, &expected);
         assert!(at_once.next_page().unwrap().is_none());
-        let pages = self.db.select_in_pages(selection).unwrap();
-        same(&self.read(pages).mappings, &expected);
+        same(&self.read(selection).mappings, &expected);
     }
 }
 
@@ -332,76 +361,46 @@ fn same<T: Debug>(seen: &T, expected: &T) {
     assert_eq!(format!("{seen:?}"), format!("{expected:?}"));
 }
 
-/// What a page holds, and how long its items are at least.
-trait Page: Default + Debug {
-    fn lengths(&self) -> Vec<usize>;
-    fn append(&mut self, next: Self);
+fn next(pages: &mut dyn Pages) -> Page {
+    pages.next_page().unwrap().unwrap()
 }
 
-impl Page for Vec<OwnedDocument> {
-    fn lengths(&self) -> Vec<usize> {
-        self.iter()
+fn items(with_contents: bool) -> Selection {
+    Selection::documents(
+        &Item::collection_name(),
+        ALL,
+        Sort::Ascending,
+        None,
+        with_contents,
+    )
+}
+
+fn tagged(policy: AccessPolicy, with_documents: bool) -> Selection {
+    ViewQuery::new(&ByTag.view_name(), None, policy).select(Sort::Ascending, None, with_documents)
+}
+
+/// Lower bounds of the lengths of a page's documents, headers and mappings. The first of each may exceed the page size.
+fn lengths(page: &Page) -> [Vec<usize>; 3] {
+    let mut documents = page.documents.iter().collect::<Vec<_>>();
+    documents.sort_by_key(|document| {
+        page.mappings
+            .first()
+            .map(|first| first.source != document.header)
+    });
+    // The mappings of a key that one document has emitted several times stay together.
+    let entries = page
+        .mappings
+        .chunk_by(|one, next| one.key == next.key && one.source == next.source);
+    [
+        documents
+            .iter()
             .map(|document| document.contents.len())
-            .collect()
-    }
-
-    fn append(&mut self, next: Self) {
-        self.extend(next);
-    }
-}
-
-impl Page for Vec<bonsaidb_core::document::Header> {
-    fn lengths(&self) -> Vec<usize> {
-        self.iter().map(|header| header.id.len()).collect()
-    }
-
-    fn append(&mut self, next: Self) {
-        self.extend(next);
-    }
-}
-
-impl Page for Vec<Serialized> {
-    /// Those of a key that one document has emitted several times stay together, and count as the first of them.
-    fn lengths(&self) -> Vec<usize> {
-        let entries = self.chunk_by(|one, next| one.key == next.key && one.source == next.source);
+            .collect(),
+        page.headers.iter().map(|header| header.id.len()).collect(),
         entries
             .map(|entry| entry[0].key.len() + entry[0].value.len())
-            .collect()
-    }
-
-    fn append(&mut self, next: Self) {
-        self.extend(next);
-    }
-}
-
-impl Page for MappedSerializedDocuments {
-    /// Those of the documents; the one of the first mapping comes first.
-    fn lengths(&self) -> Vec<usize> {
-        let Some(first) = self.mappings.first() else {
-            return Vec::new();
-        };
-        let (first, others) = self
-            .documents
-            .values()
-            .partition::<Vec<_>, _>(|document| document.header == first.source);
-        let documents = first.into_iter().chain(others);
-        documents.map(|document| document.contents.len()).collect()
-    }
-
-    fn append(&mut self, next: Self) {
-        self.mappings.extend(next.mappings);
-        self.documents.extend(next.documents);
-    }
-}
-
-impl Page for Selected {
-    fn lengths(&self) -> Vec<usize> {
-        self.mappings.lengths()
-    }
-
-    fn append(&mut self, next: Self) {
-        self.mappings.extend(next.mappings);
-    }
+            .collect(),
+    ]
 }
 
 #[test]
@@ -424,17 +423,12 @@ fn mappings_of_one_long_document_come_together() {
     let tags = (0..100).collect::<Vec<_>>();
     world.put(1, &tags, 100_000);
     world.put(2, &[50], 100_000);
-    let pages = world.db.query_with_docs_in_pages(
-        &ByTag.view_name(),
-        None,
-        Sort::Ascending,
-        None,
-        AccessPolicy::UpdateBefore,
-    );
+    let pages = world
+        .db
+        .read_in_pages(tagged(AccessPolicy::UpdateBefore, true));
     let mut pages = pages.unwrap();
     let mut counts = Vec::new();
-    while !pages.has_ended() {
-        let page = pages.next(64 << 10).unwrap();
+    while let Some(page) = pages.next_page().unwrap() {
         counts.push((page.mappings.len(), page.documents.len()));
     }
     assert_eq!(counts, [(51, 1), (1, 1), (49, 1)]);
@@ -444,25 +438,15 @@ fn mappings_of_one_long_document_come_together() {
 fn a_lazy_view_is_updated_when_a_query_that_asks_for_it_has_begun() {
     let world = World::new(0);
     world.put(1, &[1], 0);
-    let query = |policy| {
-        let (view, order) = (ByTag.view_name(), Sort::Ascending);
-        world
-            .db
-            .query_in_pages(&view, None, order, None, policy)
-            .unwrap()
-    };
-    assert_eq!(query(AccessPolicy::UpdateBefore).next(1).unwrap().len(), 1);
+    let query = |policy| world.db.read_in_pages(tagged(policy, false)).unwrap();
+    let count = |mut pages: Box<dyn Pages>| next(&mut *pages).mappings.len();
+    assert_eq!(count(query(AccessPolicy::UpdateBefore)), 1);
     world.put(2, &[2], 0);
-    let mut before = query(AccessPolicy::UpdateAfter);
-    while query(AccessPolicy::NoUpdate)
-        .next(usize::MAX)
-        .unwrap()
-        .len()
-        < 2
-    {
+    let before = query(AccessPolicy::UpdateAfter);
+    while count(query(AccessPolicy::NoUpdate)) < 2 {
         std::thread::yield_now();
     }
-    assert_eq!(before.next(usize::MAX).unwrap().len(), 1);
+    assert_eq!(count(before), 1);
 }
 
 #[test]
@@ -472,15 +456,15 @@ fn pages_keep_their_storage_open_unless_it_is_closed() {
         world.put(id, &[], 0);
     }
     let World { db, _folder, .. } = world;
-    let begin = || db.list_in_pages(ALL, Sort::Ascending, None, &Item::collection_name());
+    let begin = || db.scan(items(true), 0);
     let mut pages = begin().unwrap();
     drop(begin().unwrap());
     let storage = db.storage();
     drop(db);
-    assert_eq!(pages.next(0).unwrap().len(), 1);
+    assert_eq!(next(&mut *pages).documents.len(), 1);
     storage.close().unwrap();
-    assert!(pages.next(0).is_err());
-    assert!(pages.has_ended());
+    assert!(pages.next_page().is_err());
+    assert!(pages.next_page().unwrap().is_none());
 }
 
 #[test]
@@ -491,21 +475,25 @@ fn pages_need_the_permissions_of_their_operation() {
         let permissions = Permissions::from(statements);
         world.db.with_effective_permissions(permissions).unwrap()
     };
-    let (name, view, order) = (Item::collection_name(), ByTag.view_name(), Sort::Ascending);
+
     let policy = AccessPolicy::UpdateBefore;
     let db = limited(Vec::new());
-    denied(&db.list_in_pages(ALL, order, None, &name));
-    denied(&db.list_headers_in_pages(ALL, order, None, &name));
-    denied(&db.query_in_pages(&view, None, order, None, policy));
-    denied(&db.query_with_docs_in_pages(&view, None, order, None, policy));
+    for selection in [
+        items(true),
+        items(false),
+        tagged(policy, false),
+        tagged(policy, true),
+    ] {
+        denied(&db.read_in_pages(selection).map(drop));
+    }
 
     let query = BonsaiAction::Database(DatabaseAction::View(ViewAction::Query));
     let db = limited(vec![Statement::for_any().allowing(&query)]);
-    let mut pages = db.query_in_pages(&view, None, order, None, policy).unwrap();
-    assert_eq!(pages.next(1).unwrap().len(), 1);
+    let mut pages = db.read_in_pages(tagged(policy, false)).unwrap();
+    assert_eq!(next(&mut *pages).mappings.len(), 1);
     // The documents may not be got.
-    let pages = db.query_with_docs_in_pages(&view, None, order, None, policy);
-    denied(&pages.unwrap().next(1));
+    let pages = db.read_in_pages(tagged(policy, true));
+    denied(&pages.unwrap().next_page());
 }
 
 fn denied<T: Debug>(result: &Result<T, Error>) {
@@ -523,24 +511,26 @@ async fn async_programs_read_pages() {
         world.put(id, &[], 1_000);
     }
     let db = world.db.to_async();
-    let begin =
-        || db.in_pages(|db| db.list_in_pages(ALL, Sort::Ascending, None, &Item::collection_name()));
-    let mut pages = begin();
+    let scan = |selection| bonsaidb_core::request::AsyncService::scan(&db, selection, 4_500);
+    let mut pages = scan(items(true)).await.unwrap();
     let mut lengths = Vec::new();
-    while !pages.has_ended() {
-        lengths.push(pages.next(4_500).await.unwrap().len());
+    while let Some(page) = pages.next_page().await.unwrap() {
+        lengths.push(page.documents.len());
     }
     assert_eq!(lengths, [4, 4, 2]);
-    assert!(pages.next(1).await.unwrap().is_empty());
 
-    let mut given_up = begin();
-    given_up.next(1).await.unwrap();
-    drop(given_up);
-    let mut failing =
-        db.in_pages(|_| Err::<Pages<Vec<OwnedDocument>>, _>(Error::CollectionNotFound));
+    let mut abandoned = scan(items(true)).await.unwrap();
+    abandoned.next_page().await.unwrap();
+    drop(abandoned);
+    let unknown = Selection::documents(
+        &"private.unknown".parse().unwrap(),
+        ALL,
+        Sort::Ascending,
+        None,
+        true,
+    );
     assert!(matches!(
-        failing.next(1).await,
+        scan(unknown).await,
         Err(Error::CollectionNotFound)
     ));
-    assert!(failing.next(1).await.is_err());
 }

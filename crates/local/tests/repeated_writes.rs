@@ -1,5 +1,6 @@
 //! Transactions under a token are applied once, however often they come: a repetition gets the first results.
 
+use bonsaidb_core::connection::LowLevelConnection;
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::{Arc, Barrier};
@@ -85,7 +86,9 @@ fn a_repetition_returns_the_first_results_and_changes_nothing() {
     let folder = tempfile::tempdir().unwrap();
     let mut db = open(folder.path());
     let transaction = everything(&db);
-    let first = db.apply_transaction_once(token(0, 1), transaction.clone());
+    let first = db
+        .with_token(token(0, 1))
+        .apply_transaction(transaction.clone());
     let first = first.unwrap();
     assert_eq!(first.len(), transaction.operations.len());
     for round in 0..3 {
@@ -93,7 +96,9 @@ fn a_repetition_returns_the_first_results_and_changes_nothing() {
             .apply(&db)
             .unwrap();
         let before = (notes(&db), db.last_transaction_id().unwrap());
-        let again = db.apply_transaction_once(token(0, 1), transaction.clone());
+        let again = db
+            .with_token(token(0, 1))
+            .apply_transaction(transaction.clone());
         assert_eq!(shown(&again.unwrap()), shown(&first));
         assert_eq!((notes(&db), db.last_transaction_id().unwrap()), before);
         drop(db);
@@ -109,7 +114,8 @@ fn a_repetition_returns_the_first_results_and_changes_nothing() {
         },
     ];
     for (count, other) in (1..).zip(others) {
-        db.apply_transaction_once(other, push("another").into())
+        db.with_token(other)
+            .apply_transaction(push("another").into())
             .unwrap();
         let found = notes(&db);
         let found = found.iter().filter(|note| note.contains("another"));
@@ -121,10 +127,13 @@ fn a_repetition_returns_the_first_results_and_changes_nothing() {
 fn numbers_from_before_and_other_transactions_are_refused() {
     let folder = tempfile::tempdir().unwrap();
     let db = open(folder.path());
-    db.apply_transaction_once(token(0, 5), push("five").into())
+    db.with_token(token(0, 5))
+        .apply_transaction(push("five").into())
         .unwrap();
     let before = notes(&db);
-    let refused = db.apply_transaction_once(token(0, 4), push("four").into());
+    let refused = db
+        .with_token(token(0, 4))
+        .apply_transaction(push("four").into());
     let refused = refused.unwrap_err().to_string();
     assert!(
         refused.contains("write 4 of slot 0 was followed by write 5"),
@@ -132,7 +141,7 @@ fn numbers_from_before_and_other_transactions_are_refused() {
     );
     let longer = Transaction::from(push("five")).with(push("five"));
     for other in [push("six").into(), longer] {
-        let refused = db.apply_transaction_once(token(0, 5), other);
+        let refused = db.with_token(token(0, 5)).apply_transaction(other);
         let refused = refused.unwrap_err().to_string();
         assert!(refused.contains("was another transaction"), "{refused}");
     }
@@ -146,11 +155,14 @@ fn what_failed_may_be_tried_again_under_the_same_token() {
     let id = DocumentId::from_u64(1);
     let check = Operation::check_document_id_exists(Note::collection_name(), id);
     let transaction = Transaction::from(check).with(push("a"));
-    let failed = db.apply_transaction_once(token(0, 1), transaction.clone());
+    let failed = db
+        .with_token(token(0, 1))
+        .apply_transaction(transaction.clone());
     assert!(matches!(failed, Err(Error::DocumentNotFound(..))));
     Transaction::from(overwrite(1, "there")).apply(&db).unwrap();
     for _ in 0..2 {
-        db.apply_transaction_once(token(0, 1), transaction.clone())
+        db.with_token(token(0, 1))
+            .apply_transaction(transaction.clone())
             .unwrap();
         assert_eq!(notes(&db).len(), 2);
     }
@@ -164,7 +176,9 @@ fn of_two_attempts_at_once_one_is_applied_and_both_get_its_results() {
         let together = Barrier::new(3);
         let attempt = || {
             together.wait();
-            let results = db.apply_transaction_once(token(0, number), push("once").into());
+            let results = db
+                .with_token(token(0, number))
+                .apply_transaction(push("once").into());
             shown(&results.unwrap())
         };
         std::thread::scope(|scope| {
@@ -187,13 +201,15 @@ fn long_transactions_are_repeated_as_well() {
         long.push(push(""));
     }
     let first = db
-        .apply_transaction_once(token(0, 1), long.clone())
+        .with_token(token(0, 1))
+        .apply_transaction(long.clone())
         .unwrap();
     drop(db);
     let db = open(folder.path());
-    let again = db.apply_transaction_once(token(0, 1), long).unwrap();
+    let again = db.with_token(token(0, 1)).apply_transaction(long).unwrap();
     assert_eq!(shown(&again), shown(&first));
-    db.apply_transaction_once(token(0, 2), push("short").into())
+    db.with_token(token(0, 2))
+        .apply_transaction(push("short").into())
         .unwrap();
     assert_eq!(Note::all(&db).count().unwrap(), 20_001);
     assert_eq!(db.verify().unwrap(), []);
@@ -204,15 +220,19 @@ fn a_repetition_gets_its_answer_from_a_release_that_could_not_apply_it() {
     let folder = tempfile::tempdir().unwrap();
     let db = open(folder.path());
     let first = db
-        .apply_transaction_once(token(0, 1), push("a").into())
+        .with_token(token(0, 1))
+        .apply_transaction(push("a").into())
         .unwrap();
     drop(db);
     let db = Database::open::<Nothing>(StorageConfiguration::new(folder.path())).unwrap();
     let again = db
-        .apply_transaction_once(token(0, 1), push("a").into())
+        .with_token(token(0, 1))
+        .apply_transaction(push("a").into())
         .unwrap();
     assert_eq!(shown(&again), shown(&first));
-    let new = db.apply_transaction_once(token(0, 2), push("b").into());
+    let new = db
+        .with_token(token(0, 2))
+        .apply_transaction(push("b").into());
     assert!(matches!(new, Err(Error::CollectionNotFound)));
 }
 
@@ -226,7 +246,8 @@ fn keys_that_change_with_documents_change_once() {
         .get("open");
     let sell = |db: &Database| {
         let sale = (Transaction::from(push("sale")), sale.clone());
-        db.apply_transaction_with_keys_once(token(0, 1), sale.0, sale.1)
+        db.with_token(token(0, 1))
+            .apply_transaction_with_keys(sale.0, sale.1)
             .unwrap()
     };
     assert!(sell(&db).is_none());
@@ -243,13 +264,16 @@ fn keys_that_change_with_documents_change_once() {
         db = open(folder.path());
     }
     let other = KeyTransaction::new().increment("sold", 4_u64);
-    let refused = db.apply_transaction_with_keys_once(token(0, 1), push("sale").into(), other);
+    let refused = db
+        .with_token(token(0, 1))
+        .apply_transaction_with_keys(push("sale").into(), other);
     refused.unwrap_err();
 }
 
 #[cfg(feature = "async")]
 #[tokio::test]
 async fn async_programs_get_the_same_answers() {
+    use bonsaidb_core::connection::AsyncLowLevelConnection;
     let folder = tempfile::tempdir().unwrap();
     let db = open(folder.path()).into_async();
     let mut long = Transaction::from(push("long"));
@@ -258,16 +282,17 @@ async fn async_programs_get_the_same_answers() {
     }
     let transactions = [push("short").into(), long, Transaction::new()];
     for (number, transaction) in (1..).zip(transactions) {
+        let db = db.with_token(token(0, number));
         let (one, other) = tokio::join!(
-            db.apply_transaction_once(token(0, number), transaction.clone()),
-            db.apply_transaction_once(token(0, number), transaction.clone())
+            db.apply_transaction(transaction.clone()),
+            db.apply_transaction(transaction.clone())
         );
         assert_eq!(shown(&one.unwrap()), shown(&other.unwrap()));
     }
     assert_eq!(notes(db.as_blocking()).len(), 102);
     let limited = db.with_effective_permissions(Permissions::default());
-    let denied = limited.unwrap();
-    let denied = denied.apply_transaction_once(token(0, 4), push("a").into());
+    let denied = limited.unwrap().with_token(token(0, 4));
+    let denied = denied.apply_transaction(push("a").into());
     assert!(matches!(denied.await, Err(Error::PermissionDenied(_))));
 }
 
@@ -275,16 +300,21 @@ async fn async_programs_get_the_same_answers() {
 fn permissions_are_asked_for_as_without_a_token() {
     let folder = tempfile::tempdir().unwrap();
     let db = open(folder.path());
-    db.apply_transaction_once(token(0, 1), push("a").into())
+    db.with_token(token(0, 1))
+        .apply_transaction(push("a").into())
         .unwrap();
     let limited = db
         .with_effective_permissions(Permissions::default())
         .unwrap();
     for number in 1..=2 {
-        let denied = limited.apply_transaction_once(token(0, number), push("a").into());
+        let denied = limited
+            .with_token(token(0, number))
+            .apply_transaction(push("a").into());
         assert!(matches!(denied, Err(Error::PermissionDenied(_))));
         let (documents, keys) = (push("a").into(), KeyTransaction::new());
-        let denied = limited.apply_transaction_with_keys_once(token(0, number), documents, keys);
+        let denied = limited
+            .with_token(token(0, number))
+            .apply_transaction_with_keys(documents, keys);
         assert!(matches!(denied, Err(Error::PermissionDenied(_))));
     }
     assert_eq!(notes(&db).len(), 1);
@@ -319,7 +349,7 @@ fn lose_power(seed: u64) {
             let slot = token(u16::try_from(number % 3).unwrap(), number);
             let answer = db
                 .as_ref()
-                .map(|db| db.apply_transaction_once(slot, push(&text).into()));
+                .map(|db| db.with_token(slot).apply_transaction(push(&text).into()));
             match answer {
                 Some(Ok(answer)) => break answer,
                 Some(Err(error)) if !disk.is_off() => panic!("seed {seed}: {error}"),
@@ -383,13 +413,16 @@ fn compare_with_model(seed: u64) {
                 db = open(folder.path());
             }
             (1..=3, Some((transaction, results))) => {
-                let again =
-                    db.apply_transaction_once(token(place, slot.number), transaction.clone());
+                let again = db
+                    .with_token(token(place, slot.number))
+                    .apply_transaction(transaction.clone());
                 assert_eq!(&shown(&again.unwrap()), results, "seed {seed}, step {step}");
             }
             (4, Some((transaction, _))) => {
                 let earlier = random.below(usize::try_from(slot.number).unwrap()) as u64;
-                let refused = db.apply_transaction_once(token(place, earlier), transaction.clone());
+                let refused = db
+                    .with_token(token(place, earlier))
+                    .apply_transaction(transaction.clone());
                 refused.unwrap_err();
             }
             _ => {
@@ -409,8 +442,9 @@ fn compare_with_model(seed: u64) {
                     let collection = Note::collection_name();
                     transaction.push(Operation::check_document_id_exists(collection, id));
                 }
-                let applied =
-                    db.apply_transaction_once(token(place, slot.number), transaction.clone());
+                let applied = db
+                    .with_token(token(place, slot.number))
+                    .apply_transaction(transaction.clone());
                 match applied {
                     Ok(results) => {
                         for result in &results {

@@ -25,13 +25,13 @@ struct Note {
 }
 
 const EXPECTED: [&str; 7] = [
-    "apply_transaction db.namespace=notes",
-    "get_from_collection db.namespace=notes",
-    "query_by_name db.namespace=notes",
-    "execute_key_operation db.namespace=notes",
-    "read_in_pages db.namespace=notes",
-    "next_page db.namespace=notes",
-    "list_databases",
+    "bonsaidb db.operation.name=apply_transaction db.namespace=notes",
+    "bonsaidb db.operation.name=get db.namespace=notes",
+    "bonsaidb db.operation.name=query db.namespace=notes",
+    "bonsaidb db.operation.name=execute_key_operation db.namespace=notes",
+    "bonsaidb db.operation.name=scan db.namespace=notes",
+    "bonsaidb db.operation.name=next_page db.namespace=notes",
+    "bonsaidb db.operation.name=list_databases",
 ];
 
 /// Collects the children of the span `request`: their names and fields.
@@ -39,6 +39,15 @@ const EXPECTED: [&str; 7] = [
 struct Children(Arc<Mutex<Vec<String>>>);
 
 impl Children {
+    /// Its own requests to `_admin` are left out. An async scan has its first page as a child.
+    fn is_in_storage_operation(&self) -> bool {
+        self.0
+            .lock()
+            .unwrap()
+            .last()
+            .is_none_or(|last| !last.contains("db.namespace"))
+    }
+
     fn install() -> Self {
         let children = Self::default();
         let subscriber = tracing_subscriber::registry().with(children.clone());
@@ -50,7 +59,9 @@ impl Children {
 impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for Children {
     fn on_new_span(&self, attributes: &Attributes<'_>, id: &Id, context: Context<'_, S>) {
         let span = context.span(id).unwrap();
-        if span.parent().is_some_and(|one| one.name() == "request") {
+        if span.parent().is_some_and(|one| {
+            one.name() == "request" || !self.is_in_storage_operation() && one.parent().is_some()
+        }) {
             let mut words = vec![span.name().to_owned()];
             attributes.record(&mut |field: &Field, value: &dyn Debug| {
                 words.push(format!("{field}={value:?}"));

@@ -40,6 +40,7 @@ fn pages_are_as_short_for_many_documents_as_for_few() {
         ids: Range::default(),
         order: Sort::Ascending,
         limit: None,
+        with_contents: true,
     };
     let mut pages = db.read_in_pages(selection).unwrap();
     let mut count = 0;

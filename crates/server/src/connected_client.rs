@@ -7,8 +7,8 @@ use std::sync::Arc;
 use bonsaidb_core::api::Api;
 use bonsaidb_core::connection::{HasSession, Session, SessionId};
 use bonsaidb_core::serialization;
+use bonsaidb_wire::ApiMessage;
 use bonsaidb_wire::encode;
-use bonsaidb_wire::handles::ApiMessage;
 
 use crate::client::Client;
 use crate::{Backend, Error, NoBackend, Transport};

@@ -3,14 +3,13 @@
 use std::ops::Deref;
 
 use async_trait::async_trait;
+use bonsaidb_core::Error;
 use bonsaidb_core::connection::{
-    AsyncConnection, AsyncLowLevelConnection, AsyncPages, HasSchema, HasSession, Selection, Session,
+    self, AsyncConnection, AsyncPages, HasSchema, HasSession, Selection, Session,
 };
-use bonsaidb_core::keyvalue::AsyncKeyValue;
-#[allow(clippy::wildcard_imports)] // the names in the tables' rows
-use bonsaidb_core::operations::*;
+use bonsaidb_core::handle::{AsyncDatabaseHandle, AsyncPubSubHandle};
 use bonsaidb_core::permissions::Permissions;
-use bonsaidb_core::pubsub::AsyncPubSub;
+use bonsaidb_core::request::{AsyncService, Request, Response};
 use bonsaidb_core::schema::Schematic;
 use bonsaidb_local::{AsyncDatabase, Database, Subscriber};
 
@@ -71,78 +70,37 @@ impl<B: Backend> HasSchema for ServerDatabase<B> {
     }
 }
 
-macro_rules! through_database {
-    ($this:expr, $inner:ident => $call:expr) => {{
-        let $inner = &$this.database;
-        $call
-    }};
+#[async_trait]
+impl<B: Backend> AsyncService for ServerDatabase<B> {
+    async fn call(&self, request: Request) -> Result<Response, Error> {
+        self.database.call(request).await
+    }
+
+    async fn scan(
+        &self,
+        selection: Selection,
+        page_bytes: usize,
+    ) -> Result<Box<dyn AsyncPages>, Error> {
+        self.database.scan(selection, page_bytes).await
+    }
 }
 
-macro_rules! low_level {
-    ($($rows:tt)*) => {
-        bonsaidb_core::__forwarding! {
-            through_database, AsyncLowLevelConnection,
-            [#[async_trait] impl<B: Backend> AsyncLowLevelConnection for ServerDatabase<B>],
-            {
-                async fn read_in_pages(
-                    &self,
-                    selection: Selection,
-                ) -> Result<Box<dyn AsyncPages>, Error> {
-                    self.database.read_in_pages(selection).await
-                }
-            };
-            $($rows)*
-        }
-    };
+impl<B: Backend> AsyncDatabaseHandle for ServerDatabase<B> {
+    type Parent = CustomServer<B>;
+
+    fn parent(&self) -> Self::Parent {
+        self.server.clone()
+    }
 }
-bonsaidb_core::__low_level_operations!(low_level);
 
-macro_rules! connection {
-    ($($rows:tt)*) => {
-        bonsaidb_core::__forwarding! {
-            through_database, AsyncConnection,
-            [#[async_trait] impl<B: Backend> AsyncConnection for ServerDatabase<B>],
-            {
-                type Storage = CustomServer<B>;
+#[async_trait]
+impl<B: Backend> AsyncPubSubHandle for ServerDatabase<B> {
+    type Subscription = Subscriber;
 
-                fn storage(&self) -> Self::Storage {
-                    self.server.clone()
-                }
-            };
-            $($rows)*
-        }
-    };
+    async fn subscription(&self) -> Result<Subscriber, Error> {
+        self.database.subscription().await
+    }
 }
-bonsaidb_core::__connection_operations!(connection);
-
-macro_rules! key_value {
-    ($($rows:tt)*) => {
-        bonsaidb_core::__forwarding! {
-            through_database, AsyncKeyValue,
-            [#[async_trait] impl<B: Backend> AsyncKeyValue for ServerDatabase<B>], {};
-            $($rows)*
-        }
-    };
-}
-bonsaidb_core::__key_value_operations!(key_value);
-
-macro_rules! publisher {
-    ($($rows:tt)*) => {
-        bonsaidb_core::__forwarding! {
-            through_database, AsyncPubSub,
-            [#[async_trait] impl<B: Backend> AsyncPubSub for ServerDatabase<B>],
-            {
-                type Subscriber = Subscriber;
-
-                async fn create_subscriber(&self) -> Result<Self::Subscriber, Error> {
-                    self.database.create_subscriber().await
-                }
-            };
-            $($rows)*
-        }
-    };
-}
-bonsaidb_core::__pubsub_operations!(publisher);
 
 impl<B: Backend> From<ServerDatabase<B>> for Database {
     fn from(database: ServerDatabase<B>) -> Self {

@@ -10,16 +10,12 @@ use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::keyvalue::KeyTransaction;
 use bonsaidb_core::permissions::bonsai::{BonsaiAction, ServerAction};
 use bonsaidb_core::permissions::{Permissions, Statement};
+use bonsaidb_core::request::{Request, StorageRequest};
 use bonsaidb_core::schema::{Collection, SerializedCollection};
 use bonsaidb_core::transaction::Transaction;
 use bonsaidb_local::config::Builder;
 use bonsaidb_server::{Server, ServerConfiguration, Transport};
-use bonsaidb_wire::handles::ResumeSession;
-use bonsaidb_wire::tables::key_value::ApplyTransactionWithKeys;
-use bonsaidb_wire::tables::low_level::GetFromCollection;
-use bonsaidb_wire::tables::storage::ListDatabases;
-use bonsaidb_wire::{Fault, decode};
-use bonsaidb_wire::{Operation, Request, encode};
+use bonsaidb_wire::{Control, Envelope, Fault, Login, decode, encode};
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
 use tokio::time::{sleep, timeout};
@@ -38,17 +34,12 @@ fn frame(length: usize, kind: u8, id: u32, body: &[u8]) -> Vec<u8> {
     [&[l0, l1, l2, kind], &id.to_le_bytes()[..], body].concat()
 }
 
-fn request<O: Operation>(session: u64, operation: &O) -> Vec<u8> {
-    let request = Request {
+fn request(session: u64, operation: &Control) -> Vec<u8> {
+    encode(&Envelope {
         session,
-        milliseconds: 10_000,
-        write: None,
-        database: None,
-        subscriber: 0,
-        tag: O::TAG,
-        arguments: &encode(operation).unwrap(),
-    };
-    encode(&request).unwrap()
+        ..Envelope::new(None, &encode(operation).unwrap())
+    })
+    .unwrap()
 }
 
 impl Raw {
@@ -65,7 +56,7 @@ impl Raw {
         let mut raw = Self::connect(server);
         let sizes = [16_u32 << 20, 100, 0].map(u32::to_le_bytes).concat();
         let identity = [LAST.fetch_add(1, Ordering::Relaxed).to_le_bytes(), [7; 8]].concat();
-        let hello = [b"bonsaidb.1", &identity[..], &sizes].concat();
+        let hello = [b"bonsaidb.2", &identity[..], &sizes].concat();
         raw.send(HELLO, 0, &hello).await;
         assert_eq!(raw.receive().await.unwrap().0, HELLO);
         raw
@@ -88,7 +79,7 @@ impl Raw {
     }
 
     /// Returns the kind of the answer.
-    async fn ask<O: Operation>(&mut self, session: u64, operation: &O) -> u8 {
+    async fn ask(&mut self, session: u64, operation: &Control) -> u8 {
         self.send(REQUEST, 1, &request(session, operation)).await;
         self.receive().await.unwrap().0
     }
@@ -105,7 +96,12 @@ async fn server(permissions: Permissions) -> Server {
 
 async fn answers(server: &Server) {
     let mut client = Raw::greeted(server).await;
-    assert_eq!(client.ask(0, &ListDatabases {}).await, ANSWER);
+    assert_eq!(
+        client
+            .ask(0, &Control::Storage(StorageRequest::ListDatabases))
+            .await,
+        ANSWER
+    );
 }
 
 #[tokio::test]
@@ -139,7 +135,11 @@ async fn what_is_no_request_is_a_fault_and_not_the_end() {
         raw.send(REQUEST, 1, body).await;
         assert_eq!(raw.receive().await.unwrap().0, FAULT);
     }
-    assert_eq!(raw.ask(0, &ListDatabases {}).await, ANSWER);
+    assert_eq!(
+        raw.ask(0, &Control::Storage(StorageRequest::ListDatabases))
+            .await,
+        ANSWER
+    );
 }
 
 #[tokio::test]
@@ -148,10 +148,17 @@ async fn sessions_of_others_mean_nothing() {
     let server = server(Permissions::from(connect)).await;
     let mut raw = Raw::greeted(&server).await;
     for session in [0, 1, 2, u64::MAX] {
-        assert_eq!(raw.ask(session, &ListDatabases {}).await, FAULT);
+        assert_eq!(
+            raw.ask(session, &Control::Storage(StorageRequest::ListDatabases))
+                .await,
+            FAULT
+        );
     }
     for secret in [[0; 16], [1; 16]] {
-        assert_eq!(raw.ask(0, &ResumeSession { secret }).await, FAULT);
+        assert_eq!(
+            raw.ask(0, &Control::Login(Login::Resume(secret))).await,
+            FAULT
+        );
     }
 }
 
@@ -204,7 +211,7 @@ async fn of_clients_without_hello_the_oldest_go_when_there_are_too_many() {
 async fn a_client_that_never_reads_is_cut_off_when_it_asks_too_much() {
     let server = server(Permissions::allow_all()).await;
     let mut deaf = Raw::greeted(&server).await;
-    let body = request(0, &ListDatabases {});
+    let body = request(0, &Control::Storage(StorageRequest::ListDatabases));
     let mut is_cut_off = false;
     for id in 1..20_000 {
         let frame = frame(body.len(), REQUEST, id, &body);
@@ -237,20 +244,12 @@ fn answers_that_nobody_reads_do_not_fill_the_memory() {
         let text = "x".repeat(2 << 20);
         Note { text }.push_into_async(&notes).await.unwrap();
         let mut deaf = Raw::greeted(&server).await;
-        let get = GetFromCollection {
-            id: DocumentId::from_u64(1),
-            collection: Note::collection_name(),
-        };
-        let get = Request {
-            session: 0,
-            milliseconds: 10_000,
-            write: None,
-            database: Some("notes"),
-            subscriber: 0,
-            tag: GetFromCollection::TAG,
-            arguments: &encode(&get).unwrap(),
-        };
-        let get = encode(&get).unwrap();
+        let get = encode(&Request::Get(
+            Note::collection_name(),
+            DocumentId::from_u64(1),
+        ))
+        .unwrap();
+        let get = encode(&Envelope::new(Some("notes"), &get)).unwrap();
         for id in 1..=200 {
             deaf.send(REQUEST, id, &get).await;
         }
@@ -295,24 +294,9 @@ fn only_connect() -> Permissions {
 async fn without_rights_malformed_and_empty_requests_are_refused_like_others() {
     let server = server(only_connect()).await;
     let mut raw = Raw::greeted(&server).await;
-    let empty = ApplyTransactionWithKeys {
-        transaction: Transaction::new(),
-        keys: KeyTransaction::new(),
-    };
-    let empty = encode(&empty).unwrap();
-    for (tag, arguments) in [
-        (GetFromCollection::TAG, &[0xff; 9][..]),
-        (ApplyTransactionWithKeys::TAG, &empty),
-    ] {
-        let request = Request {
-            session: 0,
-            milliseconds: 10_000,
-            write: None,
-            database: Some("_admin"),
-            subscriber: 0,
-            tag,
-            arguments,
-        };
+    let empty = Request::TransactionWithKeys(Transaction::new(), KeyTransaction::new());
+    for operation in [vec![0xff; 9], encode(&empty).unwrap()] {
+        let request = Envelope::new(Some("_admin"), &operation);
         raw.send(REQUEST, 1, &encode(&request).unwrap()).await;
         let (_, _, fault) = raw.receive().await.unwrap();
         let error = Error::from(decode::<Fault>(&fault).unwrap());

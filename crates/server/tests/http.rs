@@ -644,7 +644,7 @@ async fn pages_of_other_sites_get_a_websocket_only_if_they_are_allowed() {
             .with("host", host)
             .with("connection", "upgrade")
             .with("upgrade", "websocket")
-            .with("sec-websocket-protocol", "bonsaidb.1")
+            .with("sec-websocket-protocol", "bonsaidb.2")
             .with("sec-websocket-version", "13")
             .with("sec-websocket-key", "dGhlIHNhbXBsZSBub25jZQ==");
         if let Some(origin) = origin {

@@ -5,7 +5,7 @@ use bonsaidb_core::api::ApiName;
 use bonsaidb_core::arc_bytes::serde::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::handles::ApiMessage;
+use crate::control::ApiMessage;
 use crate::{decode, encode};
 
 /// Why a request failed. A client that does not know the code has the text.
@@ -55,6 +55,12 @@ impl From<&Error> for Fault {
             text: error.to_string(),
             detail: encode(error).unwrap_or_default(),
         }
+    }
+}
+
+impl From<Error> for Fault {
+    fn from(error: Error) -> Self {
+        Self::from(&error)
     }
 }
 

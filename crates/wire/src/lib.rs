@@ -1,30 +1,29 @@
-//! The protocol between clients and servers: requests, made from the tables of operations, and faults.
+//! The RPC protocol of BonsaiDb: multiplexed requests, responses and pushes over any ordered byte stream.
 //!
-//! Both sides are made from the same rows, so an operation that is added to a connection trait is one that can be asked for
-//! over a network. [`Connection`] is the protocol that carries them; it knows no sockets. [`Driver`]
-//! has it done over any stream of bytes.
+//! An [`Envelope`] carries an operation. [`Connection`] is the protocol as a state machine without I/O, and [`Driver`] runs it on a stream.
 
-mod body;
-pub mod cluster;
+mod codec;
 mod connection;
+mod control;
 mod driver;
+mod envelope;
 mod fault;
 mod frame;
-pub mod handles;
-mod operation;
+
 #[cfg(feature = "quic")]
 pub mod quic;
 pub mod runtime;
-pub mod tables;
+
 #[cfg(feature = "tls")]
 pub mod tls;
 #[cfg(all(feature = "websockets", not(target_family = "wasm")))] // browsers have their own
 pub mod websocket;
 
-pub use body::{Request, WriteNumber, decode, decode_prefix, encode};
+pub use codec::{decode, decode_prefix, encode};
 pub use connection::{
     Connection, Event, Identity, Limits, Refused, Side, Unsent, Violation, WINDOW_BYTES,
 };
+pub use control::{ApiMessage, Control, Delivery, HttpResponse, Login, NewSession, Secret};
 pub use driver::Driver;
+pub use envelope::{ClusterOptions, Envelope, WriteNumber};
 pub use fault::Fault;
-pub use operation::{Operation, tag};

@@ -8,10 +8,9 @@ use bonsaidb_core::connection::{
     AccessPolicy, Position, Range, Selection, SerializedQueryKey, Sort,
 };
 use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::request::{Request, Response};
 use bonsaidb_core::schema::{CollectionName, Name, Qualified, ViewName};
-use bonsaidb_wire::handles::{CreateSubscriber, ReadInPages};
-use bonsaidb_wire::tables::low_level::GetFromCollection;
-use bonsaidb_wire::{Connection, Fault, Limits, Operation, Request, Side, WriteNumber, encode};
+use bonsaidb_wire::{Connection, Control, Envelope, Fault, Limits, Side, WriteNumber, encode};
 
 fn hex(bytes: &[u8]) -> String {
     let digits = bytes.iter().map(|byte| format!("{byte:02x}"));
@@ -25,7 +24,7 @@ fn hellos_have_these_bytes() {
         let mut sent = Vec::new();
         connection.transmit(&mut sent);
         let identity = ["07"; 16].join(" ");
-        let version = "62 6f 6e 73 61 69 64 62 2e 31";
+        let version = "62 6f 6e 73 61 69 64 62 2e 32";
         let expected =
             format!("26 00 00 00 00 00 00 00 {version} {identity} {limit} 00 04 00 00 00 00 10 00");
         assert_eq!(hex(&sent), expected);
@@ -34,33 +33,27 @@ fn hellos_have_these_bytes() {
 
 #[test]
 fn a_request_has_these_bytes() {
-    let get = GetFromCollection {
-        id: DocumentId::from_u64(258),
-        collection: CollectionName::private("notes"),
-    };
-    let arguments = encode(&get).unwrap();
-    let request = Request {
+    let get = Request::Get(CollectionName::private("notes"), DocumentId::from_u64(258));
+    let get = encode(&get).unwrap();
+    let request = Envelope {
         session: 1,
-        milliseconds: 60_000,
-        write: None,
-        database: Some("db"),
-        subscriber: 0,
-        tag: GetFromCollection::TAG,
-        arguments: &arguments,
+        timeout_ms: 60_000,
+        ..Envelope::new(Some("db"), &get)
     };
-    let expected = "01 e0 d4 03 00 01 02 64 62 00 fc ae a0 a4 0c 17 \
-         08 00 00 00 00 00 00 01 02 07 70 72 69 76 61 74 65 05 6e 6f 74 65 73";
+    let expected = "01 e0 d4 03 00 00 01 02 64 62 18 \
+         05 07 70 72 69 76 61 74 65 05 6e 6f 74 65 73 08 00 00 00 00 00 00 01 02";
     assert_eq!(hex(&encode(&request).unwrap()), expected);
-    let write = WriteNumber { slot: 3, number: 4 };
-    let request = Request {
-        write: Some(write),
+    assert_eq!(hex(&encode(&Response::Document(None)).unwrap()), "05 00");
+    let request = Envelope {
+        write: Some(WriteNumber { slot: 3, number: 4 }),
         database: None,
-        tag: CreateSubscriber::TAG,
-        arguments: &[],
+        operation: &encode(&Control::CreateSubscriber("db".to_owned())).unwrap(),
         ..request
     };
-    let expected = "01 e0 d4 03 01 03 04 00 00 80 fa fa eb 08 00";
-    assert_eq!(hex(&encode(&request).unwrap()), expected);
+    assert_eq!(
+        hex(&encode(&request).unwrap()),
+        "01 e0 d4 03 01 03 04 00 00 04 03 02 64 62"
+    );
 }
 
 #[test]
@@ -70,10 +63,11 @@ fn a_selection_has_these_bytes() {
         ids: Range::default().after(DocumentId::from_u32(258)),
         order: Sort::Descending,
         limit: Some(300),
+        with_contents: true,
     };
     let notes = "07 70 72 69 76 61 74 65 05 6e 6f 74 65 73";
-    let expected = format!("00 {notes} 02 04 00 00 01 02 00 01 01 ac 02");
-    let read = |selection| hex(&encode(&ReadInPages { selection }).unwrap());
+    let expected = format!("07 00 {notes} 02 04 00 00 01 02 00 01 01 ac 02 01");
+    let read = |selection| hex(&encode(&Request::Select(selection)).unwrap());
     assert_eq!(read(documents), expected);
     let mappings = Selection::Mappings {
         query: ViewQuery {
@@ -95,7 +89,7 @@ fn a_selection_has_these_bytes() {
         with_documents: true,
     };
     let expected = format!(
-        "01 {notes} 06 62 79 2d 74 61 67 01 00 01 61 01 01 61 04 00 00 01 02 01 00 00 00 00 01"
+        "07 01 {notes} 06 62 79 2d 74 61 67 01 00 01 61 01 01 61 04 00 00 01 02 01 00 00 00 00 01"
     );
     assert_eq!(read(mappings), expected);
 }

@@ -9,26 +9,27 @@ use crate::Finding;
 use crate::workspace::Package;
 
 /// (package, rank, packages of a lower rank that it knows nothing of)
-const RANKS: [(&str, u8, &[&str]); 24] = [
+const RANKS: [(&str, u8, &[&str]); 25] = [
     ("bonsaidb-macros", 0, &[]),
     ("bonsaidb-pot", 0, &[]),
     ("bonsaidb-store", 0, &[]),
     ("bonsaidb-core", 1, &["bonsaidb-store"]),
     ("bonsaidb-engine", 2, &[]),
-    ("bonsaidb-local", 3, &[]),
-    ("bonsaidb-wire", 3, &["bonsaidb-engine", "bonsaidb-store"]),
-    ("bonsaidb-files", 3, &["bonsaidb-engine", "bonsaidb-store"]),
+    ("bonsaidb-shard", 3, &["bonsaidb-store"]),
+    ("bonsaidb-local", 4, &[]),
+    ("bonsaidb-wire", 4, &["bonsaidb-engine", "bonsaidb-store"]),
+    ("bonsaidb-files", 4, &["bonsaidb-engine", "bonsaidb-store"]),
     (
         "bonsaidb-client",
-        4,
+        5,
         &["bonsaidb-engine", "bonsaidb-local", "bonsaidb-store"],
     ),
-    ("bonsaidb-cluster", 4, &["bonsaidb-wire"]),
-    ("bonsaidb-gateway", 4, &["bonsaidb-store"]),
-    ("bonsaidb-server", 5, &["bonsaidb-store"]),
-    ("bonsaidb-keystorage-s3", 4, &["bonsaidb-store"]),
-    ("bonsaidb-cli", 7, &["bonsaidb-store"]),
-    ("bonsaidb", 8, &["bonsaidb-store"]),
+    ("bonsaidb-cluster", 5, &["bonsaidb-wire"]),
+    ("bonsaidb-gateway", 5, &["bonsaidb-store"]),
+    ("bonsaidb-server", 6, &["bonsaidb-store"]),
+    ("bonsaidb-keystorage-s3", 5, &["bonsaidb-store"]),
+    ("bonsaidb-cli", 8, &["bonsaidb-store"]),
+    ("bonsaidb", 9, &["bonsaidb-store"]),
     ("bonsaidb-examples", EXAMPLES, &[]),
     ("small-examples", EXAMPLES, &["bonsaidb-store"]),
     ("bonsaidb-todo", EXAMPLES, &["bonsaidb-store"]),
@@ -40,10 +41,10 @@ const RANKS: [(&str, u8, &[&str]); 24] = [
     ("bonsaidb-fuzz", TOOLS, &[]),
 ];
 
-const EXAMPLES: u8 = 9;
-const TOOLS: u8 = 10;
+const EXAMPLES: u8 = 10;
+const TOOLS: u8 = 11;
 /// What is built on a tool.
-const PEERS: u8 = 11;
+const PEERS: u8 = 12;
 
 /// Checks the dependencies of all packages.
 pub(crate) fn check(packages: &[Package]) -> Vec<Finding> {

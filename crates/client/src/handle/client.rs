@@ -5,22 +5,24 @@ use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use async_trait::async_trait;
+use bonsaidb_core::Error;
 use bonsaidb_core::admin::{ADMIN_DATABASE_NAME, Admin};
 use bonsaidb_core::connection::{
-    AsyncStorageConnection, Authentication, HasSession, IdentityReference, ReadLevel, Session,
+    Authentication, HasSession, IdentityReference, ReadLevel, Session,
 };
+use bonsaidb_core::handle::AsyncStorageHandle;
 use bonsaidb_core::opaque::Opaque;
-#[allow(clippy::wildcard_imports)] // the names in the tables' rows
-use bonsaidb_core::operations::*;
 use bonsaidb_core::permissions::Permissions;
+use bonsaidb_core::request::{Effect, Response, StorageRequest};
 use bonsaidb_core::schema::{Schema, Schematic};
-use bonsaidb_wire::handles::{AssumeIdentity, Authenticate, NewSession};
-use bonsaidb_wire::{Operation, decode, encode, tables};
+use bonsaidb_wire::{Control, Login, decode, encode};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 use url::Url;
 
-use super::{AsyncRemoteDatabase, own, remote};
+use super::AsyncRemoteDatabase;
 use crate::builder::{Async, Builder};
-use crate::connection::{Answer, Reading};
+
 use crate::link::{Asked, Link};
 use crate::session::RemoteSession;
 
@@ -103,56 +105,37 @@ impl AsyncClient {
         self.timeout
     }
 
-    /// Asks the server to do something, with a database or with its storage.
-    pub(crate) async fn ask_whole<O: Operation>(
-        &self,
-        database: Option<&str>,
-        operation: &O,
-    ) -> Result<Answer, crate::Error> {
-        let arguments = encode(operation)?;
-        self.link.ask(&self.asked::<O>(database, &arguments)).await
-    }
-
-    /// Asks for an answer that is taken page by page.
-    pub(crate) async fn read<O: Operation>(
-        &self,
-        database: Option<&str>,
-        operation: &O,
-    ) -> Result<(Option<Vec<u8>>, Reading), crate::Error> {
-        let arguments = encode(operation)?;
-        self.link.read(&self.asked::<O>(database, &arguments)).await
-    }
-
-    pub(super) fn asked<'a, O: Operation>(
+    /// Encodes an operation for this handle's session.
+    pub(super) fn prepare<'a>(
         &'a self,
         database: Option<&'a str>,
-        arguments: &'a [u8],
-    ) -> Asked<'a> {
-        Asked {
+        operation: &impl Serialize,
+        effect: Effect,
+    ) -> Result<Asked<'a>, Error> {
+        Ok(Asked {
             session: self.session.as_deref(),
             database,
-            tag: O::TAG,
-            arguments,
-            is_repeatable: O::IS_REPEATABLE,
+            operation: encode(operation)?,
+            effect,
             timeout: self.timeout,
             level: self.level,
-        }
+        })
     }
 
-    pub(crate) async fn ask<O: Operation>(
+    /// Sends an operation without a database, and decodes its response.
+    pub(crate) async fn control<T: DeserializeOwned>(
         &self,
-        database: Option<&str>,
-        operation: &O,
-    ) -> Result<O::Output, crate::Error> {
-        Ok(decode(&self.ask_whole(database, operation).await?.last)?)
+        control: Control,
+    ) -> Result<T, crate::Error> {
+        let call = self.prepare(None, &control, control.effect())?;
+        Ok(decode(&self.link.ask(&call).await?.last)?)
     }
 
     /// Begins a session, and returns a handle that has it.
-    async fn begin_session<O: Operation<Output = NewSession>>(
-        &self,
-        operation: &O,
-    ) -> Result<Self, crate::Error> {
-        let answer = self.ask_whole(None, operation).await?;
+    async fn log_in(&self, login: Login) -> Result<Self, Error> {
+        let login = Control::Login(login);
+        let call = self.prepare(None, &login, login.effect())?;
+        let answer = self.link.ask(&call).await?;
         let new = decode(&answer.last)?;
         let session = RemoteSession::new(self.link.clone(), answer.connection, new);
         Ok(Self {
@@ -173,49 +156,31 @@ impl HasSession for AsyncClient {
     }
 }
 
-macro_rules! ask {
-    ($name:ident, $client:expr, $operation:expr) => {
-        $client.ask(None, $operation).await
-    };
+#[async_trait]
+impl AsyncStorageHandle for AsyncClient {
+    type Child = AsyncRemoteDatabase;
+
+    async fn execute(&self, request: StorageRequest) -> Result<Response, Error> {
+        Ok(self.control(Control::Storage(request)).await?)
+    }
+
+    fn admin_handle(&self) -> Self::Child {
+        AsyncRemoteDatabase::new(self, ADMIN_DATABASE_NAME, Arc::clone(&ADMIN))
+    }
+
+    async fn database_handle<DB: Schema>(&self, name: &str) -> Result<Self::Child, Error> {
+        let schematic = Arc::new(DB::schematic()?);
+        Ok(AsyncRemoteDatabase::new(self, name, schematic))
+    }
+
+    async fn assumed(&self, identity: IdentityReference<'static>) -> Result<Self, Error> {
+        self.log_in(Login::AssumeIdentity(identity)).await
+    }
+
+    async fn authenticated(&self, authentication: Authentication) -> Result<Self, Error> {
+        self.log_in(Login::Authenticate(authentication)).await
+    }
 }
-
-macro_rules! storage {
-    ($($rows:tt)*) => {
-        remote! {
-            AsyncStorageConnection for AsyncClient, storage, ask,
-            {
-                type Authenticated = Self;
-                type Database = AsyncRemoteDatabase;
-
-                async fn admin(&self) -> Self::Database {
-                    AsyncRemoteDatabase::new(self, ADMIN_DATABASE_NAME, Arc::clone(&ADMIN))
-                }
-
-                async fn database<DB: Schema>(&self, name: &str) -> Result<Self::Database, Error> {
-                    let schematic = Arc::new(DB::schematic()?);
-                    Ok(AsyncRemoteDatabase::new(self, name, schematic))
-                }
-
-                async fn authenticate(
-                    &self,
-                    authentication: Authentication,
-                ) -> Result<Self::Authenticated, Error> {
-                    Ok(self.begin_session(&Authenticate { authentication }).await?)
-                }
-
-                async fn assume_identity(
-                    &self,
-                    identity: IdentityReference<'_>,
-                ) -> Result<Self::Authenticated, Error> {
-                    let identity = identity.into_owned();
-                    Ok(self.begin_session(&AssumeIdentity { identity }).await?)
-                }
-            },
-            $($rows)*
-        }
-    };
-}
-bonsaidb_core::__storage_operations!(storage);
 
 impl PartialEq for AsyncClient {
     /// Whether both share a connection.

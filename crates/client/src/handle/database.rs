@@ -5,20 +5,18 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use bonsaidb_core::Error;
 use bonsaidb_core::connection::{
-    AsyncConnection, AsyncLowLevelConnection, AsyncPages, HasSchema, HasSession, Selection, Session,
+    self, AsyncPages, HasSchema, HasSession, Page, Selection, Session,
 };
-use bonsaidb_core::keyvalue::AsyncKeyValue;
-use bonsaidb_core::networking;
-#[allow(clippy::wildcard_imports)] // the names in the tables' rows
-use bonsaidb_core::operations::*;
-use bonsaidb_core::pubsub::AsyncPubSub;
+use bonsaidb_core::handle::{AsyncDatabaseHandle, AsyncPubSubHandle};
+use bonsaidb_core::networking::Error::RequestTimeout;
+use bonsaidb_core::request::{AsyncService, Request, Response};
 use bonsaidb_core::schema::Schematic;
-use bonsaidb_wire::tables::database::FollowTransactions;
-use bonsaidb_wire::{Operation, decode, tables};
+use bonsaidb_wire::decode;
 
 use super::pages::RemotePages;
-use super::{AsyncClient, AsyncRemoteSubscriber, own, remote};
+use super::{AsyncClient, AsyncRemoteSubscriber};
 
 /// A database at the other side of a network.
 #[derive(Clone)]
@@ -51,58 +49,6 @@ impl AsyncRemoteDatabase {
             ..self.clone()
         }
     }
-
-    async fn ask<O: Operation>(&self, operation: &O) -> Result<O::Output, crate::Error> {
-        self.client.ask(Some(&self.name), operation).await
-    }
-
-    /// Waits for changes however long there are none, which is as it should be while the server is there.
-    async fn follow(
-        &self,
-        operation: &FollowTransactions,
-    ) -> Result<TransactionsAfter, crate::Error> {
-        loop {
-            match self.ask(operation).await {
-                Err(crate::Error::Core(Error::Networking(networking::Error::RequestTimeout)))
-                    if operation.wait && self.client.link.is_connected() => {}
-                answer => return answer,
-            }
-        }
-    }
-
-    /// Asks for a result that comes in pages when it is large.
-    async fn ask_pages<O: Operation<Output: Pages>>(
-        &self,
-        operation: &O,
-    ) -> Result<O::Output, crate::Error> {
-        let answer = self.client.ask_whole(Some(&self.name), operation).await?;
-        let mut pages = answer.pages.into_iter().chain([answer.last]);
-        let first = pages.next().unwrap_or_default();
-        let mut result = decode::<O::Output>(&first)?;
-        for page in pages {
-            tokio::task::yield_now().await; // A large result takes a while.
-            result.append(decode(&page)?);
-        }
-        Ok(result)
-    }
-}
-
-/// A result that may come in pages.
-trait Pages: Sized {
-    fn append(&mut self, page: Self);
-}
-
-impl<T> Pages for Vec<T> {
-    fn append(&mut self, page: Self) {
-        self.extend(page);
-    }
-}
-
-impl Pages for MappedSerializedDocuments {
-    fn append(&mut self, page: Self) {
-        self.mappings.extend(page.mappings);
-        self.documents.extend(page.documents);
-    }
 }
 
 impl Deref for AsyncRemoteDatabase {
@@ -125,85 +71,51 @@ impl HasSchema for AsyncRemoteDatabase {
     }
 }
 
-macro_rules! ask {
-    (follow_transactions, $database:expr, $operation:expr) => {
-        $database.follow($operation).await
-    };
-    (list_from_collection, $database:expr, $operation:expr) => {
-        $database.ask_pages($operation).await
-    };
-    (list_headers_from_collection, $database:expr, $operation:expr) => {
-        $database.ask_pages($operation).await
-    };
-    (query_by_name, $database:expr, $operation:expr) => {
-        $database.ask_pages($operation).await
-    };
-    (query_by_name_with_docs, $database:expr, $operation:expr) => {
-        $database.ask_pages($operation).await
-    };
-    ($other:ident, $database:expr, $operation:expr) => {
-        $database.ask($operation).await
-    };
-}
-
-macro_rules! low_level {
-    ($($rows:tt)*) => {
-        remote! {
-            AsyncLowLevelConnection for AsyncRemoteDatabase, low_level, ask,
-            {
-                async fn read_in_pages(
-                    &self,
-                    selection: Selection,
-                ) -> Result<Box<dyn AsyncPages>, Error> {
-                    Ok(Box::new(RemotePages::begin(self, selection).await?))
-                }
-            },
-            $($rows)*
+#[async_trait]
+impl AsyncService for AsyncRemoteDatabase {
+    async fn call(&self, request: Request) -> Result<Response, Error> {
+        let is_long_poll = matches!(request, Request::FollowTransactions { wait: true, .. });
+        let call = self.prepare(Some(&self.name), &request, request.effect())?;
+        drop(request);
+        let answer = loop {
+            match self.link.ask(&call).await.map_err(Error::from) {
+                Err(Error::Networking(RequestTimeout))
+                    if is_long_poll && self.link.is_connected() => {}
+                answer => break answer?,
+            }
+        };
+        if answer.pages.is_empty() {
+            return decode(&answer.last);
         }
-    };
-}
-bonsaidb_core::__low_level_operations!(low_level);
-
-macro_rules! connection {
-    ($($rows:tt)*) => {
-        remote! {
-            AsyncConnection for AsyncRemoteDatabase, database, ask,
-            {
-                type Storage = AsyncClient;
-
-                fn storage(&self) -> Self::Storage {
-                    self.client.clone()
-                }
-            },
-            $($rows)*
+        let mut pages = Vec::<Page>::new();
+        for page in answer.pages.into_iter().chain([answer.last]) {
+            tokio::task::yield_now().await; // Decoding a large result takes a while.
+            pages.push(decode::<Response>(&page)?.try_into()?);
         }
-    };
-}
-bonsaidb_core::__connection_operations!(connection);
+        Ok(Page::concat(pages).into())
+    }
 
-macro_rules! key_value {
-    ($($rows:tt)*) => {
-        remote! { AsyncKeyValue for AsyncRemoteDatabase, key_value, ask, {}, $($rows)* }
-    };
+    async fn scan(&self, selection: Selection, _: usize) -> Result<Box<dyn AsyncPages>, Error> {
+        Ok(Box::new(RemotePages::begin(self, selection).await?))
+    }
 }
-bonsaidb_core::__key_value_operations!(key_value);
 
-macro_rules! publisher {
-    ($($rows:tt)*) => {
-        remote! {
-            AsyncPubSub for AsyncRemoteDatabase, pubsub, ask,
-            {
-                type Subscriber = AsyncRemoteSubscriber;
+impl AsyncDatabaseHandle for AsyncRemoteDatabase {
+    type Parent = AsyncClient;
 
-                async fn create_subscriber(&self) -> Result<Self::Subscriber, Error> {
-                    Ok(AsyncRemoteSubscriber::create(&self.client, &self.name).await?)
-                }
-            },
-            $($rows)*
-        }
-    };
+    fn parent(&self) -> Self::Parent {
+        self.client.clone()
+    }
 }
-bonsaidb_core::__pubsub_operations!(publisher);
+
+#[async_trait]
+impl AsyncPubSubHandle for AsyncRemoteDatabase {
+    type Subscription = AsyncRemoteSubscriber;
+
+    async fn subscription(&self) -> Result<Self::Subscription, Error> {
+        Ok(AsyncRemoteSubscriber::create(&self.client, &self.name).await?)
+    }
+}
 
 impl Debug for AsyncRemoteDatabase {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -2,8 +2,7 @@
 
 use bonsaidb_core::Error;
 use bonsaidb_core::arc_bytes::serde::Bytes;
-use bonsaidb_wire::handles::{AskGateway, Exchanged, ReadGateway};
-use bonsaidb_wire::{decode, encode};
+use bonsaidb_wire::{Control, HttpResponse, decode, encode};
 use serde::Serialize;
 
 use super::AsyncClient;
@@ -33,9 +32,9 @@ impl GatewayBody {
 impl AsyncClient {
     /// Has the gateway of the server answer a request.
     #[doc(hidden)]
-    pub async fn ask_gateway(&self, request: &impl Serialize) -> Result<Exchanged, Error> {
+    pub async fn ask_gateway(&self, request: &impl Serialize) -> Result<HttpResponse, Error> {
         let request = Bytes::from(encode(request)?);
-        Ok(self.ask(None, &AskGateway { request }).await?)
+        Ok(self.control(Control::Http(request)).await?)
     }
 
     /// The same for a request that reads. The body follows.
@@ -43,9 +42,11 @@ impl AsyncClient {
     pub async fn read_gateway(
         &self,
         request: &impl Serialize,
-    ) -> Result<(Exchanged, GatewayBody), Error> {
+    ) -> Result<(HttpResponse, GatewayBody), Error> {
         let request = Bytes::from(encode(request)?);
-        let (head, rest) = self.read(None, &ReadGateway { request }).await?;
+        let control = Control::HttpStream(request);
+        let call = self.prepare(None, &control, control.effect())?;
+        let (head, rest) = self.link.read(&call).await?;
         let body = GatewayBody {
             rest,
             _client: self.clone(),

@@ -3,8 +3,8 @@
 use async_trait::async_trait;
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::{AsyncPages, Page, Selection};
+use bonsaidb_core::request::{Request, Response};
 use bonsaidb_wire::decode;
-use bonsaidb_wire::handles::ReadInPages;
 
 use super::AsyncRemoteDatabase;
 use crate::connection::Reading;
@@ -23,8 +23,9 @@ impl RemotePages {
         database: &AsyncRemoteDatabase,
         selection: Selection,
     ) -> Result<Self, crate::Error> {
-        let request = ReadInPages { selection };
-        let (first, rest) = database.client.read(Some(&database.name), &request).await?;
+        let request = Request::Select(selection);
+        let call = database.prepare(Some(&database.name), &request, request.effect())?;
+        let (first, rest) = database.link.read(&call).await?;
         Ok(Self {
             first,
             rest,
@@ -46,6 +47,7 @@ impl AsyncPages for RemotePages {
             Some(first) => Some(first),
             None => self.next().await?,
         };
-        page.map(|page| decode(&page)).transpose()
+        page.map(|page| decode::<Response>(&page)?.try_into())
+            .transpose()
     }
 }

@@ -5,16 +5,13 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use async_trait::async_trait;
+use bonsaidb_core::Error;
 use bonsaidb_core::circulate::Queue;
-#[allow(clippy::wildcard_imports)] // the names in the tables' rows
-use bonsaidb_core::operations::*;
 use bonsaidb_core::pubsub::{AsyncSubscriber, Receiver};
-use bonsaidb_wire::handles::{CreateSubscriber, Delivery, EndSubscriber};
-use bonsaidb_wire::tables::subscriber::SubscribeToBytes;
-use bonsaidb_wire::{Operation, decode, tables};
+use bonsaidb_wire::{Control, Delivery, decode};
 use tokio::sync::{Mutex, oneshot};
 
-use super::{AsyncClient, own, remote};
+use super::AsyncClient;
 use crate::connection::{Connection, InUse, disconnected};
 use crate::deadline::pause;
 use crate::link::{Link, on_connection};
@@ -48,6 +45,9 @@ struct Subscription {
     topics: BTreeSet<Vec<u8>>,
     place: Place,
 }
+
+/// [`Control::Subscribe`] or [`Control::Unsubscribe`].
+type TopicChange = fn(u32, Vec<u8>) -> Control;
 
 /// A subscriber of one server.
 #[derive(Debug)]
@@ -85,7 +85,8 @@ impl Place {
                 ended: Some(ended),
             })
         };
-        let asked = client.asked::<CreateSubscriber>(Some(database), &[]);
+        let control = Control::CreateSubscriber(database.to_owned());
+        let asked = client.prepare(None, &control, control.effect())?;
         client.link.ask_by(&asked, listen).await
     }
 
@@ -95,9 +96,14 @@ impl Place {
             .is_none_or(|connection| connection.is_over())
     }
 
-    async fn ask(&self, operation: &impl Operation, timeout: Duration) -> Result<(), crate::Error> {
+    async fn ask(
+        &self,
+        change: TopicChange,
+        topic: &[u8],
+        timeout: Duration,
+    ) -> Result<(), crate::Error> {
         let connection = self.connection.upgrade().ok_or_else(disconnected)?;
-        let request = on_connection(0, None, self.id, operation)?;
+        let request = on_connection(0, &change(self.id, topic.to_vec()))?;
         connection.ask_within(request, timeout).await.map(drop)
     }
 }
@@ -106,7 +112,7 @@ impl Drop for Place {
     fn drop(&mut self) {
         // What was published before comes still.
         if let Some(connection) = self.connection.upgrade()
-            && let Ok(request) = on_connection(0, None, self.id, &EndSubscriber {})
+            && let Ok(request) = on_connection(0, &Control::EndSubscriber(self.id))
         {
             connection.tell(request);
         }
@@ -140,14 +146,23 @@ impl Subscription {
         false
     }
 
+    /// Changes a topic, on the next server if the connection is lost.
+    async fn change(&mut self, change: TopicChange, topic: &[u8]) -> Result<(), crate::Error> {
+        let changed = self.place.ask(change, topic, self.timeout).await;
+        if changed.is_err() && self.place.is_lost() && self.relocate().await {
+            return self.place.ask(change, topic, self.timeout).await;
+        }
+        changed
+    }
+
     async fn subscribe_again(
         &self,
         client: &AsyncClient,
         queue: &Arc<Queue>,
     ) -> Result<Place, crate::Error> {
         let place = Place::create(client, &self.database, queue).await?;
-        for topic in self.topics.iter().cloned() {
-            match place.ask(&SubscribeToBytes { topic }, self.timeout).await {
+        for topic in &self.topics {
+            match place.ask(Control::Subscribe, topic, self.timeout).await {
                 Err(crate::Error::Core(Error::PermissionDenied(_))) => {} // It was revoked since.
                 subscribed => subscribed?,
             }
@@ -194,44 +209,25 @@ impl AsyncRemoteSubscriber {
             receiver,
         })
     }
+}
 
-    /// Subscribes to a topic, or unsubscribes from it.
-    async fn ask<O: Operation>(&self, operation: &O, topic: &[u8]) -> Result<(), crate::Error> {
+#[async_trait]
+impl AsyncSubscriber for AsyncRemoteSubscriber {
+    async fn subscribe_to_bytes(&self, topic: Vec<u8>) -> Result<(), Error> {
         let mut subscription = self.subscription.lock().await;
-        let timeout = subscription.timeout;
-        if let Err(error) = subscription.place.ask(operation, timeout).await {
-            if !(subscription.place.is_lost() && subscription.relocate().await) {
-                return Err(error);
-            }
-            subscription.place.ask(operation, timeout).await?;
-        }
-        if O::TAG == SubscribeToBytes::TAG {
-            subscription.topics.insert(topic.to_vec());
-        } else {
-            subscription.topics.remove(topic);
-        }
+        subscription.change(Control::Subscribe, &topic).await?;
+        subscription.topics.insert(topic);
         Ok(())
     }
-}
 
-macro_rules! ask {
-    ($name:ident, $subscriber:expr, $operation:expr) => {{
-        let operation = $operation;
-        $subscriber.ask(operation, &operation.topic).await
-    }};
-}
+    async fn unsubscribe_from_bytes(&self, topic: &[u8]) -> Result<(), Error> {
+        let mut subscription = self.subscription.lock().await;
+        subscription.change(Control::Unsubscribe, topic).await?;
+        subscription.topics.remove(topic);
+        Ok(())
+    }
 
-macro_rules! subscriber {
-    ($($rows:tt)*) => {
-        remote! {
-            AsyncSubscriber for AsyncRemoteSubscriber, subscriber, ask,
-            {
-                fn receiver(&self) -> &Receiver {
-                    &self.receiver
-                }
-            },
-            $($rows)*
-        }
-    };
+    fn receiver(&self) -> &Receiver {
+        &self.receiver
+    }
 }
-bonsaidb_core::__subscriber_operations!(subscriber);

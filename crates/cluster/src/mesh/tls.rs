@@ -18,7 +18,7 @@ use crate::sha256::hash;
 
 /// The name in all certificates. Nodes are told apart by their hashes.
 pub(super) const NAME: &str = "bonsaidb-node";
-const PROTOCOL: &[u8] = b"bonsaidb-cluster/4";
+const PROTOCOL: &[u8] = b"bonsaidb-cluster/5";
 /// After this time without a sound, a connection has ended.
 const SILENCE: Duration = Duration::from_secs(4);
 

@@ -266,7 +266,6 @@ impl Shared {
             is_new: group.progress().1 == EntryId::default(),
             group,
             barrier,
-            forwarded_writes: tokio::sync::Semaphore::new(super::serving::turns::SHARE),
             forwarded_reads: tokio::sync::Semaphore::new(super::FORWARDED_MAX / 8),
             copy_error,
         })

@@ -84,7 +84,7 @@ struct Shared {
     changing: tokio::sync::Mutex<()>,
     /// Held while the file is written. Readers do not wait for that.
     writing_file: Mutex<()>,
-    forwarded: serving::turns::Turns,
+    tokens: crate::route::Tokens,
     forwarded_reads: Semaphore,
     lease: serving::lease::Lease,
     peers: membership::greeting::Peers,
@@ -367,7 +367,7 @@ impl Shared {
             roster: Mutex::default(),
             changing: tokio::sync::Mutex::default(),
             writing_file: Mutex::default(),
-            forwarded: serving::turns::Turns::default(),
+            tokens: crate::route::Tokens::default(),
             forwarded_reads: Semaphore::new(FORWARDED_MAX / 2),
             lease: serving::lease::Lease::default(),
             peers: membership::greeting::Peers::default(),

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use bonsaidb_core::keyvalue::Timestamp;
-use bonsaidb_local::replication::{Request, Response};
+use bonsaidb_local::replication::LocalService;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
@@ -14,6 +14,7 @@ use super::serving::lease::LEASE;
 use super::serving::messages::Delivery;
 use super::{ADMIN_GROUP, Shared};
 use crate::mesh::{Purpose, Stream, encode};
+use crate::route::{LeaderRequest, lead, retryable};
 use crate::{Error, NodeId};
 
 /// A request. A node that cannot answer it ends the stream. New kinds go to the end.
@@ -25,10 +26,10 @@ pub(super) enum Ask<'a> {
         group: u64,
         from: NodeId,
     },
-    /// Answered with a [`Response`], and the index that has it.
+    /// Answered with the result, and the index that has it.
     Forward {
         group: u64,
-        request: Cow<'a, Request>,
+        request: LeaderRequest,
     },
     /// Answered when the node has `_admin` up to this index, and runs the groups on its list.
     Apply(u64),
@@ -115,16 +116,15 @@ impl Shared {
             }
             Ask::Forward { group, request } => {
                 let running = self.led(group).await?;
-                let _turn = self.forwarded.take(&running.forwarded_writes).await?;
-                let running = Arc::clone(&running);
-                let led = self.blocking(move |shared| {
-                    if running.group.is_over() {
-                        return Err(Error::NoLeader); // Another database may have its name by now.
-                    }
-                    let response: Response = shared.storage.lead(&running.database, &request);
-                    Ok(encode(&(response, running.group.applied()?))?)
-                });
-                led.await?
+                let local = LocalService::open(self.storage.clone(), &running.database).await;
+                if running.group.is_over() {
+                    return Err(Error::NoLeader); // Another database may have its name by now.
+                }
+                let result = match local {
+                    Ok(local) => lead(self, &local, &request).await,
+                    Err(error) => Err(retryable(error)),
+                };
+                encode(&(result, running.group.applied()?))?
             }
             Ask::Apply(index) => {
                 let admin = self.admin()?;

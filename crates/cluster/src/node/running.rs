@@ -24,8 +24,6 @@ pub(super) struct Running {
     /// Whether the replica was empty then.
     pub is_new: bool,
     pub barrier: Barrier,
-    /// Its share of the reserved turns for the writes of other nodes.
-    pub forwarded_writes: tokio::sync::Semaphore,
     /// Turns for the reads of other nodes.
     pub forwarded_reads: tokio::sync::Semaphore,
     /// Why the last copy could not be written.

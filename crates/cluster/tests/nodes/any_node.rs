@@ -9,10 +9,10 @@ use bonsaidb_core::connection::{Connection, IdentityReference, ReadLevel, Storag
 use bonsaidb_core::keyvalue::KeyValue;
 use bonsaidb_core::permissions::Statement;
 use bonsaidb_core::pubsub::{PubSub, Subscriber};
+use bonsaidb_core::request::RequestContext;
 use bonsaidb_core::schema::SerializedCollection;
 use bonsaidb_core::transaction::WriteToken;
 use bonsaidb_local::config::{Builder, KeyValuePersistence, PersistenceThreshold};
-use bonsaidb_local::replication::Call;
 
 use crate::machines::{Machine, Note, cluster, note, wait};
 
@@ -67,14 +67,14 @@ fn a_replica_without_a_leader_answers_only_what_the_level_allows() {
     leader.kill();
     replica.start().unwrap();
     let count = |level, bookmark| {
-        Note::all(&replica.notes().with_call(Call {
+        Note::all(&replica.notes().clone().with_context(RequestContext {
             level,
             bookmark,
-            ..Call::default()
+            ..RequestContext::default()
         }))
         .count()
     };
-    let none = Call::default().bookmark;
+    let none = RequestContext::default().bookmark;
     assert_eq!(count(None, none).unwrap(), 3);
     assert_eq!(
         count(Some(ReadLevel::Within(Duration::MAX)), bookmark).unwrap(),
@@ -106,31 +106,29 @@ fn a_leader_without_a_quorum_tells_of_no_conflict() {
 #[test]
 fn a_repeated_write_has_one_outcome_on_all_nodes() {
     let [first, second] = cluster(Mode::Leader);
-    let attempt = |machine: &Machine, number, is_repeated| {
+    let attempt = |machine: &Machine, number, is_retry| {
         let token = Some(WriteToken {
             client: [1; 16],
             slot: 0,
             number,
         });
-        machine.notes().with_call(Call {
+        machine.notes().clone().with_context(RequestContext {
             token,
-            is_repeated,
-            ..Call::default()
+            is_retry,
+            ..RequestContext::default()
         })
     };
     let subscriber = first.notes().create_subscriber().unwrap();
     subscriber.subscribe_to(&"topic").unwrap();
-    for (machine, is_repeated) in [(&first, false), (&second, true)] {
+    for (machine, is_retry) in [(&first, false), (&second, true)] {
         assert_eq!(
-            attempt(machine, 1, is_repeated)
+            attempt(machine, 1, is_retry)
                 .increment_key_by("count", 1_u64)
                 .execute()
                 .unwrap(),
             1
         );
-        attempt(machine, 2, is_repeated)
-            .publish(&"topic", &1)
-            .unwrap();
+        attempt(machine, 2, is_retry).publish(&"topic", &1).unwrap();
     }
     second.notes().publish(&"topic", &2).unwrap();
     for expected in [1, 2] {
@@ -315,4 +313,39 @@ fn more_writes_than_threads_are_forwarded_at_once() {
         }
     });
     replica.storage.create_user("last").unwrap();
+}
+
+/// A routed request once held a blocking thread until the quorum answered.
+#[test]
+fn async_requests_wait_for_the_quorum_without_a_thread() {
+    let machines = cluster::<3>(Mode::Quorum);
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .max_blocking_threads(1)
+        .enable_time()
+        .build()
+        .unwrap();
+    let (_release, released) = std::sync::mpsc::channel::<()>();
+    runtime.spawn_blocking(move || released.recv());
+    let mut numbers = 0..;
+    for machine in &machines {
+        // Planning and reading do take a thread after an election, or while the machine is slow.
+        let has_worked = numbers.by_ref().take(10).any(|number| {
+            let id = note(number).push_into(&machine.notes()).unwrap().header.id;
+            Note::all(&machine.notes()).count().unwrap();
+            let notes = machine
+                .notes()
+                .into_async_with_runtime(runtime.handle().clone());
+            let requests = async {
+                use bonsaidb_core::keyvalue::AsyncKeyValue;
+                notes.increment_key_by("count", 1_u64).await.unwrap();
+                Note::get_async(&id, &notes).await.unwrap().unwrap();
+            };
+            runtime.block_on(async {
+                tokio::time::timeout(Duration::from_secs(2), requests)
+                    .await
+                    .is_ok()
+            })
+        });
+        assert!(has_worked);
+    }
 }

@@ -138,14 +138,14 @@ fn streams_and_followers_of_changes_outlast_a_move() {
     a.push(0..3);
     b.expect(0..3);
     let notes = b.notes();
-    let mut pages = notes
-        .list_in_pages(
-            Range::default(),
-            Sort::Ascending,
-            None,
-            &Note::collection_name(),
-        )
-        .unwrap();
+    let all = bonsaidb_core::connection::Selection::documents(
+        &Note::collection_name(),
+        Range::default(),
+        Sort::Ascending,
+        None,
+        true,
+    );
+    let mut pages = bonsaidb_core::request::Service::scan(&notes, all, 1).unwrap();
     let last = notes.last_transaction_id().unwrap().unwrap();
     let follower = std::thread::spawn(move || {
         while notes
@@ -161,7 +161,12 @@ fn streams_and_followers_of_changes_outlast_a_move() {
     until(|| follower.is_finished());
     follower.join().unwrap();
     until(|| a.status().leader_of("notes").unwrap().1.is_asleep);
-    assert_eq!(pages.next(1 << 20).unwrap().len(), 3);
+    assert_eq!(
+        std::iter::from_fn(|| pages.next_page().unwrap())
+            .flat_map(|page| page.documents)
+            .count(),
+        3
+    );
     until(|| !b.has("notes"));
     assert!(b.storage.databases_elsewhere().unwrap().contains("notes"));
     let backup = tempfile::tempdir().unwrap();

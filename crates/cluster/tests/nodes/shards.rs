@@ -2,9 +2,9 @@
 
 use bonsaidb_cluster::Mode;
 use bonsaidb_core::connection::{LowLevelConnection, ReadLevel, StorageConnection};
+use bonsaidb_core::request::RequestContext;
 use bonsaidb_core::schema::{Collection, SerializedCollection};
 use bonsaidb_core::transaction::{Operation, Transaction, WriteToken};
-use bonsaidb_local::replication::Call;
 use serde::{Deserialize, Serialize};
 
 use crate::machines::cluster;
@@ -33,12 +33,12 @@ fn a_write_to_shards_is_applied_once_and_read_through_any_node() {
             slot: 0,
             number,
         });
-        let push = |at: usize, is_repeated| {
+        let push = |at: usize, is_retry| {
             let push = Operation::push_serialized::<Reading>(&Reading { number }).unwrap();
-            let handle = handles[at % 3].with_call(Call {
+            let handle = handles[at % 3].clone().with_context(RequestContext {
                 token,
-                is_repeated,
-                ..Call::default()
+                is_retry,
+                ..RequestContext::default()
             });
             format!(
                 "{:?}",
@@ -46,10 +46,10 @@ fn a_write_to_shards_is_applied_once_and_read_through_any_node() {
             )
         };
         let first = push(at, false);
-        let reader = handles[(at + 1) % 3].with_call(Call {
+        let reader = handles[(at + 1) % 3].clone().with_context(RequestContext {
             level: Some(ReadLevel::OwnWrites),
             bookmark: storages[at].bookmark("readings").unwrap(),
-            ..Call::default()
+            ..RequestContext::default()
         });
         assert_eq!(Reading::all(&reader).count().unwrap(), number);
         assert_eq!(push(at + 2, true), first);

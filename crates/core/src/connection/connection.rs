@@ -2,7 +2,7 @@
 
 #[cfg(feature = "async")]
 use async_trait::async_trait;
-use bonsaidb_macros::{operations, twin};
+use bonsaidb_macros::twin;
 
 use crate::Error;
 #[cfg(feature = "async")]
@@ -52,7 +52,6 @@ use crate::transaction::Executed;
 /// @async     Ok(documents.into_iter().next())
 /// @async }
 /// @async ```
-#[operations(connection_operations)]
 #[twin(optional)]
 #[async_trait]
 pub trait AsyncConnection: AsyncLowLevelConnection + Sized + Send + Sync {
@@ -83,10 +82,6 @@ pub trait AsyncConnection: AsyncLowLevelConnection + Sized + Send + Sync {
     /// # Errors
     ///
     /// [`Error::PermissionDenied`].
-    #[needs(Needs::action(
-        DatabaseAction::Transaction(TransactionAction::ListExecuted),
-        Resource::Database
-    ))]
     async fn list_executed_transactions(
         &self,
         starting_id: Option<u64>,
@@ -98,10 +93,6 @@ pub trait AsyncConnection: AsyncLowLevelConnection + Sized + Send + Sync {
     /// # Errors
     ///
     /// [`Error::PermissionDenied`].
-    #[needs(Needs::action(
-        DatabaseAction::Transaction(TransactionAction::GetLastId),
-        Resource::Database
-    ))]
     async fn last_transaction_id(&self) -> Result<Option<u64>, Error>;
 
     /// Returns over how many shards the documents are spread: 1 unless the database was
@@ -110,7 +101,6 @@ pub trait AsyncConnection: AsyncLowLevelConnection + Sized + Send + Sync {
     /// # Errors
     ///
     /// Those of the connection.
-    #[needs(Needs::Anything)]
     async fn count_shards(&self) -> Result<u16, Error> {
         Ok(1)
     }
@@ -122,10 +112,6 @@ pub trait AsyncConnection: AsyncLowLevelConnection + Sized + Send + Sync {
     /// # Errors
     ///
     /// [`Error::PermissionDenied`].
-    #[needs(Needs::action(
-        DatabaseAction::Transaction(TransactionAction::ListExecuted),
-        Resource::Database
-    ))]
     async fn follow_transactions(
         &self,
         id: u64,
@@ -167,7 +153,6 @@ pub trait AsyncConnection: AsyncLowLevelConnection + Sized + Send + Sync {
     /// # Errors
     ///
     /// [`Error::PermissionDenied`].
-    #[needs(Needs::action(DatabaseAction::Compact, Resource::Database))]
     async fn compact(&self) -> Result<(), Error>;
 
     /// Reclaims unused space of one collection.
@@ -184,6 +169,5 @@ pub trait AsyncConnection: AsyncLowLevelConnection + Sized + Send + Sync {
     /// # Errors
     ///
     /// [`Error::PermissionDenied`].
-    #[needs(Needs::action(DatabaseAction::Compact, Resource::KeyValue))]
     async fn compact_key_value_store(&self) -> Result<(), Error>;
 }

@@ -139,6 +139,7 @@ where
                 ids: ids.clone(),
                 order: self.sort,
                 limit: Some(1),
+                with_contents: true,
             };
             stream::first_page_async(self.connection, first, &self.after).await?;
         }
@@ -158,6 +159,7 @@ where
             ids: self.ids_after()?,
             order: self.sort,
             limit: self.limit,
+            with_contents: true,
         };
         AsyncStream::begin(self.connection, selection, self.after, take).await
     }

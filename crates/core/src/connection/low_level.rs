@@ -5,7 +5,7 @@ use std::borrow::Borrow;
 use arc_bytes::serde::Bytes;
 #[cfg(feature = "async")]
 use async_trait::async_trait;
-use bonsaidb_macros::{operations, twin};
+use bonsaidb_macros::twin;
 
 use crate::Error;
 #[cfg(feature = "async")]
@@ -33,12 +33,9 @@ pub type GroupedReductions<V> =
 /// Operations of a database by id, name and bytes, and typed ones built on them.
 ///
 /// The builders of [`AsyncConnection`](crate::connection::AsyncConnection) are more convenient.
-/// The required methods are the table of operations: whatever serves, forwards or guards
-/// operations is generated from it.
 ///
 /// @async Its methods are async; the blocking twin is [`LowLevelConnection`].
 /// @blocking The asynchronous twin is [`AsyncLowLevelConnection`].
-#[operations(low_level_operations)]
 #[twin(optional, strip(Send, Sync))]
 #[async_trait]
 pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
@@ -49,7 +46,6 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
     /// The error of the first operation that failed: [`Error::DocumentConflict`],
     /// [`Error::DocumentNotFound`], [`Error::UniqueKeyViolation`], [`Error::DocumentPush`],
     /// [`Error::CollectionNotFound`], [`Error::PermissionDenied`].
-    #[needs(Needs::Transaction(transaction))]
     async fn apply_transaction(
         &self,
         transaction: Transaction,
@@ -60,10 +56,6 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
     /// # Errors
     ///
     /// [`Error::CollectionNotFound`], [`Error::PermissionDenied`].
-    #[needs(Needs::action(
-        DatabaseAction::Document(DocumentAction::Get),
-        Resource::Document(collection, id)
-    ))]
     async fn get_from_collection(
         &self,
         id: DocumentId,
@@ -76,7 +68,6 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
     /// # Errors
     ///
     /// [`Error::CollectionNotFound`], [`Error::PermissionDenied`].
-    #[needs(Needs::Documents(DocumentAction::Get, collection, ids))]
     async fn get_multiple_from_collection(
         &self,
         ids: &[DocumentId],
@@ -88,10 +79,6 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
     /// # Errors
     ///
     /// [`Error::CollectionNotFound`], [`Error::PermissionDenied`].
-    #[needs(Needs::action(
-        DatabaseAction::Document(DocumentAction::List),
-        Resource::Collection(collection)
-    ))]
     async fn list_from_collection(
         &self,
         ids: Range<DocumentId>,
@@ -105,10 +92,6 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
     /// # Errors
     ///
     /// [`Error::CollectionNotFound`], [`Error::PermissionDenied`].
-    #[needs(Needs::action(
-        DatabaseAction::Document(DocumentAction::ListHeaders),
-        Resource::Collection(collection)
-    ))]
     async fn list_headers_from_collection(
         &self,
         ids: Range<DocumentId>,
@@ -122,10 +105,6 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
     /// # Errors
     ///
     /// [`Error::CollectionNotFound`], [`Error::PermissionDenied`].
-    #[needs(Needs::action(
-        DatabaseAction::Document(DocumentAction::Count),
-        Resource::Collection(collection)
-    ))]
     async fn count_from_collection(
         &self,
         ids: Range<DocumentId>,
@@ -137,7 +116,6 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
     /// # Errors
     ///
     /// [`Error::CollectionNotFound`], [`Error::PermissionDenied`].
-    #[needs(Needs::action(DatabaseAction::Compact, Resource::Collection(collection)))]
     async fn compact_collection_by_name(&self, collection: CollectionName) -> Result<(), Error>;
 
     /// Returns the mappings of `view` that match `key`, all without.
@@ -146,7 +124,6 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
     ///
     /// [`Error::ViewNotFound`], [`Error::IncompleteView`], [`Error::PermissionDenied`], and whatever the
     /// view's map function answers with.
-    #[needs(Needs::action(DatabaseAction::View(ViewAction::Query), Resource::View(view)))]
     async fn query_by_name(
         &self,
         view: &ViewName,
@@ -162,7 +139,6 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
     /// # Errors
     ///
     /// Those of [`query_by_name`](Self::query_by_name).
-    #[needs(Needs::action(DatabaseAction::View(ViewAction::Query), Resource::View(view)))]
     async fn query_by_name_with_docs(
         &self,
         view: &ViewName,
@@ -177,7 +153,6 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
     /// # Errors
     ///
     /// Those of [`query_by_name`](Self::query_by_name), [`Error::ReduceUnimplemented`].
-    #[needs(Needs::action(DatabaseAction::View(ViewAction::Reduce), Resource::View(view)))]
     async fn reduce_by_name(
         &self,
         view: &ViewName,
@@ -190,7 +165,6 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
     /// # Errors
     ///
     /// Those of [`query_by_name`](Self::query_by_name), [`Error::ReduceUnimplemented`].
-    #[needs(Needs::action(DatabaseAction::View(ViewAction::Reduce), Resource::View(view)))]
     async fn reduce_grouped_by_name(
         &self,
         view: &ViewName,
@@ -204,7 +178,6 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
     /// # Errors
     ///
     /// Those of [`query_by_name`](Self::query_by_name).
-    #[needs(Needs::action(DatabaseAction::View(ViewAction::DeleteDocs), Resource::View(view)))]
     async fn delete_docs_by_name(
         &self,
         view: &ViewName,
@@ -218,7 +191,6 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
     /// # Errors
     ///
     /// Those of [`reduce_by_name`](Self::reduce_by_name).
-    #[needs(Needs::action(DatabaseAction::View(ViewAction::Reduce), Resource::View(&query.view)))]
     async fn reduce_selected(&self, query: ViewQuery) -> Result<Vec<u8>, Error> {
         query.expect_keys_only()?;
         self.reduce_by_name(&query.view, query.key, query.access_policy)
@@ -230,7 +202,6 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
     /// # Errors
     ///
     /// Those of [`reduce_by_name`](Self::reduce_by_name); [`Error::Other`] if the query has a position.
-    #[needs(Needs::action(DatabaseAction::View(ViewAction::Reduce), Resource::View(&query.view)))]
     async fn reduce_selected_grouped(
         &self,
         query: ViewQuery,
@@ -249,7 +220,6 @@ pub trait AsyncLowLevelConnection: HasSchema + HasSession + Send + Sync {
     /// # Errors
     ///
     /// Those of [`delete_docs_by_name`](Self::delete_docs_by_name).
-    #[needs(Needs::action(DatabaseAction::View(ViewAction::DeleteDocs), Resource::View(&query.view)))]
     async fn delete_selected(&self, query: ViewQuery) -> Result<u64, Error> {
         query.expect_keys_only()?;
         self.delete_docs_by_name(&query.view, query.key, query.access_policy)

@@ -2,7 +2,7 @@
 
 #[cfg(feature = "async")]
 use async_trait::async_trait;
-use bonsaidb_macros::{operations, twin};
+use bonsaidb_macros::twin;
 
 use crate::Error;
 #[cfg(feature = "token-authentication")]
@@ -18,11 +18,8 @@ use crate::schema::{Nameable, Schema, SchemaName, SchemaSummary};
 
 /// A connection to a storage.
 ///
-/// The required methods that return no connection are its table of operations.
-///
 /// @async Its methods are async; the blocking twin is [`StorageConnection`].
 /// @blocking The asynchronous twin is [`AsyncStorageConnection`].
-#[operations(storage_operations)]
 #[twin(optional)]
 #[async_trait]
 pub trait AsyncStorageConnection: HasSession + Sized + Send + Sync {
@@ -32,7 +29,6 @@ pub trait AsyncStorageConnection: HasSession + Sized + Send + Sync {
     type Authenticated: AsyncStorageConnection;
 
     /// Returns the administration database.
-    #[handle]
     async fn admin(&self) -> Self::Database;
 
     /// Creates a database for the schema `DB` and returns it. With `only_if_needed`, an existing
@@ -58,7 +54,6 @@ pub trait AsyncStorageConnection: HasSession + Sized + Send + Sync {
     /// # Errors
     ///
     /// [`Error::DatabaseNotFound`], [`Error::SchemaMismatch`], [`Error::SchemaNotRegistered`].
-    #[handle]
     async fn database<DB: Schema>(&self, name: &str) -> Result<Self::Database, Error>;
 
     /// Creates a database. With `only_if_needed`, an existing one is left alone, whatever its
@@ -68,7 +63,6 @@ pub trait AsyncStorageConnection: HasSession + Sized + Send + Sync {
     ///
     /// [`Error::InvalidDatabaseName`], [`Error::SchemaNotRegistered`],
     /// [`Error::DatabaseNameAlreadyTaken`], [`Error::PermissionDenied`].
-    #[needs(Needs::storage(ServerAction::CreateDatabase, Resource::DatabaseNamed(name)))]
     async fn create_database_with_schema(
         &self,
         name: &str,
@@ -102,7 +96,6 @@ pub trait AsyncStorageConnection: HasSession + Sized + Send + Sync {
     /// # Errors
     ///
     /// Those of [`create_sharded_database`](Self::create_sharded_database).
-    #[needs(Needs::storage(ServerAction::CreateDatabase, Resource::DatabaseNamed(name)))]
     async fn create_sharded_database_with_schema(
         &self,
         name: &str,
@@ -119,7 +112,6 @@ pub trait AsyncStorageConnection: HasSession + Sized + Send + Sync {
     /// # Errors
     ///
     /// [`Error::DatabaseNotFound`], [`Error::PermissionDenied`].
-    #[needs(Needs::storage(ServerAction::DeleteDatabase, Resource::DatabaseNamed(name)))]
     async fn delete_database(&self, name: &str) -> Result<(), Error>;
 
     /// Returns all databases, the administration database included.
@@ -127,7 +119,6 @@ pub trait AsyncStorageConnection: HasSession + Sized + Send + Sync {
     /// # Errors
     ///
     /// [`Error::PermissionDenied`].
-    #[needs(Needs::storage(ServerAction::ListDatabases, Resource::Storage))]
     async fn list_databases(&self) -> Result<Vec<connection::Database>, Error>;
 
     /// Returns all registered schemas.
@@ -135,7 +126,6 @@ pub trait AsyncStorageConnection: HasSession + Sized + Send + Sync {
     /// # Errors
     ///
     /// [`Error::PermissionDenied`].
-    #[needs(Needs::storage(ServerAction::ListAvailableSchemas, Resource::Storage))]
     async fn list_available_schemas(&self) -> Result<Vec<SchemaSummary>, Error>;
 
     /// Creates a user and returns its id.
@@ -143,7 +133,6 @@ pub trait AsyncStorageConnection: HasSession + Sized + Send + Sync {
     /// # Errors
     ///
     /// [`Error::UniqueKeyViolation`] if the name is taken, [`Error::PermissionDenied`].
-    #[needs(Needs::storage(ServerAction::CreateUser, Resource::Storage))]
     async fn create_user(&self, username: &str) -> Result<u64, Error>;
 
     /// Deletes a user.
@@ -151,7 +140,6 @@ pub trait AsyncStorageConnection: HasSession + Sized + Send + Sync {
     /// # Errors
     ///
     /// [`Error::UserNotFound`], [`Error::PermissionDenied`].
-    #[needs(Needs::User(ServerAction::DeleteUser, user))]
     async fn delete_user<'user, U: Nameable<'user, u64> + Send + Sync>(
         &self,
         user: U,
@@ -165,7 +153,6 @@ pub trait AsyncStorageConnection: HasSession + Sized + Send + Sync {
     ///
     /// [`Error::UserNotFound`], [`Error::PermissionDenied`].
     #[cfg(feature = "password-hashing")]
-    #[needs(Needs::User(ServerAction::SetPassword, user))]
     async fn set_user_password<'user, U: Nameable<'user, u64> + Send + Sync>(
         &self,
         user: U,
@@ -243,7 +230,6 @@ pub trait AsyncStorageConnection: HasSession + Sized + Send + Sync {
     /// # Errors
     ///
     /// [`Error::InvalidCredentials`] if there is no such identity, [`Error::PermissionDenied`].
-    #[handle]
     async fn assume_identity(
         &self,
         identity: IdentityReference<'_>,
@@ -254,7 +240,6 @@ pub trait AsyncStorageConnection: HasSession + Sized + Send + Sync {
     /// # Errors
     ///
     /// [`Error::UserNotFound`] if either is unknown, [`Error::PermissionDenied`].
-    #[needs(Needs::User(ServerAction::ModifyUserPermissionGroups, user))]
     async fn add_permission_group_to_user<
         'user,
         'group,
@@ -271,7 +256,6 @@ pub trait AsyncStorageConnection: HasSession + Sized + Send + Sync {
     /// # Errors
     ///
     /// [`Error::UserNotFound`] if either is unknown, [`Error::PermissionDenied`].
-    #[needs(Needs::User(ServerAction::ModifyUserPermissionGroups, user))]
     async fn remove_permission_group_from_user<
         'user,
         'group,
@@ -288,7 +272,6 @@ pub trait AsyncStorageConnection: HasSession + Sized + Send + Sync {
     /// # Errors
     ///
     /// [`Error::UserNotFound`] if either is unknown, [`Error::PermissionDenied`].
-    #[needs(Needs::User(ServerAction::ModifyUserRoles, user))]
     async fn add_role_to_user<
         'user,
         'role,
@@ -305,7 +288,6 @@ pub trait AsyncStorageConnection: HasSession + Sized + Send + Sync {
     /// # Errors
     ///
     /// [`Error::UserNotFound`] if either is unknown, [`Error::PermissionDenied`].
-    #[needs(Needs::User(ServerAction::ModifyUserRoles, user))]
     async fn remove_role_from_user<
         'user,
         'role,

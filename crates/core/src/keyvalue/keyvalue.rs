@@ -2,7 +2,7 @@
 
 #[cfg(feature = "async")]
 use async_trait::async_trait;
-use bonsaidb_macros::{operations, twin};
+use bonsaidb_macros::twin;
 use serde::Serialize;
 
 use crate::Error;
@@ -51,7 +51,6 @@ use crate::transaction::Transaction;
 /// @blocking     Ok(status == KeyStatus::Inserted)
 /// @blocking }
 /// @blocking ```
-#[operations(key_value_operations)]
 #[twin(optional)]
 #[async_trait]
 pub trait AsyncKeyValue: Sized + Send + Sync {
@@ -61,10 +60,6 @@ pub trait AsyncKeyValue: Sized + Send + Sync {
     ///
     /// [`Error::NotANumber`], [`Error::Other`] if bytes were to be changed as a number,
     /// [`Error::PermissionDenied`].
-    #[needs(Needs::action(
-        DatabaseAction::KeyValue(KeyValueAction::ExecuteOperation),
-        Resource::Key(op)
-    ))]
     async fn execute_key_operation(&self, op: KeyOperation) -> Result<Output, Error>;
 
     /// Executes several operations: all of them, or none. Returns `None` if a condition does not hold.
@@ -72,7 +67,6 @@ pub trait AsyncKeyValue: Sized + Send + Sync {
     /// # Errors
     ///
     /// Those of each operation.
-    #[needs(Needs::Keys(transaction))]
     async fn execute_key_transaction(
         &self,
         transaction: KeyTransaction,
@@ -91,7 +85,6 @@ pub trait AsyncKeyValue: Sized + Send + Sync {
     ///
     /// Those of [`apply_transaction`](crate::connection::AsyncLowLevelConnection::apply_transaction) and of each
     /// operation on keys.
-    #[needs(Needs::TransactionWithKeys(transaction, keys))]
     async fn apply_transaction_with_keys(
         &self,
         transaction: Transaction,
@@ -106,10 +99,6 @@ pub trait AsyncKeyValue: Sized + Send + Sync {
     /// # Errors
     ///
     /// [`Error::PermissionDenied`], unless operations are allowed on all keys of the namespace.
-    #[needs(Needs::action(
-        DatabaseAction::KeyValue(KeyValueAction::ExecuteOperation),
-        Resource::KeyNamespace(range.namespace.as_deref())
-    ))]
     async fn list_keys_in(&self, range: KeyRange) -> Result<Vec<String>, Error> {
         let _ = range;
         Err(missing("lists of keys"))

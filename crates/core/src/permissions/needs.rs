@@ -1,7 +1,4 @@
-//! The permissions of operations: one row per operation, evaluated before it runs.
-//!
-//! The rows stand at the operations themselves, as `#[needs(..)]`. A check costs nothing without a
-//! session.
+//! The permissions that a request needs, and their check against a session. Without a session, a check costs nothing.
 
 use crate::Error;
 use crate::connection::Session;
@@ -10,7 +7,7 @@ use crate::keyvalue::{KeyOperation, KeyTransaction};
 use crate::permissions::ResourceName;
 use crate::permissions::bonsai::{
     BonsaiAction, DatabaseAction, DocumentAction, KeyValueAction, PubSubAction, ServerAction,
-    bonsaidb_resource_name, collection_resource_name, database_resource_name,
+    ViewAction, bonsaidb_resource_name, collection_resource_name, database_resource_name,
     document_resource_name, keyvalue_key_resource_name, kv_resource_name,
     pubsub_topic_resource_name, user_resource_name, view_resource_name,
 };
@@ -20,12 +17,12 @@ use crate::transaction::{Command, Transaction};
 /// The actions an operation needs, and on what.
 #[derive(Clone, Copy, Debug)]
 pub enum Needs<'a> {
-    /// No permission.
-    Nothing,
     /// Any action on anything in the database. So only those who may use it learn that it exists.
     Anything,
     /// One action.
     Action(BonsaiAction, Resource<'a>),
+    /// Both querying and reducing a view: a reduction with a limit or a position reveals single mappings.
+    QueryAndReduce(&'a ViewName),
     /// One action on each of several documents.
     Documents(DocumentAction, &'a CollectionName, &'a [DocumentId]),
     /// What each operation of a transaction needs.
@@ -92,6 +89,12 @@ impl<'a> Resource<'a> {
 }
 
 impl<'a> Needs<'a> {
+    /// The permission to create a subscriber.
+    pub const CREATE_SUBSCRIBER: Self = Self::action(
+        DatabaseAction::PubSub(PubSubAction::CreateSuscriber),
+        Resource::Database,
+    );
+
     /// Needs one action on one resource.
     pub const fn action(action: DatabaseAction, resource: Resource<'a>) -> Self {
         Self::Action(BonsaiAction::Database(action), resource)
@@ -100,6 +103,20 @@ impl<'a> Needs<'a> {
     /// Needs one action of a storage on one resource.
     pub const fn storage(action: ServerAction, resource: Resource<'a>) -> Self {
         Self::Action(BonsaiAction::Server(action), resource)
+    }
+
+    /// Returns the number of resources that a [check](Self::check) looks up, which its time is proportional to.
+    pub fn count(self) -> usize {
+        match self {
+            Self::Documents(_, _, ids) => ids.len(),
+            Self::Topics(_, topics) => topics.len(),
+            Self::Transaction(transaction) => transaction.operations.len(),
+            Self::Keys(keys) => keys.conditions.len() + keys.operations.len(),
+            Self::TransactionWithKeys(documents, keys) => {
+                documents.operations.len() + Self::Keys(keys).count()
+            }
+            Self::Anything | Self::Action(..) | Self::QueryAndReduce(_) | Self::User(..) => 1,
+        }
     }
 
     /// Fails unless `session` may do all of this in `database`. Without a session all is allowed.
@@ -116,7 +133,6 @@ impl<'a> Needs<'a> {
         };
         let document = |action| BonsaiAction::Database(DatabaseAction::Document(action));
         match self {
-            Self::Nothing => Ok(()),
             Self::Anything => session.check_any_within(
                 &database_resource_name(database),
                 BonsaiAction::of_databases(),
@@ -132,6 +148,10 @@ impl<'a> Needs<'a> {
                 Self::Anything.check(Some(session), database)
             }
             Self::Action(action, resource) => check(action, resource),
+            Self::QueryAndReduce(view) => [ViewAction::Query, ViewAction::Reduce]
+                .map(|action| BonsaiAction::Database(DatabaseAction::View(action)))
+                .into_iter()
+                .try_for_each(|action| check(action, Resource::View(view))),
             Self::User(action, _) => check(BonsaiAction::Server(action), Resource::User(0)),
             Self::Documents(action, collection, ids) => ids
                 .iter()

@@ -2,7 +2,7 @@
 
 #[cfg(feature = "async")]
 use async_trait::async_trait;
-use bonsaidb_macros::{operations, twin};
+use bonsaidb_macros::twin;
 use serde::Serialize;
 
 use crate::Error;
@@ -31,7 +31,6 @@ use crate::serialization::{to_identifier, to_vec};
 /// @blocking     Ok(())
 /// @blocking }
 /// @blocking ```
-#[operations(pubsub_operations)]
 #[twin(optional)]
 #[async_trait]
 pub trait AsyncPubSub: Send + Sync {
@@ -43,7 +42,6 @@ pub trait AsyncPubSub: Send + Sync {
     /// # Errors
     ///
     /// [`Error::PermissionDenied`].
-    #[handle]
     async fn create_subscriber(&self) -> Result<Self::Subscriber, Error>;
 
     /// Publishes `payload` to all subscribers of `topic`.
@@ -66,7 +64,6 @@ pub trait AsyncPubSub: Send + Sync {
     /// # Errors
     ///
     /// [`Error::PermissionDenied`].
-    #[needs(Needs::Topics(PubSubAction::Publish, std::slice::from_ref(topic)))]
     async fn publish_bytes(&self, topic: Vec<u8>, payload: Vec<u8>) -> Result<(), Error>;
 
     /// Publishes `payload` to the subscribers of each topic. Those of two topics get two messages.
@@ -95,7 +92,6 @@ pub trait AsyncPubSub: Send + Sync {
     /// # Errors
     ///
     /// [`Error::PermissionDenied`] if one of the topics is not allowed; then it is published to none.
-    #[needs(Needs::Topics(PubSubAction::Publish, topics))]
     async fn publish_bytes_to_all(
         &self,
         topics: impl IntoIterator<Item = Vec<u8>> + Send,
@@ -105,7 +101,6 @@ pub trait AsyncPubSub: Send + Sync {
 
 /// Receives the messages of the topics it subscribes to. When it is dropped, it is subscribed to nothing any more; its
 /// [receivers](Receiver) still have what had come.
-#[operations(subscriber_operations)]
 #[twin(optional)]
 #[async_trait]
 pub trait AsyncSubscriber: Send + Sync {
@@ -127,7 +122,6 @@ pub trait AsyncSubscriber: Send + Sync {
     /// # Errors
     ///
     /// [`Error::PermissionDenied`].
-    #[needs(Needs::Topics(PubSubAction::SubscribeTo, std::slice::from_ref(topic)))]
     async fn subscribe_to_bytes(&self, topic: Vec<u8>) -> Result<(), Error>;
 
     /// Unsubscribes from `topic`.
@@ -148,10 +142,6 @@ pub trait AsyncSubscriber: Send + Sync {
     /// # Errors
     ///
     /// [`Error::PermissionDenied`].
-    #[needs(Needs::action(
-        DatabaseAction::PubSub(PubSubAction::UnsubscribeFrom),
-        Resource::Topic(topic)
-    ))]
     async fn unsubscribe_from_bytes(&self, topic: &[u8]) -> Result<(), Error>;
 
     /// Returns where the messages come out.

@@ -147,6 +147,7 @@ impl<'a, Cn: AsyncConnection, Cl: SerializedCollection> AsyncMigration<'a, Cn, C
             ids,
             order: Sort::Ascending,
             limit: Some(self.limit),
+            with_contents: true,
         };
         let mut pages = self.connection.read_in_pages(selection).await?;
         let (mut read, mut bytes) = (Page::default(), 0);

@@ -268,7 +268,7 @@ mod tests {
             let bytes = db.housekeeper.trimmer.history_bytes().unwrap();
             assert!((4_050_000..4_200_000).contains(&bytes), "{bytes}");
         }
-        let last = db.access().last_transaction_id().unwrap().unwrap();
+        let last = db.store.snapshot().unwrap().sequence().as_u64();
         db.housekeeper.trimmer.trim_history(last).unwrap();
         assert_eq!(db.housekeeper.trimmer.history_bytes().unwrap(), 0);
         db.apply(db.deletion::<Text>(&1));
@@ -289,8 +289,14 @@ mod tests {
                 slot,
                 number,
             };
-            db.access()
-                .apply(&Transaction { operations }, Some(&token))
+            let access = crate::Access {
+                token: Some(&token),
+                ..db.access()
+            };
+            access
+                .submit(&Transaction { operations })
+                .unwrap()
+                .wait()
                 .unwrap();
         };
         let rows = || {

@@ -169,7 +169,7 @@ mod tests {
         assert_eq!(found.len(), CHANGES_KEPT_MIN / 2 * 5);
         // More documents are deleted than fit in a batch.
         db.access()
-            .delete_selected(all(&Notes, AccessPolicy::UpdateBefore))
+            .delete_selected(&all(&Notes, AccessPolicy::UpdateBefore))
             .unwrap();
         db.push([Note(7)]);
         db.housekeeper.trimmer.trim().unwrap();

@@ -297,13 +297,11 @@ mod tests {
         }
 
         fn query_with_docs(&self, policy: AccessPolicy) -> Result<usize, Error> {
-            let found = self.db.access().query_by_name_with_docs(
-                &self.view.name,
-                None,
-                Sort::Ascending,
-                None,
-                policy,
-            )?;
+            let query = bonsaidb_core::connection::ViewQuery::new(&self.view.name, None, policy);
+            let found = self
+                .db
+                .access()
+                .select(query.select(Sort::Ascending, None, true))?;
             Ok(found.mappings.len())
         }
 

@@ -1,10 +1,6 @@
-//! Storages and databases for async programs. Most operations run on one of Tokio's blocking
-//! threads, by [`cross`]; [`dispatch`](crate::dispatch) says which do not.
+//! The async handles of a storage and a database.
 
-mod cpu_time;
-mod operations;
-mod pages;
-mod transactions;
+mod traits;
 
 use std::path::Path;
 
@@ -15,54 +11,16 @@ use bonsaidb_core::connection::SensitiveString;
 use bonsaidb_core::connection::{HasSchema, HasSession, Session};
 use bonsaidb_core::permissions::Permissions;
 use bonsaidb_core::schema::{Schema, Schematic};
-pub use cpu_time::{CpuMeter, with_cpu_meter};
-pub use pages::AsyncPages;
+
 use tokio::runtime::Handle;
 
 #[cfg(feature = "backup")]
 use crate::backup::{AnyBackupLocation, RestoreOptions};
 use crate::config::StorageConfiguration;
 use crate::inspect::UnreadableDocument;
+use crate::offload::offload;
 use crate::statistics::{Health, Statistics};
 use crate::{Database, DatabaseNonBlocking, Problem, Storage, StorageNonBlocking};
-
-/// Runs `work` on a blocking thread of the current runtime, and charges its processor time to the caller's [`CpuMeter`].
-///
-/// # Errors
-///
-/// That of `work`, or [`Error::TaskJoin`](crate::Error::TaskJoin) if it panics.
-pub async fn run_blocking<T: Send + 'static, E: From<crate::Error> + Send + 'static>(
-    work: impl FnOnce() -> Result<T, E> + Send + 'static,
-) -> Result<T, E> {
-    cross(&Handle::current(), work).await
-}
-
-/// Runs `work` on a thread where it may block.
-async fn cross<T: Send + 'static, E: From<crate::Error> + Send + 'static>(
-    runtime: &Handle,
-    work: impl FnOnce() -> Result<T, E> + Send + 'static,
-) -> Result<T, E> {
-    let done = spawn_blocking(runtime, Box::new(|| Box::new(work()))).await;
-    *done
-        .map_err(crate::Error::from)?
-        .downcast()
-        .expect("the work returns this type")
-}
-
-type Outcome = Box<dyn std::any::Any + Send>;
-
-/// Tokio compiles 5 kB of code for each type of task, so all operations share one.
-fn spawn_blocking(
-    runtime: &Handle,
-    work: Box<dyn FnOnce() -> Outcome + Send>,
-) -> tokio::task::JoinHandle<Outcome> {
-    #[cfg(feature = "instrument")]
-    let work = {
-        let caller = tracing::Span::current();
-        move || caller.in_scope(work)
-    };
-    runtime.spawn_blocking(cpu_time::metered(work))
-}
 
 /// A [`Storage`] for async programs.
 #[derive(Clone, Debug)]
@@ -129,7 +87,7 @@ impl AsyncStorage {
     /// Panics outside of a Tokio runtime.
     pub async fn open(configuration: StorageConfiguration) -> Result<Self, crate::Error> {
         let runtime = Handle::current();
-        let storage = cross(&runtime, || Storage::open(configuration)).await?;
+        let storage = offload(&runtime, || Storage::open(configuration)).await?;
         Ok(Self { storage, runtime })
     }
 
@@ -140,7 +98,7 @@ impl AsyncStorage {
     ///
     /// Those of [`Storage::close`].
     pub async fn close(self) -> Result<(), crate::Error> {
-        cross(&self.runtime, || self.storage.close()).await
+        offload(&self.runtime, || self.storage.close()).await
     }
 
     /// Creates the first user, who may do everything, unless there are users. See
@@ -156,7 +114,7 @@ impl AsyncStorage {
         password: SensitiveString,
     ) -> Result<Option<u64>, crate::Error> {
         let (storage, username) = (self.storage.clone(), username.to_owned());
-        cross(&self.runtime, move || {
+        offload(&self.runtime, move || {
             storage.create_first_administrator(&username, password)
         })
         .await
@@ -175,7 +133,7 @@ impl AsyncStorage {
             return Ok(self.wrap(database));
         }
         let (storage, name) = (self.storage.clone(), name.to_owned());
-        let database = cross(&self.runtime, move || storage.named(&name)).await?;
+        let database = offload(&self.runtime, move || storage.named(&name)).await?;
         Ok(self.wrap(database))
     }
 
@@ -186,7 +144,7 @@ impl AsyncStorage {
         work: impl FnOnce(&Storage) -> Result<T, crate::Error> + Send + 'static,
     ) -> Result<T, crate::Error> {
         let storage = self.storage.clone();
-        cross(&self.runtime, move || work(&storage)).await
+        offload(&self.runtime, move || work(&storage)).await
     }
 
     /// Returns whether the storage can be used. See [`Storage::health`].
@@ -196,7 +154,7 @@ impl AsyncStorage {
     /// Those of [`Storage::health`].
     pub async fn health(&self) -> Result<Health, crate::Error> {
         let storage = self.storage.clone();
-        cross(&self.runtime, move || storage.health()).await
+        offload(&self.runtime, move || storage.health()).await
     }
 
     /// Returns what was counted since the storage was opened. See [`Storage::statistics`].
@@ -206,7 +164,7 @@ impl AsyncStorage {
     /// Those of [`Storage::statistics`].
     pub async fn statistics(&self) -> Result<Statistics, crate::Error> {
         let storage = self.storage.clone();
-        cross(&self.runtime, move || storage.statistics()).await
+        offload(&self.runtime, move || storage.statistics()).await
     }
 
     /// Copies all databases to another place. See [`Storage::backup`].
@@ -220,7 +178,7 @@ impl AsyncStorage {
         location: L,
     ) -> Result<(), crate::Error> {
         let storage = self.storage.clone();
-        cross(&self.runtime, move || storage.backup(&location)).await
+        offload(&self.runtime, move || storage.backup(&location)).await
     }
 
     /// Restores all databases of a backup. See [`Storage::restore`].
@@ -248,7 +206,7 @@ impl AsyncStorage {
         options: RestoreOptions,
     ) -> Result<(), crate::Error> {
         let storage = self.storage.clone();
-        cross(&self.runtime, move || {
+        offload(&self.runtime, move || {
             storage.restore_with(&location, &options)
         })
         .await
@@ -261,7 +219,7 @@ impl AsyncStorage {
     /// Those of [`Storage::verify`].
     pub async fn verify(&self) -> Result<Vec<Problem>, crate::Error> {
         let storage = self.storage.clone();
-        cross(&self.runtime, move || storage.verify()).await
+        offload(&self.runtime, move || storage.verify()).await
     }
 
     /// Returns a handle limited to `effective_permissions`, or `None` if this one already acts
@@ -304,7 +262,7 @@ impl AsyncDatabase {
         configuration: StorageConfiguration,
     ) -> Result<Self, crate::Error> {
         let runtime = Handle::current();
-        let database = cross(&runtime, || Database::open::<DB>(configuration)).await?;
+        let database = offload(&runtime, || Database::open::<DB>(configuration)).await?;
         Ok(Self { database, runtime })
     }
 
@@ -315,7 +273,7 @@ impl AsyncDatabase {
     /// Those of [`Database::verify`].
     pub async fn verify(&self) -> Result<Vec<Problem>, crate::Error> {
         let database = self.database.clone();
-        cross(&self.runtime, move || database.verify()).await
+        offload(&self.runtime, move || database.verify()).await
     }
 
     /// Returns the documents that views leave out because they cannot be read. See
@@ -326,7 +284,7 @@ impl AsyncDatabase {
     /// Those of [`Database::unreadable_documents`].
     pub async fn unreadable_documents(&self) -> Result<Vec<UnreadableDocument>, crate::Error> {
         let database = self.database.clone();
-        cross(&self.runtime, move || database.unreadable_documents()).await
+        offload(&self.runtime, move || database.unreadable_documents()).await
     }
 
     /// Returns what receives something when keys have changed, or the database is gone, for servers. What is read
@@ -335,6 +293,20 @@ impl AsyncDatabase {
     #[must_use]
     pub fn next_key_change(&self) -> Receiver<()> {
         self.database.data.key_value.next_change()
+    }
+
+    /// Returns a handle for one idempotent transaction. See [`Database::with_token`].
+    #[must_use]
+    pub fn with_token(&self, token: core::transaction::WriteToken) -> Self {
+        let database = self.database.with_token(token);
+        database.into_async_with_runtime(self.runtime.clone())
+    }
+
+    /// Returns a handle whose requests have this context. See [`Database::with_context`].
+    #[must_use]
+    pub fn with_context(mut self, context: core::request::RequestContext) -> Self {
+        self.database = self.database.with_context(context);
+        self
     }
 
     /// Returns a handle whose reads have this level where the database is replicated.

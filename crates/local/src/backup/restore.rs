@@ -3,6 +3,7 @@
 //! 1. A database that is not there is made with all that is restored, or not at all.
 //! 2. One that is there takes in everything in one transaction, or nothing. If it is sharded, that takes many, and a failure leaves some.
 
+use bonsaidb_core::request::Scope;
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
 use std::sync::Arc;
@@ -19,7 +20,7 @@ use bonsaidb_engine::write::{IdCounters, Restored};
 use super::selection::{Selected, select};
 use crate::config::{BackupProgress, ProgressReporter};
 use crate::keyvalue::Entry;
-use crate::replication::REPLICATION;
+
 use crate::shards::{self, Part};
 use crate::{Database, Error, Storage};
 
@@ -232,7 +233,7 @@ impl Filling<'_> {
     fn added(&mut self, bytes: usize) -> Result<(), Error> {
         self.bytes += bytes + OPERATION_BYTES;
         let batch_bytes = BATCH_BYTES.min(self.database.data.store.memory().bytes() / 16);
-        if (self.is_new || self.database.sharded().is_some()) && self.bytes >= batch_bytes {
+        if (self.is_new || self.database.shards() > 1) && self.bytes >= batch_bytes {
             self.insert()
         } else if self.bytes > TRANSACTION_BYTES_MAX {
             let database = self.database.data.name.clone();
@@ -249,8 +250,9 @@ impl Filling<'_> {
         self.bytes = 0;
         let count = documents.operations.len() + keys.operations.len();
         let mut restored = take(&mut self.restored);
-        if let Some(sharded) = self.database.sharded() {
-            sharded.restore(take(&mut documents), take(&mut restored))?;
+        if self.database.shards() > 1 {
+            self.database
+                .restore_to_shards(take(&mut documents), take(&mut restored))?;
         }
         if self.is_new {
             self.database
@@ -280,6 +282,36 @@ impl Filling<'_> {
 }
 
 impl Database {
+    /// Inserts restored documents into their shards, in one transaction for each.
+    fn restore_to_shards(&self, documents: Transaction, restored: Restored) -> Result<(), Error> {
+        let counters = restored
+            .counters
+            .into_iter()
+            .map(IdCounters::without_gaps)
+            .collect();
+        let empty = (
+            Transaction::new(),
+            Restored {
+                counters,
+                ..Restored::default()
+            },
+        );
+        let mut parts = vec![empty; self.shards().into()];
+        for (operation, revision) in documents.operations.into_iter().zip(restored.revisions) {
+            let number = operation
+                .document_id()
+                .map_or(1, |id| id.shard(self.shards()));
+            let (documents, restored) = &mut parts[usize::from(number) - 1];
+            documents.push(operation);
+            restored.revisions.push(revision);
+        }
+        for (number, (documents, restored)) in (1..).zip(parts) {
+            self.shard(number)?
+                .apply_restored(documents, KeyTransaction::new(), restored)?;
+        }
+        Ok(())
+    }
+
     /// Applies a transaction of a restore to a database that is in use.
     pub(crate) fn apply_restored(
         &self,
@@ -293,19 +325,21 @@ impl Database {
         {
             return Ok(());
         }
-        match self.routed() {
-            Some(routed) if REPLICATION => routed.write(documents, Some(keys), Some(restored))?,
-            _ => self
-                .data
-                .writer
-                .submit(Write {
-                    operations: &documents.operations,
-                    kv: Some(&keys),
-                    token: None,
-                    restored: Some(&restored),
-                })?
-                .wait()?,
-        };
+        match self.cluster_for(Scope::Leader) {
+            Some(cluster) => cluster.restore(self, documents, keys, restored)?,
+            None => {
+                _ = self
+                    .data
+                    .writer
+                    .submit(Write {
+                        operations: &documents.operations,
+                        kv: Some(&keys),
+                        token: None,
+                        restored: Some(&restored),
+                    })?
+                    .wait()?
+            }
+        }
         Ok(())
     }
 }

@@ -4,9 +4,10 @@ use std::collections::BTreeSet;
 
 use bonsaidb_core as core;
 use bonsaidb_core::connection::{HasSession, StorageConnection};
-use bonsaidb_core::operations::{
-    DatabaseAction, DocumentAction, KeyValueAction, Needs, Resource, ServerAction,
+use bonsaidb_core::permissions::bonsai::{
+    DatabaseAction, DocumentAction, KeyValueAction, ServerAction,
 };
+use bonsaidb_core::request::{Needs, Resource};
 use bonsaidb_core::schema::{SchemaName, Schematic};
 
 use super::restore::{RestoreOptions, Stored};

@@ -1,16 +1,19 @@
 //! A database at one moment, as it is read for a backup.
 
+use bonsaidb_core::request::Scope;
+use bonsaidb_engine::Cursor;
 use std::collections::BTreeSet;
 use std::ops::{Bound, ControlFlow};
 use std::sync::Arc;
 
 use bonsaidb_core as core;
-use bonsaidb_core::connection::{self, HasSession, Page, Range, Sort};
+use bonsaidb_core::connection::{self, HasSession, Range, Sort};
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::document::OwnedDocument;
 use bonsaidb_core::key::KeyLayout;
 use bonsaidb_core::keyvalue::Timestamp;
-use bonsaidb_core::operations::{DatabaseAction, DocumentAction, KeyValueAction, Needs, Resource};
+use bonsaidb_core::permissions::bonsai::{DatabaseAction, DocumentAction, KeyValueAction};
+use bonsaidb_core::request::{Needs, Resource};
 use bonsaidb_core::schema::{CollectionName, SchemaName};
 use bonsaidb_engine::tables::{collection_of, has_rows};
 use bonsaidb_engine::write::IdCounters;
@@ -20,9 +23,9 @@ use super::location::Container;
 use crate::database::OpenDatabase;
 use crate::documents::{Documents, List};
 use crate::keyvalue::{Entry, Moment};
-use crate::replication::REPLICATION;
+
 use crate::shards::{self, Part};
-use crate::{Database, Error, Pages, Storage};
+use crate::{Database, Error, Storage};
 
 /// Of so many databases the state of the same moment is read. Each needs its file open until it is copied.
 const AT_ONCE: usize = 64;
@@ -101,8 +104,8 @@ impl Source {
     }
 
     fn take(database: Database) -> Result<Self, Error> {
-        if REPLICATION && let Some(routed) = database.routed_read() {
-            return routed.read_own_copy(&|here| Ok(Self::take(here.clone())))?;
+        if let Some(cluster) = database.cluster_for(Scope::Replica) {
+            return Self::take(cluster.local_replica(&database)?);
         }
         let data = &database.data;
         Ok(Self {
@@ -176,12 +179,12 @@ impl Source {
     }
 
     /// Returns the documents of a collection, also those that are damaged.
-    pub fn documents(&self, collection: &CollectionName) -> Result<Pages<Page>, Error> {
+    pub fn documents(&self, collection: &CollectionName) -> Result<Cursor, Error> {
         self.listed(collection, |list| list)
     }
 
     /// Does the same, and fails where a page is damaged: it does not tell which documents it had.
-    pub fn known_documents(&self, collection: &CollectionName) -> Result<Pages<Page>, Error> {
+    pub fn known_documents(&self, collection: &CollectionName) -> Result<Cursor, Error> {
         self.listed(collection, List::ending_at_damaged_pages)
     }
 
@@ -189,19 +192,15 @@ impl Source {
         &self,
         collection: &CollectionName,
         change: impl FnOnce(List) -> List,
-    ) -> Result<Pages<Page>, Error> {
+    ) -> Result<Cursor, Error> {
         self.database.data.collection(collection)?;
         let all = Range {
             start: connection::Bound::Unbounded,
             end: connection::Bound::Unbounded,
         };
-        let mut list = change(List::new(all, Sort::Ascending, None));
+        let list = change(List::new(all, Sort::Ascending, None));
         let (reader, collection) = (self.moment.snapshot.clone(), collection.clone());
-        Ok(Pages::new(self.database.clone(), move |database, room| {
-            let collection = database.data.collection(&collection)?;
-            let reader = &reader;
-            Documents { reader, collection }.list(&mut list, room)
-        }))
+        Ok(Cursor::over(collection, reader, list))
     }
 
     /// Returns the id counters of the collections.

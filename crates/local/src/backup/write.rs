@@ -2,6 +2,7 @@
 
 use bonsaidb_core::connection;
 use bonsaidb_core::schema::{CollectionName, Qualified};
+use bonsaidb_engine::limits::Room;
 
 use super::list::{List, Listed};
 use super::location::Objects;
@@ -157,8 +158,7 @@ impl Writer<'_> {
         let container = source.container(&name);
         let layout = source.key_layout(collection)?;
         let mut pages = source.documents(collection)?;
-        while !pages.has_ended() {
-            let page = pages.take_next(PAGE_BYTES)?;
+        while let Some(page) = pages.next(source.data(), Room::of(PAGE_BYTES))? {
             for document in page.documents {
                 match published::document_name(layout, &document.header.id) {
                     Ok(name) => {

@@ -1,34 +1,35 @@
 //! A database: a connection, and what all connections to it share.
 
-mod connection;
-mod key_expiration;
 mod open;
-mod pages;
 mod pubsub;
-mod redact;
+mod routing;
+
 mod relays;
 
+use bonsaidb_core::keyvalue::Timestamp;
+use bonsaidb_core::request::{Request, Service};
 use std::fmt::{self, Debug};
 use std::sync::Arc;
 
 use bonsaidb_core::connection::{HasSchema, HasSession, Session, StorageConnection};
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::opaque::Opaque;
-use bonsaidb_core::operations::{DocumentAction, Needs};
 use bonsaidb_core::permissions::Permissions;
+use bonsaidb_core::permissions::bonsai::DocumentAction;
+use bonsaidb_core::request::Needs;
 use bonsaidb_core::schema::{CollectionName, Schema, Schematic};
 use bonsaidb_engine::Policy;
 use bonsaidb_engine::limits::Budget;
 pub(crate) use bonsaidb_engine::{
-    Access, DELETE_ATTEMPTS_MAX, EngineOptions, described, stored_schema, unrepaired, update_tables,
+    Access, EngineOptions, described, stored_schema, unrepaired, update_tables,
 };
 pub(crate) use open::OpenDatabase;
 pub use pubsub::Subscriber;
 pub(crate) use relays::{OpenRelay, Relays};
 
 use crate::config::{Builder, StorageConfiguration};
-use crate::replication::Routing;
 use crate::{Error, Storage};
+pub(crate) use routing::Routing;
 
 /// A connection to one database on this machine. Clones are handles to the same database.
 ///
@@ -90,8 +91,42 @@ impl Database {
         Self {
             data: Opaque::new(data),
             storage,
-            routing: Routing::Usual,
+            routing: Routing::Default,
         }
+    }
+
+    /// Returns the engine of this node, with the limits and the token of this handle. It authorizes no request.
+    #[doc(hidden)] // for the layers
+    #[inline]
+    pub fn access(&self) -> Access<'_> {
+        let token = match &self.routing {
+            Routing::Context(context) => context.token.as_ref(),
+            Routing::Default | Routing::Local => None,
+        };
+        Access {
+            engine: &self.data.engine,
+            policy: self,
+            token,
+        }
+    }
+
+    /// Fails unless the session has these permissions.
+    pub(crate) fn check(&self, needs: Needs<'_>) -> Result<(), bonsaidb_core::Error> {
+        needs.check(self.session(), self.name())
+    }
+
+    /// Returns the expiration time of a key-value entry: `None` if it has none, or does not exist.
+    ///
+    /// # Errors
+    ///
+    /// [`core::Error::PermissionDenied`](bonsaidb_core::Error) unless the handle may read the key.
+    pub fn key_expiration(
+        &self,
+        namespace: Option<&str>,
+        key: &str,
+    ) -> Result<Option<Timestamp>, Error> {
+        let request = Request::KeyExpiration(namespace.map(str::to_owned), key.to_owned());
+        Ok(Option::<Timestamp>::try_from(self.call(request)?)?)
     }
 
     /// Returns the definition of the database's schema.
@@ -127,13 +162,12 @@ impl HasSession for Database {
 }
 
 impl Policy for Database {
-    fn check_documents(
+    fn check_deletions(
         &self,
-        action: DocumentAction,
         collection: &CollectionName,
         ids: &[DocumentId],
     ) -> Result<(), bonsaidb_core::Error> {
-        Needs::Documents(action, collection, ids).check(self.session(), self.name())
+        self.check(Needs::Documents(DocumentAction::Delete, collection, ids))
     }
 
     fn response_budget(&self) -> Budget {

@@ -7,7 +7,7 @@ use bonsaidb_engine::Engine;
 
 use super::OpenRelay;
 #[cfg(feature = "async")]
-use crate::dispatch::Pace;
+use crate::offload::Scheduler;
 use crate::shards::Layout;
 
 /// An open database. The other fields outlive the engine, which is replaced when a leader changes the tables.
@@ -19,7 +19,7 @@ pub(crate) struct OpenDatabase {
     pub relay: Arc<OpenRelay>,
     /// The recent latency of point reads.
     #[cfg(feature = "async")]
-    pub pace: Arc<Pace>,
+    pub scheduler: Arc<Scheduler>,
 }
 
 impl OpenDatabase {

@@ -3,14 +3,19 @@
 use std::sync::Arc;
 
 use bonsaidb_core::circulate;
-use bonsaidb_core::connection::{HasSession, Session};
+
+#[cfg(feature = "async")]
+use async_trait::async_trait;
+use bonsaidb_core::Error;
+use bonsaidb_core::handle::PubSubHandle;
 use bonsaidb_core::opaque::Opaque;
-#[allow(clippy::wildcard_imports)] // the names in the tables' rows
-use bonsaidb_core::operations::*;
-use bonsaidb_core::pubsub::{self, PubSub, Receiver};
+use bonsaidb_core::permissions::bonsai::{DatabaseAction, PubSubAction};
+use bonsaidb_core::pubsub::{self, Receiver};
+use bonsaidb_core::request::{Needs, Resource};
+use bonsaidb_macros::twin;
 
 use crate::Database;
-use crate::guard::guarded;
+
 use crate::storage::Acting;
 
 /// Receives the messages of the topics of a database that it subscribes to.
@@ -33,89 +38,45 @@ impl Subscriber {
         self.inner.id()
     }
 
-    fn session(&self) -> Option<&Session> {
-        self.session.as_ref().map(|acting| acting.session())
+    fn check(&self, action: PubSubAction, topic: &[u8]) -> Result<(), Error> {
+        let session = self.session.as_ref().map(|acting| acting.session());
+        Needs::action(DatabaseAction::PubSub(action), Resource::Topic(topic))
+            .check(session, &self.database)
     }
 }
 
-/// What subscribers do once it is allowed.
-struct SubscriberAccess<'a>(&'a circulate::Subscriber);
-
-#[allow(clippy::unnecessary_wraps, clippy::needless_pass_by_value)] // as the table of operations says
-impl SubscriberAccess<'_> {
-    fn subscribe_to_bytes(&self, topic: Vec<u8>) -> Result<(), Error> {
-        self.0.subscribe_to_raw(&topic);
+#[twin(optional)]
+#[async_trait]
+impl pubsub::AsyncSubscriber for Subscriber {
+    async fn subscribe_to_bytes(&self, topic: Vec<u8>) -> Result<(), Error> {
+        self.check(PubSubAction::SubscribeTo, &topic)?;
+        self.inner.subscribe_to_raw(&topic);
         Ok(())
     }
 
-    fn unsubscribe_from_bytes(&self, topic: &[u8]) -> Result<(), Error> {
-        self.0.unsubscribe_from_raw(topic);
-        Ok(())
-    }
-}
-
-macro_rules! subscriber {
-    ($($rows:tt)*) => {
-        impl pubsub::Subscriber for Subscriber {
-            fn receiver(&self) -> &Receiver {
-                &self.receiver
-            }
-
-            guarded! {
-                |this, needs| needs.check(this.session(), &this.database),
-                SubscriberAccess(&this.inner);
-                $($rows)*
-            }
-        }
-    };
-}
-bonsaidb_core::__subscriber_operations!(subscriber);
-
-/// What publishers do once it is allowed.
-struct PublisherAccess<'a>(&'a Database);
-
-#[allow(clippy::unnecessary_wraps)] // as the table of operations says
-impl PublisherAccess<'_> {
-    fn publish_bytes(&self, topic: Vec<u8>, payload: Vec<u8>) -> Result<(), Error> {
-        match self.0.routed() {
-            Some(routed) => routed.publish(vec![topic], payload),
-            None => self.0.data.relay.publish_raw(topic, payload),
-        }
+    async fn unsubscribe_from_bytes(&self, topic: &[u8]) -> Result<(), Error> {
+        self.check(PubSubAction::UnsubscribeFrom, topic)?;
+        self.inner.unsubscribe_from_raw(topic);
         Ok(())
     }
 
-    fn publish_bytes_to_all(&self, topics: Vec<Vec<u8>>, payload: Vec<u8>) -> Result<(), Error> {
-        match self.0.routed() {
-            Some(routed) => routed.publish(topics, payload),
-            None => self.0.data.relay.publish_raw_to_all(topics, payload),
-        }
-        Ok(())
+    fn receiver(&self) -> &Receiver {
+        &self.receiver
     }
 }
 
-macro_rules! publisher {
-    ($($rows:tt)*) => {
-        impl PubSub for Database {
-            type Subscriber = Subscriber;
+impl PubSubHandle for Database {
+    type Subscription = Subscriber;
 
-            fn create_subscriber(&self) -> Result<Self::Subscriber, Error> {
-                let action = DatabaseAction::PubSub(PubSubAction::CreateSuscriber);
-                Needs::action(action, Resource::Database).check(self.session(), &self.data.name)?;
-                let subscriber = self.data.relay.create_subscriber();
-                let session = self.storage.acting_for(&self.data, subscriber.id());
-                Ok(Subscriber {
-                    receiver: Receiver::of(&subscriber),
-                    inner: subscriber,
-                    database: self.data.name.as_str().into(),
-                    session: session.map(Opaque::new),
-                })
-            }
-
-            guarded! {
-                |this, needs| needs.check(this.session(), &this.data.name), PublisherAccess(this);
-                $($rows)*
-            }
-        }
-    };
+    fn subscription(&self) -> Result<Subscriber, Error> {
+        self.check(Needs::CREATE_SUBSCRIBER)?;
+        let subscriber = self.data.relay.create_subscriber();
+        let session = self.storage.acting_for(&self.data, subscriber.id());
+        Ok(Subscriber {
+            receiver: Receiver::of(&subscriber),
+            inner: subscriber,
+            database: self.data.name.as_str().into(),
+            session: session.map(Opaque::new),
+        })
+    }
 }
-bonsaidb_core::__pubsub_operations!(publisher);

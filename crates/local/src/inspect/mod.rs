@@ -47,10 +47,10 @@ use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_core::connection::HasSession;
 use bonsaidb_core::document::{DocumentId, Header};
 use bonsaidb_core::key::KeyLayout;
-use bonsaidb_core::operations::{Needs, Resource};
 use bonsaidb_core::permissions::bonsai::{
     DatabaseAction, DocumentAction, ServerAction, ViewAction,
 };
+use bonsaidb_core::request::{Needs, Resource};
 use bonsaidb_core::schema::reductions::Shape;
 use bonsaidb_core::schema::view::ViewUpdatePolicy;
 use bonsaidb_core::schema::{CollectionName, SchemaName, ViewName, versions};

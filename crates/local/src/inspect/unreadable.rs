@@ -3,8 +3,8 @@
 use std::fmt::{self, Display};
 
 use bonsaidb_core::document::Header;
-use bonsaidb_core::operations::{Needs, Resource};
 use bonsaidb_core::permissions::bonsai::{DatabaseAction, DocumentAction};
+use bonsaidb_core::request::{Needs, Resource};
 use bonsaidb_core::schema::ViewName;
 use serde_json::Value;
 
@@ -84,7 +84,7 @@ impl Database {
     /// [`core::Error::PermissionDenied`](bonsaidb_core::Error) unless the handle may list the documents of the
     /// collections that have any; [`Error::Store`] if the database is closed or deleted.
     pub fn unreadable_documents(&self) -> Result<Vec<UnreadableDocument>, Error> {
-        if self.sharded().is_some() {
+        if self.shards() > 1 {
             return self.storage.inspect(self.name())?.unreadable_documents();
         }
         self.storage.check_here(self.name())?;

@@ -1,7 +1,7 @@
 //! The periodic and node-local work on a replicated database.
 
 use bonsaidb_core::circulate::Relay;
-use bonsaidb_core::connection::{AccessPolicy, Sort};
+use bonsaidb_core::connection::{AccessPolicy, Sort, ViewQuery};
 
 use crate::{Error, Storage};
 
@@ -32,13 +32,10 @@ impl Storage {
     pub fn build_lazy_views(&self, database: &str) -> Result<(), Error> {
         let here = self.named_here(database)?.here()?;
         for view in here.data.views().filter(|view| !view.policy.is_eager()) {
-            let _ = here.access().query_by_name(
-                &view.name,
-                None,
-                Sort::Ascending,
-                Some(1),
-                AccessPolicy::UpdateBefore,
-            );
+            let query = ViewQuery::new(&view.name, None, AccessPolicy::UpdateBefore);
+            let _ = here
+                .access()
+                .select(query.select(Sort::Ascending, Some(1), false));
         }
         Ok(())
     }

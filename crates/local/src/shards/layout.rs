@@ -5,14 +5,14 @@ use std::sync::{Arc, Mutex, Weak};
 use bonsaidb_core as core;
 use bonsaidb_core::admin::database::ByName;
 use bonsaidb_core::arc_bytes::serde::Bytes;
-use bonsaidb_core::connection::{AccessPolicy, SerializedQueryKey, Sort};
+use bonsaidb_core::connection::{AccessPolicy, SerializedQueryKey, Sort, ViewQuery};
 use bonsaidb_core::document::Header;
 use bonsaidb_core::schema::View;
 
 use super::{Part, name};
 use crate::database::{Access, OpenDatabase};
 use crate::sync::lock;
-use crate::{Database, Error, Storage};
+use crate::{Error, Storage};
 
 /// The shards of an open database.
 pub(crate) struct Layout {
@@ -35,17 +35,18 @@ impl Layout {
             }))
     }
 
-    /// Returns a handle on a shard, from 1 to `count`.
-    pub(super) fn open(
+    /// Returns a shard, from 1 to `count`, if it is open.
+    pub fn opened(&self, number: u16) -> Option<Arc<OpenDatabase>> {
+        lock(&self.opened[usize::from(number) - 1]).upgrade()
+    }
+
+    /// Opens a shard.
+    pub fn open(
         &self,
-        storage: Storage,
+        storage: &Storage,
         database: &str,
         number: u16,
-    ) -> Result<Database, Error> {
-        let opened = &self.opened[usize::from(number) - 1];
-        if let Some(data) = lock(opened).upgrade() {
-            return Ok(Database::new(data, storage));
-        }
+    ) -> Result<Arc<OpenDatabase>, Error> {
         let shard = storage.named_here(
             &Part {
                 number,
@@ -57,7 +58,9 @@ impl Layout {
         if now.is_none_or(|now| now.listed.id != self.listed.id) {
             return Err(core::Error::DatabaseNotFound(database.to_owned()).into());
         }
-        shard.inspect(|shard| *lock(opened) = Arc::downgrade(&shard.data))
+        let shard = Arc::clone(&shard?.data);
+        *lock(&self.opened[usize::from(number) - 1]) = Arc::downgrade(&shard);
+        Ok(shard)
     }
 }
 
@@ -69,18 +72,10 @@ pub(crate) fn listed_shards(
     // `:` follows the digits.
     let [start, end] =
         ['1', ':'].map(|next| Bytes::from(format!("{database}_{next}").into_bytes()));
-    let found = Access {
-        data: admin,
-        policy: &bonsaidb_engine::Unrestricted,
-    }
-    .query_by_name(
-        &ByName.view_name(),
-        Some(SerializedQueryKey::Range((start..end).into())),
-        Sort::Ascending,
-        None,
-        AccessPolicy::UpdateBefore,
-    )?;
-    let shards = found.into_iter().filter_map(|mapping| {
+    let keys = SerializedQueryKey::Range((start..end).into());
+    let query = ViewQuery::new(&ByName.view_name(), Some(keys), AccessPolicy::UpdateBefore);
+    let found = Access::new(admin).select(query.select(Sort::Ascending, None, false))?;
+    let shards = found.mappings.into_iter().filter_map(|mapping| {
         Some((
             name::shard(std::str::from_utf8(&mapping.key).ok()?)?,
             mapping.source,

@@ -4,9 +4,8 @@ use bonsaidb_core::Error;
 use bonsaidb_core::limits::SHARDS_MAX;
 use bonsaidb_core::schema::Schematic;
 use bonsaidb_core::schema::view::ViewUpdatePolicy;
-use bonsaidb_core::transaction::Transaction;
 
-use super::{Sharded, name};
+use super::name;
 
 fn refusal(text: String) -> Error {
     Error::unsupported(text)
@@ -55,27 +54,6 @@ pub(crate) fn other_count(database: &str, stored: u16, wanted: u16) -> Error {
     ))
 }
 
-pub(super) fn several_shards(database: &str, one: u16, other: u16) -> Error {
-    refusal(format!(
-        "the transaction has documents of shards {one} and {other} of database `{database}`, which cannot commit together: \
-         give documents that change together the same id, or apply the parts of `Transaction::split_by_shard` one by one"
-    ))
-}
-
-pub(super) fn deleting_by_view(database: &str) -> Error {
-    refusal(format!(
-        "deleting through a view is one transaction, and the shards of database `{database}` cannot commit together: \
-         query the view, and delete the documents that it returns"
-    ))
-}
-
-pub(crate) fn no_log(database: &str) -> Error {
-    refusal(format!(
-        "database `{database}` has no single order of transactions, because each shard has its own: \
-         publish a message for each change, or use a database without shards"
-    ))
-}
-
 pub(crate) fn no_history(database: &str) -> Error {
     refusal(format!(
         "database `{database}` has no state after one transaction, because each shard numbers its own: restore a whole backup"
@@ -86,17 +64,4 @@ pub(crate) fn incomplete_backup(database: &str, missing: &str) -> Error {
     refusal(format!(
         "the backup lacks part `{missing}` of database `{database}`: restore it together with those of other nodes (`backups restore --with`), or name what to restore (`RestoreOptions::only`)"
     ))
-}
-
-impl Sharded<'_> {
-    /// Fails unless these changes can commit together with keys.
-    pub fn check_with_keys(&self, documents: &Transaction) -> Result<(), Error> {
-        if documents.operations.is_empty() {
-            return Ok(());
-        }
-        Err(refusal(format!(
-            "database `{}` keeps its keys apart from its shards, so they cannot commit together with documents: use two transactions",
-            self.name()
-        )))
-    }
 }

@@ -3,10 +3,9 @@
 
 use bonsaidb_core as core;
 use bonsaidb_core::admin::{self, ADMIN_DATABASE_NAME, User};
-#[cfg(feature = "password-hashing")]
-use bonsaidb_core::connection::SensitiveString;
 use bonsaidb_core::connection::{self, HasSession};
-use bonsaidb_core::schema::{NamedReference, SchemaName, SchemaSummary, SerializedCollection};
+use bonsaidb_core::request::{Response, StorageRequest};
+use bonsaidb_core::schema::{SchemaName, SerializedCollection};
 
 use crate::replication::{Listed, REPLICATION};
 use crate::shards::{self, Part, refusals};
@@ -17,31 +16,52 @@ pub(super) struct Access<'a> {
     pub storage: &'a Storage,
 }
 
-#[allow(clippy::needless_pass_by_value)] // the table of operations says how arguments are passed
 impl Access<'_> {
-    pub fn create_database_with_schema(
-        &self,
-        name: &str,
-        schema: SchemaName,
-        only_if_needed: bool,
-    ) -> Result<(), Error> {
-        self.create(name, &schema, 1, only_if_needed)
-    }
-
-    pub fn create_sharded_database_with_schema(
-        &self,
-        name: &str,
-        schema: SchemaName,
-        shards: u16,
-        only_if_needed: bool,
-    ) -> Result<(), Error> {
-        self.create(name, &schema, shards, only_if_needed)?;
-        match self.storage.listed_shard_count(name)? {
-            stored if only_if_needed && stored != shards => {
-                Err(refusals::other_count(name, stored, shards).into())
+    pub fn execute(&self, request: StorageRequest) -> Result<Response, Error> {
+        let storage = self.storage;
+        Ok(match request {
+            StorageRequest::CreateDatabase {
+                name,
+                schema,
+                shards,
+                only_if_needed,
+            } => {
+                self.create(&name, &schema, shards.unwrap_or(1), only_if_needed)?;
+                if let Some(shards) = shards.filter(|_| only_if_needed)
+                    && let stored = storage.listed_shard_count(&name)?
+                    && stored != shards
+                {
+                    return Err(refusals::other_count(&name, stored, shards).into());
+                }
+                ().into()
             }
-            _ => Ok(()),
-        }
+            StorageRequest::DeleteDatabase(name) => self.delete_database(&name)?.into(),
+            StorageRequest::ListDatabases => self.list_databases()?.into(),
+            StorageRequest::ListSchemas => {
+                let schemas = storage.shared.schemas();
+                Response::Schemas(schemas.iter().map(|schema| (&**schema).into()).collect())
+            }
+            StorageRequest::CreateUser(name) => {
+                let user = User::default_with_username(name);
+                user.push_into(&storage.internal_admin())?.header.id.into()
+            }
+            StorageRequest::DeleteUser(user) => storage.delete_user_named(&user)?.into(),
+            #[cfg(feature = "password-hashing")]
+            StorageRequest::SetPassword(user, password) => {
+                storage.set_password(&user, password)?.into()
+            }
+            #[cfg(not(feature = "password-hashing"))]
+            StorageRequest::SetPassword(..) => {
+                let text = "this storage was built without the feature `password-hashing`";
+                return Err(core::Error::unsupported(text).into());
+            }
+            StorageRequest::SetGroup(user, group, is_member) => {
+                storage.set_membership(&user, &group, is_member)?.into()
+            }
+            StorageRequest::SetRole(user, role, has_role) => {
+                storage.set_role(&user, &role, has_role)?.into()
+            }
+        })
     }
 
     fn create(
@@ -118,62 +138,6 @@ impl Access<'_> {
             }
         }
         Ok(databases)
-    }
-
-    #[allow(clippy::unnecessary_wraps)] // as the others
-    pub fn list_available_schemas(&self) -> Result<Vec<SchemaSummary>, Error> {
-        let schemas = self.storage.shared.schemas();
-        Ok(schemas.iter().map(|schema| (&**schema).into()).collect())
-    }
-
-    pub fn create_user(&self, username: &str) -> Result<u64, Error> {
-        let user = User::default_with_username(username);
-        Ok(user.push_into(&self.storage.internal_admin())?.header.id)
-    }
-
-    pub fn delete_user(&self, user: NamedReference<'_, u64>) -> Result<(), Error> {
-        Ok(self.storage.delete_user_named(&user)?)
-    }
-
-    #[cfg(feature = "password-hashing")]
-    pub fn set_user_password(
-        &self,
-        user: NamedReference<'_, u64>,
-        password: SensitiveString,
-    ) -> Result<(), Error> {
-        self.storage.set_password(&user, password)
-    }
-
-    pub fn add_permission_group_to_user(
-        &self,
-        user: NamedReference<'_, u64>,
-        group: NamedReference<'_, u64>,
-    ) -> Result<(), Error> {
-        Ok(self.storage.set_membership(&user, &group, true)?)
-    }
-
-    pub fn remove_permission_group_from_user(
-        &self,
-        user: NamedReference<'_, u64>,
-        group: NamedReference<'_, u64>,
-    ) -> Result<(), Error> {
-        Ok(self.storage.set_membership(&user, &group, false)?)
-    }
-
-    pub fn add_role_to_user(
-        &self,
-        user: NamedReference<'_, u64>,
-        role: NamedReference<'_, u64>,
-    ) -> Result<(), Error> {
-        Ok(self.storage.set_role(&user, &role, true)?)
-    }
-
-    pub fn remove_role_from_user(
-        &self,
-        user: NamedReference<'_, u64>,
-        role: NamedReference<'_, u64>,
-    ) -> Result<(), Error> {
-        Ok(self.storage.set_role(&user, &role, false)?)
     }
 }
 

@@ -3,11 +3,11 @@
 use bonsaidb_core as core;
 use bonsaidb_core::admin::{PermissionGroup, Role, User};
 use bonsaidb_core::connection::{HasSession, Identity, IdentityReference, SessionAuthentication};
-use bonsaidb_core::operations::Needs;
 use bonsaidb_core::permissions::ResourceName;
 use bonsaidb_core::permissions::bonsai::{
     BonsaiAction, ServerAction, role_resource_name, user_resource_name,
 };
+use bonsaidb_core::request::Needs;
 use bonsaidb_core::schema::{NamedCollection, NamedReference, SerializedCollection};
 
 use super::grants;

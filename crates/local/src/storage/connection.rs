@@ -1,56 +1,74 @@
 //! The connection trait of a storage, behind the guard.
 
+use bonsaidb_core::Error;
 use bonsaidb_core::admin::{self, ADMIN_DATABASE_NAME};
 #[cfg(any(feature = "password-hashing", feature = "token-authentication"))]
 use bonsaidb_core::connection::Authentication;
-use bonsaidb_core::connection::{IdentityReference, StorageConnection};
-#[allow(clippy::wildcard_imports)] // the names in the table's rows
-use bonsaidb_core::operations::*;
-use bonsaidb_core::schema::{NamedCollection, Schema, SerializedCollection};
+use bonsaidb_core::connection::{HasSession, IdentityReference, ReadLevel, StorageConnection};
+use bonsaidb_core::handle::StorageHandle;
+use bonsaidb_core::request::{Effect, Response, StorageRequest};
+use bonsaidb_core::schema::{NamedCollection, Schema, SchemaName, SerializedCollection};
 
-use crate::guard::guarded;
 use crate::shards::refusals;
 use crate::storage::access::Access;
 use crate::{Database, Storage};
 
-macro_rules! storage {
-    ($($rows:tt)*) => {
-        impl StorageConnection for Storage {
-            type Authenticated = Self;
-            type Database = Database;
+impl StorageHandle for Storage {
+    type Child = Database;
 
-            fn admin(&self) -> Self::Database {
-                Database::new(self.shared.admin(), self.clone())
-            }
+    fn execute(&self, request: StorageRequest) -> Result<Response, Error> {
+        crate::span::enter_operation!(request.name());
+        // A session changes nothing by permissions that may be stale.
+        let needs_current = self.session().is_some() && request.effect() != Effect::Read;
+        self.await_lease(needs_current.then_some(ReadLevel::Current))?;
+        self.check_needs(request.needs())?;
+        Ok(Access { storage: self }.execute(request)?)
+    }
 
-            fn database<DB: Schema>(&self, name: &str) -> Result<Self::Database, Error> {
-                self.opened(name, &DB::schema_name())
-            }
+    fn admin_handle(&self) -> Database {
+        Database::new(self.shared.admin(), self.clone())
+    }
 
-            fn assume_identity(
-                &self,
-                identity: IdentityReference<'_>,
-            ) -> Result<Self::Authenticated, Error> {
-                self.try_lease()?;
-                self.session_of(&identity)
-            }
+    fn database_handle<DB: Schema>(&self, name: &str) -> Result<Database, Error> {
+        self.opened(name, &DB::schema_name())
+    }
 
-            #[cfg(any(feature = "password-hashing", feature = "token-authentication"))]
-            fn authenticate(
-                &self,
-                authentication: Authentication,
-            ) -> Result<Self::Authenticated, Error> {
-                let login = || Ok(self.finish_login(self.begin_login(authentication)?.wait()?)?);
-                self.count_login(login())
-            }
+    fn assumed(&self, identity: IdentityReference<'static>) -> Result<Self, Error> {
+        self.try_lease()?;
+        self.session_of(&identity)
+    }
 
-            guarded! { |this, needs| this.await_lease_for(&needs).and_then(|()| this.check_needs(needs)), Access { storage: this }; $($rows)* }
-        }
-    };
+    #[cfg(any(feature = "password-hashing", feature = "token-authentication"))]
+    fn authenticated(&self, authentication: Authentication) -> Result<Self, Error> {
+        let login = || Ok(self.finish_login(self.begin_login(authentication)?.wait()?)?);
+        self.count_login(login())
+    }
 }
-bonsaidb_core::__storage_operations!(storage);
 
 impl Storage {
+    /// Whether this is a running node of a cluster.
+    #[doc(hidden)]
+    pub fn is_node(&self) -> bool {
+        self.cluster().is_some()
+    }
+
+    /// Returns the position that another node must reach to show the writes through this one. `None` without a cluster.
+    #[doc(hidden)]
+    pub fn bookmark(&self, database: &str) -> Option<bonsaidb_core::connection::Bookmark> {
+        Some(self.cluster()?.bookmark(database))
+    }
+
+    /// Waits until this node has the users and the catalog of its cluster, if there is one.
+    pub(crate) fn await_lease(&self, level: Option<ReadLevel>) -> Result<(), Error> {
+        self.cluster()
+            .map_or(Ok(()), |cluster| cluster.await_lease(level))
+    }
+
+    /// The same, but a node that reaches no leader continues with its own state.
+    pub(crate) fn try_lease(&self) -> Result<(), Error> {
+        self.await_lease(Some(ReadLevel::OwnWrites))
+    }
+
     /// The database `name`, which must have the schema `wanted`.
     pub(crate) fn opened(&self, name: &str, wanted: &SchemaName) -> Result<Database, Error> {
         refusals::check_not_shard(name)?;
@@ -70,7 +88,7 @@ impl Storage {
         }
         self.shared.check_views(&data);
         let database = Database::new(data, self.clone());
-        for shard in database.open_shards() {
+        for shard in database.each_shard().flatten() {
             self.shared.check_views(&shard.data);
         }
         Ok(database)
@@ -87,7 +105,7 @@ impl Storage {
     pub(crate) fn named(&self, name: &str) -> Result<Database, crate::Error> {
         self.try_lease()?;
         self.named_here(name)
-            .inspect(|database| drop(database.open_shards()))
+            .inspect(|database| database.each_shard().for_each(drop))
     }
 
     /// The same by the list that this node has.

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use bonsaidb_core::schema::SchemaName;
 
 use crate::database::{OpenDatabase, update_tables};
-use crate::replication::{Call, Listed, REPLICATION};
+use crate::replication::{Listed, REPLICATION};
 use crate::shards::Part;
 use crate::storage::found;
 use crate::storage::shared::Place;
@@ -79,8 +79,8 @@ impl Storage {
         }
         for part in listed {
             // Until a quorum has a copy, however long that takes.
-            let database = self.named(&part.name)?.with_call(Call::current());
-            while let Some(Err(error)) = database.routed().map(|routed| routed.await_leader()) {
+            let database = self.named(&part.name)?;
+            while let Err(error) = cluster.await_leader(&database) {
                 if !(error.is_unavailable() && cluster.has_lease()) {
                     return Err(error.into());
                 }

@@ -42,10 +42,9 @@ pub use references::delete_with_references_async;
 #[cfg(feature = "backup")]
 use crate::backup::{Turn, Turns, resolved};
 use crate::config::{BackupProgress, ProgressReporter, StorageConfiguration};
+use crate::database::Routing;
 use crate::database::{OpenDatabase, Relays};
-#[cfg(feature = "async")]
-use crate::dispatch::Committers;
-use crate::replication::{Cluster, Routing, Tokens};
+use crate::replication::Cluster;
 use crate::statistics::Counters;
 pub(crate) use crate::storage::opening::Opening;
 pub(crate) use crate::storage::sessions::Acting;
@@ -329,10 +328,6 @@ impl Storage {
         self.shared.check_here(database)
     }
 
-    pub(crate) fn tokens(&self) -> &Tokens {
-        &self.shared.tokens
-    }
-
     pub(crate) fn relays(&self) -> &Relays {
         &self.shared.relays
     }
@@ -365,18 +360,12 @@ impl Storage {
         self.shared.opened(name)
     }
 
-    /// Submits transactions of async programs.
-    #[cfg(feature = "async")]
-    pub(crate) fn committers(&self) -> &Committers {
-        &self.shared.committers
-    }
-
     /// The administration database, for what the storage itself does.
     pub(crate) fn internal_admin(&self) -> Database {
         Database {
             data: Opaque::new(self.shared.admin()),
             storage: self.unrestricted(),
-            routing: Routing::Here,
+            routing: Routing::Local,
         }
     }
 }

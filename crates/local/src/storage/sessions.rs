@@ -13,8 +13,9 @@ use std::time::{Duration, Instant};
 
 use bonsaidb_core::circulate::Relay;
 use bonsaidb_core::connection::{Session, SessionAuthentication, SessionId};
-use bonsaidb_core::operations::{Needs, PubSubAction};
 use bonsaidb_core::permissions::Permissions;
+use bonsaidb_core::permissions::bonsai::PubSubAction;
+use bonsaidb_core::request::Needs;
 
 use super::Proof;
 use super::grants::{Grants, grants_of};

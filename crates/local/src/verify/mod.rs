@@ -10,8 +10,8 @@ mod records;
 use std::fmt::{self, Display};
 
 use bonsaidb_core::connection::HasSession;
-use bonsaidb_core::operations::{Needs, Resource};
 use bonsaidb_core::permissions::bonsai::DatabaseAction;
+use bonsaidb_core::request::{Needs, Resource};
 use bonsaidb_core::schema::{CollectionName, Schematic, ViewName};
 use bonsaidb_engine::index::StoredIndex;
 use bonsaidb_engine::stored_indexes;
@@ -22,7 +22,7 @@ pub(crate) use self::documents::greater_id;
 use crate::config::{ProgressListener, ProgressReporter, VerificationProgress};
 use crate::description::show_ids;
 use crate::documents::lost;
-use crate::shards::{self, Part, SHARDING};
+use crate::shards::{self, Part};
 
 use crate::{Database, DatabaseNonBlocking, Error, Storage};
 
@@ -112,8 +112,8 @@ impl Database {
             Some(&data.schematic),
             &data.options.verification,
         )?;
-        if SHARDING && let Some(sharded) = self.sharded() {
-            problems.extend(sharded.each(Self::verify)?.concat());
+        for shard in self.each_shard() {
+            problems.extend(shard?.verify()?);
         }
         Ok(problems)
     }

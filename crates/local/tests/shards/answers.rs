@@ -1,5 +1,6 @@
 //! A sharded database answers as one without shards that has had the same writes.
 
+use bonsaidb_core::request::Service;
 use std::ops::Bound;
 
 use bonsaidb_core::connection::ViewQuery;
@@ -110,9 +111,8 @@ fn answers(db: &Database, random: &mut Random) -> Vec<(&'static str, Vec<u8>)> {
         },
         with_documents: true,
     };
-    let mut pages = db.select_in_pages(selection).unwrap();
-    while !pages.has_ended() {
-        let page = pages.next(10_000).unwrap();
+    let mut pages = db.scan(selection, 10_000).unwrap();
+    while let Some(page) = pages.next_page().unwrap() {
         for mapping in page.mappings {
             let is_source = |document: &&OwnedDocument| document.header == mapping.source;
             note!((&mapping, page.documents.iter().find(is_source)));
@@ -145,19 +145,19 @@ fn all_answers_are_those_of_a_database_without_shards() {
 #[test]
 fn pages_are_short_and_of_the_state_at_their_beginning() {
     let db = filled(&in_memory());
-    let mut pages = db
-        .list_in_pages(
-            Range::default(),
-            Sort::Ascending,
-            None,
-            &Item::collection_name(),
-        )
-        .unwrap();
+    let all = Selection::documents(
+        &Item::collection_name(),
+        Range::default(),
+        Sort::Ascending,
+        None,
+        true,
+    );
+    let mut pages = db.scan(all, 1).unwrap();
     for item in Item::all(&db).query().unwrap() {
         item.delete(&db).unwrap();
-        assert_eq!(pages.next(1).unwrap().len(), 1);
+        assert_eq!(pages.next_page().unwrap().unwrap().documents.len(), 1);
     }
-    assert!(pages.has_ended());
+    assert!(pages.next_page().unwrap().is_none());
 }
 
 #[test]
@@ -176,12 +176,13 @@ fn permissions_go_by_the_plain_name() {
             Item::get(&1, &db).is_ok(),
             db.view::<Sum>().query_with_docs().is_ok(),
             db.view::<Sum>().reduce().is_ok(),
-            db.list_in_pages(Range::default(), Sort::Ascending, None, items)
-                .is_ok(),
-            db.list_headers_in_pages(Range::default(), Sort::Ascending, None, items)
-                .is_ok(),
-            db.query_in_pages(&Sum.view_name(), None, Sort::Ascending, None, NOW)
-                .is_ok(),
+            Item::all(&db).stream().is_ok(),
+            db.scan(
+                Selection::documents(items, Range::default(), Sort::Ascending, None, false),
+                1,
+            )
+            .is_ok(),
+            db.view::<Sum>().stream().is_ok(),
             db.compact().is_ok(),
             db.verify().is_ok(),
         ];

@@ -1,5 +1,6 @@
 //! Where writes go, and which are refused.
 
+use bonsaidb_core::connection::LowLevelConnection;
 use std::collections::BTreeSet;
 
 use bonsaidb_core::connection::Connection;
@@ -54,7 +55,8 @@ fn a_repeated_push_is_applied_once() {
     let db = filled(&in_memory());
     let push = Transaction::from(Operation::push_serialized::<Item>(&Item::default()).unwrap());
     for number in (1..=20).flat_map(|number| [number; 2]) {
-        db.apply_transaction_once(token(number), push.clone())
+        db.with_token(token(number))
+            .apply_transaction(push.clone())
             .unwrap();
         assert_eq!(Item::all(&db).count().unwrap(), COUNT + number);
     }
@@ -70,7 +72,8 @@ fn what_shards_would_have_to_agree_on_is_refused() {
         "two transactions",
     );
     refused(
-        db.apply_transaction_with_keys_once(token(1), insertions(), KeyTransaction::new()),
+        db.with_token(token(1))
+            .apply_transaction_with_keys(insertions(), KeyTransaction::new()),
         "two transactions",
     );
     refused(db.view::<Sum>().delete_docs(), "query the view");

@@ -15,7 +15,7 @@
 //! tokens and not syntax trees, hence they reach into macro calls such as `matches!(x.await, ..)`. After a mistake the async
 //! text is emitted beside the error, without a twin: then its imports do not count as unused.
 //!
-//! Order of attributes, from the top: `operations`, `twin`, `async_trait`. Names in format strings are not renamed.
+//! Order of attributes, from the top: `twin`, `async_trait`. Names in format strings are not renamed.
 
 mod bounds;
 mod extent;

@@ -1,68 +1,95 @@
-//! Requests of clients that have other servers to turn to: what they say beside the operation, and what they are told beside the answer.
+//! The decoding of a request: its envelope, its operation, and the way in which a retry of it is deduplicated.
 
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
-use bonsaidb_core::connection::Bookmark;
+use bonsaidb_core::connection::{Bookmark, HasSession};
+use bonsaidb_core::request::{Effect, Needs, Request, RequestContext};
 use bonsaidb_core::transaction::WriteToken;
 use bonsaidb_core::{Error, networking};
-use bonsaidb_local::replication::Call;
-use bonsaidb_wire::cluster::{Envelope, is_recorded, is_repeatable_on_any_node};
-use bonsaidb_wire::{Request, decode};
+use bonsaidb_local::AsyncStorage;
+use bonsaidb_wire::{Control, Envelope, WriteNumber, decode};
 
-use super::Connection;
-use super::requests::check_length;
+use super::{Connection, limits};
 
-/// A request, out of its envelope if it had one.
-pub(super) struct Opened<'a> {
-    pub request: Request<'a>,
-    /// It has a token if the storage itself sees to it that the write is done once.
-    pub call: Call,
-    pub wants_bookmark: bool,
+/// A decoded request.
+pub(super) struct Incoming {
+    pub operation: Operation,
+    /// The handle of its session.
+    pub storage: AsyncStorage,
+    /// It has a token if the storage deduplicates the write.
+    pub context: RequestContext,
+    /// Set if the server has to deduplicate it instead.
+    pub cached_write: Option<WriteNumber>,
+}
+
+pub(super) enum Operation {
+    Database(Request),
+    Control(Control),
 }
 
 impl Connection {
-    pub(super) fn open<'a>(&self, body: &'a [u8]) -> Result<Opened<'a>, Error> {
-        let state = &self.server.state;
-        let (mut request, mut call) = (decode::<Request<'_>>(body)?, Call::default());
-        check_length(request.database.unwrap_or_default())?;
-        let envelope = (request.tag == Envelope::TAG)
-            .then(|| decode::<Envelope<'_>>(request.arguments))
-            .transpose()?;
-        if let Some(envelope) = envelope {
-            (request.tag, request.arguments) = (envelope.tag, envelope.arguments);
-            (call.level, call.bookmark) = (envelope.level, envelope.bookmark);
+    pub(super) async fn decode(&self, body: &[u8]) -> Result<Incoming, Error> {
+        if self.is_proven() {
+            self.quota().await_capacity().await;
         }
-        // A client without envelopes does not say so.
-        call.is_repeated = envelope.is_none_or(|envelope| envelope.first_server.is_some());
-        if call.bookmark.epoch.0 > 0 && call.bookmark.epoch > self.bookmark(None).epoch {
+        let envelope = decode::<Envelope<'_>>(body)?;
+        let storage = self.storage_for(envelope.session);
+        let (effect, operation) = if let Some(name) = envelope.database {
+            limits::check_length(name)?;
+            limits::authorize(&storage, name, envelope.operation)?;
+            let request = decode::<Request>(envelope.operation).or_else(|error| {
+                Needs::Anything
+                    .check(storage.session(), name)
+                    .and(Err(error))
+            })?;
+            (request.effect(), Operation::Database(request))
+        } else {
+            let control = decode::<Control>(envelope.operation)?;
+            (control.effect(), Operation::Control(control))
+        };
+        let context = self.context_of(&envelope, effect)?;
+        let cached_write = envelope
+            .write
+            .filter(|_| effect != Effect::Read && context.token.is_none());
+        Ok(Incoming {
+            operation,
+            storage,
+            context,
+            cached_write,
+        })
+    }
+
+    fn context_of(&self, envelope: &Envelope<'_>, effect: Effect) -> Result<RequestContext, Error> {
+        let state = &self.server.state;
+        let in_cluster = state.node_id().is_some();
+        let write = envelope.write.filter(|_| effect.takes_token(in_cluster));
+        let mut context = RequestContext {
+            token: write.map(|WriteNumber { slot, number }| WriteToken {
+                client: self.identity.get().copied().unwrap_or_default(),
+                slot,
+                number,
+            }),
+            is_retry: true, // Only the cluster options say otherwise.
+            ..RequestContext::default()
+        };
+        let Some(options) = envelope.cluster else {
+            return Ok(context);
+        };
+        (context.level, context.bookmark) = (options.level, options.bookmark);
+        context.is_retry = options.first_server.is_some();
+        if context.bookmark.epoch.0 > 0 && context.bookmark.epoch > self.bookmark(None).epoch {
             return Err(Error::unavailable(
                 "this node has not heard of a failover that was forced",
             ));
         }
-        if let Some(write) = request.write {
-            if is_recorded(request.tag)
-                || state.node_id().is_some()
-                    && is_repeatable_on_any_node(request.tag, request.arguments)
-            {
-                let client = self.identity.get().copied().unwrap_or_default();
-                call.token = Some(WriteToken {
-                    client,
-                    slot: write.slot,
-                    number: write.number,
-                });
-            } else if envelope
-                .and_then(|envelope| envelope.first_server)
-                .is_some_and(|first| first != state.identity)
-            {
-                // Only that server knows what became of it.
-                return Err(Error::Networking(networking::Error::Disconnected));
-            }
+        if options
+            .first_server
+            .is_some_and(|first| first != state.identity)
+            && !effect.is_retryable_elsewhere(in_cluster)
+        {
+            // Only that server knows the outcome.
+            return Err(Error::Networking(networking::Error::Disconnected));
         }
-        let wants_bookmark = envelope.is_some() && request.write.is_some();
-        Ok(Opened {
-            request,
-            call,
-            wants_bookmark,
-        })
+        Ok(context)
     }
 
     pub(super) fn bookmark(&self, database: Option<&str>) -> Bookmark {

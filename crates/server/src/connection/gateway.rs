@@ -6,9 +6,7 @@ use bonsaidb_core::Error;
 use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_gateway::{Access, Body, Method, Parts, Response, answer};
 use bonsaidb_gateway::{Problem, authorize};
-use bonsaidb_wire::decode_prefix;
-use bonsaidb_wire::handles::{AskGateway, Exchanged, ReadGateway};
-use bonsaidb_wire::{Operation, Request, decode, encode};
+use bonsaidb_wire::{HttpResponse, decode, decode_prefix, encode};
 
 use tokio::time::sleep;
 
@@ -24,34 +22,27 @@ const HEADERS_MAX: usize = 1_024;
 const LAST_PART: Duration = Duration::from_secs(1);
 
 impl Connection {
-    /// Serves the operations for the gateway. Of a body in parts all is sent, and an empty answer returned.
-    pub(super) async fn serve_gateway(
+    /// Serves a tunneled HTTP request whose response is not streamed.
+    pub(super) async fn serve_http(&self, session: u64, request: &[u8]) -> Result<Vec<u8>, Error> {
+        let response = self.respond(session, request).await?;
+        let Body::Whole(body) = response.body else {
+            return Err(Error::protocol("this request reads"));
+        };
+        encode(&exchanged(response.status, response.headers, body.into()))
+    }
+
+    /// Serves a tunneled `GET`: pushes its head and its body, and returns an empty response.
+    pub(super) async fn stream_http(
         &self,
         id: u32,
-        request: &Request<'_>,
-    ) -> Result<Option<Vec<u8>>, Error> {
-        match request.tag {
-            AskGateway::TAG => {
-                let AskGateway { request: asked } = decode(request.arguments)?;
-                let response = self.respond(request.session, &asked).await?;
-                let Body::Whole(body) = response.body else {
-                    return Err(Error::protocol("this request reads"));
-                };
-                let body = Bytes::from(body);
-                encode(&exchanged(response.status, response.headers, body)).map(Some)
-            }
-            ReadGateway::TAG => {
-                let ReadGateway { request: asked } = decode(request.arguments)?;
-                let is_reading = decode_prefix::<Method>(&asked)? == Method::Get;
-                if !is_reading {
-                    return Err(Error::protocol("this request does not read"));
-                }
-                let response = self.respond(request.session, &asked).await?;
-                self.send_response(id, response).await?;
-                Ok(Some(Vec::new()))
-            }
-            _ => Ok(None),
+        session: u64,
+        request: &[u8],
+    ) -> Result<Vec<u8>, Error> {
+        if decode_prefix::<Method>(request)? != Method::Get {
+            return Err(Error::protocol("this request does not read"));
         }
+        let response = self.respond(session, request).await?;
+        self.send_response(id, response).await.map(|()| Vec::new())
     }
 
     async fn respond(&self, session: u64, request: &[u8]) -> Result<Response, Error> {
@@ -147,8 +138,8 @@ impl Connection {
     }
 }
 
-const fn exchanged(status: u16, headers: Vec<(String, String)>, body: Bytes) -> Exchanged {
-    Exchanged {
+const fn exchanged(status: u16, headers: Vec<(String, String)>, body: Bytes) -> HttpResponse {
+    HttpResponse {
         status,
         headers,
         body,

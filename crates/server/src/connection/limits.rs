@@ -10,21 +10,14 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bonsaidb_core::Error;
-use bonsaidb_core::connection::Selection;
 use bonsaidb_core::connection::{HasSession, Session};
-use bonsaidb_core::operations::Needs;
-use bonsaidb_core::operations::Resource;
-use bonsaidb_core::permissions::bonsai::ViewAction;
 use bonsaidb_core::permissions::bonsai::{
     BonsaiAction, DatabaseAction, DocumentAction, KeyValueAction, PubSubAction,
     database_resource_name,
 };
+use bonsaidb_core::request::Needs;
 use bonsaidb_local::AsyncStorage;
-use bonsaidb_wire::decode;
-use bonsaidb_wire::handles::{CreateSubscriber, ReadInPages};
-use bonsaidb_wire::tables::database;
-use bonsaidb_wire::tables::{key_value, low_level, pubsub};
-use bonsaidb_wire::{Fault, Operation, Request};
+use bonsaidb_wire::{Fault, decode_prefix};
 use tokio::time::Instant;
 
 use super::Connection;
@@ -34,7 +27,7 @@ use crate::quota::{Meter, Principal, Quota, Unsent, paced};
 const UNPROVEN_PENDING_BYTES: usize = 64 << 10;
 const UNPROVEN_UNSENT_BYTES: usize = 256 << 10;
 /// The maximum size of a read request's arguments.
-const READ_BYTES_MAX: usize = 8 << 20;
+pub(super) const READ_BYTES_MAX: usize = 8 << 20;
 /// The maximum length of an error text, in characters. A longer error reaches an unproven connection without its
 /// detail.
 const FAULT_MAX: usize = 2_000;
@@ -188,7 +181,7 @@ pub(super) fn check_handles(count: usize, what: &str) -> Result<(), Error> {
 pub(super) fn authorize(
     storage: &AsyncStorage,
     database: &str,
-    request: &Request<'_>,
+    request: &[u8],
 ) -> Result<(), Error> {
     use DatabaseAction::{Document, KeyValue, PubSub};
     use DocumentAction::{Delete, Insert, Overwrite, Update};
@@ -196,7 +189,7 @@ pub(super) fn authorize(
     let Some(session) = storage.session() else {
         return Ok(());
     };
-    let length = request.arguments.len();
+    let length = request.len();
     if length > UNPROVEN_PENDING_BYTES {
         Needs::Anything.check(Some(session), database)?;
     }
@@ -204,25 +197,19 @@ pub(super) fn authorize(
         return Ok(());
     }
     let keys = KeyValue(KeyValueAction::ExecuteOperation);
-    let actions: &[DatabaseAction] = match request.tag {
-        low_level::ApplyTransaction::TAG => &[
-            Document(Insert),
-            Document(Update),
-            Document(Overwrite),
-            Document(Delete),
-        ],
-        key_value::ApplyTransactionWithKeys::TAG => &[
-            Document(Insert),
-            Document(Update),
-            Document(Overwrite),
-            Document(Delete),
-            keys,
-        ],
-        key_value::ExecuteKeyOperation::TAG | key_value::ExecuteKeyTransaction::TAG => &[keys],
-        pubsub::PublishBytes::TAG | pubsub::PublishBytesToAll::TAG => {
-            &[PubSub(PubSubAction::Publish)]
-        }
-        _ => {
+    let writes = [
+        Document(Insert),
+        Document(Update),
+        Document(Overwrite),
+        Document(Delete),
+        keys,
+    ];
+    let actions: &[DatabaseAction] = match decode_prefix(request) {
+        Ok(LongRequest::Transaction) => &writes[..4],
+        Ok(LongRequest::TransactionWithKeys) => &writes,
+        Ok(LongRequest::KeyOperation | LongRequest::KeyTransaction) => &[keys],
+        Ok(LongRequest::Publish) => &[PubSub(PubSubAction::Publish)],
+        Err(_) => {
             return Err(Error::limit_exceeded(
                 "a request that writes nothing has up to 8 MiB: ask for less at once",
             ));
@@ -234,45 +221,67 @@ pub(super) fn authorize(
     )
 }
 
-/// Fails for a session that may do nothing in a database. The error depends on the request alone, and not on what exists.
-pub(super) fn check_any_right(
+/// The first variants of [`Request`](bonsaidb_core::request::Request), which alone may be long, without their fields.
+#[derive(Debug, serde::Deserialize)]
+enum LongRequest {
+    Transaction,
+    TransactionWithKeys,
+    KeyOperation,
+    KeyTransaction,
+    Publish,
+}
+
+/// Fails for a session that may do nothing in a database, with the refusal of `check`. So it cannot learn whether the database exists.
+pub(super) fn hide_database(
     storage: &AsyncStorage,
     name: &str,
-    request: &Request<'_>,
+    check: impl FnOnce() -> Result<(), Error>,
 ) -> Result<(), Error> {
-    let session = storage.session();
-    Needs::Anything.check(session, name).map_err(|refusal| {
-        let exact = match request.tag {
-            CreateSubscriber::TAG => Some(
-                Needs::action(
-                    DatabaseAction::PubSub(PubSubAction::CreateSuscriber),
-                    Resource::Database,
-                )
-                .check(session, name),
-            ),
-            ReadInPages::TAG => decode(request.arguments)
-                .ok()
-                .map(|ReadInPages { selection }| match &selection {
-                    Selection::Documents { collection, .. } => Needs::action(
-                        DatabaseAction::Document(DocumentAction::List),
-                        Resource::Collection(collection),
-                    )
-                    .check(session, name),
-                    Selection::Mappings { query, .. } => Needs::action(
-                        DatabaseAction::View(ViewAction::Query),
-                        Resource::View(&query.view),
-                    )
-                    .check(session, name),
-                }),
-            tag => [
-                low_level::check,
-                database::check,
-                key_value::check,
-                pubsub::check,
-            ]
-            .iter()
-            .find_map(|check| check(tag, request.arguments, session, name)),
-        };
-        exact.and_then(Result::err).unwrap_or(refusal)
-    })
+    let any_right = Needs::Anything.check(storage.session(), name);
+    any_right.or_else(|refusal| check().and(Err(refusal)))
+}
+
+/// The longest name of a database, which is that of a folder.
+const NAME_BYTES_MAX: usize = 255;
+
+/// For clients, there is no database that the server keeps for itself.
+pub(super) fn check_name(name: &str) -> Result<(), Error> {
+    match name {
+        crate::hosted::HOSTED => Err(Error::DatabaseNotFound(name.to_owned())),
+        _ => check_length(name),
+    }
+}
+
+/// Keeps a name that no database can have out of errors and logs, except for its beginning.
+pub(super) fn check_length(name: &str) -> Result<(), Error> {
+    if name.len() <= NAME_BYTES_MAX {
+        return Ok(());
+    }
+    let beginning = name.chars().take(32).chain("...".chars());
+    Err(Error::DatabaseNotFound(beginning.collect()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn long_requests_have_the_numbers_of_their_variants() {
+        use bonsaidb_core::request::Request;
+        // Zeros decode as empty fields.
+        let encoded = |number| [&[number][..], &[0; 16]].concat();
+        for number in 0..5 {
+            let request = decode_prefix::<Request>(&encoded(number)).unwrap();
+            let long = decode_prefix::<LongRequest>(&encoded(number)).unwrap();
+            assert!(format!("{request:?}").starts_with(&format!("{long:?}(")));
+        }
+        assert!(decode_prefix::<LongRequest>(&encoded(5)).is_err());
+    }
+
+    #[test]
+    fn a_name_that_is_too_long_is_refused_and_not_repeated() {
+        assert!(check_name(&"x".repeat(NAME_BYTES_MAX)).is_ok());
+        let refused = check_name(&"x".repeat(NAME_BYTES_MAX + 1)).unwrap_err();
+        assert!(refused.to_string().len() < NAME_BYTES_MAX);
+    }
 }

@@ -1,14 +1,13 @@
 //! The server side of one wire-protocol connection: admission, request tasks and teardown.
 
+mod control;
 mod envelope;
 #[cfg(feature = "gateway")]
 mod gateway;
 mod limits;
-mod pages;
 mod replies;
 mod requests;
 mod sessions;
-mod slow_log;
 
 use std::collections::{HashMap, VecDeque};
 use std::net::SocketAddr;
@@ -22,7 +21,7 @@ use std::time::Duration;
 use bonsaidb_core::boxed;
 use bonsaidb_local::CpuMeter;
 use bonsaidb_local::Subscriber;
-use bonsaidb_wire::handles::Secret;
+use bonsaidb_wire::Secret;
 use bonsaidb_wire::{Connection as Driven, Driver, Event, Identity, Limits, Side};
 use tokio::sync::{Notify, Semaphore};
 use tokio::task::AbortHandle;

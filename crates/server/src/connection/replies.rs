@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bonsaidb_core::Error;
-use bonsaidb_core::connection::{HasSession, Session};
+
 use bonsaidb_core::pubsub::Receiver;
-use bonsaidb_wire::handles::{Authenticate, Delivery};
-use bonsaidb_wire::{Fault, Operation, Unsent, encode};
+
+use bonsaidb_wire::{Delivery, Fault, Unsent, encode};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
@@ -64,34 +64,6 @@ impl Connection {
             }
             Err(fault) => self.send(id, Err(fault), false),
         }
-    }
-
-    async fn reply(self: &Arc<Self>, id: u32, body: Vec<u8>) -> Result<Reply, Fault> {
-        let room = self.lock().long.remove(&id);
-        let told = |error: Error| Fault::from(&error);
-        let opened = self.open(&body).map_err(told)?;
-        // A login belongs to its connection, and is cancelled with it.
-        let is_remembered = opened.call.token.is_none() && opened.request.tag != Authenticate::TAG;
-        let Some(write) = opened.request.write.filter(|_| is_remembered) else {
-            return self.carry_out(id, &opened).await;
-        };
-        let storage = self.storage_for(opened.request.session);
-        let is_logged_in = storage.session().and_then(Session::identity).is_some();
-        // The write completes even if the client disconnects, since a retry may need its result.
-        let connection = Arc::clone(self);
-        let rooms = (room, self.quota().writes.admit(body.len()).await);
-        let work = async move {
-            let _rooms = rooms;
-            let opened = connection.open(&body).map_err(told)?;
-            match connection.carry_out(id, &opened).await? {
-                Reply::Whole(answer) => Ok(answer),
-                Reply::Messages(_) => Err(told(Error::protocol("this is no write"))),
-            }
-        };
-        let client = self.identity.get().copied().unwrap_or_default();
-        let outcomes = &self.server.state.outcomes;
-        let outcome = outcomes.once(client, is_logged_in, write, work).await;
-        outcome.map(Reply::Whole)
     }
 
     /// Sends a response. If the request `is_kept` open, messages follow.

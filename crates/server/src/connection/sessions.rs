@@ -3,7 +3,7 @@
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::HasSession;
 use bonsaidb_local::AsyncStorage;
-use bonsaidb_wire::handles::{NewSession, Secret};
+use bonsaidb_wire::{NewSession, Secret};
 
 use super::{Connection, limits};
 use crate::login_limiter::{counted_address, for_address};

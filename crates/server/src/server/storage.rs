@@ -1,54 +1,36 @@
-//! The server as a storage: every operation is that of the storage which it serves.
+//! The server as a storage handle, which forwards to the storage that it serves.
 
 use async_trait::async_trait;
-use bonsaidb_core::connection::{AsyncStorageConnection, Authentication, IdentityReference};
-#[allow(clippy::wildcard_imports)] // the names in the table's rows
-use bonsaidb_core::operations::*;
+use bonsaidb_core::Error;
+use bonsaidb_core::connection::{Authentication, IdentityReference};
+use bonsaidb_core::handle::AsyncStorageHandle;
+use bonsaidb_core::request::{Response, StorageRequest};
 use bonsaidb_core::schema::Schema;
 
 use crate::{Backend, CustomServer, ServerDatabase};
 
-macro_rules! through_storage {
-    ($this:expr, $inner:ident => $call:expr) => {{
-        let $inner = &$this.handle.storage;
-        $call
-    }};
+#[async_trait]
+impl<B: Backend> AsyncStorageHandle for CustomServer<B> {
+    type Child = ServerDatabase<B>;
+
+    async fn execute(&self, request: StorageRequest) -> Result<Response, Error> {
+        self.handle.storage.execute(request).await
+    }
+
+    fn admin_handle(&self) -> Self::Child {
+        ServerDatabase::new(self.clone(), self.handle.storage.admin_handle())
+    }
+
+    async fn database_handle<DB: Schema>(&self, name: &str) -> Result<Self::Child, Error> {
+        let database = self.handle.storage.database_handle::<DB>(name).await?;
+        Ok(ServerDatabase::new(self.clone(), database))
+    }
+
+    async fn assumed(&self, identity: IdentityReference<'static>) -> Result<Self, Error> {
+        Ok(self.acting_as(self.handle.storage.assumed(identity).await?))
+    }
+
+    async fn authenticated(&self, authentication: Authentication) -> Result<Self, Error> {
+        Ok(self.acting_as(self.handle.storage.authenticated(authentication).await?))
+    }
 }
-
-macro_rules! storage {
-    ($($rows:tt)*) => {
-        bonsaidb_core::__forwarding! {
-            through_storage, AsyncStorageConnection,
-            [#[async_trait] impl<B: Backend> AsyncStorageConnection for CustomServer<B>],
-            {
-                type Authenticated = Self;
-                type Database = ServerDatabase<B>;
-
-                async fn admin(&self) -> Self::Database {
-                    CustomServer::admin(self).await
-                }
-
-                async fn database<DB: Schema>(&self, name: &str) -> Result<Self::Database, Error> {
-                    let database = self.handle.storage.database::<DB>(name).await?;
-                    Ok(ServerDatabase::new(self.clone(), database))
-                }
-
-                async fn authenticate(
-                    &self,
-                    authentication: Authentication,
-                ) -> Result<Self::Authenticated, Error> {
-                    Ok(self.acting_as(self.handle.storage.authenticate(authentication).await?))
-                }
-
-                async fn assume_identity(
-                    &self,
-                    identity: IdentityReference<'_>,
-                ) -> Result<Self::Authenticated, Error> {
-                    Ok(self.acting_as(self.handle.storage.assume_identity(identity).await?))
-                }
-            };
-            $($rows)*
-        }
-    };
-}
-bonsaidb_core::__storage_operations!(storage);

@@ -22,7 +22,7 @@ use bonsaidb_core::connection::{
 use bonsaidb_core::schema::{NamedCollection, NamedReference, SerializedCollection};
 use bonsaidb_core::{Error, boxed};
 use bonsaidb_local::{AsyncDatabase, AsyncStorage, Proof, run_blocking};
-use bonsaidb_wire::handles::Secret;
+use bonsaidb_wire::Secret;
 
 pub(crate) use self::records::{StoredSession, WebSession};
 pub use self::records::{WEB_SESSION_LIFETIME, fingerprint};

@@ -7,13 +7,11 @@ use std::time::Duration;
 use bonsaidb::core::connection::Authentication;
 use bonsaidb::core::document::DocumentId;
 use bonsaidb::core::keyvalue::{Command, KeyOperation, KeyTransaction};
+use bonsaidb::core::request::Request::{self as Operation, Get, GetMultiple};
 use bonsaidb::core::schema::Collection;
 use bonsaidb::core::transaction::Transaction;
 use bonsaidb_gateway::{Method, Request};
-use bonsaidb_wire::handles::{AskGateway, Authenticate, ResumeSession};
-use bonsaidb_wire::tables::key_value::{ApplyTransactionWithKeys, ExecuteKeyTransaction};
-use bonsaidb_wire::tables::low_level::{GetFromCollection, GetMultipleFromCollection};
-use bonsaidb_wire::{Operation, encode};
+use bonsaidb_wire::{Control, Login, encode};
 use tokio::time::sleep;
 
 use self::Attack::{
@@ -158,10 +156,6 @@ impl Attack {
     }
 
     async fn run_by_socket(self, from: Ipv4Addr, ready: &Ready) -> Result<()> {
-        fn encoded<O: Operation>(operation: &O) -> Result<(u32, Vec<u8>)> {
-            Ok((O::TAG, encode(operation)?))
-        }
-
         let mut socket = Socket::connect(from, ready.port).await?;
         let secret = if READER.contains(&self) {
             socket.log_in(&ready.reader).await?.secret
@@ -169,36 +163,33 @@ impl Attack {
             Default::default()
         };
         let collection = Note::collection_name();
-        let (tag, arguments) = match self {
+        let operation = match self {
             AnnounceLongRequest => return announce(socket).await,
             ManyParametersBySocket => {
                 let request = Request {
                     target: format!("/db/notes/events?{}", "topics=a&".repeat(80_000)),
                     ..Request::new(Method::Get, [])
                 };
-                encoded(&AskGateway {
-                    request: encode(&request)?.into(),
-                })?
+                encode(&Control::Http(encode(&request)?.into()))?
             }
-            LongName => (
-                GetFromCollection::TAG,
-                [
-                    &[1, 1, 1, b'a', 0x80, 0x80, 0x80, 8][..],
-                    &vec![b'a'; 16 << 20],
-                ]
-                .concat(),
-            ),
-            GuessBySocket => encoded(&Authenticate {
-                authentication: Authentication::password("user", "guessed".into())?,
-            })?,
-            EmptyCommit => encoded(&ApplyTransactionWithKeys {
-                transaction: Transaction::new(),
-                keys: KeyTransaction::new(),
-            })?,
-            RepeatDocument => encoded(&GetMultipleFromCollection {
-                ids: vec![DocumentId::from_u64(2); 2_000],
+            // A get from a collection whose name has 16 MiB.
+            LongName => [
+                &[5, 1, b'a', 0x80, 0x80, 0x80, 8][..],
+                &vec![b'a'; 16 << 20],
+                &[1, 1],
+            ]
+            .concat(),
+            GuessBySocket => encode(&Control::Login(Login::Authenticate(
+                Authentication::password("user", "guessed".into())?,
+            )))?,
+            EmptyCommit => encode(&Operation::TransactionWithKeys(
+                Transaction::new(),
+                KeyTransaction::new(),
+            ))?,
+            RepeatDocument => encode(&GetMultiple(
                 collection,
-            })?,
+                vec![DocumentId::from_u64(2); 2_000],
+            ))?,
             RepeatKey => {
                 let mut transaction = KeyTransaction::new();
                 transaction.operations = vec![
@@ -209,18 +200,15 @@ impl Attack {
                     };
                     2_000
                 ];
-                encoded(&ExecuteKeyTransaction { transaction })?
+                encode(&Operation::KeyTransaction(transaction))?
             }
-            Resume => encoded(&ResumeSession { secret })?,
-            _ => encoded(&GetFromCollection {
-                id: DocumentId::from_u64(1),
-                collection,
-            })?,
+            Resume => encode(&Control::Login(Login::Resume(secret)))?,
+            _ => encode(&Get(collection, DocumentId::from_u64(1)))?,
         };
         let database =
             (!matches!(self, ManyParametersBySocket | GuessBySocket | Resume)).then_some("notes");
         loop {
-            let request = socket.request(database, tag, &arguments, self == EmptyCommit)?;
+            let request = socket.request(database, &operation, self == EmptyCommit)?;
             if !matches!(self, UnreadRefusals | UnreadDocuments) {
                 socket.ask(request).await?;
             } else if socket.enqueue(request).is_err() {

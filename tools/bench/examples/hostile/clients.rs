@@ -6,9 +6,10 @@ use std::time::Duration;
 use bonsaidb::core::admin::AuthenticationToken;
 use bonsaidb::core::connection::{Authentication, SessionAuthentication};
 use bonsaidb::core::networking::CURRENT_PROTOCOL_VERSION;
-use bonsaidb_wire::handles::{Authenticate, NewSession};
+
 use bonsaidb_wire::{
-    Connection, Event, Limits, Operation, Request, Side, WriteNumber, decode, encode,
+    Connection, Control, Envelope, Event, Limits, Login, NewSession, Side, WriteNumber, decode,
+    encode,
 };
 use futures_util::{SinkExt, StreamExt};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
@@ -140,8 +141,7 @@ impl Socket {
     pub fn request(
         &mut self,
         database: Option<&str>,
-        tag: u32,
-        arguments: &[u8],
+        operation: &[u8],
         is_write: bool,
     ) -> Result<Vec<u8>> {
         self.writes += 1;
@@ -149,14 +149,10 @@ impl Socket {
             slot: 0,
             number: self.writes,
         });
-        Ok(encode(&Request {
+        Ok(encode(&Envelope {
             session: self.session,
-            milliseconds: 60_000,
             write,
-            database,
-            subscriber: 0,
-            tag,
-            arguments,
+            ..Envelope::new(database, operation)
         })?)
     }
 
@@ -182,8 +178,7 @@ impl Socket {
         loop {
             let request = self.request(
                 None,
-                Authenticate::TAG,
-                &encode(&Authenticate { authentication })?,
+                &encode(&Control::Login(Login::Authenticate(authentication)))?,
                 false,
             )?;
             let begun: NewSession =

@@ -6,4 +6,3 @@ pub(super) mod messages;
 pub(super) mod reads;
 pub(super) mod remote;
 pub(super) mod routes;
-pub(super) mod turns;

@@ -6,7 +6,7 @@ use std::time::Instant;
 
 use bonsaidb_core::connection::ReadLevel;
 use bonsaidb_core::keyvalue::Timestamp;
-use bonsaidb_local::replication::Call;
+use bonsaidb_core::request::RequestContext;
 use tokio::time::sleep;
 
 use crate::mesh::encode;
@@ -50,7 +50,7 @@ impl Shared {
     }
 
     /// Whether a read needs no word from the leader.
-    pub(in crate::node) fn may_read(&self, running: &Running, call: &Call) -> bool {
+    pub(in crate::node) fn may_read(&self, running: &Running, call: &RequestContext) -> bool {
         if running.group.voters().iter().eq([&self.id]) && !running.group.is_over() {
             // No other node can lead. But after a start, this one has not applied all that it has acknowledged.
             return running.group.is_leading();

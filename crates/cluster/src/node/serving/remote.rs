@@ -5,8 +5,9 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bonsaidb_core as core;
-use bonsaidb_core::arc_bytes::serde::Bytes;
-use bonsaidb_local::replication::ForwardedRead;
+use bonsaidb_core::permissions::Permissions;
+use bonsaidb_local::replication::LocalService;
+use serde::de::DeserializeOwned;
 use tokio::time::{sleep, timeout};
 
 use super::routes::unless;
@@ -14,17 +15,18 @@ use crate::Error;
 use crate::mesh::{Purpose, Stream, decode, encode};
 use crate::node::requests::Ask;
 use crate::node::{LOOK, QUEUED, Shared};
+use crate::route::{ForwardedRead, Peers, ReadOutput, Reader};
 
 /// For how long a node waits for the next commit on behalf of another.
 const WATCHED: Duration = Duration::from_secs(30);
 
-pub(in crate::node) type Answer = Result<Bytes, core::Error>;
+pub(in crate::node) type Answer<T = ReadOutput> = Result<T, core::Error>;
 
-/// Sends a read, or the size of its next page.
-pub(in crate::node) async fn exchange(
+/// Sends a read, or the request for its next page.
+pub(in crate::node) async fn exchange<T: DeserializeOwned>(
     stream: &mut Stream,
     message: &[u8],
-) -> Result<Answer, Error> {
+) -> Result<Answer<T>, Error> {
     stream.write(message).await?;
     Ok(decode(&stream.read().await?.ok_or(Error::NoLeader)?)?)
 }
@@ -61,33 +63,46 @@ impl Shared {
         let turn = timeout(QUEUED, running.forwarded_reads.acquire())
             .await
             .map_err(|_| Error::NoLeader)?;
-        let name = running.database.clone();
-        let begun = self
-            .read_in_turn(move |shared| shared.storage.answer_read(&name, &read))
-            .await?;
+        let output = self.read_for_peer(&running.database, read).await;
         drop(turn);
-        let (mut answer, mut pages) = match begun.transpose().ok_or(Error::NoLeader)? {
-            Ok((answer, pages)) => (Ok(answer), pages),
-            Err(error) => (Err(error), None),
-        };
-        loop {
-            stream.write(&encode(&answer)?).await?;
-            let Some((mut next, bytes)) = pages.zip(stream.read().await?) else {
-                return Ok(());
-            };
-            let bytes = decode(&bytes)?;
-            (answer, pages) = self
-                .read_in_turn(move |_| (next(bytes), Some(next)))
-                .await?;
+        let output = output.transpose().ok_or(Error::NoLeader)?;
+        let encoded = encode(&output)?;
+        stream.write(&encoded).await?;
+        if let Ok(ReadOutput::Pages(Some(mut pages))) = output {
+            while stream.read().await?.is_some() {
+                let permit = self.forwarded_reads.acquire().await;
+                let page = pages.next_page().await;
+                drop(permit);
+                stream.write(&encode(&page)?).await?;
+            }
         }
+        Ok(())
     }
 
-    async fn read_in_turn<T: Send + 'static>(
+    /// Returns `None` if this node has no replica.
+    async fn read_for_peer(
         &self,
-        read: impl FnOnce(&Self) -> T + Send + 'static,
-    ) -> Result<T, Error> {
-        let _turn = self.forwarded_reads.acquire().await;
-        self.blocking(|shared| Ok(read(shared))).await
+        database: &str,
+        read: ForwardedRead,
+    ) -> Answer<Option<ReadOutput>> {
+        let _permit = self.forwarded_reads.acquire().await;
+        // The other node has authorized it. A session only brings the size limit.
+        let limited = read.is_limited.then(|| {
+            self.storage
+                .with_effective_permissions(Permissions::allow_all())
+        });
+        let storage = limited.flatten().unwrap_or_else(|| self.storage.clone());
+        let local = &LocalService::open(storage, database).await?;
+        self.acquire_lease(read.context.level).await?;
+        let reader = Reader {
+            peers: self,
+            local,
+            context: read.context,
+        };
+        Ok(reader
+            .read_here(&read.read)
+            .await?
+            .map(|(_, output)| output))
     }
 
     /// Wakes those who follow the changes of a database on this node, when another node has the next commit.

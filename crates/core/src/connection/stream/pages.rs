@@ -1,5 +1,6 @@
 //! Documents and mappings in pages: what a connection hands to the streams of a program.
 
+use std::collections::BTreeMap;
 use std::mem;
 
 #[cfg(feature = "async")]
@@ -12,7 +13,7 @@ use crate::Error;
 #[cfg(feature = "async")]
 use crate::connection::AsyncLowLevelConnection;
 use crate::connection::{LowLevelConnection, Range, Sort, ViewQuery};
-use crate::document::{DocumentId, OwnedDocument};
+use crate::document::{DocumentId, Header, OwnedDocument};
 use crate::schema::CollectionName;
 use crate::schema::view::map::{MappedSerializedDocuments, Serialized};
 
@@ -29,6 +30,8 @@ pub enum Selection {
         order: Sort,
         /// The greatest number of documents.
         limit: Option<u32>,
+        /// Whether pages have whole documents, instead of their headers.
+        with_contents: bool,
     },
     /// Mappings of a view.
     Mappings {
@@ -39,7 +42,36 @@ pub enum Selection {
     },
 }
 
+impl ViewQuery {
+    /// Returns the selection of the first `limit` mappings in `order`, with or without their documents.
+    #[inline]
+    pub fn select(mut self, order: Sort, limit: Option<u32>, with_documents: bool) -> Selection {
+        (self.order, self.limit) = (order, limit);
+        Selection::Mappings {
+            query: self,
+            with_documents,
+        }
+    }
+}
+
 impl Selection {
+    /// Returns the selection of the first `limit` documents in `order`, or of their headers.
+    pub fn documents(
+        collection: &CollectionName,
+        ids: Range<DocumentId>,
+        order: Sort,
+        limit: Option<u32>,
+        with_contents: bool,
+    ) -> Self {
+        Self::Documents {
+            collection: collection.clone(),
+            ids,
+            order,
+            limit,
+            with_contents,
+        }
+    }
+
     /// What tells its tokens from those of others.
     pub(super) fn source(&self) -> Source {
         match self {
@@ -60,6 +92,10 @@ pub struct Page {
     pub damaged: Vec<DamagedDocument>,
     /// The [epoch](crate::connection::TransactionsAfter::epoch) of the database, or 0 if the connection does not know it.
     pub epoch: u64,
+    /// The headers, if documents were selected without their contents.
+    pub headers: Vec<Header>,
+    /// Whether another page follows.
+    pub has_more: bool,
     /// Takes the place of `documents` in what [`Pages::next_flat_page`] returns.
     #[doc(hidden)]
     #[serde(skip)]
@@ -78,6 +114,29 @@ pub struct DamagedDocument {
 }
 
 impl Page {
+    /// Joins all pages of a selection into one.
+    pub fn concat(pages: Vec<Self>) -> Self {
+        let mut whole = Self::default();
+        for mut page in pages {
+            page.damaged
+                .iter_mut()
+                .for_each(|damaged| damaged.after += whole.documents.len());
+            whole.epoch = page.epoch;
+            whole.mappings.extend(page.mappings);
+            whole.documents.extend(page.documents);
+            whole.damaged.extend(page.damaged);
+            whole.headers.extend(page.headers);
+        }
+        if !whole.mappings.is_empty() {
+            let by_id = whole
+                .documents
+                .into_iter()
+                .map(|document| (document.header.id.clone(), document));
+            whole.documents = by_id.collect::<BTreeMap<_, _>>().into_values().collect();
+        }
+        whole
+    }
+
     /// Returns the documents, for an answer that has all of them or none.
     ///
     /// # Errors
@@ -159,12 +218,19 @@ pub(crate) async fn read_at_once_async<C: AsyncLowLevelConnection + ?Sized>(
             ids,
             order,
             limit,
+            with_contents,
         } => {
-            let documents = connection.list_from_collection(ids, order, limit, &collection);
-            Page {
-                documents: documents.await?,
-                ..Page::default()
+            let mut page = Page::default();
+            if with_contents {
+                page.documents = connection
+                    .list_from_collection(ids, order, limit, &collection)
+                    .await?;
+            } else {
+                page.headers = connection
+                    .list_headers_from_collection(ids, order, limit, &collection)
+                    .await?;
             }
+            page
         }
         Selection::Mappings {
             query,

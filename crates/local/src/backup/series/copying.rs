@@ -2,6 +2,7 @@
 //!
 //! What is damaged is passed: the backup has it as the last one has it, if that knows it.
 
+use bonsaidb_engine::limits::Room;
 use std::collections::BTreeMap;
 use std::fmt::Display;
 
@@ -105,8 +106,7 @@ impl<'a, 'b> Copying<'a, 'b> {
         } else {
             self.source.documents(collection)?
         };
-        while !pages.has_ended() {
-            let page = pages.take_next(PAGE_BYTES)?;
+        while let Some(page) = pages.next(self.source.data(), Room::of(PAGE_BYTES))? {
             let mut damaged = page.damaged.into_iter().peekable();
             for (place, document) in page.documents.iter().enumerate() {
                 while let Some(damaged) = damaged.next_if(|damaged| damaged.after <= place) {

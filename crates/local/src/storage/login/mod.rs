@@ -13,7 +13,7 @@ use bonsaidb_core::connection::Authentication;
 #[cfg(feature = "token-authentication")]
 use bonsaidb_core::connection::{AuthenticationMethod, SessionAuthentication};
 #[cfg(feature = "token-authentication")]
-use bonsaidb_core::operations::ServerAction;
+use bonsaidb_core::permissions::bonsai::ServerAction;
 #[cfg(feature = "token-authentication")]
 use bonsaidb_core::permissions::bonsai::authentication_token_resource_name;
 
@@ -74,7 +74,7 @@ impl Login {
 impl Storage {
     /// Begins a login.
     pub(crate) fn begin_login(&self, authentication: Authentication) -> Result<Login, Error> {
-        self.await_lease()?;
+        self.await_lease(None)?;
         match authentication {
             #[cfg(feature = "password-hashing")]
             Authentication::Password { user, password } => self.begin_password(&user, password),

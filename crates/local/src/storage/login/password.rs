@@ -8,7 +8,7 @@ use bonsaidb_core as core;
 use bonsaidb_core::connection::{
     AuthenticationMethod, HasSession, Identity, SessionAuthentication,
 };
-use bonsaidb_core::operations::ServerAction;
+use bonsaidb_core::permissions::bonsai::ServerAction;
 use bonsaidb_core::permissions::bonsai::user_resource_name;
 use bonsaidb_core::schema::SerializedCollection;
 use std::hash::{BuildHasher, RandomState};

@@ -143,15 +143,15 @@ impl Shared {
             shards,
             relay,
             #[cfg(feature = "async")]
-            pace: outdated
-                .map(|data| Arc::clone(&data.pace))
+            scheduler: outdated
+                .map(|data| Arc::clone(&data.scheduler))
                 .unwrap_or_default(),
         });
         #[cfg(feature = "async")]
-        let pace = Arc::clone(&data.pace);
+        let scheduler = Arc::clone(&data.scheduler);
         let on_idle = move || {
             #[cfg(feature = "async")]
-            pace.note_closed();
+            scheduler.note_closed();
         };
         // Users, groups and roles are there.
         let sessions = (name == ADMIN_DATABASE_NAME).then(|| self.sessions.clone());

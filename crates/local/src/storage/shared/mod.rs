@@ -23,13 +23,11 @@ use crate::config::{
     ProgressListener, StorageConfiguration, Tasks, VerificationProgress,
 };
 use crate::database::{OpenDatabase, Relays, described};
-#[cfg(feature = "async")]
-use crate::dispatch::Committers;
 use crate::jobs::Jobs;
 #[cfg(feature = "password-hashing")]
 use crate::passwords::Passwords;
 use crate::protection::Protection;
-use crate::replication::{Cluster, Tokens};
+use crate::replication::Cluster;
 use crate::statistics::Counters;
 use crate::storage::StorageId;
 use crate::storage::sessions::Sessions;
@@ -84,10 +82,7 @@ pub(super) struct Shared {
     admin_changes: AtomicU64,
     /// The other nodes, while this storage is one of a cluster that runs.
     pub cluster: Mutex<Option<Weak<dyn Cluster>>>,
-    pub tokens: Tokens,
     pub relays: Relays,
-    #[cfg(feature = "async")]
-    pub committers: Committers,
     /// Dropped last, when another thread is to close the storage: that waits until it has the last handle.
     #[cfg(feature = "async")]
     alive: Option<std::sync::mpsc::Sender<()>>,
@@ -168,10 +163,7 @@ impl Shared {
             admin_anew: Mutex::default(),
             admin_changes: AtomicU64::new(0),
             cluster: Mutex::default(),
-            tokens: Tokens::default(),
             relays: Relays::default(),
-            #[cfg(feature = "async")]
-            committers: Committers::default(),
             #[cfg(feature = "async")]
             alive: None,
         });

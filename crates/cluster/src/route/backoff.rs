@@ -1,0 +1,41 @@
+//! The pauses of a request that finds no leader and is sent again.
+//!
+//! They grow, so that the requests that wait leave processor time for the election and for heartbeats.
+
+use std::time::Duration;
+
+const FIRST: Duration = Duration::from_millis(10);
+const LONGEST: Duration = Duration::from_millis(250);
+
+/// The next pause is about an eighth of the time waited so far, which is the most that it adds to an outage.
+pub(super) struct Backoff(Duration);
+
+impl Backoff {
+    pub fn new() -> Self {
+        Self(FIRST)
+    }
+
+    pub fn advance(&mut self) -> Duration {
+        let pause = self.0;
+        self.0 = LONGEST.min(pause + pause / 8);
+        pause
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::peers::LEADER_TIMEOUT;
+    use super::*;
+
+    #[test]
+    fn a_request_is_sent_a_few_dozen_times_and_is_never_long_behind_a_new_leader() {
+        let (mut backoff, mut waited, mut attempts) = (Backoff::new(), Duration::ZERO, 0);
+        while waited < LEADER_TIMEOUT {
+            let pause = backoff.advance();
+            assert!(pause <= FIRST + waited / 8, "{pause:?} after {waited:?}");
+            waited += pause;
+            attempts += 1;
+        }
+        assert!(attempts < 50, "{attempts}");
+    }
+}

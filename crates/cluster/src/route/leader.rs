@@ -1,0 +1,169 @@
+//! The delivery of a request to the leader of a database, and its execution there.
+//!
+//! Invariants:
+//! 1. The tables are those of the leader's schema before it plans a write.
+//! 2. A refusal is a read: it is returned only when a quorum has confirmed that no other node has written meanwhile.
+//! 3. The refusal of a retried write is recorded under its token, so that a delayed earlier attempt is refused as well.
+//! 4. A change of `_admin` is acknowledged when no node can check permissions without it.
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use bonsaidb_core as core;
+use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
+use bonsaidb_core::connection::ReadLevel;
+use bonsaidb_core::request::RequestContext;
+use bonsaidb_engine::{Error, write};
+use bonsaidb_local::replication::LocalService;
+use bonsaidb_local::{Database, DatabaseNonBlocking};
+
+use super::backoff::Backoff;
+use super::peers::{LeaderRequest, Peers, Write, WriteResult, deadline};
+
+/// The most key-value operations that are planned in the calling task.
+const INLINE_KEYS_MAX: usize = 16;
+
+/// Has the leader execute a request, whichever node that is or becomes.
+pub(super) async fn send(
+    peers: &dyn Peers,
+    local: &LocalService,
+    mut request: LeaderRequest,
+) -> WriteResult {
+    let (mut until, mut backoff) = (None, Backoff::new());
+    loop {
+        let here = existing(local).await?;
+        let result = if here.access().engine.store.takes_writes() {
+            lead(peers, &here, &request).await
+        } else {
+            peers.forward(local.name(), &request).await
+        };
+        match result {
+            Err(error)
+                if error.is_unavailable()
+                    && Instant::now() < *until.get_or_insert_with(deadline) => {}
+            result => return result,
+        }
+        if let LeaderRequest::Write(_, is_retry) = &mut request {
+            *is_retry = true;
+        }
+        peers.sleep(backoff.advance()).await?;
+    }
+}
+
+/// Returns the current replica. Fails if the database was deleted: its handles must not reach a later one of its name.
+pub(super) async fn existing(local: &LocalService) -> Result<LocalService, Error> {
+    let here = local.current().await?;
+    let engine = here.access().engine;
+    match engine.store.snapshot_if_open() {
+        Err(deleted) if !engine.is_outdated() => Err(deleted.into()),
+        _ => Ok(here),
+    }
+}
+
+/// Executes a request on this node. It is [unavailable](core::Error::is_unavailable) if the node does not lead.
+pub(crate) async fn lead(
+    peers: &dyn Peers,
+    local: &LocalService,
+    request: &LeaderRequest,
+) -> WriteResult {
+    let here = prepared(local).await.map_err(retryable)?;
+    let LeaderRequest::Write(write, is_retry) = request else {
+        return here
+            .run(build_eager_views)
+            .await
+            .map(|()| None)
+            .map_err(retryable);
+    };
+    let result = decide(peers, &here, write, *is_retry).await;
+    // Also after a refusal: the caller is about to read the state that caused it.
+    if here.name() == ADMIN_DATABASE_NAME
+        && !result.as_ref().is_err_and(core::Error::is_unavailable)
+    {
+        peers.await_admin_applied().await?;
+    }
+    result
+}
+
+async fn prepared(local: &LocalService) -> Result<LocalService, Error> {
+    // Once to create tables, once to open them.
+    for _ in 0..2 {
+        let here = local.current().await?;
+        let engine = here.access().engine;
+        if !(engine.store.takes_writes() && engine.is_prepared()) {
+            here.run(|here| here.access().engine.prepare()).await?;
+        }
+        if !engine.is_outdated() {
+            return Ok(here);
+        }
+    }
+    Err(core::Error::unavailable("the leader cannot open the tables of the database").into())
+}
+
+/// A view that cannot be built does not stop the others.
+fn build_eager_views(here: &Database) -> Result<(), Error> {
+    let engine = here.access().engine;
+    let eager = engine.views().filter(|view| view.policy.is_eager());
+    eager
+        .map(|view| view.build(engine))
+        .fold(Ok(()), Result::and)
+}
+
+async fn decide(
+    peers: &dyn Peers,
+    here: &LocalService,
+    write: &Arc<Write>,
+    is_retry: bool,
+) -> WriteResult {
+    let engine = here.access().engine;
+    let writes_of_others = engine.store.writes_of_others();
+    let keys = write
+        .keys
+        .as_ref()
+        .map_or(0, |keys| keys.conditions.len() + keys.operations.len());
+    let is_quick = keys <= INLINE_KEYS_MAX && here.is_quick_to_plan(&write.documents.operations);
+    let (planned, refused) = (Arc::clone(write), Arc::clone(write));
+    let committed = here.commit(is_quick, move |access| {
+        access.engine.writer.submit(planned.borrowed())
+    });
+    let refusal = match committed.await.map_err(retryable) {
+        Ok(Some(applied)) => return Ok(Some(applied)),
+        Err(error) if error.is_unavailable() => return Err(error),
+        refusal => refusal,
+    };
+    if is_retry {
+        // This commit confirms it.
+        let recorded = here.commit(false, move |access| {
+            let writer = &access.engine.writer;
+            writer.submit_refusal(refused.borrowed(), refusal.err())
+        });
+        return recorded.await.map_err(retryable);
+    }
+    let current = RequestContext::at(ReadLevel::Current);
+    if peers.catch_up(here.name(), &current, deadline()).await?
+        && engine.store.writes_of_others() == writes_of_others
+        && !engine.store.is_replaced()
+    {
+        return refusal;
+    }
+    Err(core::Error::unavailable("the leader has changed"))
+}
+
+impl Write {
+    fn borrowed(&self) -> write::Write<'_> {
+        write::Write {
+            operations: &self.documents.operations,
+            kv: self.keys.as_ref(),
+            token: Some(&self.token),
+            restored: self.restored.as_ref(),
+        }
+    }
+}
+
+/// Marks the failures of this node as unavailable, since the next leader may succeed.
+pub(crate) fn retryable(error: Error) -> core::Error {
+    use bonsaidb_store::Error::{Closed, TableMissing};
+    if error.is_refused_write() || matches!(error, Error::Store(Closed | TableMissing { .. })) {
+        return core::Error::unavailable(core::Error::from(error));
+    }
+    error.into()
+}

@@ -1,0 +1,77 @@
+//! The routing layer: it runs each request of a replicated database on the node that the request's scope calls for.
+//!
+//! ```text
+//! read     catch up to the read level -> read this node's replica, or forward to a node that has one
+//! write    take a token -> commit on the leader, here or forwarded -> retry under the same token until it is decided
+//! ```
+//!
+//! Requests arrive authorized. The layer is async, needs no runtime, and reaches other nodes only through [`Peers`].
+
+mod backoff;
+mod leader;
+mod peers;
+mod read;
+mod tokens;
+mod write;
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use bonsaidb_core::Error;
+use bonsaidb_core::connection::{AsyncPages, Selection};
+use bonsaidb_core::request::{AsyncService, Request, Response, Scope};
+use bonsaidb_local::DatabaseNonBlocking;
+use bonsaidb_local::replication::LocalService;
+pub(crate) use leader::{lead, retryable};
+pub(crate) use peers::{
+    ForwardedRead, LeaderRequest, Peers, ReadOutput, ReplicaRead, WriteResult, deadline,
+};
+pub(crate) use read::Reader;
+pub(crate) use tokens::Tokens;
+pub(crate) use write::Writer;
+
+/// A replicated database as a service.
+pub(crate) struct Route {
+    pub peers: Arc<dyn Peers>,
+    pub local: LocalService,
+}
+
+#[async_trait]
+impl AsyncService for Route {
+    async fn call(&self, request: Request) -> Result<Response, Error> {
+        let (peers, local) = (&*self.peers, &self.local);
+        match (request.scope(), request) {
+            (Scope::Leader, request) => Writer { peers, local }.call(request).await,
+            (Scope::Replica, request) if !local.is_internal() => {
+                match Reader::new(peers, local)
+                    .read(ReplicaRead::Request(request))
+                    .await?
+                {
+                    ReadOutput::Response(response) => Ok(response),
+                    ReadOutput::NeedsLeader(request) => Writer { peers, local }.call(request).await,
+                    ReadOutput::Pages(_) => Err(peers::unexpected_output()),
+                }
+            }
+            (_, Request::Publish(topics, payload)) => {
+                peers.publish(local.name(), topics, payload, local.context().token);
+                Ok(().into())
+            }
+            (Scope::Replica | Scope::Node, request) => local.call(request).await,
+        }
+    }
+
+    async fn scan(
+        &self,
+        selection: Selection,
+        page_bytes: usize,
+    ) -> Result<Box<dyn AsyncPages>, Error> {
+        if self.local.is_internal() {
+            return self.local.scan(selection, page_bytes).await;
+        }
+        let scan = ReplicaRead::Scan(selection, page_bytes);
+        match Reader::new(&*self.peers, &self.local).read(scan).await? {
+            ReadOutput::Pages(Some(pages)) => Ok(pages),
+            _ => Err(peers::unexpected_output()),
+        }
+    }
+}

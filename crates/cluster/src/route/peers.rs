@@ -1,0 +1,122 @@
+//! [`Peers`]: the interface of the routing layer to the rest of the cluster, and the messages that it forwards.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use async_trait::async_trait;
+use bonsaidb_core::Error;
+use bonsaidb_core::arc_bytes::serde::Bytes;
+use bonsaidb_core::connection::{AsyncPages, ReadLevel, Selection, ViewQuery};
+use bonsaidb_core::keyvalue::{AppliedWithKeys, KeyTransaction, Timestamp};
+use bonsaidb_core::request::{Request, RequestContext, Response};
+use bonsaidb_core::transaction::{Transaction, WriteToken};
+use bonsaidb_engine::write::Restored;
+use serde::{Deserialize, Serialize};
+
+use super::tokens::Tokens;
+
+/// The time that a request waits for a leader. An election takes less than two seconds.
+pub(super) const LEADER_TIMEOUT: Duration = Duration::from_secs(5);
+
+pub(crate) fn deadline() -> Instant {
+    Instant::now() + LEADER_TIMEOUT
+}
+
+/// The other nodes. Any thread may poll these futures. They time out as [unavailable](Error::is_unavailable).
+#[async_trait]
+pub(crate) trait Peers: Send + Sync {
+    /// Waits for the lease on `_admin`. A node that reaches no leader continues without, unless the level is current.
+    async fn acquire_lease(&self, level: Option<ReadLevel>) -> Result<(), Error>;
+
+    /// Waits until every node has applied this leader's `_admin`, or has lost its lease.
+    async fn await_admin_applied(&self) -> Result<(), Error>;
+
+    /// Waits until this node's replica satisfies the read level. Returns false if it has none.
+    async fn catch_up(
+        &self,
+        database: &str,
+        context: &RequestContext,
+        deadline: Instant,
+    ) -> Result<bool, Error>;
+
+    /// Sends a read to a node that may have the database, once.
+    async fn forward_read(&self, database: &str, read: ForwardedRead) -> Result<ReadOutput, Error>;
+
+    /// Sends a request to the leader, once. Fails if no other node is known to lead.
+    async fn forward(&self, database: &str, request: &LeaderRequest) -> WriteResult;
+
+    /// Fails if the node stops meanwhile.
+    async fn sleep(&self, time: Duration) -> Result<(), Error>;
+
+    /// Arranges that this node's long polls wake at the next commit on other nodes.
+    fn watch(&self, database: &str);
+
+    /// Delivers a message to the subscribers on all nodes, once for each token.
+    fn publish(
+        &self,
+        database: &str,
+        topics: Vec<Vec<u8>>,
+        payload: Bytes,
+        token: Option<WriteToken>,
+    );
+
+    /// Returns the time by the leader's clock.
+    fn now(&self) -> Timestamp;
+
+    fn tokens(&self) -> &Tokens;
+}
+
+/// A request that only the leader of a database executes.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) enum LeaderRequest {
+    /// Commits a write. The flag says whether an earlier attempt may still be in flight.
+    Write(Arc<Write>, bool),
+    /// Creates the tables of the schema, and builds its eager views.
+    Prepare,
+}
+
+/// An idempotent transaction. Every write request becomes one.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Write {
+    pub token: WriteToken,
+    pub documents: Transaction,
+    pub keys: Option<KeyTransaction>,
+    /// Set if the write is part of a restore.
+    pub restored: Option<Restored>,
+}
+
+/// The result of a [`LeaderRequest`]: `None` if a key-value condition does not hold, or if it was no write.
+pub(crate) type WriteResult = Result<Option<AppliedWithKeys>, Error>;
+
+/// A read that any replica can execute. New variants go to the end.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) enum ReplicaRead {
+    Request(Request),
+    /// With the page size in bytes.
+    Scan(Selection, usize),
+    /// Finds the documents that a deletion by query deletes.
+    Deletions(ViewQuery),
+}
+
+/// A read for another node.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct ForwardedRead {
+    pub read: ReplicaRead,
+    pub context: RequestContext,
+    /// Whether the response has the size limit of a session.
+    pub is_limited: bool,
+}
+
+/// The result of a [`ReplicaRead`].
+#[derive(Serialize, Deserialize)]
+pub(crate) enum ReadOutput {
+    Response(Response),
+    /// The write that completes the request.
+    NeedsLeader(Request),
+    /// Between nodes, the pages follow separately.
+    Pages(#[serde(skip)] Option<Box<dyn AsyncPages>>),
+}
+
+pub(super) fn unexpected_output() -> Error {
+    Error::protocol("the response of another node does not fit its request")
+}

@@ -1,0 +1,139 @@
+//! The routing of reads: to this node's replica once it satisfies the read level, and otherwise to another node.
+
+use std::time::Instant;
+
+use bonsaidb_core::Error;
+use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
+use bonsaidb_core::connection::{HasSession, ReadLevel};
+use bonsaidb_core::keyvalue::Output;
+use bonsaidb_core::request::{AsyncService, Request, RequestContext};
+use bonsaidb_engine::tables::ABSENT;
+use bonsaidb_local::replication::LocalService;
+use bonsaidb_local::{Database, DatabaseNonBlocking};
+
+use super::backoff::Backoff;
+use super::leader;
+use super::peers::{ForwardedRead, LeaderRequest, Peers, ReadOutput, ReplicaRead, deadline};
+
+/// One routed read. The caller has acquired the lease.
+pub(crate) struct Reader<'a> {
+    pub peers: &'a dyn Peers,
+    pub local: &'a LocalService,
+    pub context: RequestContext,
+}
+
+impl<'a> Reader<'a> {
+    pub fn new(peers: &'a dyn Peers, local: &'a LocalService) -> Self {
+        Self {
+            peers,
+            local,
+            context: local.context(),
+        }
+    }
+
+    /// Makes the read linearizable.
+    pub fn current(self) -> Self {
+        let context = RequestContext::at(ReadLevel::Current);
+        Self { context, ..self }
+    }
+
+    /// Reads on any node that has the database.
+    pub async fn read(&self, read: ReplicaRead) -> Result<ReadOutput, Error> {
+        let (name, until, mut backoff) = (self.local.name(), deadline(), Backoff::new());
+        loop {
+            if let Some((_, output)) = self.read_here(&read).await? {
+                return Ok(output);
+            }
+            if let ReplicaRead::Request(Request::FollowTransactions { .. }) = read {
+                self.peers.watch(name);
+            }
+            leader::existing(self.local).await?;
+            let forwarded = ForwardedRead {
+                read: read.clone(),
+                context: self.context,
+                is_limited: self.local.session().is_some(),
+            };
+            match self.peers.forward_read(name, forwarded).await {
+                Err(error) if error.is_unavailable() && Instant::now() < until => {}
+                output => return output,
+            }
+            self.peers.sleep(backoff.advance()).await?;
+            self.peers.acquire_lease(self.context.level).await?;
+        }
+    }
+
+    /// Reads this node's replica, and returns it with the output. Returns `None` if the node has none.
+    pub async fn read_here(
+        &self,
+        read: &ReplicaRead,
+    ) -> Result<Option<(LocalService, ReadOutput)>, Error> {
+        let (name, mut until, mut context) = (self.local.name(), deadline(), self.context);
+        let mut prepared = None;
+        loop {
+            let before = self.local.access().engine.newest();
+            // The lease covers `_admin`, unless a level is given.
+            if (name != ADMIN_DATABASE_NAME || context.level.is_some())
+                && !self.peers.catch_up(name, &context, until).await?
+            {
+                return Ok(None);
+            }
+            let here = self.local.current().await?;
+            let engine = here.access().engine;
+            if before.store.is_replaced() && !engine.store.is_replaced() {
+                continue; // The database may have moved away meanwhile.
+            }
+            let output = if engine.transaction_log.table == ABSENT {
+                let text = format!("this node has no copy of database `{name}` yet");
+                Err(Error::unavailable(text))
+            } else {
+                self.execute(&here, read.clone()).await
+            };
+            match output {
+                Err(_) if engine.is_outdated() && Instant::now() < until => {}
+                Err(error) if error.is_unavailable() => {
+                    if let Some(prepared) = prepared {
+                        return Result::and(prepared, Err(error));
+                    }
+                    prepared =
+                        Some(leader::send(self.peers, self.local, LeaderRequest::Prepare).await);
+                    (until, context) = (deadline(), RequestContext::at(ReadLevel::Current));
+                }
+                output => return Ok(Some((here, output?))),
+            }
+        }
+    }
+
+    async fn execute(&self, here: &LocalService, read: ReplicaRead) -> Result<ReadOutput, Error> {
+        // Entries expire by the leader's clock.
+        let now = self.peers.now();
+        Ok(match read {
+            ReplicaRead::Request(Request::KeyOperation(get)) => {
+                let read = move |here: &Database| {
+                    Ok::<_, Error>(match here.access().engine.key_value.committed(&get)? {
+                        // Only the leader decides that, by a write.
+                        Some(entry) if entry.expires_soon(now) => {
+                            ReadOutput::NeedsLeader(Request::KeyOperation(get))
+                        }
+                        entry => ReadOutput::Response(
+                            Output::Value(entry.map(|entry| entry.value)).into(),
+                        ),
+                    })
+                };
+                here.run(read).await?
+            }
+            ReplicaRead::Request(Request::ListKeys(range)) => {
+                let keys =
+                    here.run(move |here| here.access().engine.key_value.list_at(&range, now));
+                ReadOutput::Response(keys.await?.into())
+            }
+            ReplicaRead::Request(request) => ReadOutput::Response(here.call(request).await?),
+            ReplicaRead::Scan(selection, page_bytes) => {
+                ReadOutput::Pages(Some(here.scan(selection, page_bytes).await?))
+            }
+            ReplicaRead::Deletions(query) => {
+                let deletions = here.run(move |here| here.access().deletions(&query));
+                ReadOutput::NeedsLeader(Request::Transaction(deletions.await?))
+            }
+        })
+    }
+}

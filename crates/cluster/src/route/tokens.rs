@@ -1,0 +1,51 @@
+//! Tokens for writes whose callers have none, so that a node can repeat them with the next leader.
+
+use std::sync::{Arc, Mutex};
+
+use bonsaidb_core::transaction::WriteToken;
+
+use bonsaidb_core::Error;
+
+use crate::lock;
+
+/// The slots that no write has now. Each is used again, so that databases keep few outcomes.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Tokens(Arc<Mutex<Vec<WriteToken>>>);
+
+/// The token of a write that is under way.
+pub(crate) struct Slot {
+    pub token: WriteToken,
+    home: Option<Tokens>,
+}
+
+impl Tokens {
+    /// Returns the caller's token, or one of this node.
+    pub fn take(&self, given: Option<WriteToken>) -> Result<Slot, Error> {
+        if let Some(token) = given {
+            return Ok(Slot { token, home: None });
+        }
+        let free = lock(&self.0).pop();
+        let mut token = free.map_or_else(new_slot, Ok)?;
+        token.number += 1;
+        let home = Some(self.clone());
+        Ok(Slot { token, home })
+    }
+}
+
+fn new_slot() -> Result<WriteToken, Error> {
+    let mut client = [0; 16];
+    getrandom::fill(&mut client).map_err(Error::no_entropy)?;
+    Ok(WriteToken {
+        client,
+        slot: 0,
+        number: 0,
+    })
+}
+
+impl Drop for Slot {
+    fn drop(&mut self) {
+        if let Some(home) = &self.home {
+            lock(&home.0).push(self.token);
+        }
+    }
+}

@@ -1,0 +1,123 @@
+//! The routing of writes: each becomes one idempotent transaction for the leader.
+
+use std::sync::Arc;
+
+use bonsaidb_core::Error;
+use bonsaidb_core::admin::{self, ADMIN_DATABASE_NAME};
+use bonsaidb_core::connection::{HasSession, ViewQuery};
+use bonsaidb_core::keyvalue::KeyTransaction;
+use bonsaidb_core::request::{Needs, Request, Response};
+use bonsaidb_core::schema::Collection;
+use bonsaidb_core::transaction::{OperationResult, Transaction};
+use bonsaidb_engine::DeletionRetries;
+use bonsaidb_engine::write::Restored;
+use bonsaidb_local::replication::LocalService;
+use bonsaidb_local::{Database, DatabaseNonBlocking};
+
+use super::leader;
+use super::peers::{
+    LeaderRequest, Peers, ReadOutput, ReplicaRead, Write, WriteResult, unexpected_output,
+};
+use super::read::Reader;
+
+/// One routed write. The caller has acquired the lease.
+pub(crate) struct Writer<'a> {
+    pub peers: &'a dyn Peers,
+    pub local: &'a LocalService,
+}
+
+impl Writer<'_> {
+    /// Executes a request whose scope is the leader.
+    pub async fn call(&self, request: Request) -> Result<Response, Error> {
+        Ok(match request {
+            Request::Transaction(documents) => self.apply(documents).await?.into(),
+            Request::TransactionWithKeys(documents, keys) => {
+                self.write(documents, Some(keys), None).await?.into()
+            }
+            Request::KeyTransaction(keys) => {
+                let applied = self.write(Transaction::new(), Some(keys), None).await?;
+                applied.map(|applied| applied.keys).into()
+            }
+            Request::KeyOperation(operation) => {
+                let mut keys = KeyTransaction::new();
+                keys.operations.push(operation);
+                let applied = self.write(Transaction::new(), Some(keys), None).await?;
+                let output = applied.and_then(|mut applied| applied.keys.pop());
+                output.ok_or_else(unexpected_output)?.into()
+            }
+            Request::DeleteSelected(query) => Box::pin(self.delete_selected(query)).await?.into(),
+            other => return Err(Error::internal(format!("`{}` is no write", other.name()))),
+        })
+    }
+
+    /// Commits a transaction under the caller's token, or under one of this node.
+    pub async fn write(
+        &self,
+        documents: Transaction,
+        keys: Option<KeyTransaction>,
+        restored: Option<Restored>,
+    ) -> WriteResult {
+        // Nodes create and remove files by the catalog.
+        let catalog = admin::Database::collection_name();
+        if self.local.name() == ADMIN_DATABASE_NAME
+            && !self.local.is_internal()
+            && documents
+                .operations
+                .iter()
+                .any(|one| one.collection == catalog)
+        {
+            return Err(Error::invalid_request(
+                "the list of databases changes only by `create_database` and `delete_database`",
+            ));
+        }
+        let context = self.local.context();
+        let slot = self.peers.tokens().take(context.token)?;
+        let write = Arc::new(Write {
+            token: slot.token,
+            documents,
+            keys,
+            restored,
+        });
+        let is_retry = context.is_retry && context.token.is_some();
+        leader::send(
+            self.peers,
+            self.local,
+            LeaderRequest::Write(write, is_retry),
+        )
+        .await
+    }
+
+    async fn apply(&self, documents: Transaction) -> Result<Vec<OperationResult>, Error> {
+        if documents.operations.is_empty() {
+            return Ok(Vec::new());
+        }
+        let applied = self.write(documents, None, None).await?;
+        Ok(applied.ok_or_else(unexpected_output)?.documents)
+    }
+
+    /// Finds the documents on a replica, and has the leader delete them unless one has changed since.
+    async fn delete_selected(&self, query: ViewQuery) -> Result<u64, Error> {
+        // Each attempt is another transaction, and needs its own token.
+        let reader = Reader::new(self.peers, self.local).current();
+        let local = &self
+            .local
+            .with(Database::clone(self.local).with_context(reader.context));
+        let mut retries = DeletionRetries::default();
+        loop {
+            let found = reader.read(ReplicaRead::Deletions(query.clone())).await?;
+            let ReadOutput::NeedsLeader(Request::Transaction(deletions)) = found else {
+                return Err(unexpected_output());
+            };
+            // Another node does not know the session.
+            let authorized = local.run(|database| {
+                Needs::Transaction(&deletions)
+                    .check(database.session(), database.name())
+                    .map(|()| deletions)
+            });
+            match (Writer { local, ..*self }).apply(authorized.await?).await {
+                Err(error) if retries.allows(&error) => {}
+                deleted => return Ok(deleted?.len() as u64),
+            }
+        }
+    }
+}

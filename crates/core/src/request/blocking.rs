@@ -1,0 +1,51 @@
+//! The adapter from async services to blocking ones. It parks the calling thread, and needs no runtime.
+
+use std::pin::pin;
+use std::sync::Arc;
+use std::task::{Context, Poll, Wake, Waker};
+use std::thread::{self, Thread};
+
+use super::{AsyncService, Request, Response, Service};
+use crate::Error;
+use crate::connection::{AsyncPages, Page, Pages, Selection};
+
+/// The blocking form of an [`AsyncService`], or of its pages.
+#[derive(Debug)]
+pub struct Blocking<T>(pub T);
+
+impl<S: AsyncService> Service for Blocking<&S> {
+    fn call(&self, request: Request) -> Result<Response, Error> {
+        block_on(self.0.call(request))
+    }
+
+    fn scan(&self, selection: Selection, page_bytes: usize) -> Result<Box<dyn Pages>, Error> {
+        let pages = block_on(self.0.scan(selection, page_bytes))?;
+        Ok(Box::new(Blocking(pages)))
+    }
+}
+
+impl Pages for Blocking<Box<dyn AsyncPages>> {
+    fn next_page(&mut self) -> Result<Option<Page>, Error> {
+        block_on(self.0.next_page())
+    }
+}
+
+struct Unpark(Thread);
+
+impl Wake for Unpark {
+    fn wake(self: Arc<Self>) {
+        self.0.unpark();
+    }
+}
+
+/// Polls `future` on the calling thread, which is parked in between.
+pub fn block_on<O>(future: impl Future<Output = O>) -> O {
+    let mut future = pin!(future);
+    let waker = Waker::from(Arc::new(Unpark(thread::current())));
+    loop {
+        match future.as_mut().poll(&mut Context::from_waker(&waker)) {
+            Poll::Ready(output) => return output,
+            Poll::Pending => thread::park(),
+        }
+    }
+}

@@ -1,0 +1,225 @@
+//! [`Request`]: every operation on a database, with its permissions, effect and scope.
+
+// A new variant must be classified by each method.
+#![deny(clippy::wildcard_enum_match_arm)]
+
+use arc_bytes::serde::Bytes;
+use serde::{Deserialize, Serialize};
+
+use super::{Effect, Needs, Resource};
+use crate::connection::{Range, Selection, ViewQuery};
+use crate::document::DocumentId;
+use crate::keyvalue::{Command, KeyOperation, KeyRange, KeyTransaction};
+use crate::permissions::bonsai::DatabaseAction::{self, Document, KeyValue, View};
+use crate::permissions::bonsai::{
+    DocumentAction, KeyValueAction, PubSubAction, TransactionAction, ViewAction,
+};
+use crate::schema::CollectionName;
+use crate::transaction::{Operation, Transaction};
+
+/// An operation on a database. Each variant names the [`Response`](super::Response) that it gets.
+///
+/// The order of the variants is part of the protocol: new ones go to the end.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum Request {
+    /// Applies all operations, or none: `Applied`.
+    Transaction(Transaction),
+    /// Applies changes of documents and of key-value entries atomically: `AppliedWithKeys`.
+    TransactionWithKeys(Transaction, KeyTransaction),
+    /// Executes one key-value operation: `KeyOutput`.
+    KeyOperation(KeyOperation),
+    /// Executes key-value operations atomically: `KeyOutputs`.
+    KeyTransaction(KeyTransaction),
+    /// Publishes a payload to each of the topics: `Done`.
+    Publish(Vec<Vec<u8>>, Bytes),
+    /// Reads a document by id: `Document`.
+    Get(CollectionName, DocumentId),
+    /// Reads documents by id, and skips absent ones: `Documents`, by ascending id.
+    GetMultiple(CollectionName, Vec<DocumentId>),
+    /// Reads a range of documents, headers or mappings: one `Page` with all of them.
+    Select(Selection),
+    /// Counts the documents in a range of ids: `Number`.
+    Count(CollectionName, Range<DocumentId>),
+    /// Reduces the selected mappings to one value: `Reduced`.
+    Reduce(ViewQuery),
+    /// Reduces the mappings of each selected key: `Groups`.
+    ReduceGrouped(ViewQuery),
+    /// Deletes the documents of the selected mappings in one transaction: `Number`.
+    DeleteSelected(ViewQuery),
+    /// Lists the keys of key-value entries: `Keys`.
+    ListKeys(KeyRange),
+    /// Reads the expiration time of the entry with this namespace and key: `Expiration`.
+    KeyExpiration(Option<String>, String),
+    /// Lists executed transactions from an id on, up to a limit: `Executed`.
+    ListTransactions(Option<u64>, Option<u32>),
+    /// Reads the change feed: `Changes`.
+    FollowTransactions {
+        /// The id of the last transaction that the caller has seen.
+        after: u64,
+        /// Restricts the feed to one collection.
+        collection: Option<CollectionName>,
+        /// Makes it a long poll: without a newer transaction, it waits for the next commit.
+        wait: bool,
+    },
+    /// Reads the id of the newest transaction: `TransactionId`.
+    LastTransactionId,
+    /// Counts the shards: `Shards`.
+    CountShards,
+    /// Reclaims unused space: `Done`.
+    Compact(CompactionTarget),
+}
+
+/// The part of a database that [`Request::Compact`] names.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum CompactionTarget {
+    /// The whole database.
+    Database,
+    /// One collection.
+    Collection(CollectionName),
+    /// The key-value store.
+    KeyValue,
+}
+
+/// The node of a cluster that executes a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Scope {
+    /// The leader of the database.
+    Leader,
+    /// Any replica that satisfies the read level.
+    Replica,
+    /// The node that received it, also without a replica or a quorum.
+    Node,
+}
+
+impl Request {
+    /// Returns the permissions that the request needs before it runs. Documents that it finds through a view are checked later.
+    pub fn needs(&self) -> Needs<'_> {
+        let key_value =
+            |resource| Needs::action(KeyValue(KeyValueAction::ExecuteOperation), resource);
+        let transactions =
+            |action| Needs::action(DatabaseAction::Transaction(action), Resource::Database);
+        match self {
+            Self::Transaction(transaction) => Needs::Transaction(transaction),
+            Self::TransactionWithKeys(transaction, keys) => {
+                Needs::TransactionWithKeys(transaction, keys)
+            }
+            Self::KeyOperation(operation) => key_value(Resource::Key(operation)),
+            Self::KeyTransaction(keys) => Needs::Keys(keys),
+            Self::Publish(topics, _) => Needs::Topics(PubSubAction::Publish, topics),
+            Self::Get(collection, id) => Needs::action(
+                Document(DocumentAction::Get),
+                Resource::Document(collection, id),
+            ),
+            Self::GetMultiple(collection, ids) => {
+                Needs::Documents(DocumentAction::Get, collection, ids)
+            }
+            Self::Select(selection) => selection.needs(),
+            Self::Count(collection, _) => Needs::action(
+                Document(DocumentAction::Count),
+                Resource::Collection(collection),
+            ),
+            Self::Reduce(query) if query.is_partial() => Needs::QueryAndReduce(&query.view),
+            Self::Reduce(query) | Self::ReduceGrouped(query) => {
+                Needs::action(View(ViewAction::Reduce), Resource::View(&query.view))
+            }
+            Self::DeleteSelected(query) => {
+                Needs::action(View(ViewAction::DeleteDocs), Resource::View(&query.view))
+            }
+            Self::ListKeys(range) => key_value(Resource::KeyNamespace(range.namespace.as_deref())),
+            Self::KeyExpiration(namespace, key) => {
+                key_value(Resource::KeyNamed(namespace.as_deref(), key))
+            }
+            Self::ListTransactions(..) | Self::FollowTransactions { .. } => {
+                transactions(TransactionAction::ListExecuted)
+            }
+            Self::LastTransactionId => transactions(TransactionAction::GetLastId),
+            Self::CountShards => Needs::Anything,
+            Self::Compact(target) => Needs::action(
+                DatabaseAction::Compact,
+                match target {
+                    CompactionTarget::Database => Resource::Database,
+                    CompactionTarget::Collection(collection) => Resource::Collection(collection),
+                    CompactionTarget::KeyValue => Resource::KeyValue,
+                },
+            ),
+        }
+    }
+
+    /// Returns whether the request reads, writes or is idempotent.
+    pub const fn effect(&self) -> Effect {
+        self.class().1
+    }
+
+    /// Returns the node of a cluster that executes the request.
+    pub const fn scope(&self) -> Scope {
+        self.class().2
+    }
+
+    /// Returns the name of the operation in spans, metrics and logs.
+    pub const fn name(&self) -> &'static str {
+        self.class().0
+    }
+
+    #[inline]
+    const fn class(&self) -> (&'static str, Effect, Scope) {
+        use Effect::{BufferedWrite, Idempotent, Read, Transaction, Write};
+        use Scope::{Leader, Node, Replica};
+        match self {
+            Self::Transaction(_) => ("apply_transaction", Transaction, Leader),
+            Self::TransactionWithKeys(..) => ("apply_transaction_with_keys", Transaction, Leader),
+            Self::KeyOperation(KeyOperation {
+                command: Command::Get { delete: false },
+                ..
+            }) => ("get_key", Read, Replica),
+            Self::KeyOperation(_) => ("execute_key_operation", BufferedWrite, Leader),
+            Self::KeyTransaction(_) => ("execute_key_transaction", BufferedWrite, Leader),
+            Self::Publish(..) => ("publish", BufferedWrite, Node),
+            Self::Get(..) => ("get", Read, Replica),
+            Self::GetMultiple(..) => ("get_multiple", Read, Replica),
+            Self::Select(Selection::Documents { .. }) => ("list", Read, Replica),
+            Self::Select(Selection::Mappings { .. }) => ("query", Read, Replica),
+            Self::Count(..) => ("count", Read, Replica),
+            Self::Reduce(_) => ("reduce", Read, Replica),
+            Self::ReduceGrouped(_) => ("reduce_grouped", Read, Replica),
+            Self::DeleteSelected(_) => ("delete_docs", Write, Leader),
+            Self::ListKeys(_) => ("list_keys", Read, Replica),
+            Self::KeyExpiration(..) => ("key_expiration", Read, Replica),
+            Self::ListTransactions(..) => ("list_executed_transactions", Read, Replica),
+            Self::FollowTransactions { .. } => ("follow_transactions", Read, Replica),
+            Self::LastTransactionId => ("last_transaction_id", Read, Replica),
+            Self::CountShards => ("count_shards", Read, Node),
+            Self::Compact(_) => ("compact", Idempotent, Replica),
+        }
+    }
+
+    /// Returns the operations on documents, if the request is a transaction.
+    pub fn operations(&self) -> &[Operation] {
+        if let Self::Transaction(transaction) | Self::TransactionWithKeys(transaction, _) = self {
+            return &transaction.operations;
+        }
+        &[]
+    }
+}
+
+impl Selection {
+    /// Returns the permission to read the selection. The documents of mappings are checked when they are known.
+    pub fn needs(&self) -> Needs<'_> {
+        match self {
+            Self::Documents {
+                collection,
+                with_contents,
+                ..
+            } => {
+                let action = if *with_contents {
+                    DocumentAction::List
+                } else {
+                    DocumentAction::ListHeaders
+                };
+                Needs::action(Document(action), Resource::Collection(collection))
+            }
+            Self::Mappings { query, .. } => {
+                Needs::action(View(ViewAction::Query), Resource::View(&query.view))
+            }
+        }
+    }
+}

@@ -1,0 +1,89 @@
+//! [`Response`]: the result of a request, and its conversions from and to the typed values.
+
+use arc_bytes::serde::Bytes;
+use serde::{Deserialize, Serialize};
+
+use crate::Error;
+use crate::connection::{Database, Page, TransactionsAfter};
+use crate::document::OwnedDocument;
+use crate::keyvalue::{AppliedWithKeys, Output, Timestamp};
+use crate::schema::SchemaSummary;
+use crate::schema::view::map::MappedSerializedValue;
+use crate::transaction::{Executed, OperationResult};
+
+macro_rules! responses {
+    ($($(#[$docs:meta])* $variant:ident($value:ty),)*) => {
+        /// The result of a request. Each variant holds another type, and converts from it by `From` and to it by `TryFrom`.
+        ///
+        /// The order of the variants is part of the protocol: new ones go to the end.
+        #[derive(Debug, Serialize, Deserialize)]
+        pub enum Response {
+            $($(#[$docs])* $variant($value),)*
+        }
+
+        $(impl From<$value> for Response {
+            #[inline]
+            fn from(value: $value) -> Self {
+                Self::$variant(value)
+            }
+        }
+
+        impl TryFrom<Response> for $value {
+            type Error = Error;
+
+            #[inline]
+            fn try_from(response: Response) -> Result<Self, Error> {
+                match response {
+                    Response::$variant(value) => Ok(value),
+                    other => Err(mismatch(other, stringify!($variant))),
+                }
+            }
+        })*
+    };
+}
+
+responses! {
+    /// Success without a value.
+    Done(()),
+    /// One result for each operation of a transaction.
+    Applied(Vec<OperationResult>),
+    /// The results for documents and entries, or `None` if a condition does not hold.
+    AppliedWithKeys(Option<AppliedWithKeys>),
+    /// The output of a key-value operation.
+    KeyOutput(Output),
+    /// One output for each key-value operation, or `None` if a condition does not hold.
+    KeyOutputs(Option<Vec<Output>>),
+    /// A document, if it exists.
+    Document(Option<OwnedDocument>),
+    /// Documents by ascending id.
+    Documents(Vec<OwnedDocument>),
+    /// Selected documents, headers or mappings.
+    Page(Page),
+    /// A count or an id.
+    Number(u64),
+    /// A reduced value, in the format of its view.
+    Reduced(Bytes),
+    /// The reduced value of each key.
+    Groups(Vec<MappedSerializedValue>),
+    /// Keys of key-value entries, ascending.
+    Keys(Vec<String>),
+    /// The expiration time of an entry, or `None` if it has none or does not exist.
+    Expiration(Option<Timestamp>),
+    /// Executed transactions by ascending id.
+    Executed(Vec<Executed>),
+    /// A page of the change feed.
+    Changes(TransactionsAfter),
+    /// The id of the newest transaction, if there has been one.
+    TransactionId(Option<u64>),
+    /// The number of shards; 1 if the database is not sharded.
+    Shards(u16),
+    /// The databases of a storage.
+    Databases(Vec<Database>),
+    /// The registered schemas.
+    Schemas(Vec<SchemaSummary>),
+}
+
+#[cold]
+fn mismatch(_: Response, expected: &str) -> Error {
+    Error::protocol(format_args!("the response is not of the kind `{expected}`"))
+}

@@ -1,0 +1,39 @@
+//! [`Service`]: the one trait that the engine, each layer above it, and each database handle implement.
+
+#[cfg(feature = "async")]
+use async_trait::async_trait;
+use bonsaidb_macros::twin;
+
+use super::{Request, Response};
+use crate::Error;
+#[cfg(feature = "async")]
+use crate::connection::AsyncPages;
+use crate::connection::{Pages, Selection};
+
+/// The page size of streams, in bytes: large enough to amortize a seek, and small enough not to delay other requests.
+pub const PAGE_BYTES: usize = 64 << 10;
+
+/// An executor of requests on one database.
+#[twin(optional)]
+#[async_trait]
+pub trait AsyncService: Send + Sync {
+    /// Executes a request.
+    ///
+    /// # Errors
+    ///
+    /// Those of the corresponding method of the connection traits.
+    async fn call(&self, request: Request) -> Result<Response, Error>;
+
+    /// Executes [`Request::Select`] page by page, all from one snapshot.
+    ///
+    /// A page has about `page_bytes` bytes, and at least one item unless it is the last. Across a network, the sender chooses the size.
+    ///
+    /// # Errors
+    ///
+    /// Those of the list or query.
+    async fn scan(
+        &self,
+        selection: Selection,
+        page_bytes: usize,
+    ) -> Result<Box<dyn AsyncPages>, Error>;
+}

@@ -1,0 +1,196 @@
+//! [`Cursor`]: a list or a view query that is read page by page, from one snapshot.
+//!
+//! Between two pages a cursor holds only the snapshot and its position: no thread and no lock. Until it ends, the space of data
+//! that was overwritten since cannot be reused.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use bonsaidb_core::connection::{Page, Selection};
+use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::schema::CollectionName;
+use bonsaidb_core::schema::view::map::Serialized;
+use bonsaidb_store::Snapshot;
+
+use crate::Error;
+use crate::database::Engine;
+use crate::documents::packed::UNKNOWN;
+use crate::documents::{Documents, List};
+use crate::limits::Room;
+use crate::views::{Query, Reads, ViewIndex, ViewSnapshot};
+
+/// The rest of a selection.
+pub struct Cursor(Option<Source>);
+
+/// The flag says whether pages have the contents of the documents.
+enum Source {
+    Collection(CollectionName, Snapshot, List, bool),
+    View(Arc<ViewIndex>, ViewSnapshot, Query, bool),
+}
+
+impl Cursor {
+    /// Takes the snapshot. A view is first updated as its access policy says.
+    pub fn open(engine: &Arc<Engine>, selection: Selection) -> Result<Self, Error> {
+        Ok(Self(Some(match selection {
+            Selection::Documents {
+                collection,
+                ids,
+                order,
+                limit,
+                with_contents,
+            } => {
+                engine.collection(&collection)?;
+                let list = List::new(ids, order, limit);
+                Source::Collection(collection, engine.store.snapshot()?, list, with_contents)
+            }
+            Selection::Mappings {
+                query,
+                with_documents,
+            } => {
+                let reads = if with_documents {
+                    Reads::Documents
+                } else {
+                    Reads::Mappings
+                };
+                let view = engine.view(&query.view)?;
+                let snapshot =
+                    view.with_snapshot(engine, (&query).into(), reads, |now| Ok(now.clone()))?;
+                let query = view.select_query(&snapshot.index, &query)?;
+                Source::View(Arc::clone(view), snapshot, query, with_documents)
+            }
+        })))
+    }
+
+    /// Returns a cursor over documents of a given snapshot.
+    pub const fn over(collection: CollectionName, snapshot: Snapshot, list: List) -> Self {
+        Self(Some(Source::Collection(collection, snapshot, list, true)))
+    }
+
+    /// Returns the next page, or `None` after the last one or an error. A damaged document is part of its page.
+    pub fn next(&mut self, engine: &Arc<Engine>, mut room: Room) -> Result<Option<Page>, Error> {
+        let Some(source) = &mut self.0 else {
+            return Ok(None);
+        };
+        let mut page = Page::default();
+        let filled = source.fill(engine, &mut page, &mut room);
+        if filled.is_err() || !room.is_full {
+            self.0 = None;
+        }
+        (page.epoch, page.has_more) = (engine.transaction_log.epoch, room.is_full);
+        filled.map(|()| Some(page))
+    }
+}
+
+impl Source {
+    fn fill(
+        &mut self,
+        engine: &Arc<Engine>,
+        page: &mut Page,
+        room: &mut Room,
+    ) -> Result<(), Error> {
+        match self {
+            Self::Collection(name, snapshot, list, true) => {
+                *page = documents(engine, snapshot, name)?.list(list, room)?;
+            }
+            Self::Collection(name, snapshot, list, false) => {
+                page.headers = documents(engine, snapshot, name)?.headers(list, room)?;
+            }
+            Self::View(view, snapshot, query, true) => {
+                *page = mappings_with_documents(engine, view, snapshot, query, room)?;
+            }
+            Self::View(view, snapshot, query, false) => {
+                page.mappings = view.mappings_with_revisions(engine, snapshot, query, room)?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Returns the next mappings of a query, and their documents, as many as there is room for, also those that are damaged.
+fn mappings_with_documents(
+    engine: &Arc<Engine>,
+    view: &ViewIndex,
+    snapshot: &ViewSnapshot,
+    query: &mut Query,
+    room: &mut Room,
+) -> Result<Page, Error> {
+    let collection = &view.name.collection;
+    let documents = documents(engine, &snapshot.documents, collection)?;
+    let is_endless = room.is_endless();
+    let mut counted = BTreeSet::new();
+    let mut mappings = view.mappings(&snapshot.index, query, room, |mapping| {
+        if is_endless && snapshot.is_consistent {
+            return Ok(Some(0));
+        }
+        let id = &mapping.source.id;
+        let length = match source_bytes(engine, view, snapshot, &documents, mapping) {
+            Err(error) if error.is_damaged_value() => Some(0),
+            length => length?,
+        };
+        let Some(length) = length else {
+            return Ok(None);
+        };
+        // The first document is not counted: however long it is, the mappings of it that follow shall not
+        // need a page each, with the document.
+        let counts = !is_endless && counted.insert(id.clone()) && counted.len() > 1;
+        Ok(Some(if counts { length } else { 0 }))
+    })?;
+    let ids = distinct(
+        mappings
+            .iter()
+            .map(|mapping| mapping.source.id.clone())
+            .collect(),
+    );
+
+    let page = documents.get_all(&ids)?;
+    for Serialized { source, .. } in mappings
+        .iter_mut()
+        .filter(|mapping| mapping.source.revision == UNKNOWN)
+    {
+        if let Ok(position) = page
+            .documents
+            .binary_search_by(|document| document.header.id.cmp(&source.id))
+        {
+            source.revision = page.documents[position].header.revision;
+        }
+    }
+    Ok(Page { mappings, ..page })
+}
+
+/// Returns the length of a mapping's document, or `None` if that has changed so that the mapping is not its own.
+fn source_bytes(
+    engine: &Arc<Engine>,
+    view: &ViewIndex,
+    snapshot: &ViewSnapshot,
+    documents: &Documents<'_, Snapshot>,
+    mapping: &Serialized,
+) -> Result<Option<usize>, Error> {
+    let source = &mapping.source;
+    let Some((header, length)) = documents.outline(&source.id)? else {
+        return Ok(None);
+    };
+    let is_own = match source.revision {
+        UNKNOWN if snapshot.is_consistent => true,
+        UNKNOWN => documents.get(&source.id)?.map_or(Ok(false), |document| {
+            view.still_emits(engine, &snapshot.index, document, mapping)
+        })?,
+        revision => revision == header.revision,
+    };
+    Ok(is_own.then_some(length))
+}
+
+#[inline]
+pub(crate) fn documents<'a>(
+    engine: &'a Engine,
+    reader: &'a Snapshot,
+    collection: &CollectionName,
+) -> Result<Documents<'a, Snapshot>, Error> {
+    let collection = engine.collection(collection)?;
+    Ok(Documents { reader, collection })
+}
+
+pub(crate) fn distinct(mut ids: Vec<DocumentId>) -> Vec<DocumentId> {
+    ids.sort_unstable();
+    ids.dedup();
+    ids
+}

@@ -1,0 +1,109 @@
+//! The service and handle traits of the async handles, from which they get the connection traits.
+
+use async_trait::async_trait;
+use bonsaidb_core::Error;
+use bonsaidb_core::connection::{AsyncPages, IdentityReference, Selection};
+use bonsaidb_core::handle::{
+    AsyncDatabaseHandle, AsyncPubSubHandle, AsyncStorageHandle, PubSubHandle, StorageHandle,
+};
+use bonsaidb_core::request::{AsyncService, Request, Response, StorageRequest};
+use bonsaidb_core::schema::Schema;
+
+use super::{AsyncDatabase, AsyncStorage};
+use crate::Subscriber;
+use crate::offload::offload;
+use crate::service::{LocalService, Stack};
+
+impl AsyncDatabase {
+    fn service(&self) -> LocalService {
+        LocalService {
+            database: self.database.clone(),
+            runtime: Some(self.runtime.clone()),
+        }
+    }
+}
+
+#[async_trait]
+impl AsyncService for AsyncDatabase {
+    async fn call(&self, request: Request) -> Result<Response, Error> {
+        crate::span::instrument(
+            request.name(),
+            &self.database.data.name,
+            Stack(&self.service()).call(request),
+        )
+        .await
+    }
+
+    async fn scan(
+        &self,
+        selection: Selection,
+        page_bytes: usize,
+    ) -> Result<Box<dyn AsyncPages>, Error> {
+        crate::span::instrument(
+            "scan",
+            &self.database.data.name,
+            Stack(&self.service()).scan(selection, page_bytes),
+        )
+        .await
+    }
+}
+
+impl AsyncDatabaseHandle for AsyncDatabase {
+    type Parent = AsyncStorage;
+
+    fn parent(&self) -> Self::Parent {
+        let storage = &self.database.storage;
+        storage.to_async_with_runtime(self.runtime.clone())
+    }
+}
+
+#[async_trait]
+impl AsyncPubSubHandle for AsyncDatabase {
+    type Subscription = Subscriber;
+
+    async fn subscription(&self) -> Result<Subscriber, Error> {
+        self.database.subscription()
+    }
+}
+
+#[async_trait]
+impl AsyncStorageHandle for AsyncStorage {
+    type Child = AsyncDatabase;
+
+    async fn execute(&self, request: StorageRequest) -> Result<Response, Error> {
+        let storage = self.storage.clone();
+        offload(&self.runtime, move || storage.execute(request)).await
+    }
+
+    fn admin_handle(&self) -> Self::Child {
+        self.wrap(self.storage.admin_handle())
+    }
+
+    async fn database_handle<DB: Schema>(&self, name: &str) -> Result<Self::Child, Error> {
+        let (storage, name) = (self.storage.clone(), name.to_owned());
+        let database = offload(&self.runtime, move || storage.database_handle::<DB>(&name));
+        Ok(self.wrap(database.await?))
+    }
+
+    async fn assumed(&self, identity: IdentityReference<'static>) -> Result<Self, Error> {
+        let storage = self.storage.clone();
+        let storage = offload(&self.runtime, move || storage.assumed(identity));
+        Ok(storage.await?.into_async_with_runtime(self.runtime.clone()))
+    }
+
+    #[cfg(any(feature = "password-hashing", feature = "token-authentication"))]
+    async fn authenticated(
+        &self,
+        authentication: bonsaidb_core::connection::Authentication,
+    ) -> Result<Self, Error> {
+        let login = async {
+            let storage = self.storage.clone();
+            let login = offload(&self.runtime, move || storage.begin_login(authentication));
+            let outcome = login.await?.wait_async().await?;
+            let storage = self.storage.clone();
+            Ok(offload(&self.runtime, move || storage.finish_login(outcome)).await?)
+        };
+        let storage = self.storage.count_login(login.await)?;
+        Ok(storage.into_async_with_runtime(self.runtime.clone()))
+    }
+}

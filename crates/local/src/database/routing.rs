@@ -1,0 +1,153 @@
+//! The request context of a database handle, and its links to the cluster and to its shards.
+
+use std::sync::Arc;
+
+use bonsaidb_core as core;
+use bonsaidb_core::connection::{Bookmark, ReadLevel};
+use bonsaidb_core::request::{RequestContext, Scope};
+use bonsaidb_core::transaction::WriteToken;
+
+use crate::replication::{Cluster, REPLICATION};
+use crate::{Database, Error};
+
+/// The options of a handle's requests.
+#[derive(Clone, Debug)]
+pub(crate) enum Routing {
+    /// The defaults of the cluster's mode.
+    Default,
+    /// A handle of the storage itself, which reads this node's replica without waiting.
+    Local,
+    Context(Arc<RequestContext>),
+}
+
+impl Database {
+    /// Returns a handle whose reads have this level if the database is replicated.
+    #[must_use]
+    pub fn with_read_level(&self, level: ReadLevel) -> Self {
+        self.clone().with_context(RequestContext::at(level))
+    }
+
+    /// Returns a handle for one idempotent transaction: a retry with the same token returns the first results and changes nothing,
+    /// also after a restart.
+    ///
+    /// The transaction fails if the token's slot has had a greater number, or the token was used for other operations. Outside of a
+    /// cluster, a failed transaction is not recorded, so its retry may succeed.
+    #[must_use]
+    pub fn with_token(&self, token: WriteToken) -> Self {
+        self.clone().with_context(RequestContext {
+            token: Some(token),
+            is_retry: true,
+            ..self.context()
+        })
+    }
+
+    /// Returns a handle whose requests have this context. Servers make one for each request of a client.
+    #[must_use]
+    pub fn with_context(mut self, context: RequestContext) -> Self {
+        self.routing = Routing::Context(Arc::new(context));
+        self
+    }
+
+    /// Returns the context of this handle's requests.
+    pub fn context(&self) -> RequestContext {
+        match &self.routing {
+            Routing::Context(context) => **context,
+            Routing::Default | Routing::Local => RequestContext::default(),
+        }
+    }
+
+    /// Whether this is a handle of the storage itself, whose reads are not routed.
+    #[doc(hidden)]
+    pub const fn is_internal(&self) -> bool {
+        matches!(self.routing, Routing::Local)
+    }
+
+    /// Returns the cluster that routes requests of this scope, if the database is replicated and its node runs.
+    #[inline]
+    pub(crate) fn cluster_for(&self, scope: Scope) -> Option<Arc<dyn Cluster>> {
+        let is_routed = REPLICATION
+            && self.data.store.is_replicated()
+            && !(scope == Scope::Replica && self.is_internal());
+        is_routed.then(|| self.storage.cluster())?
+    }
+
+    /// Whether requests may have to pass the sharding or the routing layer.
+    #[inline]
+    pub(crate) fn is_distributed(&self) -> bool {
+        let data = &*self.data;
+        data.shards.is_some() || REPLICATION && data.store.is_replicated()
+    }
+
+    /// Whether a local write has failed only because the storage became a node meanwhile, so that it has to be routed.
+    pub(crate) fn has_joined_cluster(&self, error: &Error) -> bool {
+        error.is_displaced() && self.cluster_for(Scope::Leader).is_some()
+    }
+
+    /// Returns an internal handle on the current tables. A leader changes those of a replicated database under its handles.
+    pub(crate) fn here(&self) -> Result<Self, Error> {
+        if let Some(here) = self.here_if_open() {
+            return Ok(here);
+        }
+        let mut here = self.storage.named_here(&self.data.name)?;
+        if !Arc::ptr_eq(&here.data.in_use, &self.data.in_use) {
+            // That is a later database of the same name.
+            return Err(core::Error::DatabaseNotFound(self.data.name.clone()).into());
+        }
+        here.routing = Routing::Local;
+        Ok(here)
+    }
+
+    /// The same, unless the tables have to be opened first.
+    pub(crate) fn here_if_open(&self) -> Option<Self> {
+        let data = self.data.newest();
+        (!data.is_outdated()).then(|| Self {
+            routing: Routing::Local,
+            ..Self::new(data, self.storage.clone())
+        })
+    }
+
+    /// Returns the number of shards: 1 if the database is not sharded.
+    pub(crate) fn shards(&self) -> u16 {
+        self.data.shards.as_ref().map_or(1, |layout| layout.count)
+    }
+
+    /// Opens each shard for maintenance, without a session.
+    pub(crate) fn each_shard(&self) -> impl Iterator<Item = Result<Self, Error>> {
+        let numbers = (1..=self.shards()).filter(|_| self.shards() > 1);
+        numbers.map(|number| {
+            Ok(Self {
+                storage: self.storage.unrestricted(),
+                ..self.shard(number)?
+            })
+        })
+    }
+
+    /// Opens a shard, from 1 on. Number 0 is this database.
+    pub(crate) fn shard(&self, number: u16) -> Result<Self, Error> {
+        match (self.shard_if_open(number), &self.data.shards) {
+            (None, Some(layout)) => {
+                Ok(self.as_shard(layout.open(&self.storage, &self.data.name, number)?))
+            }
+            (shard, _) => shard.ok_or(Error::InternalCommunication),
+        }
+    }
+
+    pub(crate) fn shard_if_open(&self, number: u16) -> Option<Self> {
+        if number == 0 {
+            return Some(self.clone());
+        }
+        Some(self.as_shard(self.data.shards.as_ref()?.opened(number)?))
+    }
+
+    fn as_shard(&self, shard: Arc<super::OpenDatabase>) -> Self {
+        let mut context = self.context();
+        // A bookmark belongs to one Raft group. For a shard, it only means that the client may have written there.
+        if context.bookmark != Bookmark::default()
+            && matches!(context.level, None | Some(ReadLevel::OwnWrites))
+        {
+            context.level = Some(ReadLevel::Current);
+        }
+        context.bookmark.index = 0;
+        Self::new(shard, self.storage.clone()).with_context(context)
+    }
+}

@@ -1,0 +1,173 @@
+//! The authorization layer: it checks each request of a session, and the documents and errors in its response.
+
+use std::slice;
+use std::time::{Duration, Instant};
+
+#[cfg(feature = "async")]
+use async_trait::async_trait;
+use bonsaidb_core::Error;
+use bonsaidb_core::connection::{Page, Pages, Selection};
+use bonsaidb_core::document::{DocumentId, Revision};
+use bonsaidb_core::permissions::bonsai::DocumentAction;
+use bonsaidb_core::request::{Needs, Request, Response, Service};
+use bonsaidb_core::schema::CollectionName;
+#[cfg(feature = "async")]
+use bonsaidb_core::{connection::AsyncPages, request::AsyncService};
+use bonsaidb_macros::twin;
+
+use super::validate::validate;
+use crate::Database;
+
+/// The time that a session has to read all pages of a scan, whose snapshot keeps space from being reused.
+const SCAN_TIMEOUT: Duration = Duration::from_secs(60 * 60);
+
+const REDACTED: Revision = Revision {
+    id: 0,
+    sha256: [0; 32],
+};
+
+/// A service that is limited to the session of a handle.
+pub(super) struct Authorize<'a>(pub &'a Database, pub &'a dyn Service);
+
+/// The async form. It offloads the check of a large request.
+#[cfg(feature = "async")]
+pub(super) struct AsyncAuthorize<'a>(pub &'a super::LocalService, pub &'a dyn AsyncService);
+
+#[twin(optional)]
+#[async_trait]
+impl AsyncService for AsyncAuthorize<'_> {
+    async fn call(&self, request: Request) -> Result<Response, Error> {
+        let Self(database, inner) = *self;
+        #[only(blocking)]
+        check(database, &request)?;
+        #[only(async)]
+        let request = database.inspect(request, check).await?;
+        let view_collection = match &request {
+            Request::Select(selection) => view_collection(selection).cloned(),
+            _ => None,
+        };
+        let response = inner.call(request).await;
+        if let (Some(collection), Ok(Response::Page(page))) = (&view_collection, &response) {
+            check_documents(database, collection, page)?;
+        }
+        response.map_err(|error| redact(database, error))
+    }
+
+    async fn scan(
+        &self,
+        selection: Selection,
+        page_bytes: usize,
+    ) -> Result<Box<dyn AsyncPages>, Error> {
+        let Self(database, inner) = *self;
+        database.check(selection.needs())?;
+        let pages = inner.scan(selection.clone(), page_bytes).await;
+        Ok(Box::new(AuthorizedPages {
+            pages: Some(pages.map_err(|error| redact(database, error))?),
+            selection,
+            deadline: Instant::now() + SCAN_TIMEOUT,
+            database: Database::clone(database),
+        }))
+    }
+}
+
+/// Pages that are authorized one by one, since a permission may be revoked in between.
+struct AuthorizedPages<P> {
+    /// `None` after the last page, or an error.
+    pages: Option<P>,
+    selection: Selection,
+    deadline: Instant,
+    database: Database,
+}
+
+impl<P> AuthorizedPages<P> {
+    fn check(&self, page: Option<Page>) -> Result<Option<Page>, Error> {
+        self.database.check(self.selection.needs())?;
+        if Instant::now() > self.deadline {
+            return Err(Error::limit_exceeded(
+                "the stream has been open for an hour: resume it after its token",
+            ));
+        }
+        if let Some((collection, page)) = view_collection(&self.selection).zip(page.as_ref()) {
+            check_documents(&self.database, collection, page)?;
+        }
+        Ok(page)
+    }
+}
+
+#[twin(optional)]
+#[async_trait]
+impl AsyncPages for AuthorizedPages<Box<dyn AsyncPages>> {
+    async fn next_page(&mut self) -> Result<Option<Page>, Error> {
+        let Some(pages) = &mut self.pages else {
+            return Ok(None);
+        };
+        let page = pages.next_page().await.and_then(|page| self.check(page));
+        if !matches!(page, Ok(Some(Page { has_more: true, .. }))) {
+            self.pages = None;
+        }
+        page
+    }
+}
+
+fn check(database: &Database, request: &Request) -> Result<(), Error> {
+    database.check(request.needs())?;
+    let mut operations = request.operations().iter();
+    operations.try_for_each(|operation| validate(&database.data, operation))
+}
+
+/// Returns the collection of a view query. Each document that it returns needs the permission to get it.
+const fn view_collection(selection: &Selection) -> Option<&CollectionName> {
+    match selection {
+        Selection::Mappings { query, .. } => Some(&query.view.collection),
+        Selection::Documents { .. } => None,
+    }
+}
+
+fn check_documents(
+    database: &Database,
+    collection: &CollectionName,
+    page: &Page,
+) -> Result<(), Error> {
+    let whole = page.documents.iter().map(|document| &document.header.id);
+    let mut ids = whole.chain(page.damaged.iter().map(|document| &document.id));
+    ids.try_for_each(|id| check_get(database, collection, id))
+}
+
+fn check_get(
+    database: &Database,
+    collection: &CollectionName,
+    id: &DocumentId,
+) -> Result<(), Error> {
+    let ids = slice::from_ref(id);
+    database.check(Needs::Documents(DocumentAction::Get, collection, ids))
+}
+
+/// Removes from an error the ids and hashes of documents that the session may not get.
+fn redact(database: &Database, mut error: Error) -> Error {
+    let may_get = |collection: &_, id: &_| check_get(database, collection, id).is_ok();
+    match &mut error {
+        Error::IncompleteView(incomplete) => {
+            let incomplete = &mut **incomplete;
+            incomplete
+                .documents
+                .retain(|(id, _)| may_get(&incomplete.view.collection, id));
+        }
+        // The caller has named the id.
+        Error::DocumentConflict(collection, header) if !may_get(collection, &header.id) => {
+            header.revision = REDACTED;
+        }
+        Error::UniqueKeyViolation {
+            view,
+            conflicting_document,
+            existing_document,
+        } => {
+            for header in [conflicting_document, existing_document] {
+                if !may_get(&view.collection, &header.id) {
+                    (header.id, header.revision) = (DocumentId::default(), REDACTED);
+                }
+            }
+        }
+        _ => {}
+    }
+    error
+}

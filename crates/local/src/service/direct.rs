@@ -1,0 +1,42 @@
+//! [`Direct`]: the local engine and pub/sub relay as a blocking service.
+
+use bonsaidb_core::Error;
+use bonsaidb_core::connection::{Pages, Selection};
+use bonsaidb_core::request::{Request, Response, Service};
+use bonsaidb_engine::Cursor;
+use bonsaidb_engine::write::PendingWrite;
+
+use super::read_ahead::ReadAhead;
+use crate::Database;
+
+/// The bottom layer. It runs authorized requests on the calling thread.
+pub(super) struct Direct<'a>(pub &'a Database);
+
+impl Service for Direct<'_> {
+    #[inline]
+    fn call(&self, request: Request) -> Result<Response, Error> {
+        let database = self.0;
+        match request {
+            Request::Publish(topics, payload) => {
+                let relay = &database.data.relay;
+                relay.publish_raw_to_all(topics, payload.into_vec());
+                Ok(().into())
+            }
+            Request::CountShards => Ok(Response::Shards(1)),
+            Request::Transaction(ref transaction) => match database
+                .access()
+                .submit(transaction)
+                .and_then(PendingWrite::wait)
+            {
+                Err(error) if database.has_joined_cluster(&error) => database.call(request),
+                applied => Ok(applied?.into()),
+            },
+            request => Ok(database.access().execute(request)?),
+        }
+    }
+
+    fn scan(&self, selection: Selection, page_bytes: usize) -> Result<Box<dyn Pages>, Error> {
+        let cursor = Cursor::open(&self.0.data, selection)?;
+        Ok(Box::new(ReadAhead::new(self.0, cursor, page_bytes)))
+    }
+}

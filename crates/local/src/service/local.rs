@@ -1,0 +1,297 @@
+//! [`LocalService`]: the local engine as an async service, and the choice of the thread for each request.
+//!
+//! Point reads and the planning of small writes run in the calling task while they are fast. Other work is offloaded to Tokio's
+//! blocking pool. A commit is awaited, so no thread waits for its sync or its quorum.
+
+use std::ops::Deref;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use bonsaidb_core as core;
+use bonsaidb_core::connection::{AsyncPages, Page, Selection, ViewQuery};
+use bonsaidb_core::request::{AsyncService, Request, Response, Service};
+use bonsaidb_core::transaction::{Command, Operation, Transaction};
+use bonsaidb_engine::limits::Room;
+use bonsaidb_engine::write::PendingWrite;
+use bonsaidb_engine::{Access, Cursor, DeletionRetries};
+use tokio::runtime::Handle;
+
+use super::direct::Direct;
+use crate::offload::offload;
+use crate::{Database, Error, Storage};
+
+/// The most operations, ids or topics in a request that is checked and planned in the calling task.
+const INLINE_ITEMS_MAX: usize = 16;
+/// The most bytes of documents in such a request.
+const INLINE_BYTES_MAX: usize = 64 << 10;
+
+/// The bottom async layer: a database handle, and the runtime whose blocking pool does its slow work.
+#[derive(Clone, Debug)]
+pub struct LocalService {
+    pub(crate) database: Database,
+    /// `None` for a blocking caller, whose own thread does everything.
+    pub(crate) runtime: Option<Handle>,
+}
+
+#[allow(clippy::missing_errors_doc)] // those of the work
+impl LocalService {
+    /// Opens this node's replica of a database for a request of another node, on the current runtime.
+    pub async fn open(storage: Storage, name: &str) -> Result<Self, Error> {
+        let (runtime, name) = (Handle::current(), name.to_owned());
+        let database = match storage.opened_by_name(&name) {
+            Some(database) => database,
+            None => offload(&runtime, move || storage.named_here(&name)).await?,
+        };
+        let runtime = Some(runtime);
+        Ok(Self { database, runtime })
+    }
+
+    /// Returns the service of another handle, on the same runtime.
+    #[must_use]
+    pub fn with(&self, database: Database) -> Self {
+        let runtime = self.runtime.clone();
+        Self { database, runtime }
+    }
+
+    /// Returns the service of this node's replica with its current tables.
+    pub async fn current(&self) -> Result<Self, Error> {
+        Ok(self.with(match self.here_if_open() {
+            Some(here) => here,
+            None => self.run(Database::here).await?,
+        }))
+    }
+
+    /// Runs `work` on a thread that may block.
+    pub async fn run<T: Send + 'static, E: From<Error> + Send + 'static>(
+        &self,
+        work: impl FnOnce(&Database) -> Result<T, E> + Send + 'static,
+    ) -> Result<T, E> {
+        let Some(runtime) = &self.runtime else {
+            return work(self);
+        };
+        let database = self.database.clone();
+        offload(runtime, move || work(&database)).await
+    }
+
+    /// Runs short `work` in the calling task, unless such work has recently been slow.
+    pub async fn run_short<T: Send + 'static, E: From<Error> + Send + 'static>(
+        &self,
+        work: impl FnOnce(&Database) -> Result<T, E> + Send + 'static,
+    ) -> Result<T, E> {
+        if let Some(_timer) = self.data.scheduler.try_inline() {
+            return work(self);
+        }
+        self.run(work).await
+    }
+
+    /// Whether planning these operations is short, and calls no `map` function.
+    pub fn is_quick_to_plan(&self, operations: &[Operation]) -> bool {
+        let engine = &self.data.engine;
+        is_small(operations)
+            && !engine.store.submit_would_block()
+            && operations
+                .iter()
+                .all(|one| engine.writer.eager_views(&one.collection).is_empty())
+    }
+
+    /// Has `submit` plan a write, in the calling task if it `is_quick`, and awaits the commit.
+    pub async fn commit<T: Unpin + Send + 'static>(
+        &self,
+        is_quick: bool,
+        submit: impl FnOnce(Access<'_>) -> Result<PendingWrite<T>, Error> + Send + 'static,
+    ) -> Result<T, Error> {
+        let scheduler = &self.data.scheduler;
+        let pending = if self.runtime.is_none() {
+            return submit(self.access())?.wait();
+        } else if is_quick && let Some(_timer) = scheduler.try_inline() {
+            submit(self.access())?
+        } else {
+            let permit = scheduler.planner_permit().await;
+            let plan = move |database: &Database| {
+                let _permit = permit;
+                submit(database.access())
+            };
+            self.run(plan).await?
+        };
+        pending.await
+    }
+
+    async fn apply(&self, transaction: Transaction) -> Result<Response, core::Error> {
+        let is_quick = self.is_quick_to_plan(&transaction.operations);
+        let transaction = Arc::new(transaction);
+        let planned = Arc::clone(&transaction);
+        match self
+            .commit(is_quick, move |access| access.submit(&planned))
+            .await
+        {
+            Err(error) if self.has_joined_cluster(&error) => {
+                let request = Request::Transaction(Arc::unwrap_or_clone(transaction));
+                super::Stack(self).call(request).await
+            }
+            applied => Ok(applied?.into()),
+        }
+    }
+
+    async fn delete_selected(&self, query: ViewQuery) -> Result<Response, core::Error> {
+        let mut retries = DeletionRetries::default();
+        loop {
+            let query = query.clone();
+            match self
+                .commit(false, move |access| access.submit_deletions(&query))
+                .await
+            {
+                Err(Error::Core(error)) if retries.allows(&error) => {}
+                deleted => return Ok(deleted?.into()),
+            }
+        }
+    }
+
+    /// Applies `check` to a request, on a blocking thread if the request is large.
+    pub(super) async fn inspect(
+        &self,
+        request: Request,
+        check: fn(&Database, &Request) -> Result<(), core::Error>,
+    ) -> Result<Request, core::Error> {
+        if request.needs().count() <= INLINE_ITEMS_MAX && is_small(request.operations()) {
+            return check(self, &request).map(|()| request);
+        }
+        self.run(move |database| check(database, &request).map(|()| request))
+            .await
+    }
+}
+
+#[async_trait]
+impl AsyncService for LocalService {
+    async fn call(&self, request: Request) -> Result<Response, core::Error> {
+        let is_short = match request {
+            Request::Transaction(transaction) => return self.apply(transaction).await,
+            Request::DeleteSelected(query) => return self.delete_selected(query).await,
+            Request::Publish(..) | Request::CountShards => return Direct(self).call(request),
+            Request::Get(..) => true,
+            Request::KeyOperation(_) => !self.data.key_value.may_wait(),
+            _ => false,
+        };
+        let execute = |database: &Database| Direct(database).call(request);
+        if is_short {
+            self.run_short(execute).await
+        } else {
+            self.run(execute).await
+        }
+    }
+
+    async fn scan(
+        &self,
+        selection: Selection,
+        page_bytes: usize,
+    ) -> Result<Box<dyn AsyncPages>, core::Error> {
+        // Most scans have one page, which then costs no second switch of threads.
+        let begin = move |database: &Database| {
+            read_page(
+                database,
+                Cursor::open(&database.data, selection)?,
+                page_bytes,
+            )
+        };
+        let (first, cursor) = self.run(begin).await?;
+        Ok(Box::new(LocalPages {
+            first,
+            has_more: cursor.is_some(),
+            cursor,
+            page_bytes,
+            service: self.clone(),
+        }))
+    }
+}
+
+impl From<&Database> for LocalService {
+    /// Returns the service of a blocking caller.
+    fn from(database: &Database) -> Self {
+        Self {
+            database: database.clone(),
+            runtime: None,
+        }
+    }
+}
+
+impl Deref for LocalService {
+    type Target = Database;
+
+    fn deref(&self) -> &Database {
+        &self.database
+    }
+}
+
+/// A cursor whose pages are each read on a blocking thread.
+struct LocalPages {
+    first: Option<Page>,
+    /// With that thread during a read, and lost if the read is cancelled.
+    cursor: Option<Cursor>,
+    has_more: bool,
+    page_bytes: usize,
+    service: LocalService,
+}
+
+/// Returns the next page, and the cursor if it has more.
+fn read_page(
+    database: &Database,
+    mut cursor: Cursor,
+    page_bytes: usize,
+) -> Result<(Option<Page>, Option<Cursor>), Error> {
+    crate::span::enter_operation!("next_page", database);
+    let page = cursor.next(&database.data, Room::of(page_bytes))?;
+    let has_more = page.as_ref().is_some_and(|page| page.has_more);
+    Ok((page, has_more.then_some(cursor)))
+}
+
+#[async_trait]
+impl AsyncPages for LocalPages {
+    async fn next_page(&mut self) -> Result<Option<Page>, core::Error> {
+        if self.first.is_some() || !self.has_more {
+            return Ok(self.first.take());
+        }
+        let cursor = self.cursor.take().ok_or(Error::InternalCommunication)?;
+        let page_bytes = self.page_bytes;
+        let read = move |database: &Database| read_page(database, cursor, page_bytes);
+        let read = self.service.run(read).await;
+        self.has_more = matches!(read, Ok((_, Some(_))));
+        let (page, cursor) = read?;
+        self.cursor = cursor;
+        Ok(page)
+    }
+}
+
+impl Drop for LocalPages {
+    fn drop(&mut self) {
+        // Releasing a snapshot may take a while.
+        if let Some((cursor, runtime)) = self.cursor.take().zip(self.service.runtime.as_ref()) {
+            let database = self.service.database.clone();
+            runtime.spawn_blocking(move || drop((cursor, database)));
+        }
+    }
+}
+
+fn is_small(operations: &[Operation]) -> bool {
+    let contents = operations.iter().map(|operation| match &operation.command {
+        Command::Insert { contents, .. }
+        | Command::Update { contents, .. }
+        | Command::Overwrite { contents, .. } => contents.len(),
+        Command::Delete { .. } | Command::Check { .. } => 0,
+    });
+    operations.len() <= INLINE_ITEMS_MAX && contents.sum::<usize>() <= INLINE_BYTES_MAX
+}
+
+#[cfg(test)]
+mod tests {
+    use bonsaidb_core::schema::{CollectionName, Qualified};
+
+    use super::*;
+
+    /// A large document held up the small ones of all other tasks.
+    #[test]
+    fn transactions_with_large_documents_are_not_small() {
+        let insert = |bytes| Operation::insert(CollectionName::private("a"), None, vec![0; bytes]);
+        assert!(is_small(&[insert(10), insert(1_000)]));
+        assert!(!is_small(&[insert(10), insert(INLINE_BYTES_MAX)]));
+        assert!(!is_small(&vec![insert(0); INLINE_ITEMS_MAX + 1]));
+    }
+}

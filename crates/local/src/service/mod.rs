@@ -1,0 +1,66 @@
+//! The layers between a database handle and its engine. Each is a [`Service`] that wraps the next.
+//!
+//! ```text
+//! blocking, one local database:            Authorize -> Direct -> engine
+//! async, sharded or replicated:   Stack -> Authorize -> [Sharded] -> [route] -> LocalService -> engine
+//! ```
+//!
+//! The first path is a chain of direct calls. The second is async; a blocking caller polls it on its own thread.
+
+mod authorize;
+mod direct;
+#[cfg(feature = "async")]
+mod local;
+mod read_ahead;
+#[cfg(feature = "async")]
+mod stack;
+mod validate;
+
+use bonsaidb_core::Error;
+use bonsaidb_core::connection::{HasSession, Pages, Selection};
+use bonsaidb_core::handle::DatabaseHandle;
+use bonsaidb_core::request::{Request, Response, Service};
+
+use self::authorize::Authorize;
+use self::direct::Direct;
+#[cfg(feature = "async")]
+pub use self::local::LocalService;
+#[cfg(feature = "async")]
+pub(crate) use self::stack::Stack;
+use crate::span::enter_operation;
+use crate::{Database, Storage};
+
+impl Service for Database {
+    fn call(&self, request: Request) -> Result<Response, Error> {
+        enter_operation!(request.name(), self);
+        #[cfg(feature = "shards")]
+        if self.is_distributed() {
+            return bonsaidb_core::request::Blocking(&Stack(&self.into())).call(request);
+        }
+        match self.session() {
+            None => Direct(self).call(request),
+            Some(_) => Authorize(self, &Direct(self)).call(request),
+        }
+    }
+
+    fn scan(&self, selection: Selection, page_bytes: usize) -> Result<Box<dyn Pages>, Error> {
+        enter_operation!("scan", self);
+        #[cfg(feature = "shards")]
+        if self.is_distributed() {
+            return bonsaidb_core::request::Blocking(&Stack(&self.into()))
+                .scan(selection, page_bytes);
+        }
+        match self.session() {
+            None => Direct(self).scan(selection, page_bytes),
+            Some(_) => Authorize(self, &Direct(self)).scan(selection, page_bytes),
+        }
+    }
+}
+
+impl DatabaseHandle for Database {
+    type Parent = Storage;
+
+    fn parent(&self) -> Storage {
+        self.storage.clone()
+    }
+}

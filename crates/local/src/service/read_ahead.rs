@@ -1,0 +1,115 @@
+//! The pages of a blocking scan, with read-ahead: in a long scan, another thread reads the next pages while the program decodes this one.
+
+use std::sync::Arc;
+use std::sync::mpsc::{Receiver, sync_channel};
+use std::thread::{self, JoinHandle};
+
+use bonsaidb_core as core;
+use bonsaidb_core::connection::{Page, Pages};
+use bonsaidb_core::request::PAGE_BYTES;
+use bonsaidb_engine::Cursor;
+use bonsaidb_engine::limits::Room;
+
+use crate::{Database, Error};
+
+/// The number of pages after which a thread pays off.
+const SHORT_PAGES: usize = 64;
+/// Longer pages wake the threads less often.
+const LONG_PAGE_BYTES: usize = 4 * PAGE_BYTES;
+
+pub(super) struct ReadAhead {
+    /// `None` once the thread has it.
+    cursor: Option<Cursor>,
+    page_bytes: usize,
+    count: usize,
+    reader: Option<Reader>,
+    /// Dropped after the snapshot and the thread: the last handle closes the storage.
+    database: Database,
+}
+
+struct Reader {
+    pages: Receiver<Result<Page, Error>>,
+    thread: JoinHandle<()>,
+}
+
+impl ReadAhead {
+    pub fn new(database: &Database, cursor: Cursor, page_bytes: usize) -> Self {
+        Self {
+            cursor: Some(cursor),
+            page_bytes,
+            count: 0,
+            reader: None,
+            database: database.clone(),
+        }
+    }
+
+    fn read(&mut self, room: Room) -> Result<Option<Page>, Error> {
+        crate::span::enter_operation!("next_page", self.database);
+        if let Some(cursor) = &mut self.cursor {
+            return cursor.next(&self.database.data, room);
+        }
+        self.database.data.store.check_process()?;
+        match self.reader.as_ref().map(|reader| reader.pages.recv()) {
+            Some(Ok(page)) => page.map(Some),
+            _ => self.stop().map(|()| None),
+        }
+    }
+
+    /// Passes the cursor to a new thread. If none can be spawned, it stays here.
+    fn start(&mut self) {
+        let ((pass, passed), (sender, pages)) = (sync_channel::<Cursor>(1), sync_channel(1));
+        let engine = Arc::clone(&self.database.data.engine);
+        let read = move || {
+            let Ok(mut cursor) = passed.recv() else {
+                return;
+            };
+            while let Some(page) = cursor
+                .next(&engine, Room::flat(LONG_PAGE_BYTES, true))
+                .transpose()
+                && sender.send(page).is_ok()
+            {}
+        };
+        let builder = thread::Builder::new().name("bonsaidb-read".to_owned());
+        if let Ok(thread) = builder.spawn(read)
+            && let Some(cursor) = self.cursor.take()
+        {
+            self.cursor = pass.send(cursor).err().map(|unsent| unsent.0);
+            self.reader = Some(Reader { pages, thread });
+        }
+    }
+
+    fn stop(&mut self) -> Result<(), Error> {
+        let Some(Reader { pages, thread }) = self.reader.take() else {
+            return Ok(());
+        };
+        // A child of `fork` has no such thread.
+        self.database.data.store.check_process()?;
+        drop(pages);
+        thread.join().map_err(|_| Error::InternalCommunication)
+    }
+}
+
+impl Pages for ReadAhead {
+    fn next_page(&mut self) -> Result<Option<Page>, core::Error> {
+        Ok(self.read(Room::of(self.page_bytes))?)
+    }
+
+    fn next_flat_page(&mut self) -> Result<Option<Page>, core::Error> {
+        let page = self.read(Room::flat(self.page_bytes, self.count >= SHORT_PAGES))?;
+        self.count += 1;
+        // Several long documents would take too much memory.
+        if self.count == SHORT_PAGES
+            && page.as_ref().is_some_and(|page| page.flat.count() > 1)
+            && self.database.data.options.parallelization > 1
+        {
+            self.start();
+        }
+        Ok(page)
+    }
+}
+
+impl Drop for ReadAhead {
+    fn drop(&mut self) {
+        let _ = self.stop();
+    }
+}

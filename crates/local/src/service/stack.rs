@@ -1,0 +1,127 @@
+//! [`Stack`]: all layers of a database handle, assembled for one async request.
+
+use async_trait::async_trait;
+use bonsaidb_core::Error;
+use bonsaidb_core::connection::{AsyncPages, HasSession, ReadLevel, Selection};
+use bonsaidb_core::request::{AsyncService, Request, Response, Scope};
+
+use super::LocalService;
+use super::authorize::AsyncAuthorize;
+
+/// The entry to the layers. It also serves long polls, so that they hold no thread and are authorized on each attempt.
+pub(crate) struct Stack<'a>(pub &'a LocalService);
+
+impl Stack<'_> {
+    /// Waits until this node has the current permissions.
+    async fn await_lease(&self, scope: Scope) -> Result<(), Error> {
+        let level = match scope {
+            Scope::Leader => Some(ReadLevel::Current),
+            Scope::Replica => self.0.context().level,
+            Scope::Node => return Ok(()),
+        };
+        match self.0.cluster_for(scope) {
+            Some(cluster) if !cluster.has_lease() => cluster.await_lease_async(level).await,
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns the layers between authorization and the engine, if there are any.
+    fn distribution(&self) -> Option<Box<dyn AsyncService + '_>> {
+        #[cfg(feature = "shards")]
+        if self.0.shards() > 1 {
+            return Some(Box::new(bonsaidb_shard::Sharded(self.0)));
+        }
+        let cluster = self.0.cluster_for(Scope::Leader)?;
+        Some(cluster.route(self.0.clone()))
+    }
+
+    async fn call_once(&self, request: Request) -> Result<Response, Error> {
+        self.await_lease(request.scope()).await?;
+        let distribution = self.distribution();
+        let inner = distribution.as_deref().unwrap_or(self.0);
+        match self.0.session() {
+            None => inner.call(request).await,
+            Some(_) => AsyncAuthorize(self.0, inner).call(request).await,
+        }
+    }
+}
+
+#[async_trait]
+impl AsyncService for Stack<'_> {
+    async fn call(&self, mut request: Request) -> Result<Response, Error> {
+        let Request::FollowTransactions {
+            after,
+            wait: ref mut wait @ true,
+            ..
+        } = request
+        else {
+            return self.call_once(request).await;
+        };
+        *wait = false;
+        loop {
+            let commit = self.0.data.transaction_log.commits.next();
+            match self.call_once(request.clone()).await? {
+                Response::Changes(changes) if changes.newest == after => {}
+                response => return Ok(response),
+            }
+            let _ = commit.recv_async().await; // If the database is gone, the next attempt fails.
+        }
+    }
+
+    async fn scan(
+        &self,
+        selection: Selection,
+        page_bytes: usize,
+    ) -> Result<Box<dyn AsyncPages>, Error> {
+        self.await_lease(Scope::Replica).await?;
+        let distribution = self.distribution();
+        let inner = distribution.as_deref().unwrap_or(self.0);
+        match self.0.session() {
+            None => inner.scan(selection, page_bytes).await,
+            Some(_) => {
+                AsyncAuthorize(self.0, inner)
+                    .scan(selection, page_bytes)
+                    .await
+            }
+        }
+    }
+}
+
+#[cfg(feature = "shards")]
+#[async_trait]
+impl bonsaidb_shard::Shards for LocalService {
+    fn name(&self) -> &str {
+        &self.data.name
+    }
+
+    fn count(&self) -> u16 {
+        self.shards()
+    }
+
+    fn schematic(&self) -> &std::sync::Arc<bonsaidb_core::schema::Schematic> {
+        &self.data.schematic
+    }
+
+    fn token(&self) -> Option<bonsaidb_core::transaction::WriteToken> {
+        self.context().token
+    }
+
+    async fn open(&self, number: u16) -> Result<Box<dyn AsyncService>, Error> {
+        let part = self.with(match self.shard_if_open(number) {
+            Some(part) => part,
+            None => self.run(move |database| database.shard(number)).await?,
+        });
+        Ok(match part.cluster_for(Scope::Leader) {
+            Some(cluster) => cluster.route(part),
+            None => Box::new(part),
+        })
+    }
+
+    async fn offload(&self, work: Box<dyn FnOnce() + Send>) -> Result<(), Error> {
+        self.run(|_| {
+            work();
+            Ok(())
+        })
+        .await
+    }
+}

@@ -1,0 +1,170 @@
+//! The execution of [`Control`] operations: storage requests, logins, subscribers and custom APIs.
+//!
+//! The numbers of sessions and subscribers are valid on their own connection only.
+
+use std::sync::Arc;
+
+use bonsaidb_core::Error;
+use bonsaidb_core::api::ApiName;
+use bonsaidb_core::arc_bytes::serde::Bytes;
+use bonsaidb_core::connection::{Authentication, HasSession};
+use bonsaidb_core::handle::AsyncStorageHandle;
+use bonsaidb_core::pubsub::{AsyncPubSub, Receiver, Subscriber};
+use bonsaidb_core::request::{Needs, Response, StorageRequest};
+use bonsaidb_local::AsyncStorage;
+use bonsaidb_wire::{Control, Envelope, Fault, Login, NewSession, encode};
+
+use super::replies::{Messages, Reply};
+use super::{Connection, limits};
+use crate::format::Format;
+use crate::handle::ApiCall;
+use crate::hosted::HOSTED;
+use crate::login_limiter::counted_address;
+
+impl Connection {
+    pub(super) async fn serve_control(
+        &self,
+        id: u32,
+        envelope: &Envelope<'_>,
+        storage: AsyncStorage,
+        control: Control,
+    ) -> Result<Reply, Fault> {
+        let response = match control {
+            Control::Storage(request) => {
+                let _permit = self.acquire_worker_for(envelope).await?;
+                encode(&self.serve_storage(&storage, request).await?)
+            }
+            Control::Login(login) => encode(&self.log_in(envelope, &storage, login).await?),
+            Control::EndSession => encode(&self.end_session(envelope.session).await),
+            Control::CreateSubscriber(name) => {
+                let receiver = self.create_subscriber(id, &storage, &name).await?;
+                return Ok(Reply::Messages(Messages::Subscriber(receiver)));
+            }
+            Control::Subscribe(id, topic) => {
+                encode(&self.subscriber(id)?.subscribe_to_bytes(topic)?)
+            }
+            Control::Unsubscribe(id, topic) => {
+                encode(&self.subscriber(id)?.unsubscribe_from_bytes(&topic)?)
+            }
+            Control::EndSubscriber(id) => {
+                let _dropped_unlocked = self.lock().subscribers.remove(&id);
+                encode(&())
+            }
+            Control::CallApi(name, request) => {
+                encode(&self.call_api(storage, name, request).await?)
+            }
+            Control::ListenToApis => {
+                let twice = || Error::protocol("the client listens already");
+                let messages = self.client.take_messages().ok_or_else(twice)?;
+                return Ok(Reply::Messages(Messages::Apis(messages)));
+            }
+            #[cfg(feature = "gateway")]
+            Control::Http(request) => self.serve_http(envelope.session, &request).await,
+            #[cfg(feature = "gateway")]
+            Control::HttpStream(request) => self.stream_http(id, envelope.session, &request).await,
+            #[cfg(not(feature = "gateway"))]
+            Control::Http(_) | Control::HttpStream(_) => Err(Error::unsupported(
+                "this server was built without the JSON API",
+            )),
+        };
+        Ok(Reply::Whole(response?))
+    }
+
+    async fn serve_storage(
+        &self,
+        storage: &AsyncStorage,
+        request: StorageRequest,
+    ) -> Result<Response, Error> {
+        match &request {
+            StorageRequest::SetPassword(..) => self.check_privacy()?,
+            StorageRequest::DeleteDatabase(name) => limits::check_name(name)?,
+            _ => {}
+        }
+        let mut response = storage.execute(request).await?;
+        if let Response::Databases(databases) = &mut response {
+            databases.retain(|database| database.name != HOSTED);
+        }
+        Ok(response)
+    }
+
+    async fn log_in(
+        &self,
+        envelope: &Envelope<'_>,
+        storage: &AsyncStorage,
+        login: Login,
+    ) -> Result<NewSession, Error> {
+        let _permit = match login {
+            Login::Authenticate(_) => None, // It has a limiter of its own.
+            _ => Some(self.acquire_worker_for(envelope).await?),
+        };
+        limits::check_handles(self.lock().secrets.len(), "sessions")?;
+        let (storage, secret) = match login {
+            Login::AssumeIdentity(identity) => (storage.assumed(identity).await?, None),
+            Login::Authenticate(proof) => {
+                if matches!(proof, Authentication::Password { .. }) {
+                    self.check_privacy()?;
+                }
+                let address = counted_address(*self.client.address());
+                let limiter = &self.server.state.login_limiter;
+                (limiter.authenticate(address, storage, proof).await?, None)
+            }
+            Login::Resume(secret) => match self.resumed_before(&secret) {
+                Some(resumed) => return Ok(resumed),
+                None => (self.resume(&secret).await?, Some(secret)),
+            },
+        };
+        let new = self.begin_session(storage, secret).await?;
+        if new.session.identity().is_some() {
+            self.server
+                .notify_authenticated(&self.client, &new.session)
+                .await;
+        }
+        Ok(new)
+    }
+
+    async fn create_subscriber(
+        &self,
+        id: u32,
+        storage: &AsyncStorage,
+        name: &str,
+    ) -> Result<Receiver, Error> {
+        limits::check_length(name)?;
+        Needs::CREATE_SUBSCRIBER.check(storage.session(), name)?;
+        limits::check_name(name)?;
+        let database = storage.database_by_name(name).await?;
+        limits::check_handles(self.lock().subscribers.len(), "subscribers")?;
+        let subscriber = database.create_subscriber().await?;
+        let receiver = subscriber.receiver().clone();
+        self.lock().subscribers.insert(id, subscriber);
+        Ok(receiver)
+    }
+
+    /// A subscriber acts for the session that created it.
+    fn subscriber(&self, id: u32) -> Result<bonsaidb_local::Subscriber, Error> {
+        let subscriber = self.lock().subscribers.get(&id).cloned();
+        subscriber.ok_or_else(|| Error::expired("the subscriber is gone"))
+    }
+
+    /// Runs the handler of a custom API. A cancellation by the client does not interrupt it.
+    async fn call_api(
+        &self,
+        storage: AsyncStorage,
+        name: ApiName,
+        request: Bytes,
+    ) -> Result<Bytes, Fault> {
+        if !self.server.api_names().contains(&name) {
+            return Err(Error::ApiNotFound(name).into());
+        }
+        let _permit = self.permits.acquire().await;
+        let call = ApiCall {
+            client: Arc::clone(&self.client),
+            storage,
+            name,
+            request,
+            format: Format::Pot,
+        };
+        let response = self.server.call_api(call).await?;
+        self.prove_anonymous()?;
+        Ok(response)
+    }
+}

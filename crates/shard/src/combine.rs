@@ -1,0 +1,221 @@
+//! The re-reduction of the partial results of shards, where it is safe.
+//!
+//! The law of `reduce` promises less than that takes. In two cases the mappings are merged and reduced in order instead:
+//! 1. The order of two partial results makes a difference, as with `First`. The mappings of shards interleave, so no order is right.
+//! 2. A partial result equals the answer for no mappings, and changes the total. Its shard may have become empty, and that answer need not be neutral.
+
+use std::sync::Arc;
+
+use bonsaidb_core::Error;
+use bonsaidb_core::arc_bytes::serde::Bytes;
+use bonsaidb_core::schema::view::map::MappedSerializedValue;
+use bonsaidb_core::schema::{Schematic, ViewName, view};
+use bonsaidb_engine::json;
+use bonsaidb_engine::user_code;
+use serde_json::Value;
+
+/// A partial result, and the first key that it covers.
+pub(crate) type Partial = MappedSerializedValue;
+
+/// The `reduce` function of a view.
+#[derive(Clone)]
+pub(crate) struct Reducer {
+    pub schematic: Arc<Schematic>,
+    pub name: ViewName,
+}
+
+impl Reducer {
+    pub fn view(&self) -> Result<&dyn view::Serialized, Error> {
+        self.schematic.view_by_name(&self.name)
+    }
+
+    /// Combines the results of shards, unless that could be wrong.
+    pub fn total(&self, mut partials: Vec<Partial>) -> Result<Option<Bytes>, Error> {
+        let empty = self.rereduce([]);
+        let may_be_empty = |partial: &Partial| {
+            empty
+                .as_ref()
+                .is_ok_and(|empty| are_equal(empty, &partial.value))
+        };
+        partials.sort_by_key(may_be_empty);
+        let mut partials = partials.into_iter();
+        let Some(mut total) = partials.next() else {
+            return empty.map(Some);
+        };
+        for next in partials {
+            match self.in_any_order(&total, &next) {
+                Some(value) if !may_be_empty(&next) || are_equal(&value, &total.value) => {
+                    total.value = value;
+                }
+                _ => return Ok(None),
+            }
+        }
+        Ok(Some(total.value))
+    }
+
+    /// Combines two results, unless their order makes a difference. A function may also fail because they are out of order.
+    pub fn in_any_order(&self, one: &Partial, other: &Partial) -> Option<Bytes> {
+        let value = self.rereduce([one, other]).ok()?;
+        if self.view().ok()?.is_approximate() {
+            return Some(value);
+        }
+        let commutes = are_equal(&value, &self.rereduce([other, one]).ok()?);
+        // Swapping equal lists shows nothing.
+        let [whole, one, other] = [&value, &one.value, &other.value].map(|bytes| json(bytes));
+        (commutes && !has_concatenation(&whole, &one, &other)).then_some(value)
+    }
+
+    /// Reduces earlier results. One is returned as it is.
+    pub fn rereduce<'p>(
+        &self,
+        partials: impl IntoIterator<Item = &'p Partial>,
+    ) -> Result<Bytes, Error> {
+        let partials = partials
+            .into_iter()
+            .map(|one| (&one.key[..], &one.value[..]));
+        match &partials.collect::<Vec<_>>()[..] {
+            [(_, only)] => Ok((*only).into()),
+            partials => self.call(partials, true),
+        }
+    }
+
+    pub fn call(&self, mappings: &[(&[u8], &[u8])], rereduce: bool) -> Result<Bytes, Error> {
+        let view = self.view()?;
+        let what = format_args!("the reduce function of view `{}`", self.name);
+        Ok(user_code::call(what, || view.reduce(mappings, rereduce))?.into())
+    }
+}
+
+/// Equal maps may be written in different orders.
+fn are_equal(one: &[u8], other: &[u8]) -> bool {
+    one == other || json(one) == json(other)
+}
+
+/// The value of a result, with the entries of all maps sorted.
+fn json(bytes: &[u8]) -> Value {
+    fn sort_maps(value: &mut Value) {
+        match value {
+            Value::Array(items) => items.iter_mut().for_each(sort_maps),
+            Value::Object(fields) => fields.values_mut().for_each(sort_maps),
+            _ => {}
+        }
+        if let Some(Value::Array(entries)) = value.get_mut("$map") {
+            entries.sort_by_cached_key(|entry| entry[0].to_string());
+        }
+    }
+    let mut value = json::from_pot(bytes).unwrap_or_else(|| json::bytes(bytes));
+    sort_maps(&mut value);
+    value
+}
+
+/// Whether a list or a text in `whole` is that of `one`, followed by that of `other`.
+fn has_concatenation(whole: &Value, one: &Value, other: &Value) -> bool {
+    match (whole, one, other) {
+        (Value::String(whole), Value::String(one), Value::String(other)) => {
+            !one.is_empty() && !other.is_empty() && whole.strip_prefix(one) == Some(other)
+        }
+        (Value::Array(whole), Value::Array(one), Value::Array(other)) => {
+            let mut places = whole.iter().zip(one).zip(other);
+            (!one.is_empty() && !other.is_empty() && whole.iter().eq(one.iter().chain(other)))
+                || places.any(|((whole, one), other)| has_concatenation(whole, one, other))
+        }
+        (Value::Object(whole), ..) => whole
+            .iter()
+            .any(|(name, whole)| has_concatenation(whole, &one[name], &other[name])),
+        _ => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use bonsaidb_core::document::{CollectionDocument, Emit};
+    use bonsaidb_core::schema::{
+        Collection, CollectionMapReduce, ReduceResult, Schema, View, ViewMapResult,
+        ViewMappedValue, ViewSchema,
+    };
+    use serde::{Deserialize, Serialize};
+
+    use super::*;
+
+    #[derive(Debug, Serialize, Deserialize, Collection)]
+    #[collection(name = "items", views = [Min, All])]
+    struct Item(i8);
+
+    #[derive(Clone, Debug, View, ViewSchema)]
+    #[view(collection = Item, key = u8, value = i8)]
+    struct Min;
+
+    impl CollectionMapReduce for Min {
+        fn map<'doc>(&self, item: CollectionDocument<Item>) -> ViewMapResult<'doc, Self> {
+            item.header.emit_key_and_value(0, item.contents.0)
+        }
+
+        fn reduce(&self, mappings: &[ViewMappedValue<'_, Self>], _: bool) -> ReduceResult<Self> {
+            Ok(mappings.iter().map(|one| one.value).min().unwrap_or(0))
+        }
+    }
+
+    #[derive(Clone, Debug, View, ViewSchema)]
+    #[view(collection = Item, key = u8, value = Vec<i8>)]
+    struct All;
+
+    impl CollectionMapReduce for All {
+        fn map<'doc>(&self, item: CollectionDocument<Item>) -> ViewMapResult<'doc, Self> {
+            item.header.emit_key_and_value(0, vec![item.contents.0])
+        }
+
+        fn reduce(&self, mappings: &[ViewMappedValue<'_, Self>], _: bool) -> ReduceResult<Self> {
+            Ok(mappings.iter().flat_map(|one| one.value.clone()).collect())
+        }
+    }
+
+    /// Two shards with `[1, 2]` each made `[1, 2, 1, 2]`, where the order of the keys makes `[1, 1, 2, 2]`.
+    #[test]
+    fn equal_lists_are_not_put_one_after_the_other() {
+        let schematic = Item::schematic().unwrap();
+        let reducer = Reducer {
+            schematic: Arc::new(schematic),
+            name: All.view_name(),
+        };
+        let partial = Partial {
+            key: vec![0].into(),
+            value: bonsaidb_core::serialization::to_vec(&[1_i8, 2])
+                .unwrap()
+                .into(),
+        };
+        assert!(reducer.in_any_order(&partial, &partial).is_none());
+    }
+
+    /// Nearly each reduction to such a map read all mappings.
+    #[test]
+    fn maps_with_numbers_as_keys_are_equal_in_any_order() {
+        let map = || {
+            (0..50_u32)
+                .zip(0_u32..)
+                .collect::<std::collections::HashMap<_, _>>()
+        };
+        let [one, other] =
+            [map(), map()].map(|map| bonsaidb_core::serialization::to_vec(&map).unwrap());
+        assert!(are_equal(&one, &other));
+    }
+
+    #[test]
+    fn partial_results_are_combined_unless_an_emptied_shard_could_decide() {
+        let schematic = Item::schematic().unwrap();
+        let reducer = Reducer {
+            schematic: Arc::new(schematic),
+            name: Min.view_name(),
+        };
+        let total = |values: [i8; 3]| {
+            let partials = values.map(|value| Partial {
+                key: vec![0].into(),
+                value: bonsaidb_core::serialization::to_vec(&value).unwrap().into(),
+            });
+            let total = reducer.total(partials.into()).unwrap();
+            total.map(|total| bonsaidb_core::serialization::from_slice::<i8>(&total).unwrap())
+        };
+        assert_eq!(total([5, 3, 4]), Some(3));
+        assert_eq!(total([0, 3, -4]), Some(-4));
+        assert_eq!(total([0, 3, 4]), None);
+    }
+}

@@ -1,0 +1,208 @@
+//! The k-way merge of the sorted pages of all shards. It holds one page of each in memory.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::mem;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use bonsaidb_core::Error;
+use bonsaidb_core::connection::{AsyncPages, DamagedDocument, Page, Selection, Sort};
+use bonsaidb_core::document::{DocumentId, Header, OwnedDocument, Revision};
+use bonsaidb_core::request::PAGE_BYTES;
+use bonsaidb_core::schema::view::map::Serialized;
+use bonsaidb_engine::limits::Room;
+
+use crate::Shards;
+
+/// The pages of a selection over all shards.
+pub(crate) struct Merge {
+    /// Empty after the last page, or an error.
+    inputs: Vec<Input>,
+    order: Sort,
+    /// The rest of the limit.
+    remaining: u64,
+    page_bytes: usize,
+    /// That of the first shard, which stands for the database.
+    epoch: Option<u64>,
+}
+
+struct Input {
+    rows: VecDeque<Row>,
+    pages: Box<dyn AsyncPages>,
+    has_more: bool,
+}
+
+type Document = Result<OwnedDocument, DamagedDocument>;
+
+/// An item of a page.
+enum Row {
+    Header(Header),
+    Document(Document),
+    /// With its document, and the bytes that it is charged for that: only the first mapping of a document is.
+    Mapping(Serialized, Option<(Arc<Document>, usize)>),
+}
+
+impl Merge {
+    /// Takes a snapshot of each shard, one after the other.
+    pub async fn begin(
+        shards: &dyn Shards,
+        selection: Selection,
+        page_bytes: usize,
+    ) -> Result<Self, Error> {
+        let mut inputs = Vec::new();
+        for number in 1..=shards.count() {
+            let shard = shards.open(number).await?;
+            let pages = shard.scan(selection.clone(), PAGE_BYTES).await?;
+            inputs.push(Input {
+                rows: VecDeque::new(),
+                pages,
+                has_more: true,
+            });
+        }
+        let (order, limit) = match selection {
+            Selection::Documents { order, limit, .. } => (order, limit),
+            Selection::Mappings { query, .. } => (query.order, query.limit),
+        };
+        Ok(Self {
+            inputs,
+            order,
+            remaining: limit.map_or(u64::MAX, u64::from),
+            page_bytes,
+            epoch: None,
+        })
+    }
+
+    /// Returns the rows of the input that has the next one.
+    async fn front<'a>(
+        &mut self,
+        inputs: &'a mut [Input],
+    ) -> Result<Option<&'a mut VecDeque<Row>>, Error> {
+        for input in &mut *inputs {
+            while input.rows.is_empty() && input.has_more {
+                let page = input.pages.next_page().await?.unwrap_or_default();
+                self.epoch.get_or_insert(page.epoch);
+                (input.has_more, input.rows) = (page.has_more, rows_of(page));
+            }
+        }
+        let candidates = inputs
+            .iter_mut()
+            .map(|input| &mut input.rows)
+            .filter(|rows| !rows.is_empty());
+        Ok(candidates.min_by(|one, other| match self.order {
+            Sort::Ascending => one[0].position().cmp(&other[0].position()),
+            Sort::Descending => other[0].position().cmp(&one[0].position()),
+        }))
+    }
+}
+
+#[async_trait]
+impl AsyncPages for Merge {
+    async fn next_page(&mut self) -> Result<Option<Page>, Error> {
+        let mut inputs = mem::take(&mut self.inputs);
+        if inputs.is_empty() {
+            // Otherwise the future of an earlier page was dropped with the inputs.
+            let is_complete = mem::take(&mut self.remaining) == 0;
+            return is_complete
+                .then_some(None)
+                .ok_or_else(|| bonsaidb_engine::Error::InternalCommunication.into());
+        }
+        let (mut room, mut rows) = (Room::of(self.page_bytes), Vec::new());
+        while self.remaining > 0
+            && let Some(front) = self
+                .front(&mut inputs)
+                .await
+                .inspect_err(|_| self.remaining = 0)?
+            && room.take(front[0].bytes())
+        {
+            rows.extend(front.pop_front());
+            self.remaining -= 1;
+        }
+        if room.is_full {
+            self.inputs = inputs;
+        } else {
+            self.remaining = 0;
+        }
+        Ok(Some(Page {
+            epoch: self.epoch.unwrap_or_default(),
+            has_more: room.is_full,
+            ..page_of(rows)
+        }))
+    }
+}
+
+impl Row {
+    /// The sort key: the key of a mapping, and the id of the document.
+    fn position(&self) -> (&[u8], &[u8]) {
+        match self {
+            Self::Header(header) => (&[], &header.id),
+            Self::Document(document) => (&[], id_of(document)),
+            Self::Mapping(mapping, _) => (&mapping.key, &mapping.source.id),
+        }
+    }
+
+    fn bytes(&self) -> usize {
+        let (key, id) = self.position();
+        let rest = match self {
+            Self::Header(_) => 0,
+            Self::Document(document) => bytes_of(document),
+            Self::Mapping(mapping, document) => {
+                mapping.value.len() + document.as_ref().map_or(0, |(_, bytes)| *bytes)
+            }
+        };
+        key.len() + id.len() + size_of::<Revision>() + rest
+    }
+}
+
+fn rows_of(page: Page) -> VecDeque<Row> {
+    let mut documents = page.documents.into_iter().map(Ok).collect::<Vec<_>>();
+    for damaged in page.damaged.into_iter().rev() {
+        documents.insert(damaged.after.min(documents.len()), Err(damaged));
+    }
+    let documents = documents.into_iter();
+    if page.mappings.is_empty() {
+        let headers = page.headers.into_iter().map(Row::Header);
+        return documents.map(Row::Document).chain(headers).collect();
+    }
+    let by_id = documents.map(|one| (id_of(&one).clone(), (bytes_of(&one), Arc::new(one))));
+    let mut by_id = by_id.collect::<BTreeMap<_, _>>();
+    let rows = page.mappings.into_iter().map(|mapping| {
+        let source = by_id.get_mut(&mapping.source.id);
+        let source = source.map(|(bytes, document)| (Arc::clone(document), mem::take(bytes)));
+        Row::Mapping(mapping, source)
+    });
+    rows.collect()
+}
+
+fn page_of(rows: Vec<Row>) -> Page {
+    let (mut page, mut documents, mut sources) = (Page::default(), Vec::new(), BTreeMap::new());
+    for row in rows {
+        match row {
+            Row::Header(header) => page.headers.push(header),
+            Row::Document(document) => documents.push(document),
+            Row::Mapping(mapping, source) => {
+                sources.extend(source.map(|(document, _)| (mapping.source.id.clone(), document)));
+                page.mappings.push(mapping);
+            }
+        }
+    }
+    documents.extend(sources.into_values().map(Arc::unwrap_or_clone));
+    for document in documents {
+        let after = page.documents.len();
+        match document {
+            Ok(document) => page.documents.push(document),
+            Err(damaged) => page.damaged.push(DamagedDocument { after, ..damaged }),
+        }
+    }
+    page
+}
+
+const fn id_of(document: &Document) -> &DocumentId {
+    match document {
+        Ok(document) => &document.header.id,
+        Err(damaged) => &damaged.id,
+    }
+}
+
+fn bytes_of(document: &Document) -> usize {
+    document.as_ref().map_or(0, |whole| whole.contents.len())
+}

@@ -1,0 +1,133 @@
+//! Distributed reductions: each shard reduces its own mappings. If their results cannot be [combined](crate::combine), the merged
+//! mappings are reduced in order instead.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bonsaidb_core::Error;
+use bonsaidb_core::arc_bytes::serde::Bytes;
+use bonsaidb_core::connection::{AsyncPages, Page, Sort, ViewQuery};
+use bonsaidb_core::request::{PAGE_BYTES, Request};
+use bonsaidb_engine::Fold;
+
+use crate::Shards;
+use crate::combine::{Partial, Reducer};
+use crate::merge::Merge;
+
+/// One reduction over all shards.
+pub(crate) struct Reduction<'a> {
+    pub shards: &'a dyn Shards,
+    pub query: ViewQuery,
+}
+
+impl Reduction<'_> {
+    /// Reduces all selected mappings to one value.
+    pub async fn total(&self) -> Result<Bytes, Error> {
+        let query = &self.query;
+        if !query.is_partial() {
+            let partials = self.partials().await?;
+            if let Some(total) = self.compute(|reducer| reducer.total(partials)).await? {
+                return Ok(total);
+            }
+        }
+        let mut pages = self.mappings(query.order, query.limit).await?;
+        let mut fold = Fold::new(query.order);
+        while let Some(page) = pages.next_page().await? {
+            let next = |reducer: Reducer| Ok(fold.push(reducer.view()?, page.mappings)?);
+            fold = self.compute(next).await?;
+        }
+        self.compute(|reducer| Ok(fold.finish(reducer.view()?)?.into()))
+            .await
+    }
+
+    /// Reduces the mappings of each key. The first groups of the query are among the first ones of their shards.
+    pub async fn groups(&self) -> Result<Vec<Partial>, Error> {
+        let mut groups = match self.combined_groups().await? {
+            Some(groups) => groups,
+            None => self.scanned_groups().await?,
+        };
+        if matches!(self.query.order, Sort::Descending) {
+            groups.reverse();
+        }
+        groups.truncate(self.query.limit.map_or(usize::MAX, |limit| limit as usize));
+        Ok(groups)
+    }
+
+    /// Returns the result of each shard that has mappings.
+    async fn partials(&self) -> Result<Vec<Partial>, Error> {
+        let mut partials = Vec::new();
+        for number in 1..=self.shards.count() {
+            let shard = self.shards.open(number).await?;
+            let first = Request::Select(self.query.clone().select(Sort::Ascending, Some(1), false));
+            for first in Page::try_from(shard.call(first).await?)?.mappings {
+                let reduced = shard.call(Request::Reduce(self.query.clone())).await?;
+                let (key, value) = (first.key, reduced.try_into()?);
+                partials.push(Partial { key, value });
+            }
+        }
+        Ok(partials)
+    }
+
+    async fn combined_groups(&self) -> Result<Option<Vec<Partial>>, Error> {
+        let mut totals = BTreeMap::new();
+        for number in 1..=self.shards.count() {
+            let request = Request::ReduceGrouped(self.query.clone());
+            let groups: Vec<Partial> = self.shards.call(number, request).await?.try_into()?;
+            let combine = |reducer: Reducer| {
+                for mut group in groups {
+                    if let Some(total) = totals.get(&group.key[..]) {
+                        group.value = reducer.in_any_order(total, &group)?;
+                    }
+                    totals.insert(group.key.to_vec(), group);
+                }
+                Some(totals)
+            };
+            match self.compute(|reducer| Ok(combine(reducer))).await? {
+                Some(combined) => totals = combined,
+                None => return Ok(None),
+            }
+        }
+        Ok(Some(totals.into_values().collect()))
+    }
+
+    async fn scanned_groups(&self) -> Result<Vec<Partial>, Error> {
+        let mut totals = Vec::<Partial>::new();
+        let mut pages = self.mappings(Sort::Ascending, None).await?;
+        while let Some(page) = pages.next_page().await? {
+            let add = move |reducer: Reducer| {
+                for group in page.mappings.chunk_by(|one, next| one.key == next.key) {
+                    let mappings = group.iter().map(|one| (&one.key[..], &one.value[..]));
+                    let group = Partial {
+                        key: group[0].key.clone(),
+                        value: reducer.call(&mappings.collect::<Vec<_>>(), false)?,
+                    };
+                    match totals.last_mut() {
+                        Some(last) if last.key == group.key => {
+                            last.value = reducer.rereduce([&*last, &group])?;
+                        }
+                        _ => totals.push(group),
+                    }
+                }
+                Ok(totals)
+            };
+            totals = self.compute(add).await?;
+        }
+        Ok(totals)
+    }
+
+    async fn mappings(&self, order: Sort, limit: Option<u32>) -> Result<Merge, Error> {
+        let selection = self.query.clone().select(order, limit, false);
+        Merge::begin(self.shards, selection, PAGE_BYTES).await
+    }
+
+    async fn compute<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(Reducer) -> Result<T, Error> + Send + 'static,
+    ) -> Result<T, Error> {
+        let reducer = Reducer {
+            schematic: Arc::clone(self.shards.schematic()),
+            name: self.query.view.clone(),
+        };
+        self.shards.compute(|| work(reducer)).await
+    }
+}

@@ -1,0 +1,132 @@
+//! [`Sharded`]: the dispatch of each request to one shard, or to all of them.
+
+use std::collections::BTreeMap;
+use std::hash::{BuildHasher, RandomState};
+
+use async_trait::async_trait;
+use bonsaidb_core::Error;
+use bonsaidb_core::connection::{AsyncPages, Selection};
+use bonsaidb_core::document::{DocumentId, OwnedDocument};
+use bonsaidb_core::request::{AsyncService, CompactionTarget, Request, Response};
+use bonsaidb_core::schema::CollectionName;
+use bonsaidb_core::transaction::{Operation, Transaction};
+
+use crate::Shards;
+use crate::merge::Merge;
+use crate::reduce::Reduction;
+
+/// A sharded database as a service.
+pub struct Sharded<'a>(pub &'a dyn Shards);
+
+#[async_trait]
+impl AsyncService for Sharded<'_> {
+    async fn call(&self, request: Request) -> Result<Response, Error> {
+        let (shards, name) = (self.0, self.0.name());
+        match request {
+            Request::Transaction(ref transaction) => {
+                shards.call(self.shard_of(transaction)?, request).await
+            }
+            Request::Get(_, ref id) => shards.call(id.shard(shards.count()), request).await,
+            Request::GetMultiple(collection, ids) => self.get_multiple(collection, ids).await,
+            Request::Select(selection) => {
+                let mut pages = Merge::begin(shards, selection, usize::MAX).await?;
+                Ok(pages.next_page().await?.unwrap_or_default().into())
+            }
+            Request::Count(..) => {
+                let mut count = 0;
+                for number in 1..=shards.count() {
+                    count += u64::try_from(shards.call(number, request.clone()).await?)?;
+                }
+                Ok(Response::Number(count))
+            }
+            Request::Reduce(query) => Ok(Reduction { shards, query }.total().await?.into()),
+            Request::ReduceGrouped(query) => Ok(Reduction { shards, query }.groups().await?.into()),
+            Request::CountShards => Ok(shards.count().into()),
+            Request::TransactionWithKeys(..) if !request.operations().is_empty() => {
+                Err(Error::unsupported(format!(
+                    "database `{name}` keeps its key-value entries apart from its shards, so they cannot commit together with documents: use two transactions"
+                )))
+            }
+            Request::TransactionWithKeys(..)
+            | Request::KeyOperation(_)
+            | Request::KeyTransaction(_)
+            | Request::ListKeys(_)
+            | Request::KeyExpiration(..)
+            | Request::Publish(..)
+            | Request::Compact(CompactionTarget::KeyValue) => shards.call(0, request).await,
+            Request::Compact(_) => {
+                for number in 1..=shards.count() {
+                    shards.call(number, request.clone()).await?;
+                }
+                let rest = Request::Compact(CompactionTarget::KeyValue);
+                shards.call(0, rest).await
+            }
+            Request::DeleteSelected(_) => Err(Error::unsupported(format!(
+                "deleting through a view is one transaction, and the shards of database `{name}` cannot commit together: \
+                 query the view, and delete the documents that it returns"
+            ))),
+            Request::ListTransactions(..)
+            | Request::FollowTransactions { .. }
+            | Request::LastTransactionId => Err(Error::unsupported(format!(
+                "database `{name}` has no single order of transactions, because each shard has its own: \
+                 publish a message for each change, or use a database without shards"
+            ))),
+        }
+    }
+
+    async fn scan(
+        &self,
+        selection: Selection,
+        page_bytes: usize,
+    ) -> Result<Box<dyn AsyncPages>, Error> {
+        Ok(Box::new(Merge::begin(self.0, selection, page_bytes).await?))
+    }
+}
+
+impl Sharded<'_> {
+    /// Returns the one shard that all documents of a transaction belong to.
+    fn shard_of(&self, transaction: &Transaction) -> Result<u16, Error> {
+        let operations = transaction.operations.iter();
+        let ids = operations.filter_map(Operation::document_id);
+        let mut numbers = ids.map(|id| id.shard(self.0.count()));
+        let Some(one) = numbers.next() else {
+            return Ok(self.id_for_pushes()?.shard(self.0.count()));
+        };
+        numbers.find(|other| *other != one).map_or(Ok(one), |other| Err(Error::unsupported(format!(
+            "the transaction has documents of shards {one} and {other} of database `{}`, which cannot commit together: \
+             give documents that change together the same id, or apply the parts of `Transaction::split_by_shard` one by one",
+            self.0.name()
+        ))))
+    }
+
+    /// Only one shard records a token, so every retry has to pick the same one.
+    fn id_for_pushes(&self) -> Result<DocumentId, Error> {
+        let Some(token) = self.0.token() else {
+            return Ok(DocumentId::from_u64(RandomState::new().hash_one(())));
+        };
+        let (slot, number) = (token.slot.to_be_bytes(), token.number.to_be_bytes());
+        DocumentId::try_from(&[&token.client[..], &slot, &number].concat()[..])
+    }
+
+    async fn get_multiple(
+        &self,
+        collection: CollectionName,
+        ids: Vec<DocumentId>,
+    ) -> Result<Response, Error> {
+        let mut by_shard = BTreeMap::<_, Vec<_>>::new();
+        if ids.is_empty() {
+            by_shard.insert(0, Vec::new()); // An unknown collection is still an error.
+        }
+        for id in ids {
+            let number = id.shard(self.0.count());
+            by_shard.entry(number).or_default().push(id);
+        }
+        let mut documents = Vec::<OwnedDocument>::new();
+        for (number, ids) in by_shard {
+            let request = Request::GetMultiple(collection.clone(), ids);
+            documents.append(&mut self.0.call(number, request).await?.try_into()?);
+        }
+        documents.sort_by(|one, other| one.header.id.cmp(&other.header.id));
+        Ok(documents.into())
+    }
+}

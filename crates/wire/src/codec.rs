@@ -1,0 +1,37 @@
+//! The encoding of request and response bodies: postcard.
+
+use bonsaidb_core::Error;
+use serde::{Deserialize, Serialize};
+
+/// Most bodies fit, and so are never reallocated.
+const INITIAL_BYTES: usize = 128;
+
+/// Encodes a value.
+///
+/// # Errors
+///
+/// A [protocol](Error::protocol) error if it cannot be serialized.
+pub fn encode<T: Serialize + ?Sized>(value: &T) -> Result<Vec<u8>, Error> {
+    postcard::to_io(value, Vec::with_capacity(INITIAL_BYTES)).map_err(Error::protocol)
+}
+
+/// Decodes a value that fills `bytes`.
+///
+/// # Errors
+///
+/// A [protocol](Error::protocol) error if the bytes are not exactly those of a `T`.
+pub fn decode<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, Error> {
+    match postcard::take_from_bytes(bytes).map_err(Error::protocol)? {
+        (value, []) => Ok(value),
+        _ => Err(Error::protocol("the message has trailing bytes")),
+    }
+}
+
+/// Decodes the first fields of a value, and ignores the rest.
+///
+/// # Errors
+///
+/// A [protocol](Error::protocol) error if the bytes do not begin with a `T`.
+pub fn decode_prefix<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, Error> {
+    postcard::from_bytes(bytes).map_err(Error::protocol)
+}

@@ -1,0 +1,57 @@
+//! The envelope of a request: its session, timeout, idempotency number and target, around the encoded operation.
+
+use bonsaidb_core::connection::{Bookmark, ReadLevel};
+use serde::{Deserialize, Serialize};
+
+use crate::Identity;
+
+/// The body of a request frame. A server authorizes a long request by its envelope, before it decodes the operation.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct Envelope<'a> {
+    /// The number of a session on this connection, or 0 for none.
+    pub session: u64,
+    /// The time that the client waits for the response.
+    pub timeout_ms: u32,
+    /// Identifies a write across retries. Reads have none.
+    pub write: Option<WriteNumber>,
+    /// Present if the client has several addresses, or a read level.
+    pub cluster: Option<ClusterOptions>,
+    /// The database that the operation is for.
+    pub database: Option<&'a str>,
+    /// An encoded [`Request`](bonsaidb_core::request::Request) if there is a database, and otherwise a [`Control`](crate::Control).
+    pub operation: &'a [u8],
+}
+
+impl<'a> Envelope<'a> {
+    /// Returns an envelope without a session, a timeout or a write number.
+    pub const fn new(database: Option<&'a str>, operation: &'a [u8]) -> Self {
+        Self {
+            session: 0,
+            timeout_ms: u32::MAX,
+            write: None,
+            cluster: None,
+            database,
+            operation,
+        }
+    }
+}
+
+/// The idempotency key of a write, within one client. A request with the last number of its slot is a retry.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct WriteNumber {
+    /// Each write in flight has its own slot.
+    pub slot: u16,
+    /// The number of writes that the slot has had.
+    pub number: u64,
+}
+
+/// The options of a request to a cluster. The response to a write that has them is a [`Bookmark`], and then the response as bytes.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct ClusterOptions {
+    /// The read level; `None` is the default of the cluster's mode.
+    pub level: Option<ReadLevel>,
+    /// The greatest epoch that has acknowledged a write of the client, and its last write to the database.
+    pub bookmark: Bookmark,
+    /// The server that got the first attempt, if this is a retry.
+    pub first_server: Option<Identity>,
+}
