@@ -1,6 +1,6 @@
 //! The built-in commands, and their execution on an open target.
 
-use bonsaidb_gateway::{Method, Request};
+use bonsaidb_http::gateway::{Method, Request};
 use bonsaidb_local::cli::{Location, StorageCommand};
 use bonsaidb_local::{BackupPlace, run_blocking};
 use bonsaidb_server::cli::certificate;

@@ -4,7 +4,7 @@ use std::fmt::{self, Display};
 use std::process::ExitCode;
 
 use bonsaidb_core as core;
-use bonsaidb_gateway::Problem;
+use bonsaidb_http::gateway::Problem;
 use bonsaidb_local as local;
 use bonsaidb_server::BackendError;
 

@@ -13,7 +13,7 @@ use bonsaidb_core::async_trait::async_trait;
 use bonsaidb_core::boxed;
 use bonsaidb_core::connection::{AsyncStorageConnection, Authentication, SensitiveString};
 use bonsaidb_core::networking;
-use bonsaidb_gateway::{Access, Body, Method, Parts, Problem, Request, Response, answer};
+use bonsaidb_http::gateway::{Access, Body, Method, Parts, Problem, Request, Response, answer};
 use bonsaidb_local::AsyncStorage;
 use bonsaidb_local::cli::read_password_from_stdin;
 use bonsaidb_server::{CONTROL_SOCKET, HOSTED};

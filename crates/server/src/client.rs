@@ -97,12 +97,12 @@ impl Client {
     }
 
     /// Returns the handle for requests without a session.
-    pub(crate) fn anonymous(&self) -> &AsyncStorage {
+    pub fn anonymous(&self) -> &AsyncStorage {
         &self.anonymous
     }
 
     /// Whether the client may do more without a login than connect and log in.
-    pub(crate) fn has_anonymous_rights(&self) -> bool {
+    pub fn has_anonymous_rights(&self) -> bool {
         *self.has_rights.get_or_init(|| {
             let is_login = |action: &BonsaiAction| {
                 matches!(

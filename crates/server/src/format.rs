@@ -11,7 +11,7 @@ pub enum Format {
     /// For Rust clients.
     Pot,
     /// For HTTP and the command line.
-    #[cfg(feature = "gateway")]
+    #[cfg(feature = "json")]
     Json,
 }
 
@@ -19,7 +19,7 @@ impl Format {
     pub(crate) fn read<T: Serialize + DeserializeOwned>(self, bytes: &[u8]) -> Result<T, Error> {
         match self {
             Self::Pot => serialization::from_slice(bytes).map_err(Error::from),
-            #[cfg(feature = "gateway")]
+            #[cfg(feature = "json")]
             Self::Json => bonsaidb_core::json::read(bytes).map(|read| read.value),
         }
     }
@@ -27,7 +27,7 @@ impl Format {
     pub(crate) fn write<T: Serialize + DeserializeOwned>(self, value: &T) -> Result<Bytes, Error> {
         let bytes = match self {
             Self::Pot => serialization::to_vec(value).map_err(Error::from),
-            #[cfg(feature = "gateway")]
+            #[cfg(feature = "json")]
             Self::Json => {
                 let mut json = Vec::new();
                 bonsaidb_core::json::write(value, &mut json).map(|()| json)

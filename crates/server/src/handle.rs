@@ -6,7 +6,7 @@ use std::any::Any;
 use std::fmt::Debug;
 use std::net::SocketAddr;
 use std::pin::pin;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use async_trait::async_trait;
 use bonsaidb_core::api::ApiName;
@@ -19,6 +19,7 @@ use bonsaidb_wire::Fault;
 
 use crate::client::Client;
 use crate::format::Format;
+use crate::gateway::Gateway;
 use crate::login_limiter::counted_address;
 use crate::quota::{Meter, Principal};
 use crate::shutdown::Shutdown;
@@ -70,6 +71,8 @@ pub struct ApiCall {
 #[derive(Clone)]
 pub struct ServerHandle {
     pub state: Opaque<Arc<ServerState>>,
+    /// Set when the application enables the JSON API.
+    pub gateway: Arc<OnceLock<Arc<dyn Gateway>>>,
     pub(crate) storage: AsyncStorage,
     hooks: Arc<dyn Hooks>,
     /// Set in the handles of the application and of listeners. Those of connections do not keep the server open.
@@ -92,6 +95,7 @@ impl ServerHandle {
         #[cfg(feature = "cluster")]
         crate::cluster_sync::start(&state)?;
         Ok(Self {
+            gateway: Arc::default(),
             storage: state.storage.clone(),
             hooks,
             _owner: Some(Arc::new(Owner(Arc::clone(&state.shutdown)))),

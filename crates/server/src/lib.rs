@@ -12,8 +12,6 @@ extern crate self as bonsaidb_server;
 mod acme;
 pub mod api;
 mod backend;
-#[cfg(feature = "gateway")]
-mod calls;
 mod certificates;
 #[cfg(feature = "cli")]
 pub mod cli;
@@ -28,27 +26,28 @@ mod connection;
 mod database;
 mod error;
 mod format;
+mod gateway;
+#[doc(hidden)]
 mod handle;
-#[cfg(feature = "http")]
-mod health;
 mod hosted;
-#[cfg(feature = "http")]
-mod http;
 mod listen;
-#[cfg(feature = "gateway")]
-mod live;
 mod login_limiter;
-#[cfg_attr(not(feature = "http"), allow(dead_code))] // They are counted all the same.
+#[doc(hidden)]
 mod metrics;
 mod outcomes;
+#[doc(hidden)]
 mod quota;
 mod registry;
 mod server;
 mod service;
+#[doc(hidden)]
 mod sessions;
+#[doc(hidden)]
 mod shutdown;
 mod signals;
+#[doc(hidden)]
 mod state;
+#[doc(hidden)]
 mod sync;
 
 mod write_alarm;
@@ -74,8 +73,6 @@ pub use database::ServerDatabase;
 pub use error::{BackendError, Error};
 #[doc(hidden)]
 pub use hosted::HOSTED;
-#[cfg(feature = "http")]
-pub use http::{Http, HttpBody, TrustedProxies};
 pub use listen::BonsaiListenConfig;
 pub use server::{CustomServer, Server};
 pub use service::{ApplicationProtocols, HttpService, Peer, StandardTcpProtocols, TcpService};
@@ -84,9 +81,22 @@ pub use service::{ApplicationProtocols, HttpService, Peer, StandardTcpProtocols,
 #[doc(hidden)]
 pub mod internal {
     pub use crate::certificates::Origin;
-    #[cfg(feature = "http")]
-    pub use crate::http::parse_origin;
+    pub use crate::client::Client;
+    pub use crate::format::Format;
+    pub use crate::gateway::{Admission, Body, Caller, Gateway, Parts};
+    pub use crate::handle::{ApiCall, ServerHandle};
+    pub use crate::hosted::HOSTED;
+    pub use crate::listen::half_open::{HalfOpen, Progress};
     #[cfg(unix)]
     pub use crate::listen::unix::bind as bind_socket;
+    #[cfg(all(feature = "hyper", feature = "websockets"))]
+    pub use crate::listen::upgrade::upgrade;
+    pub use crate::login_limiter::counted_address;
+    pub use crate::metrics::{Metrics, Outcome, Protocol, SlowRequest};
+    pub use crate::quota::{ConnectionPermit, MemoryPermit, Meter, Principal, Quota, Unsent};
     pub use crate::service::{AnyTcpService, BoxedStream};
+    pub use crate::sessions::{BearerSession, WEB_SESSION_LIFETIME, fingerprint};
+    pub use crate::shutdown::Shutdown;
+    pub use crate::state::ServerState;
+    pub use crate::sync::lock;
 }

@@ -1,11 +1,9 @@
 //! The components of a running server, and their startup. Nothing here depends on the type of the backend.
 
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 
 use bonsaidb_core::connection::AsyncStorageConnection;
 use bonsaidb_core::permissions::Permissions;
-#[cfg(feature = "gateway")]
-use bonsaidb_gateway::{Live, Tasks};
 use bonsaidb_local::AsyncStorage;
 use bonsaidb_local::config::StorageConfiguration;
 use bonsaidb_wire::Identity;
@@ -17,8 +15,6 @@ use crate::certificates::Certificates;
 #[cfg(feature = "cluster")]
 use crate::cluster::{Cluster, Selector};
 use crate::hosted::{HOSTED, Hosted};
-#[cfg(feature = "http")]
-use crate::http::{Setup, Tickets};
 use crate::login_limiter::LoginLimiter;
 use crate::metrics::Metrics;
 use crate::outcomes::Outcomes;
@@ -63,14 +59,6 @@ pub struct ServerState {
     pub unproven: UnprovenConnections,
     pub sessions: SessionStore,
     pub login_limiter: LoginLimiter,
-    #[cfg(feature = "http")]
-    pub(crate) tickets: Tickets,
-    #[cfg(feature = "http")]
-    pub(crate) setup: Setup,
-    #[cfg(feature = "gateway")]
-    pub(crate) live: Live,
-    #[cfg(feature = "gateway")]
-    pub tasks: Tasks,
     pub(crate) outcomes: Outcomes,
     pub quotas: Quotas,
     pub metrics: Arc<Metrics>,
@@ -119,8 +107,7 @@ impl ServerState {
         #[cfg(feature = "acme")]
         let acme = Acme::new(options.acme, Arc::clone(&certificates), hosted.clone())?;
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
-        #[cfg_attr(not(feature = "gateway"), allow(unused_variables))]
-        let state = Arc::new_cyclic(|state: &Weak<Self>| Self {
+        let state = Arc::new(Self {
             default_permissions: options.default_permissions,
             identity,
             requests_per_client: options.requests_per_client.max(1),
@@ -136,14 +123,6 @@ impl ServerState {
             unproven: UnprovenConnections::default(),
             sessions,
             login_limiter: LoginLimiter::default(),
-            #[cfg(feature = "http")]
-            tickets: Tickets::default(),
-            #[cfg(feature = "http")]
-            setup: Setup::default(),
-            #[cfg(feature = "gateway")]
-            live: crate::live::answers(storage.clone(), state.clone()),
-            #[cfg(feature = "gateway")]
-            tasks: Tasks::default(),
             outcomes: Outcomes::default(),
             quotas: Quotas::new(options.request_workers.max(1), cores),
             metrics: Arc::default(),

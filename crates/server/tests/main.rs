@@ -1,8 +1,4 @@
 //! The tests of this crate from outside, a module for each behaviour. They are one program, because that compiles much faster.
 
 mod acme;
-mod gateway;
 mod hostile;
-mod http;
-mod metrics;
-mod operations;

@@ -8,7 +8,7 @@ use std::process::{Command, Stdio};
 use crate::Finding;
 use crate::workspace::Workspace;
 
-const FOLDER: &str = "crates/server/src/http/console";
+const FOLDER: &str = "crates/http/console";
 const BYTES_MAX: usize = 150_000;
 const COMPRESSED_BYTES_MAX: usize = 40_000;
 

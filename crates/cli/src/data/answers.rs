@@ -1,6 +1,6 @@
 //! Printing answers: once, as they come, or again whenever they change.
 
-use bonsaidb_gateway::{Body, Request};
+use bonsaidb_http::gateway::{Body, Request};
 
 use crate::failure::Failure;
 use crate::output::Output;

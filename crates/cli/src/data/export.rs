@@ -5,7 +5,7 @@ use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
-use bonsaidb_gateway::{Body, LINES};
+use bonsaidb_http::gateway::{Body, LINES};
 use clap::Args;
 use indicatif::HumanCount;
 

@@ -1,6 +1,6 @@
 //! Commands for the key-value store.
 
-use bonsaidb_gateway::{Method, Request};
+use bonsaidb_http::gateway::{Method, Request};
 use clap::Subcommand;
 
 use super::input::json_or_text;

@@ -13,7 +13,7 @@ mod selection;
 use std::time::Duration;
 
 use bonsaidb_core::boxed;
-use bonsaidb_gateway::{LINES, Method, Request};
+use bonsaidb_http::gateway::{LINES, Method, Request};
 use clap::{ArgMatches, Args, Error, FromArgMatches, Subcommand};
 
 use self::answers::{lines, show, unchanged};

@@ -1,6 +1,6 @@
 //! What commands are about: a document, some keys, a view.
 
-use bonsaidb_gateway::{Method, Request};
+use bonsaidb_http::gateway::{Method, Request};
 use clap::Args;
 
 // One document. The text of a documentation would take the place of that of commands.

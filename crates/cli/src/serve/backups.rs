@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::thread;
 use std::time::Duration;
 
+use bonsaidb_http::HttpExt;
 use bonsaidb_local::cli::parse_time;
 use bonsaidb_local::{self as local, BackupSeries, Storage};
 use bonsaidb_server::{Error, Server};

@@ -6,6 +6,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::str::FromStr;
 
+use bonsaidb_http::HttpExt;
 use bonsaidb_local::StorageNonBlocking;
 use bonsaidb_server::cli::serve::{Serve, parse_address, usual_port};
 use bonsaidb_server::{Error, Server};

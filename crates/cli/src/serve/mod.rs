@@ -7,9 +7,10 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use bonsaidb_core::async_trait::async_trait;
+use bonsaidb_http::{Http, HttpExt, TrustedProxies, parse_origin};
 use bonsaidb_server::cli::serve::{Extension, Serve, Task, named, parse_address};
-use bonsaidb_server::internal::{AnyTcpService, parse_origin};
-use bonsaidb_server::{Error, Http, Server, TrustedProxies};
+use bonsaidb_server::internal::AnyTcpService;
+use bonsaidb_server::{Error, Server};
 use clap::{ArgMatches, Args, FromArgMatches};
 
 use self::backups::Backups;

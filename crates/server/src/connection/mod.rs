@@ -2,7 +2,6 @@
 
 mod control;
 mod envelope;
-#[cfg(feature = "gateway")]
 mod gateway;
 mod limits;
 mod replies;

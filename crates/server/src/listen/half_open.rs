@@ -21,6 +21,7 @@ pub struct HalfOpen(Arc<Mutex<VecDeque<(AbortHandle, Progress)>>>);
 pub struct Progress(Arc<AtomicBool>);
 
 impl Progress {
+    /// Sets the flag.
     pub fn set_served(&self, is_served: bool) {
         self.0.store(is_served, Ordering::Relaxed);
     }

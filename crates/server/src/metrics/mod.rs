@@ -3,33 +3,21 @@
 //! A request is counted when its [timer](Metrics::begin) ends. Labels are static strings and never client input, so
 //! their cardinality is bounded.
 
-#[cfg(all(feature = "cluster", feature = "http"))]
-pub(crate) mod cluster;
-mod exposition;
-mod labels;
 mod slow;
-#[cfg(feature = "gateway")]
-mod status;
-mod text;
 
 use std::collections::HashMap;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
+use std::sync::{Arc, PoisonError, RwLock};
 use std::time::{Duration, Instant};
 
 use bonsaidb_core::Error;
-use bonsaidb_local::statistics::Logins;
 use bonsaidb_local::statistics::{Durations, Histogram};
 use bonsaidb_wire::Fault;
 
-#[cfg(feature = "http")]
-pub(crate) use self::exposition::CONTENT_TYPE;
-use self::labels::Labels;
-use self::slow::SlowRequests;
-pub(crate) use self::slow::{SLOW_THRESHOLD, SlowRequest};
+pub use self::slow::SlowRequest;
+use self::slow::{SLOW_THRESHOLD, SlowRequests};
 use crate::Transport;
-use crate::sync::lock;
 
 /// The protocol of a request or connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -144,11 +132,10 @@ impl<T> From<&Result<T, Fault>> for Outcome {
 /// The counters of a server.
 #[derive(Debug)]
 pub struct Metrics {
-    begun: Instant,
+    pub begun: Instant,
     requests: RwLock<HashMap<(Protocol, &'static str), Arc<Series>>>,
     connections: [AtomicU64; Protocol::ALL.len()],
 
-    labels: Mutex<Labels>,
     slow: SlowRequests,
 }
 
@@ -176,7 +163,6 @@ impl Default for Metrics {
             requests: RwLock::default(),
             connections: Default::default(),
 
-            labels: Mutex::default(),
             slow: SlowRequests::default(),
         }
     }
@@ -245,20 +231,6 @@ impl Metrics {
     pub fn slowest(&self) -> Vec<SlowRequest> {
         self.slow.slowest()
     }
-
-    fn labels(&self) -> MutexGuard<'_, Labels> {
-        lock(&self.labels)
-    }
-}
-
-/// Returns the counts of logins by their labels.
-fn labelled(logins: Logins) -> [(&'static str, u64); 3] {
-    [
-        (Outcome::Ok, logins.ok),
-        (Outcome::Refused, logins.refused),
-        (Outcome::Failed, logins.failed),
-    ]
-    .map(|(outcome, count)| (outcome.label(), count))
 }
 
 fn index(protocol: Protocol) -> usize {

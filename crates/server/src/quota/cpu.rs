@@ -218,7 +218,6 @@ impl Meter {
     }
 
     /// Ends this poll if the quota is spent, so that [`run`](Self::run) pauses. A request could end in the poll that assigns its quota.
-    #[cfg(feature = "http")]
     pub async fn yield_if_spent(&self) {
         if self
             .quota()

@@ -23,7 +23,8 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, SemaphorePermit};
 use tokio::time::{Instant, sleep};
 
 use self::cpu::Budget;
-pub(crate) use self::cpu::{Meter, paced};
+pub use self::cpu::Meter;
+pub(crate) use self::cpu::paced;
 use crate::sync::lock;
 
 /// The memory for large requests: of all authenticated clients, of one identity, and of all anonymous clients.
@@ -178,7 +179,6 @@ impl Quotas {
     }
 
     /// Returns whether a worker becomes free, or any request ends, within `timeout`.
-    #[cfg(feature = "http")]
     pub async fn is_making_progress(&self, timeout: Duration) -> bool {
         let ended = self.pools.ended.load(Ordering::Relaxed);
         tokio::time::timeout(timeout, self.pools.workers.acquire())

@@ -59,7 +59,6 @@ async fn a_user_who_holds_all_workers_and_memory_holds_up_only_itself() {
     let [greedy, other] = [1, 2].map(|id| quotas.of(Principal::User(id)));
     let permits = [greedy.acquire_worker().await, greedy.acquire_worker().await];
     assert!(!is_ready(greedy.acquire_worker()).await && is_ready(other.acquire_worker()).await);
-    #[cfg(feature = "http")]
     assert!(!quotas.is_making_progress(MS).await);
     drop(permits);
 

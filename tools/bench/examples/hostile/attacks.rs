@@ -10,7 +10,7 @@ use bonsaidb::core::keyvalue::{Command, KeyOperation, KeyTransaction};
 use bonsaidb::core::request::Request::{self as Operation, Get, GetMultiple};
 use bonsaidb::core::schema::Collection;
 use bonsaidb::core::transaction::Transaction;
-use bonsaidb_gateway::{Method, Request};
+use bonsaidb_http::gateway::{Method, Request};
 use bonsaidb_wire::{Control, Login, encode};
 use tokio::time::sleep;
 

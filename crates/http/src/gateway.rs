@@ -1,0 +1,225 @@
+//! A storage as HTTP and JSON see it: a function from a request to a response.
+//!
+//! It listens to nothing. A server has it answer what comes by HTTP or from a command line elsewhere; a command line on a folder
+//! calls it. It does what the handle of the storage may do, and nothing else: permissions are those of its session.
+//!
+//! ```
+//! use bonsaidb_core::schema::Collection;
+//! use bonsaidb_http::gateway::{Access, Body, Method, Request, answer};
+//! use bonsaidb_local::AsyncStorage;
+//! use bonsaidb_local::config::{Builder, StorageConfiguration};
+//! # use bonsaidb_core::connection::AsyncStorageConnection;
+//! use serde::{Deserialize, Serialize};
+//!
+//! #[derive(Debug, Serialize, Deserialize, Collection)]
+//! #[collection(name = "notes")]
+//! struct Note {
+//!     text: String,
+//! }
+//!
+//! # #[tokio::main]
+//! # async fn main() -> Result<(), bonsaidb_local::Error> {
+//! # let folder = tempfile::tempdir()?;
+//! let configuration = StorageConfiguration::new(folder.path()).with_schema::<Note>()?;
+//! let storage = AsyncStorage::open(configuration).await?;
+//! storage.create_database::<Note>("home", false).await?;
+//!
+//! let post = Request::new(Method::Post, ["db", "home", "docs", "notes"]);
+//! let response = answer(&storage, Access::default(), post.with_body(r#"{"text": "Water the tree"}"#)).await;
+//! assert_eq!(response.status, 201);
+//!
+//! let get = Request::new(Method::Get, ["db", "home", "docs", "notes", "1"]);
+//! let Body::Whole(note) = answer(&storage, Access::default(), get).await.body else { panic!("it is short") };
+//! assert_eq!(note, br#"{"text":"Water the tree"}"#);
+//! # Ok(())
+//! # }
+//! ```
+//!
+//! # Routes
+//!
+#![doc = include_str!("routes/routes.md")]
+
+use bonsaidb_core::connection::HasSession;
+use bonsaidb_core::permissions::bonsai::{BonsaiAction, ServerAction, bonsaidb_resource_name};
+use bonsaidb_core::{Error, boxed};
+use bonsaidb_local::AsyncStorage;
+
+use crate::handlers::events;
+pub use crate::live::{Answering, Live};
+pub use crate::message::{Body, EVENTS, LINES, Method, Parts, Request, Response};
+pub use crate::problem::Problem;
+use crate::query::Query;
+use crate::request_context::Asked;
+pub use crate::request_context::{Access, Apis, LoggedIn, Logins, Watched};
+pub use crate::routes::{ROUTES, Route, methods};
+pub use crate::tasks::Tasks;
+use crate::{live, routes};
+
+/// How long the target of a request may be, and its headers together.
+const HEAD_BYTES_MAX: usize = 64 << 10;
+/// How long the body of a request may be, unless it is a command on the server's machine.
+pub const BODY_BYTES_MAX: usize = 16 << 20;
+
+/// Fails for those who have not logged in, unless they may know which databases there are, and what is in them.
+fn check_knowing(storage: &AsyncStorage) -> Result<(), Error> {
+    let list = BonsaiAction::Server(ServerAction::ListDatabases);
+    match storage.session() {
+        Some(session) if session.identity().is_none() => {
+            session.check_permission(bonsaidb_resource_name(), &list)
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Answers a request with what the handle may do.
+#[boxed]
+pub async fn answer(storage: &AsyncStorage, access: Access<'_>, request: Request) -> Response {
+    match carry_out(storage, access, &request).await {
+        Ok(response) => response,
+        Err(problem) => {
+            if problem.status == 500 {
+                tracing::error!(problem = %problem.detail, "a request has failed");
+            }
+            for_stranger(problem, storage, access).into()
+        }
+    }
+}
+
+/// Checks what [`answer`] checks first: that there is such a route, and that the handle has the permission for it. A server calls
+/// it before it reads the body.
+///
+/// # Errors
+///
+/// The problem that would be the answer.
+pub fn authorize(
+    storage: &AsyncStorage,
+    access: Access<'_>,
+    method: Method,
+    target: &str,
+) -> Result<(), Problem> {
+    let authorized = authorized_route(storage, method, target);
+    authorized
+        .map(drop)
+        .map_err(|problem| for_stranger(problem, storage, access))
+}
+
+fn authorized_route(
+    storage: &AsyncStorage,
+    method: Method,
+    target: &str,
+) -> Result<(&'static Route, Vec<String>), Problem> {
+    if target.len() > HEAD_BYTES_MAX {
+        return Err(Problem::new(
+            414,
+            "target-too-long",
+            "the path and the query have up to 64 KiB",
+        ));
+    }
+    let (route, names) = routes::find(method, target.split('?').next().unwrap_or_default())?;
+    if let Some(session) = storage.session() {
+        let [database, collection] =
+            ["{database}", "{collection}"].map(|name| route.named(&names, name));
+        route.needs.check(session, database, collection)?;
+    }
+    Ok((route, names))
+}
+
+/// The limits are the same on every transport.
+fn check_sizes(route: &Route, request: &Request) -> Result<(), Problem> {
+    let headers = request
+        .headers
+        .iter()
+        .map(|(name, value)| name.len() + value.len() + 1);
+    if headers.sum::<usize>() > HEAD_BYTES_MAX {
+        return Err(Problem::new(
+            431,
+            "headers-too-long",
+            "the headers have up to 64 KiB",
+        ));
+    }
+    let limit = if route.path.starts_with("/login") {
+        HEAD_BYTES_MAX
+    } else {
+        BODY_BYTES_MAX
+    };
+    if request.body.len() > limit {
+        return Err(Problem::new(
+            413,
+            "body-too-long",
+            format!("the body of this request has up to {} KiB", limit >> 10),
+        ));
+    }
+    Ok(())
+}
+
+/// Problems that tell what there is.
+const NAMES_OTHERS: [&str; 3] = [
+    "urn:bonsaidb:database-not-found",
+    "urn:bonsaidb:collection-not-found",
+    "urn:bonsaidb:view-not-found",
+];
+
+/// Where there are logins, those who have not logged in hear that they should, also instead of which databases there are.
+fn for_stranger(problem: Problem, storage: &AsyncStorage, access: Access<'_>) -> Problem {
+    let problem = match check_knowing(storage) {
+        Err(denied) if NAMES_OTHERS.contains(&&*problem.kind) => denied.into(),
+        _ => problem,
+    };
+    let session = storage.session();
+    let is_stranger = session.is_some_and(|session| session.identity().is_none());
+    if !is_stranger || access.logins.is_none() || problem.kind != "urn:bonsaidb:permission-denied" {
+        return problem;
+    }
+    let detail = format!("log in: {}", problem.detail);
+    Problem {
+        status: 401,
+        detail,
+        ..problem
+    }
+}
+
+async fn carry_out(
+    storage: &AsyncStorage,
+    access: Access<'_>,
+    request: &Request,
+) -> Result<Response, Problem> {
+    let (route, mut names) = authorized_route(storage, request.method, &request.target)?;
+    if !access.names_folders {
+        check_sizes(route, request)?;
+    }
+    let mut query = Query::parse(
+        request
+            .target
+            .split_once('?')
+            .map_or("", |(_, query)| query),
+    )?;
+    query.check(&route.parameters().map(|one| (one.name, one.is_list())))?;
+    route.check_preconditions(request)?;
+    match (query.take("name"), names.last_mut()) {
+        (Some(name), Some(last)) if last == "-" => *last = name,
+        (Some(_), _) => return Err(Problem::invalid("with `name`, the path ends in `/-`")),
+        // A client makes this of a path that ends in `/.`.
+        (None, Some(last)) if last.is_empty() => {
+            return Err(Problem::new(
+                404,
+                "no-such-path",
+                "the path ends in `/`: an empty name is written `/-?name=`",
+            ));
+        }
+        (None, _) => {}
+    }
+    let asked = Asked {
+        storage,
+        access,
+        request,
+        names,
+    };
+    asked.check_database()?;
+    if request.wants_events() && request.method == Method::Get && route.path != events::PATH {
+        return live::listen(access.live, storage, request, route.path, &asked.names).await;
+    }
+    let response = (route.carry_out)(asked, &mut query).await?;
+    // A name that nothing has taken is a mistake, and not to be passed over.
+    query.finish()?;
+    Ok(response)
+}

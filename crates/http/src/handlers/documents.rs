@@ -1,0 +1,245 @@
+//! Single documents.
+
+use bonsaidb_core::Error;
+use bonsaidb_core::connection::AsyncLowLevelConnection;
+use bonsaidb_core::document::{DocumentId, Header, OwnedDocument};
+use bonsaidb_core::transaction::{Operation, OperationResult, Transaction};
+use bonsaidb_local::AsyncDatabase;
+use serde_json::{Value, json};
+
+use super::{Asked, Problem, Query, Request, Response, import};
+use crate::lookup::{Collection, is_revision};
+
+/// How often a change is tried again that other writers come before.
+const TRIES: usize = 64;
+/// How many ignored fields an answer names.
+pub const IGNORED_MAX: usize = 20;
+
+/// Gets a document.
+pub async fn get(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
+    let found = Found::of(&asked).await?;
+    let document = found.stored().await?;
+    let revision = format!("\"{}\"", document.header.revision);
+    // A proxy that compresses makes the tag weak.
+    let known = asked
+        .request
+        .header("if-none-match")
+        .unwrap_or_default()
+        .split(',');
+    if known
+        .map(|tag| tag.trim().trim_start_matches("W/"))
+        .any(|tag| tag == revision)
+    {
+        return Ok(Response::unchanged().with_header("etag", revision));
+    }
+    let mut body = Vec::new();
+    found.collection.write(&document.contents, &mut body)?;
+    Ok(Response::new(200, body).with_header("etag", revision))
+}
+
+/// Adds one or several documents.
+pub async fn add(asked: Asked<'_>, query: &mut Query) -> Result<Response, Problem> {
+    let database = asked.database().await?;
+    let collection = Collection::find(&database, asked.name(1))?;
+    if asked.request.has_lines() {
+        return import::add(&database, collection, asked.request, query).await;
+    }
+    query.finish()?;
+    let document = collection.read(&asked.request.body)?;
+    let insert = Operation::insert(collection.name.clone(), document.id, document.contents);
+    changed(&database, &collection, insert, 201, &document.ignored).await
+}
+
+/// Stores a document: a new one (`If-None-Match: *`), one over a revision that is known (`If-Match`), or over any.
+pub async fn put(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
+    let found = Found::of(&asked).await?;
+    let Found {
+        database,
+        collection,
+        id,
+    } = &found;
+    let document = collection.read(&asked.request.body)?;
+
+    let (name, contents) = (collection.name.clone(), document.contents);
+    let conditions = ["if-match", "if-none-match"].map(|name| asked.request.header(name));
+    let operation = match conditions {
+        [Some(_), None] => Operation::update(
+            name,
+            found
+                .header(expected(asked.request))
+                .await
+                .map_err(lost_race)?,
+            contents,
+        ),
+        [None, Some("*")] => Operation::insert(name, Some(id.clone()), contents),
+        [None, None] => Operation::overwrite(name, id.clone(), contents),
+        _ => {
+            return Err(Problem::invalid(
+                "a change has `If-Match` with a revision, or `If-None-Match: *`",
+            ));
+        }
+    };
+    changed(database, collection, operation, 200, &document.ignored)
+        .await
+        .map_err(|problem| {
+            if conditions[0].is_some() {
+                lost_race(problem)
+            } else {
+                problem
+            }
+        })
+}
+
+/// Changes fields, as RFC 7396 has it: `null` removes one.
+pub async fn patch(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
+    let found = Found::of(&asked).await?;
+
+    let revision = expected(asked.request);
+    found
+        .change(revision, |document| {
+            let contents = found
+                .collection
+                .patch(&document.contents, &asked.request.body)?;
+            let (name, header) = (found.collection.name.clone(), document.header);
+            Ok(Operation::update(name, header, contents))
+        })
+        .await
+}
+
+/// Deletes a document.
+pub async fn delete(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
+    let found = Found::of(&asked).await?;
+    let revision = expected(asked.request);
+    let name = &found.collection.name;
+    let delete = |document: OwnedDocument| Ok(Operation::delete(name.clone(), document.header));
+    found.change(revision, delete).await
+}
+
+/// A precondition has failed also where another writer came between its check and the change.
+fn lost_race(problem: Problem) -> Problem {
+    let status = if problem.revision.is_some() || problem.kind == "urn:bonsaidb:document-not-found"
+    {
+        412
+    } else {
+        problem.status
+    };
+    Problem { status, ..problem }
+}
+
+/// The revision that a change expects.
+fn expected(request: &Request) -> Option<&str> {
+    let revision = request.header("if-match")?;
+    let revision = revision.strip_prefix("W/").unwrap_or(revision);
+    Some(revision.trim_matches('"')).filter(|revision| *revision != "*")
+}
+
+/// A document that a path names. There may be none.
+struct Found {
+    database: AsyncDatabase,
+    collection: Collection,
+    id: DocumentId,
+}
+
+impl Found {
+    async fn of(asked: &Asked<'_>) -> Result<Self, Problem> {
+        let database = asked.database().await?;
+        let collection = Collection::find(&database, asked.name(1))?;
+        let id = collection.id(asked.name(2))?;
+        Ok(Self {
+            database,
+            collection,
+            id,
+        })
+    }
+
+    async fn stored(&self) -> Result<OwnedDocument, Problem> {
+        let name = &self.collection.name;
+        let document = self.database.get_from_collection(self.id.clone(), name);
+        let missing = || Error::DocumentNotFound(name.clone(), Box::new(self.id.clone()));
+        Ok(document.await?.ok_or_else(missing)?)
+    }
+
+    async fn header(&self, revision: Option<&str>) -> Result<Header, Problem> {
+        let header = self.stored().await?.header;
+        self.check(revision, &header)?;
+        Ok(header)
+    }
+
+    /// Changes the stored document, again if another writer was first and no revision is expected.
+    async fn change(
+        &self,
+        revision: Option<&str>,
+        change: impl Fn(OwnedDocument) -> Result<Operation, Problem>,
+    ) -> Result<Response, Problem> {
+        let mut tries = 0;
+        loop {
+            tries += 1;
+            let if_expected = |problem| {
+                if revision.is_some() {
+                    lost_race(problem)
+                } else {
+                    problem
+                }
+            };
+            let document = self.stored().await.map_err(if_expected)?;
+            self.check(revision, &document.header)?;
+            let operation = change(document)?;
+            let outcome = changed(&self.database, &self.collection, operation, 200, &[]).await;
+            match outcome {
+                Err(problem) if problem.status == 409 && problem.revision.is_some() => {
+                    if revision.is_some() {
+                        return Err(lost_race(problem));
+                    }
+                    if tries == TRIES {
+                        return Err(problem);
+                    }
+                }
+                outcome => return outcome.map_err(if_expected),
+            }
+        }
+    }
+
+    /// Fails if the document is not as it was expected.
+    fn check(&self, expected: Option<&str>, header: &Header) -> Result<(), Problem> {
+        match expected {
+            Some(expected) if !is_revision(header.revision, expected) => {
+                self.database.as_blocking().count_conflict();
+                let revision = header.revision.to_string();
+                let detail = format!(
+                    "the document has changed: its revision is {revision}, and not {expected}"
+                );
+                Err(Problem {
+                    revision: Some(revision),
+                    ..Problem::new(412, "document-conflict", detail)
+                })
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+/// Applies one operation, and says what has come of it.
+async fn changed(
+    database: &AsyncDatabase,
+    collection: &Collection,
+    operation: Operation,
+    status: u16,
+    ignored: &[String],
+) -> Result<Response, Problem> {
+    let results = database.apply_transaction(Transaction::from(operation));
+    let Some(OperationResult::DocumentUpdated { header, .. }) = results.await?.pop() else {
+        return Ok(Response::done());
+    };
+    let response = Response::json(status, &written(collection, &header, ignored))?;
+    Ok(response.with_header("etag", format!("\"{}\"", header.revision)))
+}
+
+/// What a client learns of a document that was written. `ignored` are the fields that its type does not have.
+pub fn written(collection: &Collection, header: &Header, ignored: &[String]) -> Value {
+    let mut written =
+        json!({ "id": collection.id_json(&header.id), "rev": header.revision.to_string() });
+    if !ignored.is_empty() {
+        written["ignored"] = json!(ignored[..ignored.len().min(IGNORED_MAX)]);
+    }
+    written
+}

@@ -1,0 +1,289 @@
+//! Messages, and changes of documents as they are committed.
+//!
+//! A client that comes back says which transaction it saw last, and gets those after it: none is left out, and none comes
+//! twice. If they are not kept any more, it is told so.
+
+use std::future::{Future, pending, ready};
+use std::pin::Pin;
+
+use async_trait::async_trait;
+use bonsaidb_core::Error;
+use bonsaidb_core::circulate::Message;
+use bonsaidb_core::connection::{AsyncConnection, HasSession, TransactionsAfter};
+use bonsaidb_core::json::Json;
+use bonsaidb_core::permissions::bonsai::{
+    BonsaiAction, DatabaseAction, TransactionAction, database_resource_name,
+};
+use bonsaidb_core::pubsub::{AsyncPubSub, AsyncSubscriber};
+use bonsaidb_core::transaction::Executed;
+use bonsaidb_local::inspect::Contents;
+use bonsaidb_local::{AsyncDatabase, DatabaseNonBlocking, Subscriber};
+use serde_json::{Value, json};
+use tokio::time::sleep;
+
+use super::{Asked, Parts, Problem, Query, Request, Response};
+use crate::lookup::{Collection, short};
+use crate::server_sent::{COMMENT, QUIET, event};
+
+/// The route that answers with events itself.
+pub const PATH: &str = "/db/{database}/events";
+
+/// Publishes the body to those who have subscribed to the topic of the path.
+pub async fn publish(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
+    let message = Json::parse(&asked.request.body)?;
+    let topic = asked.name(1).to_owned();
+    asked.database().await?.publish(&topic, &message).await?;
+    Ok(Response::done())
+}
+
+/// Follows the messages of `topics` and the changes in the collections `changes`, of which each may be given several times.
+/// `after` is the transaction behind which changes begin; without it, it is the last one.
+pub async fn follow(asked: Asked<'_>, query: &mut Query) -> Result<Response, Problem> {
+    let database = asked.database().await?;
+    let topics = query.take_all("topics");
+    let collections = query.take_all("changes").into_iter();
+    let collections = collections.map(|name| Collection::find(&database, &name));
+    let collections = collections.collect::<Result<Vec<_>, _>>()?;
+    if topics.is_empty() && collections.is_empty() {
+        let detail = "say what is to be followed: `topics=..` or `changes=..`, with a collection";
+        return Err(Problem::invalid(detail));
+    }
+    let subscriber = database.create_subscriber().await?;
+    for topic in &topics {
+        AsyncSubscriber::subscribe_to(&subscriber, topic).await?;
+    }
+    let after = query.take_number("after")?;
+    if after.is_some() && collections.is_empty() {
+        return Err(Problem::invalid(
+            "`after` is for `changes`: messages are not kept",
+        ));
+    }
+    let after = last_seen(asked.request)?.or(after);
+    let changes = Changes::begin(database, collections, after).await?;
+    let has_events = asked.request.wants_events();
+    let followed = Followed {
+        subscriber,
+        topics,
+        changes,
+        lost: 0,
+        has_events,
+        is_new: true,
+        is_over: false,
+    };
+    Ok(if has_events {
+        Response::in_events(followed)
+    } else {
+        Response::in_lines(followed)
+    })
+}
+
+/// The last transaction that a client has seen which was connected before. Its target is still that of the first time.
+fn last_seen(request: &Request) -> Result<Option<u64>, Problem> {
+    let id = request.header("last-event-id");
+    let id = id.filter(|id| !id.is_empty()).map(str::parse);
+    let invalid = |_| Problem::invalid("`Last-Event-ID` is the number of a transaction");
+    id.transpose().map_err(invalid)
+}
+
+type Following = Pin<Box<dyn Future<Output = Result<TransactionsAfter, Error>> + Send>>;
+
+/// The changes of some collections.
+struct Changes {
+    database: AsyncDatabase,
+    collections: Vec<Collection>,
+    /// The last transaction that was looked at.
+    last: u64,
+    /// What comes after it. It goes on while messages come.
+    following: Following,
+}
+
+impl Changes {
+    async fn begin(
+        database: AsyncDatabase,
+        collections: Vec<Collection>,
+        after: Option<u64>,
+    ) -> Result<Self, Problem> {
+        let mut changes = Self {
+            database,
+            collections,
+            last: after.unwrap_or_default(),
+            following: Box::pin(pending()),
+        };
+        if changes.collections.is_empty() {
+            return Ok(changes);
+        }
+        if after.is_none() {
+            let last = changes.database.last_transaction_id().await?;
+            changes.last = last.unwrap_or_default();
+        }
+        // Now, so that the answer can be a problem.
+        let first = changes.after_last(false).await?;
+        changes.check(&first)?;
+        changes.following = Box::pin(ready(Ok(first)));
+        Ok(changes)
+    }
+
+    fn after_last(&self, wait: bool) -> Following {
+        let (database, last) = (self.database.clone(), self.last);
+        let only = match self.collections.as_slice() {
+            [only] => Some(only.name.clone()),
+            _ => None,
+        };
+        Box::pin(async move { database.follow_transactions(last, only, wait).await })
+    }
+
+    /// Fails if transactions are missing before these.
+    fn check(&self, after: &TransactionsAfter) -> Result<(), Problem> {
+        let Err(error) = after.check(self.last) else {
+            return Ok(());
+        };
+        let detail =
+            format!("{error}. Read the documents again, and follow what changes from now on");
+        Err(Problem::new(410, "changes-trimmed", detail))
+    }
+
+    /// Goes on behind these transactions. Returns what they have changed, each with its number.
+    fn take(&mut self, after: Result<TransactionsAfter, Error>) -> Result<Vec<Item>, Problem> {
+        let after = after?;
+        self.check(&after)?;
+        self.last = after.last_id;
+        self.following = self.after_last(true);
+        let executed = after.executed.iter();
+        Ok(executed.filter_map(|one| self.item(one)).collect())
+    }
+
+    fn item(&self, executed: &Executed) -> Option<Item> {
+        let changes = executed.changes.documents()?.iter();
+        let changes = changes.filter_map(|(name, changed)| {
+            let collection = self.collections.iter().find(|one| one.name == *name)?;
+            let mut change = json!({
+                "collection": short(name),
+                "id": collection.id_json(&changed.id),
+            });
+            if changed.deleted {
+                change["deleted"] = json!(true);
+            }
+            Some(change)
+        });
+        let changes = changes.collect::<Vec<_>>();
+        let value = json!({ "transaction": executed.id, "changes": changes });
+        (!changes.is_empty()).then_some((Some(executed.id), value))
+    }
+}
+
+/// What a client gets: with its number, if it is a transaction.
+type Item = (Option<u64>, Value);
+
+/// What a client follows.
+struct Followed {
+    subscriber: Subscriber,
+    topics: Vec<String>,
+    changes: Changes,
+    /// How many messages the client knows to be lost.
+    lost: u64,
+    /// Whether it gets events, and not lines.
+    has_events: bool,
+    is_new: bool,
+    is_over: bool,
+}
+
+#[async_trait]
+impl Parts for Followed {
+    fn is_endless(&self) -> bool {
+        true
+    }
+
+    async fn next(&mut self) -> Result<Option<Vec<u8>>, Error> {
+        if self.has_events && std::mem::take(&mut self.is_new) {
+            return Ok(Some(self.place()));
+        }
+        while !self.is_over {
+            let receiver = AsyncSubscriber::receiver(&self.subscriber);
+            let items = tokio::select! {
+                message = receiver.receive_async() => match message {
+                    Ok(message) => self.message(&message),
+                    Err(_) => return Ok(None),
+                },
+                after = &mut self.changes.following => match self.changes.take(after) {
+                    Ok(items) => items,
+                    Err(problem) => return self.end(&problem).map(Some),
+                },
+                // Proxies cut a connection that is silent. Readers of lines skip an empty one.
+                () = sleep(QUIET) => return match self.check_permissions().await {
+                    Ok(()) => Ok(Some(if self.has_events { self.place() } else { b"\n".to_vec() })),
+                    Err(error) => self.end(&error.into()).map(Some),
+                },
+            };
+            if !items.is_empty() {
+                return Ok(Some(self.write(&items)));
+            }
+        }
+        Ok(None)
+    }
+}
+
+impl Followed {
+    /// Fails if a quiet feed may not be followed any more. A busy one is checked with each item.
+    async fn check_permissions(&mut self) -> Result<(), Error> {
+        for topic in &self.topics {
+            AsyncSubscriber::subscribe_to(&self.subscriber, topic).await?;
+        }
+        if !self.changes.collections.is_empty() {
+            let database = &self.changes.database;
+            let action = DatabaseAction::Transaction(TransactionAction::ListExecuted);
+            database.check_permission(
+                database_resource_name(database.name()),
+                &BonsaiAction::Database(action),
+            )?;
+        }
+        Ok(())
+    }
+
+    /// Tells a client where it is, so that it can go on from there if the connection ends before anything has changed.
+    fn place(&self) -> Vec<u8> {
+        if self.changes.collections.is_empty() {
+            return COMMENT.to_vec();
+        }
+        format!("id: {}\n\n", self.changes.last).into_bytes()
+    }
+
+    fn message(&mut self, message: &Message) -> Vec<Item> {
+        let lost = AsyncSubscriber::receiver(&self.subscriber).lost();
+        let mut items = Vec::new();
+        if lost > self.lost {
+            items.push((None, json!({ "lost": lost - self.lost })));
+            self.lost = lost;
+        }
+        let value = json!({
+            "topic": Contents::read(&message.topic).json(),
+            "message": Contents::read(&message.payload).json(),
+        });
+        items.push((None, value));
+        items
+    }
+
+    fn write(&self, items: &[Item]) -> Vec<u8> {
+        let mut part = Vec::new();
+        for (id, value) in items {
+            let value = value.to_string().into_bytes();
+            if self.has_events {
+                let id = id.map(|id| id.to_string());
+                part.extend(event(id.as_deref(), None, &value));
+            } else {
+                part.extend(value);
+                part.push(b'\n');
+            }
+        }
+        part
+    }
+
+    /// Tells of what keeps the rest from being followed.
+    fn end(&mut self, problem: &Problem) -> Result<Vec<u8>, Error> {
+        self.is_over = true;
+        if !self.has_events {
+            return Err(Error::internal(&problem.detail));
+        }
+        let problem = serde_json::to_vec(problem).map_err(Error::internal)?;
+        Ok(event(None, Some("problem"), &problem))
+    }
+}

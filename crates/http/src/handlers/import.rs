@@ -1,0 +1,167 @@
+//! Documents in lines: all of them are stored, or none. In a sharded database, that holds for those of each shard.
+
+use std::collections::{BTreeSet, HashSet};
+
+use bonsaidb_core::Error;
+use bonsaidb_core::connection::{AsyncConnection, AsyncLowLevelConnection};
+use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::schema::json::FromJson;
+use bonsaidb_core::transaction::{Operation, Transaction};
+use bonsaidb_local::AsyncDatabase;
+use serde_json::json;
+
+use super::documents::IGNORED_MAX;
+use super::{Problem, Query, Request, Response, import_line};
+use crate::lookup::Collection;
+
+/// How often documents are looked for that other writers may store meanwhile.
+const TRIES: usize = 16;
+
+/// What happens to documents that are there.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Existing {
+    Fail,
+    Skip,
+    Replace,
+}
+
+struct Document {
+    /// The number of its line.
+    line: usize,
+    id: Option<DocumentId>,
+    contents: Vec<u8>,
+    ignored: Vec<String>,
+}
+
+/// Adds a document for each line.
+pub async fn add(
+    database: &AsyncDatabase,
+    collection: Collection,
+    request: &Request,
+    query: &mut Query,
+) -> Result<Response, Problem> {
+    let existing = match query.take("existing").as_deref() {
+        None | Some("fail") => Existing::Fail,
+        Some("skip") => Existing::Skip,
+        Some("replace") => Existing::Replace,
+        Some(other) => {
+            let detail = format!("`existing` is `fail`, `skip` or `replace`, and not `{other}`");
+            return Err(Problem::invalid(detail));
+        }
+    };
+    let renumber = query.take_flag("renumber")?;
+    let (name, body) = (collection.name.clone(), request.body.clone());
+    let mut documents =
+        bonsaidb_local::run_blocking(move || read(&collection, &body, renumber)).await?;
+    let count = documents.len();
+    // New ids are given out last, so that none is one that another line has.
+    documents.sort_by_key(|document| document.id.is_none());
+    let (shards, mut stored) = (database.count_shards().await?, 0);
+    'tries: for _ in 0..TRIES {
+        let mut there = match existing {
+            Existing::Skip => ids_there(database, &name, &documents).await?,
+            _ => HashSet::new(),
+        };
+        // Of those with one id, the first is stored.
+        let is_new = |document: &&Document| match &document.id {
+            Some(id) if existing == Existing::Skip => there.insert(id.clone()),
+            _ => true,
+        };
+        let mut transaction = Transaction::new();
+        for Document { id, contents, .. } in documents.iter().filter(is_new) {
+            transaction.push(match id {
+                Some(id) if existing == Existing::Replace => {
+                    Operation::overwrite(name.clone(), id.clone(), contents.clone())
+                }
+                id => Operation::insert(name.clone(), id.clone(), contents.clone()),
+            });
+        }
+        for part in transaction.split_by_shard(shards) {
+            match database.apply_transaction(part).await {
+                Ok(results) => stored += results.len(),
+                // It was stored by another writer, just now.
+                Err(Error::DocumentConflict(..)) if existing == Existing::Skip => continue 'tries,
+                Err(error) => {
+                    let mut problem = at_fault(&documents, error);
+                    if stored > 0 {
+                        problem.detail += "; other shards have stored their lines: repeat with `existing` set to `skip`";
+                    }
+                    return Err(problem);
+                }
+            }
+        }
+        let mut answer = json!({ "stored": stored, "skipped": count.saturating_sub(stored) });
+        // A later request must not skip or replace these because it has a line with the same id.
+        let numbered = documents
+            .iter()
+            .filter(|document| document.id.is_none())
+            .count();
+        if numbered > 0 && existing != Existing::Fail {
+            answer["numbered"] = numbered.into();
+        }
+        let ignored = documents
+            .iter()
+            .flat_map(|document| &document.ignored)
+            .collect::<BTreeSet<_>>();
+        if !ignored.is_empty() {
+            answer["ignored"] = ignored.into_iter().take(IGNORED_MAX).cloned().collect();
+        }
+        return Ok(Response::json(200, &answer)?);
+    }
+    let detail = "other writers keep storing documents with the same ids";
+    Err(Problem::new(409, "document-conflict", detail))
+}
+
+fn read(collection: &Collection, body: &[u8], renumber: bool) -> Result<Vec<Document>, Problem> {
+    let lines = body.split(|byte| *byte == b'\n').enumerate();
+    let lines = lines.filter(|(_, line)| !line.trim_ascii().is_empty());
+    let documents = lines.map(|(place, line)| {
+        let line_number = place + 1;
+        let document = import_line::read(collection, line, renumber);
+        let FromJson {
+            id,
+            contents,
+            ignored,
+        } = document.map_err(|problem| problem.in_line(line_number))?;
+        Ok(Document {
+            line: line_number,
+            id,
+            contents,
+            ignored,
+        })
+    });
+    documents.collect()
+}
+
+async fn ids_there(
+    database: &AsyncDatabase,
+    name: &bonsaidb_core::schema::CollectionName,
+    documents: &[Document],
+) -> Result<HashSet<DocumentId>, Error> {
+    let ids = documents.iter().filter_map(|document| document.id.clone());
+    let ids = ids.collect::<Vec<_>>();
+    let there = database.get_multiple_from_collection(&ids, name).await?;
+    Ok(there
+        .into_iter()
+        .map(|document| document.header.id)
+        .collect())
+}
+
+/// Names the line whose document could not be stored.
+fn at_fault(documents: &[Document], error: Error) -> Problem {
+    let id = match &error {
+        Error::DocumentConflict(_, header) => Some(header.id.clone()),
+        Error::UniqueKeyViolation {
+            conflicting_document,
+            ..
+        } => Some(conflicting_document.id.clone()),
+        _ => None,
+    };
+    let mut lines = documents.iter().rev();
+    let line = lines.find(|document| id.is_some() && document.id == id);
+    let problem = Problem::from(error);
+    match line {
+        Some(document) => problem.in_line(document.line),
+        None => problem,
+    }
+}

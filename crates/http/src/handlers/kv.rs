@@ -1,0 +1,254 @@
+//! The key-value store.
+
+use std::time::Duration;
+
+use bonsaidb_core::Error;
+use bonsaidb_core::json::{self, Json};
+use bonsaidb_core::keyvalue::{
+    AsyncKeyValue, Command, KeyCheck, KeyOperation, KeyRange, KeyStatus, KeyValue, Numeric, Output,
+    SetCommand, Timestamp, Value,
+};
+use bonsaidb_local::Database;
+use bonsaidb_local::inspect::Contents;
+use serde_json::json;
+
+use super::{Asked, Problem, Query, Response};
+use crate::block_in_place::at_work;
+
+const PAGE: u32 = 1_000;
+/// From this many bytes of values on, a page ends early.
+const PAGE_BYTES: usize = 4 << 20;
+
+fn to_json(value: &Value) -> serde_json::Value {
+    match value {
+        Value::Bytes(bytes) => Contents::read(bytes).json(),
+        Value::Numeric(Numeric::Integer(number)) => json!(number),
+        Value::Numeric(Numeric::UnsignedInteger(number)) => json!(number),
+        Value::Numeric(Numeric::Float(number)) if number.is_finite() => json!(number),
+        Value::Numeric(Numeric::Float(number)) => json!({ "$number": number.to_string() }),
+    }
+}
+
+/// A number of JSON, as the store has it.
+fn number(body: &[u8]) -> Option<Numeric> {
+    let signed = json::parse(body).map(Numeric::Integer);
+    let unsigned = |_| json::parse(body).map(Numeric::UnsignedInteger);
+    let float = |_| json::read(body).map(|read| Numeric::Float(read.value));
+    signed.or_else(unsigned).or_else(float).ok()
+}
+
+/// The value that a body stands for. If that is the JSON of `stored`, it is that: JSON does not tell all types apart.
+fn from_json(body: &[u8], stored: Option<Value>) -> Result<Value, Problem> {
+    let (parsed, plain) = (Json::parse(body)?, serde_json::from_slice(body).ok());
+    if let Some(stored) = stored.filter(|stored| Some(to_json(stored)) == plain) {
+        return Ok(stored);
+    }
+    Ok(match (parsed.bytes(), number(body)) {
+        (Some(bytes), _) => Value::Bytes(bytes.into()),
+        (None, Some(number)) if !parsed.is_wide_integer() => Value::Numeric(number),
+        (None, _) => Value::serialized(&parsed)?,
+    })
+}
+
+/// Has the store do something with the key of the path.
+async fn execute(
+    asked: &Asked<'_>,
+    query: &mut Query,
+    command: Command,
+) -> Result<Output, Problem> {
+    execute_in(asked, query.take("ns"), command).await
+}
+
+async fn execute_in(
+    asked: &Asked<'_>,
+    namespace: Option<String>,
+    command: Command,
+) -> Result<Output, Problem> {
+    let operation = KeyOperation {
+        namespace,
+        key: asked.name(1).to_owned(),
+        command,
+    };
+    let database = asked.database().await?;
+    Ok(database.execute_key_operation(operation).await?)
+}
+
+fn missing(asked: &Asked<'_>) -> Problem {
+    Problem::new(
+        404,
+        "key-not-found",
+        format!("there is no key `{}`", asked.name(1)),
+    )
+}
+
+/// Lists keys: their names, or with `values` also what they have, and in how many seconds those expire that do.
+pub async fn list(asked: Asked<'_>, query: &mut Query) -> Result<Response, Problem> {
+    let limit = query.take_number("limit")?.unwrap_or(PAGE);
+    if limit > PAGE {
+        return Err(Problem::invalid(format!("a page has up to {PAGE} keys")));
+    }
+    let with_values = query.take_flag("values")?;
+    let range = KeyRange {
+        namespace: query.take("ns"),
+        prefix: query.take("prefix").unwrap_or_default(),
+        after: query.take("after"),
+        limit: Some(limit.saturating_add(1)),
+    };
+    let (database, namespace) = (asked.database().await?, range.namespace.clone());
+    let mut keys = database.list_keys_in(range).await?;
+    let has_more = keys.len() > limit as usize;
+    keys.truncate(limit as usize);
+    let after = keys.last().filter(|_| has_more).cloned();
+    if with_values {
+        let database = database.to_blocking();
+        let read = move || entries(&database, namespace.as_deref(), keys);
+        let (entries, stopped_at) = bonsaidb_local::run_blocking(read).await?;
+        let mut body = br#"{"items":["#.to_vec();
+        for (key, value, expiration) in entries {
+            // One at a time: a tree of JSON takes many times the bytes of its value.
+            at_work(length(&value), || {
+                let mut entry = json!({ "key": key, "value": to_json(&value) });
+                if let Some(expiration) = expiration {
+                    entry["ttl"] =
+                        json!(expiration.seconds.saturating_sub(Timestamp::now().seconds));
+                }
+                body.extend_from_slice(format!("{entry},").as_bytes());
+            });
+        }
+        body.pop_if(|last| *last == b',');
+        body.extend_from_slice(
+            format!(r#"],"after":{}}}"#, json!(stopped_at.or(after))).as_bytes(),
+        );
+        return Ok(Response::new(200, body));
+    }
+    Ok(Response::json(
+        200,
+        &json!({ "items": keys, "after": after }),
+    )?)
+}
+
+/// A key, its value, and when it expires.
+type Entry = (String, Value, Option<Timestamp>);
+
+/// Reads those keys that are still there, up to [`PAGE_BYTES`]. Returns the last one, too, if others are left.
+fn entries(
+    database: &Database,
+    namespace: Option<&str>,
+    keys: Vec<String>,
+) -> Result<(Vec<Entry>, Option<String>), Error> {
+    let (mut entries, mut bytes) = (Vec::<Entry>::new(), 0);
+    for key in keys {
+        if bytes >= PAGE_BYTES {
+            let last = entries.last().map(|(key, ..)| key.clone());
+            return Ok((entries, last));
+        }
+        let expiration = database.key_expiration(namespace, &key)?;
+        let get = KeyOperation {
+            namespace: namespace.map(str::to_owned),
+            key: key.clone(),
+            command: Command::Get { delete: false },
+        };
+        if let Output::Value(Some(value)) = database.execute_key_operation(get)? {
+            bytes += length(&value);
+            entries.push((key, value, expiration));
+        }
+    }
+    Ok((entries, None))
+}
+
+fn length(value: &Value) -> usize {
+    match value {
+        Value::Bytes(bytes) => bytes.len(),
+        Value::Numeric(_) => 8,
+    }
+}
+
+/// Gets the value of a key.
+pub async fn get(asked: Asked<'_>, query: &mut Query) -> Result<Response, Problem> {
+    match execute(&asked, query, Command::Get { delete: false }).await? {
+        Output::Value(Some(value)) => Ok(Response::json(200, &to_json(&value))?),
+        _ => Err(missing(&asked)),
+    }
+}
+
+/// Sets the value of a key: always, or if it has none (`If-None-Match: *`). `ttl` is in seconds.
+pub async fn set(asked: Asked<'_>, query: &mut Query) -> Result<Response, Problem> {
+    let namespace = query.take("ns");
+    let stored = match execute_in(&asked, namespace.clone(), Command::Get { delete: false }).await {
+        Ok(Output::Value(stored)) => stored,
+        _ => None, // The session may be allowed to set keys alone.
+    };
+    let value = from_json(&asked.request.body, stored)?;
+    let ttl = query.take_number::<u64>("ttl")?;
+    let check = match asked.request.header("if-none-match") {
+        None => None,
+        Some("*") => Some(KeyCheck::OnlyIfVacant),
+        Some(_) => {
+            return Err(Problem::invalid(
+                "keys have no revision: `If-None-Match` is `*`",
+            ));
+        }
+    };
+    let set = SetCommand {
+        value,
+        expiration: None,
+        keep_existing_expiration: false,
+        check,
+        return_previous_value: false,
+    };
+    let command = set.expiring_in(ttl.map(Duration::from_secs));
+    match execute_in(&asked, namespace, command).await? {
+        Output::Status(KeyStatus::NotChanged) => {
+            let detail = format!("there is a key `{}` already", asked.name(1));
+            Err(Problem::new(412, "key-exists", detail))
+        }
+        _ => Ok(Response::done()),
+    }
+}
+
+/// Adds the number of the body. What is stored keeps its type.
+pub async fn add(asked: Asked<'_>, query: &mut Query) -> Result<Response, Problem> {
+    let amount = number(&asked.request.body);
+    let amount = amount.ok_or_else(|| Problem::invalid("the body is the number to be added"))?;
+    let namespace = query.take("ns");
+    let execute = |command| execute_in(&asked, namespace.clone(), command);
+    let stored = execute(Command::Get { delete: false }).await?;
+    let stored = match &stored {
+        Output::Value(Some(Value::Numeric(stored))) => Some(stored),
+        Output::Value(Some(Value::Bytes(_))) => {
+            return Err(Problem::invalid(
+                "the key holds bytes, which cannot be counted up or down",
+            ));
+        }
+        _ => None,
+    };
+    match execute(change(stored, amount)).await? {
+        Output::Value(Some(value)) => Ok(Response::json(200, &to_json(&value))?),
+        _ => Ok(Response::done()),
+    }
+}
+
+/// The change that adds an amount to a number of the type of `stored`.
+fn change(stored: Option<&Numeric>, amount: Numeric) -> Command {
+    let saturating = true;
+    let amount = match (stored, amount) {
+        (Some(Numeric::Float(_)), amount) => Numeric::Float(amount.as_f64_lossy()),
+        (Some(Numeric::UnsignedInteger(_)), Numeric::Integer(amount)) if amount < 0 => {
+            let amount = Numeric::UnsignedInteger(amount.unsigned_abs());
+            return Command::Decrement { amount, saturating };
+        }
+        (Some(Numeric::UnsignedInteger(_)), Numeric::Integer(amount)) => {
+            Numeric::UnsignedInteger(amount.unsigned_abs())
+        }
+        (_, amount) => amount,
+    };
+    Command::Increment { amount, saturating }
+}
+
+/// Deletes a key.
+pub async fn delete(asked: Asked<'_>, query: &mut Query) -> Result<Response, Problem> {
+    match execute(&asked, query, Command::Delete).await? {
+        Output::Status(KeyStatus::NotChanged) => Err(missing(&asked)),
+        _ => Ok(Response::done()),
+    }
+}

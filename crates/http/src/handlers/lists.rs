@@ -1,0 +1,360 @@
+//! Lists: a page of JSON with a link to the next one, or everything in lines.
+
+use std::cmp::Ordering;
+
+use async_trait::async_trait;
+use bonsaidb_core::Error;
+use bonsaidb_core::connection::{
+    AsyncLowLevelConnection, AsyncPages, Bound, Page, Range, Selection, Sort,
+};
+use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::key::KeyLayout;
+use bonsaidb_local::AsyncDatabase;
+use data_encoding::HEXLOWER;
+
+use super::filter::{Matching, take_filter};
+use super::{Asked, Parts, Problem, Query, Request, Response};
+use crate::lookup::Collection;
+
+/// How many items a page has unless told.
+const PAGE: u32 = 100;
+const PAGE_MAX: u32 = 1_000;
+/// From this length on, a page ends early.
+const PAGE_BYTES: usize = 16 << 20;
+
+/// What a list gives out.
+pub struct Item {
+    pub json: Vec<u8>,
+    /// Where it is in the list: what comes behind it is asked for with that.
+    pub place: Vec<u8>,
+}
+
+/// Items as they are read.
+#[async_trait]
+pub trait Items: Send {
+    async fn next(&mut self) -> Result<Option<Vec<Item>>, Error>;
+
+    /// The place behind which there may be more, after the last ones.
+    fn stopped_at(&self) -> Option<&[u8]> {
+        None
+    }
+}
+
+/// The part of a list that a request is for.
+pub struct Part {
+    pub order: Sort,
+    /// The place behind which it begins.
+    pub after: Option<Vec<u8>>,
+    /// The epoch of the database: that which `after` is from, and then that which is read.
+    epoch: Option<u64>,
+    /// How many items there are in the answer; without it all.
+    limit: Option<u32>,
+}
+
+impl Part {
+    pub fn take(request: &Request, query: &mut Query) -> Result<Self, Problem> {
+        let order = take_order(query)?;
+        let (after, epoch) = query
+            .take("after")
+            .as_deref()
+            .map(token)
+            .transpose()?
+            .unzip();
+        let limit = query.take_number("limit")?;
+        let limit = match request.wants_lines() {
+            true => limit,
+            false if limit > Some(PAGE_MAX) => {
+                let detail = format!("a page has up to {PAGE_MAX} items; lines have no limit");
+                return Err(Problem::invalid(detail));
+            }
+            false => Some(limit.unwrap_or(PAGE)),
+        };
+        Ok(Self {
+            order,
+            after,
+            epoch: epoch.flatten(),
+            limit,
+        })
+    }
+
+    /// How many items are to be read: in a page one more, to know whether another page follows.
+    pub fn read_limit(&self, request: &Request) -> Option<u32> {
+        if request.wants_lines() {
+            self.limit
+        } else {
+            self.limit.map(|limit| limit + 1)
+        }
+    }
+
+    /// Begins to read a selection. Fails if `after` is of another history of the database.
+    pub async fn read(
+        &mut self,
+        database: &AsyncDatabase,
+        selection: Selection,
+    ) -> Result<Pages, Problem> {
+        let mut rest = database.read_in_pages(selection).await?;
+        let first = rest.next_page().await?;
+        if let Some(Page { epoch, .. }) = first
+            && self
+                .epoch
+                .replace(epoch)
+                .is_some_and(|before| before != epoch)
+        {
+            let detail = "`after` is of another database, or of this one before it was restored or created again: begin with the first page";
+            return Err(Problem::new(410, "other-history", detail));
+        }
+        Ok(Pages { first, rest })
+    }
+
+    /// Answers a request with items.
+    pub async fn respond(
+        &self,
+        request: &Request,
+        mut items: impl Items + 'static,
+    ) -> Result<Response, Problem> {
+        if request.wants_lines() {
+            return Ok(Response::in_lines(InLines(items)));
+        }
+        let limit = self.limit.unwrap_or(PAGE) as usize;
+        let mut read = Vec::new();
+        let mut bytes = 0;
+        while bytes < PAGE_BYTES
+            && let Some(more) = items.next().await?
+        {
+            bytes += more.iter().map(|item| item.json.len()).sum::<usize>();
+            read.extend(more);
+        }
+        let has_more = read.len() > limit || bytes >= PAGE_BYTES;
+        read.truncate(limit);
+        let next = match read.last() {
+            Some(last) if has_more => Some(&*last.place),
+            _ => items.stopped_at(),
+        };
+        let mut body = br#"{"items":["#.to_vec();
+        for (place, item) in read.iter().enumerate() {
+            if place > 0 {
+                body.push(b',');
+            }
+            body.extend_from_slice(&item.json);
+        }
+        body.push(b']');
+        if let Some(place) = next {
+            let after = format!(
+                "{}.{:x}",
+                HEXLOWER.encode(place),
+                self.epoch.unwrap_or_default()
+            );
+            let next = link(&request.target, &after);
+            body.extend_from_slice(format!(r#","next":"{next}","after":"{after}""#).as_bytes());
+        }
+        body.push(b'}');
+        Ok(Response::new(200, body))
+    }
+}
+
+/// The query of the page behind `after`, whose path is the same. It has no characters that JSON escapes.
+fn link(target: &str, after: &str) -> String {
+    let query = target.split_once('?').map_or("", |(_, query)| query);
+    let others = query.split('&');
+    let others = others.filter(|pair| !pair.is_empty() && !pair.starts_with("after="));
+    let after = format!("after={after}");
+    let pairs = others.chain([&*after]).collect::<Vec<_>>();
+    format!("?{}", pairs.join("&")).replace(['"', '\\'], "")
+}
+
+/// Parses `after`: the place and, after a dot, the epoch.
+fn token(text: &str) -> Result<(Vec<u8>, Option<u64>), Problem> {
+    let parse = || {
+        let (place, epoch) = match text.split_once('.') {
+            Some((place, epoch)) => (place, Some(u64::from_str_radix(epoch, 16).ok()?)),
+            None => (text, None),
+        };
+        Some((HEXLOWER.decode(place.as_bytes()).ok()?, epoch))
+    };
+    parse().ok_or_else(|| Problem::invalid("`after` is the field `after` of the last page"))
+}
+
+/// Pages, of which the first one has been read.
+pub struct Pages {
+    first: Option<Page>,
+    rest: Box<dyn AsyncPages>,
+}
+
+impl Pages {
+    pub async fn next_page(&mut self) -> Result<Option<Page>, Error> {
+        match self.first.take() {
+            Some(first) => Ok(Some(first)),
+            None => self.rest.next_page().await,
+        }
+    }
+}
+
+struct InLines<I>(I);
+
+#[async_trait]
+impl<I: Items> Parts for InLines<I> {
+    async fn next(&mut self) -> Result<Option<Vec<u8>>, Error> {
+        let items = self.0.next().await?;
+        Ok(items.map(|items| {
+            let mut lines = Vec::new();
+            for item in items {
+                lines.extend_from_slice(&item.json);
+                lines.push(b'\n');
+            }
+            lines
+        }))
+    }
+}
+
+pub fn take_order(query: &mut Query) -> Result<Sort, Problem> {
+    Ok(if query.take_flag("desc")? {
+        Sort::Descending
+    } else {
+        Sort::Ascending
+    })
+}
+
+/// The keys that a query is for: one, those with a beginning, or those between two. All without.
+pub fn take_range(query: &mut Query, layout: &KeyLayout) -> Result<Range<Vec<u8>>, Problem> {
+    let names = ["key", "prefix", "from", "to"];
+    let [key, prefix, from, to] = names.map(|name| query.take(name));
+    match (key, prefix, from, to) {
+        (Some(key), None, None, None) => {
+            let key = layout.parse(&key)?;
+            Ok(Range {
+                start: Bound::Included(key.clone()),
+                end: Bound::Included(key),
+            })
+        }
+        (None, Some(prefix), None, None) => Ok(layout.parse_prefix(&prefix)?),
+        (None, None, from, to) => {
+            let bound = |key: Option<String>| match key {
+                Some(key) => layout.parse(&key).map(Bound::Included),
+                None => Ok(Bound::Unbounded),
+            };
+            Ok(Range {
+                start: bound(from)?,
+                end: bound(to)?,
+            })
+        }
+        _ => Err(Problem::invalid(
+            "a range is `key`, `prefix`, or `from` and `to`: give one of these",
+        )),
+    }
+}
+
+/// Lists documents.
+pub async fn list(asked: Asked<'_>, query: &mut Query) -> Result<Response, Problem> {
+    let database = asked.database().await?;
+    let collection = Collection::find(&database, asked.name(1))?;
+    let range = take_range(query, &collection.layout)?;
+    let id = |bound: Bound<Vec<u8>>| -> Result<_, Error> {
+        Ok(match bound {
+            Bound::Unbounded => Bound::Unbounded,
+            Bound::Included(id) => Bound::Included(document_id(&id)?),
+            Bound::Excluded(id) => Bound::Excluded(document_id(&id)?),
+        })
+    };
+    let mut ids = Range {
+        start: id(range.start)?,
+        end: id(range.end)?,
+    };
+    if query.take_flag("count")? {
+        query.finish()?;
+        let count = database
+            .count_from_collection(ids, &collection.name)
+            .await?;
+        return Ok(Response::new(200, count.to_string()));
+    }
+    let mut part = Part::take(asked.request, query)?;
+    if let Some(after) = &part.after {
+        let after = document_id(after)?;
+        let (bound, beyond) = match part.order {
+            Sort::Ascending => (&mut ids.start, Ordering::Greater),
+            Sort::Descending => (&mut ids.end, Ordering::Less),
+        };
+        // A place before the range does not widen it.
+        if !matches!(&*bound, Bound::Included(id) | Bound::Excluded(id) if id.cmp(&after) == beyond)
+        {
+            *bound = Bound::Excluded(after);
+        }
+    }
+    let (filter, limit) = (
+        take_filter(query, &collection)?,
+        part.read_limit(asked.request),
+    );
+    let selection = Selection::Documents {
+        collection: collection.name.clone(),
+        ids,
+        order: part.order,
+        limit: limit.filter(|_| filter.is_none()),
+        with_contents: true,
+    };
+    let pages = part.read(&database, selection).await?;
+    let documents = Documents { collection, pages };
+    let Some(filter) = filter else {
+        return part.respond(asked.request, documents).await;
+    };
+    let is_page = !asked.request.wants_lines();
+    let matching = Matching::new(documents, filter, limit, is_page);
+    part.respond(asked.request, matching).await
+}
+
+fn document_id(bytes: &[u8]) -> Result<DocumentId, Error> {
+    DocumentId::try_from(bytes)
+}
+
+struct Documents {
+    collection: Collection,
+    pages: Pages,
+}
+
+#[async_trait]
+impl Items for Documents {
+    async fn next(&mut self) -> Result<Option<Vec<Item>>, Error> {
+        let page = self.pages.next_page().await?;
+        Ok(page.map(|page| self.items(&page)))
+    }
+}
+
+impl Documents {
+    /// What cannot be read has its place, with the reason.
+    fn items(&self, page: &Page) -> Vec<Item> {
+        let mut damaged = page.damaged.iter().peekable();
+        let mut items = Vec::with_capacity(page.documents.len() + page.damaged.len());
+        for place in 0..=page.documents.len() {
+            while let Some(one) = damaged.next_if(|damaged| damaged.after <= place) {
+                items.push(self.unreadable(&one.id, &one.error));
+            }
+            let Some(document) = page.documents.get(place) else {
+                continue;
+            };
+            let header = &document.header;
+            let mut json = Vec::new();
+            let (id, revision) = (&header.id, header.revision);
+            let contents = &document.contents;
+            let written = self
+                .collection
+                .write_item(id, revision, contents, &mut json);
+            items.push(match written {
+                Ok(()) => Item {
+                    json,
+                    place: id.to_vec(),
+                },
+                Err(error) => self.unreadable(id, &error),
+            });
+        }
+        items
+    }
+
+    fn unreadable(&self, id: &DocumentId, error: &Error) -> Item {
+        let json = serde_json::json!({
+            "id": self.collection.id_json(id),
+            "error": error.to_string(),
+        });
+        Item {
+            json: json.to_string().into_bytes(),
+            place: id.to_vec(),
+        }
+    }
+}

@@ -1,0 +1,28 @@
+//! The route handlers of the JSON API, one module per resource. Each turns a request context and its query into a response.
+
+pub mod calls;
+pub mod databases;
+pub mod documents;
+pub mod events;
+mod filter;
+pub mod groups;
+mod import;
+mod import_line;
+pub mod kv;
+pub mod lists;
+pub mod login;
+pub mod maintenance;
+mod named;
+pub mod permissions;
+mod statement;
+pub mod status;
+pub mod tasks;
+pub mod tokens;
+pub mod transactions;
+pub mod users;
+pub mod views;
+
+use crate::message::{Parts, Request, Response, given};
+use crate::problem::Problem;
+use crate::query::Query;
+use crate::request_context::{Asked, LoggedIn, Logins};

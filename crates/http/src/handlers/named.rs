@@ -1,0 +1,123 @@
+//! Users, groups and roles by the names that people write. Errors say which there are.
+
+use std::collections::HashMap;
+
+use bonsaidb_core::admin::{PermissionGroup, Role, User};
+use bonsaidb_core::document::CollectionDocument;
+use bonsaidb_core::schema::{NamedCollection, SerializedCollection};
+use bonsaidb_local::{AsyncDatabase, delete_with_references_async};
+
+use super::{Problem, Response};
+use crate::lookup::{OTHERS_MAX, there_are};
+
+/// What has a name in the administration database.
+pub trait Named:
+    NamedCollection + SerializedCollection<PrimaryKey = u64, Contents = Self> + Clone + 'static
+{
+    const KIND: &'static str;
+
+    fn name(&self) -> &str;
+}
+
+macro_rules! named {
+    ($($type:ident, $kind:literal, $name:ident;)*) => {$(
+        impl Named for $type {
+            const KIND: &'static str = $kind;
+
+            fn name(&self) -> &str {
+                &self.$name
+            }
+        }
+    )*};
+}
+
+named! {
+    User, "user", username;
+    PermissionGroup, "group", name;
+    Role, "role", name;
+}
+
+/// Finds the one that has this name.
+pub async fn find<C: Named>(
+    admin: &AsyncDatabase,
+    name: &str,
+) -> Result<CollectionDocument<C>, Problem> {
+    match C::load_async(name, admin).await? {
+        Some(found) => Ok(found),
+        None => Err(missing::<C>(admin, name).await),
+    }
+}
+
+/// There is none of this name, but there may be others.
+pub async fn missing<C: Named>(admin: &AsyncDatabase, name: &str) -> Problem {
+    let others = C::all_async(admin).limit(OTHERS_MAX + 1).query().await;
+    // Perhaps they may not be listed.
+    let others = others.unwrap_or_default().into_iter();
+    there_are(
+        C::KIND,
+        name,
+        others.map(|one| one.contents.name().to_owned()),
+    )
+}
+
+/// The ids of all that are named.
+pub async fn ids<C: Named>(admin: &AsyncDatabase, names: &[String]) -> Result<Vec<u64>, Problem> {
+    let mut ids = Vec::new();
+    for name in names {
+        ids.push(find::<C>(admin, name).await?.header.id);
+    }
+    ids.sort_unstable();
+    ids.dedup();
+    Ok(ids)
+}
+
+/// The names of those that have one of these ids, and are not deleted.
+pub struct Names(HashMap<u64, String>);
+
+impl Names {
+    pub async fn of<C: Named>(admin: &AsyncDatabase, mut ids: Vec<u64>) -> Result<Self, Problem> {
+        ids.sort_unstable();
+        ids.dedup();
+        let found = C::get_multiple_async(&ids, admin).await?.into_iter();
+        let names = found.map(|one| (one.header.id, one.contents.name().to_owned()));
+        Ok(Self(names.collect()))
+    }
+
+    pub fn get(&self, id: u64) -> Option<&str> {
+        self.0.get(&id).map(String::as_str)
+    }
+
+    pub fn list(&self, ids: &[u64]) -> Vec<&str> {
+        ids.iter().filter_map(|id| self.get(*id)).collect()
+    }
+}
+
+/// Stores `contents` under their name, in place of what has it.
+pub async fn put<C: Named>(admin: &AsyncDatabase, contents: C) -> Result<Response, Problem> {
+    if let Some(mut stored) = C::load_async(contents.name(), admin).await? {
+        stored.contents = contents;
+        stored.update_async(admin).await?;
+    } else {
+        let stored = contents.push_into_async(admin).await;
+        stored.map_err(|error| error.error)?;
+    }
+    Ok(Response::done())
+}
+
+/// Deletes the one that has this name, and what refers to it.
+pub async fn delete<C: Named>(admin: &AsyncDatabase, name: &str) -> Result<Response, Problem> {
+    delete_with_references_async(&find::<C>(admin, name).await?, admin).await?;
+    Ok(Response::done())
+}
+
+/// How long the name of a user, a group or a role may be, in bytes.
+const NAME_MAX: usize = 255;
+
+/// Fails if people could not read or write a new name.
+pub fn check(name: &str) -> Result<(), Problem> {
+    if !name.trim().is_empty() && name.len() <= NAME_MAX && !name.contains(char::is_control) {
+        return Ok(());
+    }
+    let detail = format!("a name has 1 to {NAME_MAX} bytes, and no control characters");
+    Err(Problem::new(422, "invalid-name", detail))
+}

@@ -1,0 +1,55 @@
+//! Permission checks for a user, with the statements that grant them.
+
+use bonsaidb_core::admin::User;
+use bonsaidb_core::connection::{AsyncStorageConnection, HasSession};
+use bonsaidb_core::permissions::bonsai::{BonsaiAction, parse_action_name, parse_resource_name};
+use bonsaidb_core::permissions::{Action, ActionName};
+use serde_json::json;
+
+use super::{Asked, Problem, Query, Response, named, statement};
+
+/// Says whether a user may do something, and which statements allow it.
+pub async fn can(asked: Asked<'_>, query: &mut Query) -> Result<Response, Problem> {
+    let [user, action, resource] = [
+        query.take_needed("user")?,
+        query.take_needed("action")?,
+        query.take_needed("resource")?,
+    ];
+    let wrong = |name: &str, error: String| Problem::invalid(format!("`{name}`: {error}"));
+    let action = parse_action_name(&action).map_err(|error| wrong(&action, error))?;
+    let resource = parse_resource_name(&resource).map_err(|error| wrong(&resource, error))?;
+    let resource = resource.with_typed_id_async(asked.storage).await;
+    let admin = asked.storage.admin().await;
+    let user = named::find::<User>(&admin, &user).await?;
+    let session = User::assume_identity_async(user.header.id, asked.storage).await?;
+    let grants = user.contents.grants_async(&resource, &action, &admin);
+    let grants = grants.await?.into_iter().map(|grant| {
+        let statement = statement::to_json(&grant.statement);
+        let mut json = json!({ "group": grant.group, "statement": statement });
+        if let Some(role) = grant.role {
+            json["role"] = json!(role);
+        }
+        json
+    });
+    let answer = json!({
+        "allowed": session.allowed_to(&resource, &action),
+        "by": grants.collect::<Vec<_>>(),
+    });
+    Ok(Response::json(200, &answer)?)
+}
+
+/// Lists the names of all actions, and those that stand for several.
+#[allow(clippy::unused_async)] // as all routes are
+pub async fn actions(_: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
+    let mut names = Vec::<String>::new();
+    for action in BonsaiAction::EVERY {
+        let segments = action.name().0;
+        for length in 1..=segments.len() {
+            let name = ActionName(segments[..length].to_vec()).to_string();
+            if !names.contains(&name) {
+                names.push(name);
+            }
+        }
+    }
+    Ok(Response::json(200, &names)?)
+}

@@ -1,0 +1,154 @@
+//! Several changes of documents: all of them, or none.
+
+use bonsaidb_core::Error;
+use bonsaidb_core::connection::AsyncLowLevelConnection;
+use bonsaidb_core::document::Header;
+use bonsaidb_core::transaction::{Command, Operation, OperationResult, Transaction};
+use bonsaidb_local::AsyncDatabase;
+use serde::Deserialize;
+use serde_json::Value;
+use serde_json::value::RawValue;
+
+use super::documents::written;
+use super::{Asked, Problem, Query, Response};
+use crate::lookup::{Collection, is_revision};
+
+const STEPS_MAX: usize = 100_000;
+
+/// A change. One of the first five names its collection.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Step<'a> {
+    insert: Option<String>,
+    update: Option<String>,
+    overwrite: Option<String>,
+    delete: Option<String>,
+    check: Option<String>,
+    #[serde(borrow)]
+    id: Option<&'a RawValue>,
+    rev: Option<String>,
+    #[serde(borrow)]
+    doc: Option<&'a RawValue>,
+}
+
+/// Applies changes.
+pub async fn apply(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
+    let database = asked.database().await?;
+    // Counted first, which takes no memory: a step is a hundred times as large as the shortest JSON of one.
+    if serde_json::from_slice::<Vec<serde::de::IgnoredAny>>(&asked.request.body)
+        .is_ok_and(|steps| steps.len() > STEPS_MAX)
+    {
+        return Err(Problem::new(
+            413,
+            "body-too-long",
+            format!("a transaction has up to {STEPS_MAX} changes"),
+        ));
+    }
+    let steps = serde_json::from_slice::<Vec<Step<'_>>>(&asked.request.body);
+    let steps = steps.map_err(Error::invalid_json)?;
+    let (mut transaction, mut ignored) = (Transaction::new(), vec![Vec::new(); steps.len()]);
+    for (place, step) in steps.iter().enumerate() {
+        let operation = operation(&database, step, &mut ignored[place]).await;
+        transaction.push(operation.map_err(|problem| Problem {
+            detail: format!("change {}: {}", place + 1, problem.detail),
+            ..problem
+        })?);
+    }
+    let results = database.apply_transaction(transaction).await?;
+    let results = results
+        .iter()
+        .zip(&ignored)
+        .map(|(result, ignored)| match result {
+            OperationResult::DocumentUpdated { collection, header } => {
+                let collection = Collection::find(&database, &collection.to_string())?;
+                Ok(written(&collection, header, ignored))
+            }
+            _ => Ok(Value::Null),
+        });
+    let results = results.collect::<Result<Vec<_>, Problem>>()?;
+    Ok(Response::json(200, &results)?)
+}
+
+/// Returns the operation of a step, and notes the fields of its document that are `ignored`.
+async fn operation(
+    database: &AsyncDatabase,
+    step: &Step<'_>,
+    ignored: &mut Vec<String>,
+) -> Result<Operation, Problem> {
+    let commands = [
+        ("insert", &step.insert),
+        ("update", &step.update),
+        ("overwrite", &step.overwrite),
+        ("delete", &step.delete),
+        ("check", &step.check),
+    ];
+    let mut named = commands
+        .iter()
+        .filter_map(|(command, name)| Some((*command, name.as_ref()?)));
+    let (Some((command, name)), None) = (named.next(), named.next()) else {
+        return Err(Problem::invalid(
+            "a change is `insert`, `update`, `overwrite`, `delete` or `check`, with the name of a collection",
+        ));
+    };
+    match command {
+        "insert" | "overwrite" if step.rev.is_some() => {
+            return Err(Problem::invalid(format!(
+                "`{command}` does not check `rev`: `update` does"
+            )));
+        }
+        "delete" | "check" if step.doc.is_some() => {
+            return Err(Problem::invalid(format!("`{command}` takes no `doc`")));
+        }
+        _ => {}
+    }
+    let collection = Collection::find(database, name)?;
+    let id = step.id.map(|id| collection.id_from_json(id.into()));
+    let id = id.transpose()?;
+    let needed = |what: &str| Problem::invalid(format!("`{command}` needs `{what}`"));
+    let document = match step.doc {
+        Some(doc) => Some(collection.read(doc.get().as_bytes())?),
+        None => None,
+    };
+    ignored.extend(
+        document
+            .iter()
+            .flat_map(|document| document.ignored.clone()),
+    );
+    let name = collection.name.clone();
+    if command == "insert" {
+        let document = document.ok_or_else(|| needed("doc"))?;
+        return Ok(Operation::insert(
+            name,
+            id.or(document.id),
+            document.contents,
+        ));
+    }
+    let id = id.ok_or_else(|| needed("id"))?;
+    if command == "overwrite" {
+        let document = document.ok_or_else(|| needed("doc"))?;
+        return Ok(Operation::overwrite(name, id, document.contents));
+    }
+    let stored = database.get_from_collection(id.clone(), &name).await?;
+    let missing = || Error::DocumentNotFound(name.clone(), Box::new(id.clone()));
+    let header: Header = stored.ok_or_else(missing)?.header;
+    if let Some(revision) = &step.rev
+        && !is_revision(header.revision, revision)
+    {
+        database.as_blocking().count_conflict();
+        return Err(Error::DocumentConflict(name, Box::new(header)).into());
+    }
+    Ok(match command {
+        "update" => {
+            let document = document.ok_or_else(|| needed("doc"))?;
+            Operation::update(name, header, document.contents)
+        }
+        "delete" => Operation::delete(name, header),
+        _ => Operation {
+            collection: name,
+            command: Command::Check {
+                id,
+                revision: step.rev.as_ref().map(|_| header.revision),
+            },
+        },
+    })
+}

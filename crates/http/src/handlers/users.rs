@@ -1,0 +1,197 @@
+//! Users, with their groups and roles.
+
+use bonsaidb_core::Error;
+use bonsaidb_core::admin::{PermissionGroup, Role, User};
+use bonsaidb_core::connection::{AsyncStorageConnection, SensitiveString};
+use bonsaidb_core::schema::SerializedCollection;
+use bonsaidb_local::{AsyncDatabase, AsyncStorage, Storage};
+use serde::Deserialize;
+use serde_json::json;
+
+use super::named::{self, Names};
+use super::{Asked, Problem, Query, Response, given};
+
+/// Lists the users.
+pub async fn list(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
+    let admin = asked.storage.admin().await;
+    let users = User::all_async(&admin).query().await?;
+    let ids = |of: fn(&User) -> &Vec<u64>| {
+        let lists = users.iter().map(|user| of(&user.contents));
+        lists.flatten().copied().collect::<Vec<_>>()
+    };
+    let (groups, roles) = (ids(|user| &user.groups), ids(|user| &user.roles));
+    let groups = Names::of::<PermissionGroup>(&admin, groups).await?;
+    let roles = Names::of::<Role>(&admin, roles).await?;
+    let users = users.iter().map(|user| {
+        let user = &user.contents;
+        json!({
+            "name": user.username,
+            "groups": groups.list(&user.groups),
+            "roles": roles.list(&user.roles),
+            "password": user.argon_hash.is_some(),
+        })
+    });
+    Ok(Response::json(200, &users.collect::<Vec<_>>())?)
+}
+
+/// What a client says of a user.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Fields {
+    #[serde(default, deserialize_with = "given")]
+    name: Option<String>,
+    #[serde(default, deserialize_with = "given")]
+    password: Option<SensitiveString>,
+    #[serde(default, deserialize_with = "given")]
+    groups: Option<Vec<String>>,
+    #[serde(default, deserialize_with = "given")]
+    roles: Option<Vec<String>>,
+}
+
+impl Fields {
+    fn check(&self) -> Result<(), Problem> {
+        if self
+            .password
+            .as_ref()
+            .is_some_and(|password| password.is_empty())
+        {
+            return Err(Error::invalid_json("`password` is empty").into());
+        }
+        self.password.as_ref().map_or(Ok(()), check_length)?;
+        self.name.as_deref().map_or(Ok(()), named::check)
+    }
+}
+
+/// Refuses a new password that is too long, as a fault of the request.
+pub fn check_length(password: &SensitiveString) -> Result<(), Problem> {
+    let max = Storage::PASSWORD_BYTES_MAX;
+    if password.len() > max {
+        return Err(Error::invalid_json(format!("a password has at most {max} bytes")).into());
+    }
+    Ok(())
+}
+
+/// Creates a user.
+pub async fn create(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
+    let mut fields = asked.body::<Fields>()?;
+    fields.check()?;
+    let name = fields.name.take();
+    let name = name.ok_or_else(|| Error::invalid_json("`name` is missing"))?;
+    let storage = asked.storage;
+    let changes = Changes::find(&storage.admin().await, fields).await?;
+    let id = storage.create_user(&name).await;
+    let id = id.map_err(|error| taken(error, &name))?;
+    if let Err(problem) = changes.apply(storage, id, &User::default()).await {
+        // It is created as it was asked for, or not at all.
+        let _ = storage.delete_user(id).await;
+        return Err(problem);
+    }
+    Ok(Response::json(201, &json!({ "name": name }))?)
+}
+
+/// Changes what the body has of a user.
+pub async fn change(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
+    let mut fields = asked.body::<Fields>()?;
+    fields.check()?;
+    let (storage, admin) = (asked.storage, asked.storage.admin().await);
+    if let Fields {
+        name: None,
+        groups: None,
+        roles: None,
+        password: Some(password),
+    } = fields
+    {
+        // Users may do this who may not read about users.
+        let set = storage.set_user_password(asked.name(0), password).await;
+        return match set {
+            Err(Error::UserNotFound) => Err(named::missing::<User>(&admin, asked.name(0)).await),
+            set => Ok(set.map(|()| Response::done())?),
+        };
+    }
+    let new_name = fields.name.take();
+    let changes = Changes::find(&admin, fields).await?;
+    let mut user = named::find::<User>(&admin, asked.name(0)).await?;
+    if let Some(name) = new_name.filter(|name| *name != user.contents.username) {
+        user.contents.username.clone_from(&name);
+        let renamed = user.update_async(&admin).await;
+        renamed.map_err(|error| taken(error, &name))?;
+    }
+    changes
+        .apply(storage, user.header.id, &user.contents)
+        .await?;
+    Ok(Response::done())
+}
+
+/// Deletes a user.
+pub async fn delete(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
+    match asked.storage.delete_user(asked.name(0)).await {
+        Err(Error::UserNotFound) => {
+            let admin = asked.storage.admin().await;
+            Err(named::missing::<User>(&admin, asked.name(0)).await)
+        }
+        deleted => Ok(deleted.map(|()| Response::done())?),
+    }
+}
+
+fn taken(error: Error, name: &str) -> Problem {
+    let problem = Problem::from(error);
+    if problem.kind.ends_with(":unique-key-violation") {
+        let detail = format!("there is a user `{name}` already");
+        return Problem { detail, ..problem };
+    }
+    problem
+}
+
+/// What is to be changed of a user, with the ids of groups and roles.
+struct Changes {
+    password: Option<SensitiveString>,
+    groups: Option<Vec<u64>>,
+    roles: Option<Vec<u64>>,
+}
+
+impl Changes {
+    async fn find(admin: &AsyncDatabase, fields: Fields) -> Result<Self, Problem> {
+        let groups = match &fields.groups {
+            Some(names) => Some(named::ids::<PermissionGroup>(admin, names).await?),
+            None => None,
+        };
+        let roles = match &fields.roles {
+            Some(names) => Some(named::ids::<Role>(admin, names).await?),
+            None => None,
+        };
+        Ok(Self {
+            password: fields.password,
+            groups,
+            roles,
+        })
+    }
+
+    async fn apply(self, storage: &AsyncStorage, id: u64, user: &User) -> Result<(), Problem> {
+        if let Some(password) = self.password {
+            storage.set_user_password(id, password).await?;
+        }
+        if let Some(groups) = &self.groups {
+            for group in without(groups, &user.groups) {
+                storage.add_permission_group_to_user(id, group).await?;
+            }
+            for group in without(&user.groups, groups) {
+                storage.remove_permission_group_from_user(id, group).await?;
+            }
+        }
+        if let Some(roles) = &self.roles {
+            for role in without(roles, &user.roles) {
+                storage.add_role_to_user(id, role).await?;
+            }
+            for role in without(&user.roles, roles) {
+                storage.remove_role_from_user(id, role).await?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Those of `ids` that `others` do not have.
+fn without(ids: &[u64], others: &[u64]) -> impl Iterator<Item = u64> {
+    let ids = ids.iter().filter(|id| !others.contains(id));
+    ids.copied().collect::<Vec<_>>().into_iter()
+}

@@ -1,0 +1,195 @@
+//! Queries of views: their mappings, or what these are reduced to.
+
+use async_trait::async_trait;
+use bonsaidb_core::Error;
+use bonsaidb_core::arc_bytes::serde::Bytes;
+use bonsaidb_core::connection::{
+    AccessPolicy, AsyncLowLevelConnection, Bound, Page, Position, Range, Selection,
+    SerializedQueryKey, ViewQuery,
+};
+use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::schema::view::map::Serialized;
+use bonsaidb_local::inspect::{Contents, key_json};
+use serde_json::{Value, json};
+
+use super::lists::{Item, Items, Pages, Part, take_order, take_range};
+use super::{Asked, Problem, Query, Response};
+use crate::lookup::{Collection, View};
+
+/// How many groups are written before other tasks run, and how long all may be.
+const GROUPS_AT_ONCE: usize = 1_000;
+const GROUPS_BYTES_MAX: usize = 64 << 20;
+
+/// Queries a view.
+pub async fn query(asked: Asked<'_>, query: &mut Query) -> Result<Response, Problem> {
+    let database = asked.database().await?;
+    let collection = Collection::find(&database, asked.name(1))?;
+    let view = View::find(&database, &collection, asked.name(2))?;
+    let bytes = |bound| match bound {
+        Bound::Unbounded => Bound::Unbounded,
+        Bound::Included(key) => Bound::Included(Bytes::from(key)),
+        Bound::Excluded(key) => Bound::Excluded(Bytes::from(key)),
+    };
+    let Range { start, end } = take_range(query, &view.layout)?;
+    let key = Some(SerializedQueryKey::Range(Range {
+        start: bytes(start),
+        end: bytes(end),
+    }));
+    let access_policy = if query.take_flag("stale")? {
+        AccessPolicy::NoUpdate
+    } else {
+        AccessPolicy::UpdateBefore
+    };
+    let mut selected = ViewQuery::new(&view.name, key, access_policy);
+    selected.skip_unreadable = query.take_flag("skip_unreadable")?;
+    let is_grouped = query.take_flag("group")?;
+    if is_grouped || query.take_flag("reduce")? {
+        (selected.order, selected.limit) = (take_order(query)?, query.take_number("limit")?);
+        query.finish()?;
+        if !is_grouped {
+            let value = database.reduce_selected(selected).await?;
+            return Ok(Response::json(200, &view.value_json(&value))?);
+        }
+        let groups = database.reduce_selected_grouped(selected).await?;
+        let mut body = vec![b'['];
+        for some in groups.chunks(GROUPS_AT_ONCE) {
+            for group in some {
+                body.extend_from_slice(
+                    format!(
+                        r#"{{"key":{},"value":{}}},"#,
+                        view.key_json(&group.key),
+                        view.value_json(&group.value)
+                    )
+                    .as_bytes(),
+                );
+            }
+            if body.len() > GROUPS_BYTES_MAX {
+                return Err(Problem::invalid(
+                    "the groups have more than 64 MiB: give a `limit`, or a range of keys",
+                ));
+            }
+            tokio::task::yield_now().await;
+        }
+        body.pop_if(|last| *last == b',');
+        body.push(b']');
+        return Ok(Response::new(200, body));
+    }
+    let with_documents = query.take_flag("docs")?;
+    let mut part = Part::take(asked.request, query)?;
+    let after = part.after.as_deref().map(position).transpose()?;
+    let query = ViewQuery {
+        after: after.clone(),
+        order: part.order,
+        limit: part.read_limit(asked.request),
+        ..selected
+    };
+    let pages = part
+        .read(
+            &database,
+            Selection::Mappings {
+                query,
+                with_documents,
+            },
+        )
+        .await?;
+    let mappings = Mappings {
+        collection,
+        view,
+        pages,
+        with_documents,
+        last: after,
+    };
+    part.respond(asked.request, mappings).await
+}
+
+impl View {
+    fn key_json(&self, key: &[u8]) -> Value {
+        key_json(Some(&self.layout), key)
+    }
+
+    fn value_json(&self, value: &[u8]) -> Value {
+        Contents::read(value).result_json(&self.shape)
+    }
+}
+
+/// The place of a mapping: the length of its key, how many the document has emitted under it up to here, the key, and the id.
+fn place(Position { key, id, taken }: &Position) -> Vec<u8> {
+    let length = u32::try_from(key.len()).unwrap_or(u32::MAX);
+    [&length.to_le_bytes()[..], &taken.to_le_bytes(), key, id].concat()
+}
+
+fn position(place: &[u8]) -> Result<Position, Problem> {
+    let parts = || {
+        let (length, rest) = place.split_first_chunk()?;
+        let (taken, rest) = rest.split_first_chunk()?;
+        Some((
+            *taken,
+            rest.split_at_checked(u32::from_le_bytes(*length) as usize)?,
+        ))
+    };
+    let invalid = || Problem::invalid("`after` is the field `after` of the last page");
+    let (taken, (key, id)) = parts().ok_or_else(invalid)?;
+    Ok(Position {
+        key: Bytes::from(key.to_vec()),
+        id: DocumentId::try_from(id)?,
+        taken: u32::from_le_bytes(taken),
+    })
+}
+
+struct Mappings {
+    collection: Collection,
+    view: View,
+    pages: Pages,
+    with_documents: bool,
+    /// The position after the last item.
+    last: Option<Position>,
+}
+
+#[async_trait]
+impl Items for Mappings {
+    async fn next(&mut self) -> Result<Option<Vec<Item>>, Error> {
+        let page = self.pages.next_page().await?;
+        page.map(|page| {
+            let mappings = page.mappings.iter();
+            mappings.map(|mapping| self.item(&page, mapping)).collect()
+        })
+        .transpose()
+    }
+}
+
+impl Mappings {
+    fn item(&mut self, page: &Page, mapping: &Serialized) -> Result<Item, Error> {
+        let source = &mapping.source;
+        let (key, id) = (
+            self.view.key_json(&mapping.key),
+            self.collection.id_json(&source.id),
+        );
+        let value = self.view.value_json(&mapping.value);
+        let mut json = format!(r#"{{"key":{key},"value":{value},"id":{id}"#).into_bytes();
+        if self.with_documents {
+            let documents = &page.documents;
+            let found = documents.binary_search_by(|document| document.header.id.cmp(&source.id));
+            if let Ok(place) = found {
+                let document = &documents[place];
+                let revision = document.header.revision;
+                json.extend_from_slice(format!(r#","rev":"{revision}","doc":"#).as_bytes());
+                self.collection.write(&document.contents, &mut json)?;
+            } else {
+                let damaged = page.damaged.iter().find(|damaged| damaged.id == source.id);
+                let text = damaged.map(|damaged| damaged.error.to_string());
+                json.extend_from_slice(format!(r#","error":{}"#, json!(text)).as_bytes());
+            }
+        }
+        json.push(b'}');
+        let mut position = Position {
+            key: mapping.key.clone(),
+            id: source.id.clone(),
+            taken: 1,
+        };
+        if let Some(last) = &self.last {
+            position.count_after(last);
+        }
+        let place = place(self.last.insert(position));
+        Ok(Item { json, place })
+    }
+}

@@ -1,0 +1,146 @@
+//! The group of those who listen to one answer: a task has it made for all of them, again after each change.
+//!
+//! 1. There is one group at most that a new listener can join, for each question.
+//! 2. What has changed after an answer was begun leads to another one.
+//! 3. The task ends when no listener is left, or when the storage is closed. Then the listeners hear that nothing more comes.
+
+use std::pin::pin;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Instant;
+
+use bonsaidb_core::Error;
+use bonsaidb_core::document::Revision;
+use data_encoding::HEXLOWER;
+use tokio::sync::watch;
+use tokio::time::sleep;
+
+use super::source::Source;
+use super::{INTERVAL, Live, Question, SHARE_BYTES, Share, too_many};
+use crate::message::{Body, Method, Request};
+use crate::problem::Problem;
+use crate::server_sent::event;
+
+/// How long the id of an answer is, in bytes of its hash.
+const ID_BYTES: usize = 16;
+
+/// An answer, for all who listen.
+#[derive(Debug)]
+pub struct Answer {
+    /// The same for the same answer, also after a restart.
+    pub id: String,
+    /// The event that clients get.
+    pub event: Vec<u8>,
+    pub problem: Option<Problem>,
+}
+
+impl Answer {
+    fn new(answer: Result<Vec<u8>, Problem>) -> Self {
+        let (body, problem) = match answer {
+            Ok(body) => (body, None),
+            Err(problem) => (
+                serde_json::to_vec(&problem).unwrap_or_default(),
+                Some(problem),
+            ),
+        };
+        let id = HEXLOWER.encode(&Revision::new(&body).sha256[..ID_BYTES]);
+        let name = problem.as_ref().map(|_| "problem");
+        Self {
+            event: event(Some(&id), name, &body),
+            id,
+            problem,
+        }
+    }
+}
+
+/// The newest answer; nothing until there is one.
+pub type Latest = Option<Arc<Answer>>;
+
+/// What makes the answers of a group.
+pub struct Group {
+    pub live: Live,
+    pub question: Question,
+    pub source: Source,
+    pub share: Arc<Share>,
+    pub latest: Arc<watch::Sender<Latest>>,
+}
+
+impl Group {
+    pub async fn run(self) {
+        let live = &self.live.0;
+        // Before the answer is made, so that nothing is missed.
+        while let Ok(mark) = self.source.mark(&live.storage, &live.followers).await {
+            let mut changed = pin!(async { tokio::join!(self.answer(), mark.passed()) });
+            loop {
+                tokio::select! {
+                    _ = &mut changed => break,
+                    () = self.latest.closed() => if self.live.remove_unused(&self) {
+                        return;
+                    },
+                }
+            }
+        }
+    }
+
+    /// Makes an answer, and waits until it is time for the next one.
+    async fn answer(&self) {
+        let begun = Instant::now();
+        self.publish(Answer::new(self.evaluate().await));
+        // One that takes long is made half of the time at most.
+        let taken = begun.elapsed();
+        sleep(taken.max(INTERVAL.saturating_sub(taken))).await;
+    }
+
+    /// Answers the question for those who have its permissions.
+    async fn evaluate(&self) -> Result<Vec<u8>, Problem> {
+        let live = &self.live.0;
+        let _turns = (self.share.turns.acquire().await, live.turns.acquire().await);
+        live.evaluations.fetch_add(1, Ordering::Relaxed);
+        let storage = match self.question.permissions.clone() {
+            None => Some(live.storage.clone()),
+            Some(permissions) => live.storage.with_effective_permissions(permissions),
+        };
+        let storage = storage.ok_or(Error::InvalidCredentials)?;
+        let mut request = Request::new(Method::Get, []);
+        request.target = self.question.target.to_string();
+        let response = (live.answer)(storage, request).await;
+        let Body::Whole(body) = response.body else {
+            return Err(Problem::invalid("this answer has no end"));
+        };
+        if response.status < 400 {
+            return Ok(body);
+        }
+        let problem = serde_json::from_slice(&body);
+        Err(problem.map_err(Error::internal)?)
+    }
+
+    fn publish(&self, mut answer: Answer) {
+        self.latest.send_if_modified(|latest| {
+            let former = latest.as_ref().map_or(0, |former| former.event.len());
+            let of_others = self.share.bytes.load(Ordering::Relaxed) - former;
+            if of_others + answer.event.len() > SHARE_BYTES && answer.event.len() > former {
+                answer = Answer::new(Err(too_many()));
+            }
+            let is_new = latest.as_ref().is_none_or(|latest| latest.id != answer.id);
+            if is_new {
+                for bytes in [&self.live.0.bytes, &self.share.bytes] {
+                    bytes.fetch_add(answer.event.len(), Ordering::Relaxed);
+                    bytes.fetch_sub(former, Ordering::Relaxed);
+                }
+                *latest = Some(Arc::new(answer));
+            }
+            is_new
+        });
+    }
+}
+
+impl Drop for Group {
+    /// Also after a panic, so that no listener waits in vain.
+    fn drop(&mut self) {
+        self.live.remove(self);
+        let latest = self.latest.borrow();
+        let bytes = latest.as_ref().map_or(0, |latest| latest.event.len());
+        self.live.0.bytes.fetch_sub(bytes, Ordering::Relaxed);
+        self.share.bytes.fetch_sub(bytes, Ordering::Relaxed);
+    }
+}

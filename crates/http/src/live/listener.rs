@@ -1,0 +1,148 @@
+//! A client that listens to an answer.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use bonsaidb_core::Error;
+use bonsaidb_core::connection::{HasSession, Session};
+use bonsaidb_core::permissions::Permissions;
+use bonsaidb_local::AsyncStorage;
+use tokio::sync::watch;
+use tokio::time::sleep;
+
+use super::group::{Answer, Latest};
+use super::source::Source;
+use super::{Live, Question};
+use crate::message::{Parts, Request, Response};
+use crate::problem::Problem;
+use crate::server_sent::{COMMENT, QUIET};
+
+const PIECE_BYTES: usize = 64 << 10;
+
+/// Answers a request now, and again whenever the answer changes. `pattern` is the path of its route.
+pub async fn listen(
+    live: Option<&Live>,
+    storage: &AsyncStorage,
+    request: &Request,
+    pattern: &str,
+    names: &[String],
+) -> Result<Response, Problem> {
+    let missing = |detail| Problem::new(406, "not-live", detail);
+    let source = Source::of(pattern, names);
+    let source = source.ok_or_else(|| missing("this answer cannot be listened to"))?;
+
+    let live = live.ok_or_else(|| missing("live answers are given by a server"))?;
+    let mut listener = Listener {
+        live: live.clone(),
+        storage: storage.clone(),
+        source,
+        question: Question {
+            target: request.target.as_str().into(),
+            permissions: permissions(storage),
+        },
+        latest: watch::channel(None).1,
+        last_id: request.header("last-event-id").map(str::to_owned),
+        is_over: false,
+        sending: None,
+    };
+    let (mut answer, is_new) = listener.join().await?;
+    if answer.problem.is_some() && !is_new {
+        // It may be older than what was written before this request. The next one is not.
+        answer = listener.join().await?.0;
+    }
+    match &answer.problem {
+        Some(problem) => Err(problem.clone()),
+        None => Ok(Response::in_events(listener)),
+    }
+}
+
+/// What a handle may do now.
+fn permissions(storage: &AsyncStorage) -> Option<Permissions> {
+    let session = storage.session();
+    session.map(|session| session.permissions.clone())
+}
+
+struct Listener {
+    live: Live,
+    /// What it may do counts, at any time.
+    storage: AsyncStorage,
+    source: Source,
+    question: Question,
+    latest: watch::Receiver<Latest>,
+    /// The answer that the client has.
+    last_id: Option<String>,
+    is_over: bool,
+    /// The answer that is being sent, and how much of it was. Listeners share it, so a slow one holds no copy.
+    sending: Option<(Arc<Answer>, usize)>,
+}
+
+impl Listener {
+    /// Joins the group of its question, and waits for an answer. Returns it, and whether it was begun after this call.
+    async fn join(&mut self) -> Result<(Arc<Answer>, bool), Problem> {
+        let (latest, is_new) = self.live.join(
+            &self.question,
+            &self.source,
+            self.storage.session().and_then(Session::identity),
+        )?;
+        self.latest = latest;
+        let closed = || Problem::new(503, "closed", "the storage is closed");
+        let answer = self.latest.wait_for(Option::is_some).await;
+        let answer = answer.ok().and_then(|answer| answer.clone());
+        Ok((answer.ok_or_else(closed)?, is_new))
+    }
+
+    /// The answer to be passed on, if the client does not have it.
+    fn take(&mut self) -> Option<Vec<u8>> {
+        let answer = self.latest.borrow_and_update().clone()?;
+        if self.last_id.as_ref() == Some(&answer.id) {
+            return None;
+        }
+        self.last_id = Some(answer.id.clone());
+        // It does not come back by itself, unlike a document that was deleted.
+        let is_refusal = |problem: &Problem| matches!(problem.status, 401 | 403);
+        self.is_over = answer.problem.as_ref().is_some_and(is_refusal);
+        self.sending = Some((answer, 0));
+        self.next_piece()
+    }
+
+    fn next_piece(&mut self) -> Option<Vec<u8>> {
+        let (answer, sent) = self.sending.take()?;
+        let end = answer.event.len().min(sent + PIECE_BYTES);
+        let piece = answer.event[sent..end].to_vec();
+        self.sending = (end < answer.event.len()).then_some((answer, end));
+        Some(piece)
+    }
+}
+
+#[async_trait]
+impl Parts for Listener {
+    fn is_endless(&self) -> bool {
+        true
+    }
+
+    async fn next(&mut self) -> Result<Option<Vec<u8>>, Error> {
+        if let Some(piece) = self.next_piece() {
+            return Ok(Some(piece));
+        }
+        while !self.is_over {
+            let permissions = permissions(&self.storage);
+            if permissions != self.question.permissions {
+                self.question.permissions = permissions;
+                if let Err(problem) = self.join().await {
+                    return Err(Error::internal(problem.detail));
+                }
+                continue;
+            }
+            if let Some(event) = self.take() {
+                return Ok(Some(event));
+            }
+            tokio::select! {
+                changed = self.latest.changed() => if changed.is_err() {
+                    return Ok(None);
+                },
+                () = sleep(QUIET) => return Ok(Some(COMMENT.to_vec())),
+            }
+        }
+        Ok(None)
+    }
+}

@@ -1,0 +1,230 @@
+//! What an answer is made of, and waiting until that changes.
+
+use std::time::Duration;
+
+use bonsaidb_core::Error;
+use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
+use bonsaidb_core::circulate::flume;
+use bonsaidb_core::connection::{AsyncConnection, AsyncStorageConnection};
+use bonsaidb_core::document::DocumentId;
+use bonsaidb_core::schema::CollectionName;
+use bonsaidb_core::transaction::Executed;
+use bonsaidb_local::{AsyncDatabase, AsyncStorage};
+use tokio::sync::broadcast;
+use tokio::time::sleep;
+
+use super::followers::{Followers, Page};
+use crate::lookup::Collection;
+
+/// How often answers are made anew of which nothing tells that they have changed.
+const UNTOLD: Duration = Duration::from_secs(1);
+
+/// What an answer is made of.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Source {
+    /// Documents of a database: all, those of a collection, or one.
+    Documents {
+        database: String,
+        collection: Option<String>,
+        id: Option<String>,
+    },
+    /// The key-value store of a database.
+    Keys { database: String },
+    /// Something that is looked at again now and then.
+    Untold,
+}
+
+impl Source {
+    /// What the answers of the route with this path are made of, if it has any to listen to.
+    pub fn of(pattern: &str, names: &[String]) -> Option<Self> {
+        let name = |place: usize| names.get(place).cloned();
+        let documents = |database, collection, id| Self::Documents {
+            database,
+            collection,
+            id,
+        };
+        match pattern {
+            "/db" | "/users" | "/groups" | "/roles" | "/tokens" | "/can" => {
+                Some(documents(ADMIN_DATABASE_NAME.to_owned(), None, None))
+            }
+            "/db/{database}"
+            | "/db/{database}/docs/{collection}"
+            | "/db/{database}/views/{collection}/{view}" => {
+                Some(documents(name(0)?, name(1), None))
+            }
+            "/db/{database}/docs/{collection}/{id}" => Some(documents(name(0)?, name(1), name(2))),
+            "/db/{database}/kv" | "/db/{database}/kv/{key}" => {
+                Some(Self::Keys { database: name(0)? })
+            }
+            "/tasks" | "/status" => Some(Self::Untold),
+            _ => None,
+        }
+    }
+
+    /// Takes note of the state of now. What changes after that is not missed.
+    ///
+    /// # Errors
+    ///
+    /// The storage is closed.
+    pub async fn mark(&self, storage: &AsyncStorage, followers: &Followers) -> Result<Mark, Error> {
+        let name = match self {
+            Self::Documents { database, .. } | Self::Keys { database } => database,
+            Self::Untold => return Ok(Mark::Untold),
+        };
+        let Ok(database) = storage.database_by_name(name).await else {
+            // It may be created.
+            let list = storage.admin().await;
+            let list = Mark::after_now(&list, followers, None, None).await?;
+            let is_there = storage.database_by_name(name).await.is_ok();
+            return Ok(if is_there { Mark::Passed } else { list });
+        };
+        let Self::Documents { collection, id, .. } = self else {
+            return Ok(Mark::Keys(database.next_key_change()));
+        };
+        if database.count_shards().await? > 1 {
+            return Ok(Mark::Untold); // It has no list of transactions to follow.
+        }
+        // Without one of this name, the answer says so.
+        let collection = collection.as_deref();
+        let collection = collection.and_then(|name| Collection::find(&database, name).ok());
+        let id = collection.as_ref().zip(id.as_ref());
+        let id = id.and_then(|(collection, id)| collection.id(id).ok());
+        let collection = collection.map(|found| found.name);
+        Mark::after_now(&database, followers, collection, id).await
+    }
+}
+
+/// Whether the route with this path has answers to listen to.
+pub fn is_live(pattern: &str) -> bool {
+    let names = pattern.split('/').map(str::to_owned);
+    Source::of(pattern, &names.collect::<Vec<_>>()).is_some()
+}
+
+/// A state of what an answer is made of.
+#[derive(Debug)]
+pub enum Mark {
+    Documents {
+        transactions: broadcast::Receiver<Page>,
+        /// The last one of this state.
+        last: u64,
+        collection: Option<CollectionName>,
+        id: Option<DocumentId>,
+    },
+    Keys(flume::Receiver<()>),
+    Untold,
+    /// It is over already.
+    Passed,
+}
+
+impl Mark {
+    async fn after_now(
+        database: &AsyncDatabase,
+        followers: &Followers,
+        collection: Option<CollectionName>,
+        id: Option<DocumentId>,
+    ) -> Result<Self, Error> {
+        // In this order, so that there is none in between.
+        let transactions = followers.follow(database).await?;
+        let last = database.last_transaction_id().await?.unwrap_or_default();
+        Ok(Self::Documents {
+            transactions,
+            last,
+            collection,
+            id,
+        })
+    }
+
+    /// Waits until something has changed since, or the database is gone.
+    pub async fn passed(self) {
+        match self {
+            Self::Passed => {}
+            Self::Untold => sleep(UNTOLD).await,
+            Self::Keys(change) => drop(change.recv_async().await),
+            Self::Documents {
+                mut transactions,
+                last,
+                collection,
+                id,
+            } => {
+                let is_other = |executed: &Executed| {
+                    executed.id <= last || !touches(executed, collection.as_ref(), id.as_ref())
+                };
+                // Without a page, nothing is known.
+                while let Ok(Some(page)) = transactions.recv().await
+                    && page.iter().all(is_other)
+                {}
+            }
+        }
+    }
+}
+
+/// Whether a transaction has changed this document, or any if it is not given.
+fn touches(
+    executed: &Executed,
+    collection: Option<&CollectionName>,
+    id: Option<&DocumentId>,
+) -> bool {
+    let Some(collection) = collection else {
+        return true;
+    };
+    let Some(changes) = executed.changes.documents() else {
+        return false;
+    };
+    changes.collections.contains(collection)
+        && id.is_none_or(|id| {
+            let mut changes = changes.iter();
+            changes.any(|(name, changed)| changed.id == *id && name == collection)
+        })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::gateway::{Method, ROUTES};
+    use crate::routes::find;
+
+    #[test]
+    fn answers_are_made_of_what_their_paths_name() {
+        let source = |path| {
+            let (route, names) = find(Method::Get, path).unwrap();
+            Source::of(route.path, &names)
+        };
+        let documents = |database: &str, collection: Option<&str>, id: Option<&str>| {
+            Some(Source::Documents {
+                database: database.to_owned(),
+                collection: collection.map(str::to_owned),
+                id: id.map(str::to_owned),
+            })
+        };
+        assert_eq!(source("/db"), documents("_admin", None, None));
+        assert_eq!(source("/db/a"), documents("a", None, None));
+        assert_eq!(source("/db/a/docs/b"), documents("a", Some("b"), None));
+        assert_eq!(
+            source("/db/a/docs/b/1"),
+            documents("a", Some("b"), Some("1"))
+        );
+        assert_eq!(source("/db/a/views/b/c"), documents("a", Some("b"), None));
+        let keys = Some(Source::Keys {
+            database: "a".to_owned(),
+        });
+        assert_eq!(source("/db/a/kv"), keys);
+        assert_eq!(source("/db/a/kv/b"), keys);
+    }
+
+    /// A new route is either added to those above, or here.
+    #[test]
+    fn routes_without_live_answers_are_known() {
+        let names = ["a", "b", "c"].map(str::to_owned);
+        let known = [
+            "/db/{database}/events",
+            "/problems",
+            "/login",
+            "/actions",
+            "/openapi.json",
+        ];
+        for route in ROUTES.iter().filter(|route| route.method == Method::Get) {
+            let is_live = Source::of(route.path, &names).is_some();
+            assert!(is_live != known.contains(&route.path), "{}", route.path);
+        }
+    }
+}

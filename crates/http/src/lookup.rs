@@ -1,0 +1,192 @@
+//! Collections and views by the names that people write, and what is needed to show what they hold.
+
+use bonsaidb_core::connection::HasSchema;
+use bonsaidb_core::document::{DocumentId, Revision};
+use bonsaidb_core::filter::Filter;
+use bonsaidb_core::json::Json;
+use bonsaidb_core::key::KeyLayout;
+use bonsaidb_core::schema::json::{FromJson, JsonDocuments};
+use bonsaidb_core::schema::reductions::Shape;
+use bonsaidb_core::schema::{CollectionName, Qualified, Schematic, ViewName, versions};
+use bonsaidb_core::{Error, serialization};
+use bonsaidb_local::AsyncDatabase;
+use bonsaidb_local::inspect::{Contents, id_json};
+use serde_json::Value;
+
+use crate::block_in_place::at_work;
+use crate::problem::Problem;
+
+/// A collection.
+#[derive(Clone, Debug)]
+pub struct Collection {
+    pub name: CollectionName,
+    pub layout: KeyLayout,
+    json: Option<JsonDocuments>,
+}
+
+/// Whether `text` is how people call something of this name: with its authority, or without if that is `private`.
+fn is_called(name: &CollectionName, text: &str) -> bool {
+    name.to_string() == text || (*name == CollectionName::private(text.to_owned()))
+}
+
+/// How many names an error has at most.
+pub const OTHERS_MAX: u32 = 20;
+
+/// There is nothing of this name. `names` are those that there are.
+pub fn there_are(what: &str, text: &str, names: impl Iterator<Item = String>) -> Problem {
+    let mut names = names.map(|name| format!("`{name}`")).collect::<Vec<_>>();
+    names.sort();
+    let shown = names.len().min(OTHERS_MAX as usize);
+    let rest = if shown < names.len() { ", .." } else { "" };
+    let others = match &names[..shown] {
+        [] => "there are none".to_owned(),
+        names => format!("there are {}{rest}", names.join(", ")),
+    };
+    let kind = format!("{what}-not-found");
+    Problem::new(404, &kind, format!("there is no {what} `{text}`: {others}"))
+}
+
+/// The name that people write.
+pub fn short(name: &CollectionName) -> String {
+    let text = name.to_string();
+    let private = text.strip_prefix("private.").map(str::to_owned);
+    private.unwrap_or(text)
+}
+
+impl Collection {
+    pub fn find(database: &AsyncDatabase, text: &str) -> Result<Self, Problem> {
+        let schematic = database.schematic();
+        let name = schematic.collections().find(|name| is_called(name, text));
+        match name {
+            Some(name) => Ok(Self::of(schematic, name)),
+            None => Err(there_are(
+                "collection",
+                text,
+                schematic.collections().map(short),
+            )),
+        }
+    }
+
+    pub fn of(schematic: &Schematic, name: &CollectionName) -> Self {
+        let layout = schematic.collection_key_layout(name).cloned();
+        Self {
+            name: name.clone(),
+            layout: layout.unwrap_or_else(|| KeyLayout::Other(name.to_string())),
+            json: schematic.json_documents(name),
+        }
+    }
+
+    /// The id that people write as `text`.
+    pub fn id(&self, text: &str) -> Result<DocumentId, Problem> {
+        Ok(DocumentId::try_from(&*self.layout.parse(text)?)?)
+    }
+
+    /// The id that is `value` in JSON.
+    pub fn id_from_json(&self, value: Json<'_>) -> Result<DocumentId, Problem> {
+        let value = serialization::Value::from_serialize(&value);
+        let value = value.map_err(Error::invalid_request)?;
+        Ok(DocumentId::try_from(&*self.layout.encode(&value)?)?)
+    }
+
+    pub fn id_json(&self, id: &DocumentId) -> Value {
+        id_json(Some(&self.layout), id)
+    }
+
+    /// Appends the JSON of a document: what its type makes of it, or what can be read without the type.
+    pub fn write(&self, contents: &[u8], json: &mut Vec<u8>) -> Result<(), Error> {
+        at_work(contents.len(), || {
+            if let Some(by_type) = self.json {
+                return by_type.write(contents, json);
+            }
+            let (_, contents) = versions::split(contents);
+            let value = Contents::read(contents).json();
+            serde_json::to_writer(json, &value).map_err(Error::internal)
+        })
+    }
+
+    pub fn read(&self, json: &[u8]) -> Result<FromJson, Problem> {
+        let by_type = self.by_type()?;
+        at_work(json.len(), || by_type.read(json)).map_err(|error| {
+    let mut problem = Problem::from(error);
+    if json.trim_ascii_start().starts_with(b"[") {
+        problem.detail += "; several documents are sent in lines, with the content type `application/x-ndjson`";
+    }
+    problem
+})
+    }
+
+    /// Returns stored contents after a merge patch.
+    pub fn patch(&self, contents: &[u8], patch: &[u8]) -> Result<Vec<u8>, Problem> {
+        let by_type = self.by_type()?;
+        Ok(at_work(contents.len() + patch.len(), || {
+            by_type.patch(contents, patch)
+        })?)
+    }
+
+    /// Fails if the type is known, and lacks a field of the filter.
+    pub fn check_filter(&self, filter: &Filter) -> Result<(), Error> {
+        self.json
+            .map_or(Ok(()), |by_type| by_type.check_filter(filter))
+    }
+
+    fn by_type(&self) -> Result<JsonDocuments, Problem> {
+        self.json.ok_or_else(|| {
+let name = short(&self.name);
+let detail = format!("documents of `{name}` are written by a program that has their type, with serde's traits");
+Problem::new(405, "type-unknown", detail)
+})
+    }
+
+    /// Appends a document with its id and revision.
+    pub fn write_item(
+        &self,
+        id: &DocumentId,
+        revision: Revision,
+        contents: &[u8],
+        json: &mut Vec<u8>,
+    ) -> Result<(), Error> {
+        let id = self.id_json(id);
+        json.extend_from_slice(format!(r#"{{"id":{id},"rev":"{revision}","doc":"#).as_bytes());
+        self.write(contents, json)?;
+        json.push(b'}');
+        Ok(())
+    }
+}
+
+/// A view.
+#[derive(Clone, Debug)]
+pub struct View {
+    pub name: ViewName,
+    pub layout: KeyLayout,
+    pub shape: Shape,
+}
+
+impl View {
+    pub fn find(
+        database: &AsyncDatabase,
+        collection: &Collection,
+        text: &str,
+    ) -> Result<Self, Problem> {
+        let views = || database.schematic().views_in_collection(&collection.name);
+        let found = views().find(|view| view.view_name().name.to_string() == text);
+        let Some(view) = found else {
+            let names = views().map(|view| view.view_name().name.to_string());
+            return Err(there_are("view", text, names));
+        };
+        Ok(Self {
+            name: view.view_name(),
+            layout: view.key_layout(),
+            shape: view.value_shape(),
+        })
+    }
+}
+
+/// Whether people mean this revision by `text`: `3-9f0c…`, or what it begins with.
+pub fn is_revision(revision: Revision, text: &str) -> bool {
+    let whole = revision.to_string();
+    if text.contains('-') {
+        whole.starts_with(text)
+    } else {
+        revision.id.to_string() == text
+    }
+}

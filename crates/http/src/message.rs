@@ -1,0 +1,193 @@
+//! Requests and responses.
+
+use bonsaidb_core::Error;
+#[doc(inline)]
+pub use bonsaidb_server::internal::{Body, Parts};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use serde::{Deserialize, Deserializer, Serialize};
+
+/// The type of a body with a value of JSON in each line.
+pub const LINES: &str = "application/x-ndjson";
+
+/// The type of a body with events, as `EventSource` reads it.
+pub const EVENTS: &str = "text/event-stream";
+
+/// What stands for itself in a path.
+const ENCODED: &AsciiSet = &NON_ALPHANUMERIC
+    .remove(b'-')
+    .remove(b'_')
+    .remove(b'.')
+    .remove(b'~');
+
+/// What a request does.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[allow(missing_docs)] // the methods of HTTP
+pub enum Method {
+    Get,
+    Post,
+    Put,
+    Patch,
+    Delete,
+}
+
+/// A request.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Request {
+    /// What it does.
+    pub method: Method,
+    /// The path, percent-encoded, and the query behind `?`.
+    pub target: String,
+    /// The headers.
+    pub headers: Vec<(String, String)>,
+    /// The body, which is JSON.
+    pub body: Vec<u8>,
+}
+
+impl Request {
+    /// Returns a request for the path of these names.
+    #[must_use]
+    pub fn new<'a>(method: Method, names: impl IntoIterator<Item = &'a str>) -> Self {
+        let mut target = String::new();
+        for name in names {
+            target.push('/');
+            target.extend(utf8_percent_encode(name, ENCODED));
+        }
+        if target.ends_with('/') {
+            target += "-?name=";
+        }
+        Self {
+            method,
+            target,
+            headers: Vec::new(),
+            body: Vec::new(),
+        }
+    }
+
+    /// Adds a parameter to the query.
+    #[must_use]
+    pub fn with_query(mut self, name: &str, value: &str) -> Self {
+        let separator = if self.target.contains('?') { '&' } else { '?' };
+        self.target.push(separator);
+        self.target.extend(utf8_percent_encode(name, ENCODED));
+        self.target.push('=');
+        self.target.extend(utf8_percent_encode(value, ENCODED));
+        self
+    }
+
+    /// Adds a header.
+    #[must_use]
+    pub fn with_header(mut self, name: &str, value: impl Into<String>) -> Self {
+        self.headers.push((name.to_owned(), value.into()));
+        self
+    }
+
+    /// Sets the body.
+    #[must_use]
+    pub fn with_body(mut self, body: impl Into<Vec<u8>>) -> Self {
+        self.body = body.into();
+        self
+    }
+
+    /// Returns a header. Upper and lower case are the same in its name.
+    #[must_use]
+    pub fn header(&self, name: &str) -> Option<&str> {
+        let mut headers = self.headers.iter();
+        let found = headers.find(|(other, _)| other.eq_ignore_ascii_case(name));
+        found.map(|(_, value)| &**value)
+    }
+
+    /// Whether the body has a value in each line.
+    pub(crate) fn has_lines(&self) -> bool {
+        self.header("content-type")
+            .is_some_and(|kind| is_type(kind, LINES))
+    }
+
+    /// Whether the client wants a value in each line, as many as there are.
+    pub(crate) fn wants_lines(&self) -> bool {
+        self.accepts(LINES)
+    }
+
+    /// Whether the client wants events.
+    pub(crate) fn wants_events(&self) -> bool {
+        self.accepts(EVENTS)
+    }
+
+    fn accepts(&self, wanted: &str) -> bool {
+        let accepted = self.header("accept").unwrap_or_default();
+        accepted.split(',').any(|kind| is_type(kind, wanted))
+    }
+}
+
+/// Whether a media type is `wanted`, whatever its parameters are, such as `charset`.
+fn is_type(kind: &str, wanted: &str) -> bool {
+    let name = kind.split(';').next().unwrap_or_default();
+    name.trim().eq_ignore_ascii_case(wanted)
+}
+
+/// A response.
+#[derive(Debug)]
+pub struct Response {
+    /// The status of HTTP.
+    pub status: u16,
+    /// The headers.
+    pub headers: Vec<(String, String)>,
+    /// The body, which is JSON.
+    pub body: Body,
+}
+
+impl Response {
+    pub(crate) fn new(status: u16, body: impl Into<Vec<u8>>) -> Self {
+        Self {
+            status,
+            headers: vec![("content-type".to_owned(), "application/json".to_owned())],
+            body: Body::Whole(body.into()),
+        }
+    }
+
+    pub(crate) fn json(status: u16, value: &impl Serialize) -> Result<Self, Error> {
+        let body = serde_json::to_vec(value).map_err(Error::internal)?;
+        Ok(Self::new(status, body))
+    }
+
+    /// What was asked for is done, and there is nothing to say.
+    pub(crate) const fn done() -> Self {
+        Self {
+            status: 204,
+            headers: Vec::new(),
+            body: Body::Whole(Vec::new()),
+        }
+    }
+
+    /// The client has what it asks for.
+    pub(crate) fn unchanged() -> Self {
+        Self {
+            status: 304,
+            ..Self::done()
+        }
+    }
+
+    pub(crate) fn in_lines(parts: impl Parts + 'static) -> Self {
+        Self {
+            status: 200,
+            // Otherwise nginx keeps lines until it has many.
+            headers: [("content-type", LINES), ("x-accel-buffering", "no")]
+                .map(|(name, value)| (name.to_owned(), value.to_owned()))
+                .into(),
+            body: Body::Parts(Box::new(parts)),
+        }
+    }
+
+    pub(crate) fn with_header(mut self, name: &str, value: String) -> Self {
+        self.headers.push((name.to_owned(), value));
+        self
+    }
+}
+
+/// Reads a field of a body that is there: `null` is no value, and would be passed over.
+pub fn given<'de, T, D>(from: D) -> Result<Option<T>, D::Error>
+where
+    T: Deserialize<'de>,
+    D: Deserializer<'de>,
+{
+    T::deserialize(from).map(Some)
+}

@@ -1,0 +1,54 @@
+//! Cluster metrics. Each node reports its view of all nodes.
+
+use bonsaidb_server::cluster::{NodeId, Status};
+
+use super::exposition::{Exposition, Kind, Metric};
+
+super::metrics! {
+    HAS_LEADER Gauge "cluster_has_leader" "Whether this node reaches a leader: 1 or 0";
+    IS_LEADER Gauge "cluster_is_leader" "Whether this node leads: 1 or 0";
+    VOTERS Gauge "cluster_voters" "How many nodes vote";
+    EPOCH Gauge "cluster_epoch" "How many failovers were forced";
+    UP Gauge "cluster_node_up" "Whether a node answers this one: 1 or 0";
+    LAG Gauge "cluster_node_lag_entries" "Committed entries that a node lacks";
+    BYTES Gauge "cluster_node_bytes" "The size of the replicas of a node";
+    LEADERS Gauge "cluster_node_leaders" "How many databases a node leads";
+    STEPS Gauge "cluster_steps" "How many databases and nodes are being changed";
+    WITHOUT_QUORUM Gauge "cluster_databases_without_quorum" "How many databases take no writes since nodes are missing";
+}
+
+pub(crate) fn text(status: &Status) -> String {
+    let mut text = Exposition::default();
+    text.begin(HAS_LEADER)
+        .add(&[], u8::from(status.leader.is_some()));
+    text.begin(IS_LEADER)
+        .add(&[], u8::from(status.leader == Some(status.node)));
+    text.begin(VOTERS).add(&[], status.voters.len());
+    text.begin(EPOCH).add(&[], status.epoch);
+    text.begin(STEPS).add(&[], status.steps().len());
+    text.begin(WITHOUT_QUORUM).add(
+        &[],
+        status
+            .databases()
+            .filter(|name| !status.has_quorum(name))
+            .count(),
+    );
+    let mut of_nodes = |metric, value: &dyn Fn(NodeId) -> Option<u64>| {
+        let mut samples = text.begin(metric);
+        for (id, node) in &status.nodes {
+            if let Some(value) = value(*id) {
+                samples.add(
+                    &[("node", &format!("{id:016x}")), ("address", &node.address)],
+                    value,
+                );
+            }
+        }
+    };
+    of_nodes(UP, &|node| Some(status.nodes.get(&node)?.is_up.into()));
+    of_nodes(LAG, &|node| status.lag(node));
+    of_nodes(BYTES, &|node| Some(status.nodes.get(&node)?.load().bytes));
+    of_nodes(LEADERS, &|node| {
+        Some(status.nodes.get(&node)?.load().leaders)
+    });
+    text.into_text()
+}

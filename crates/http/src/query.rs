@@ -1,0 +1,117 @@
+//! The query string of a request.
+
+use std::str::FromStr;
+
+use percent_encoding::percent_decode_str;
+
+use crate::problem::Problem;
+
+const PARAMETERS_MAX: usize = 256;
+
+/// The parameters of a request. Each is taken once.
+#[derive(Debug, Default)]
+pub struct Query(Vec<(String, String)>);
+
+impl Query {
+    pub fn parse(text: &str) -> Result<Self, Problem> {
+        let pairs = text.split('&').filter(|pair| !pair.is_empty());
+        if pairs.clone().count() > PARAMETERS_MAX {
+            return Err(Problem::invalid(format!(
+                "a request has at most {PARAMETERS_MAX} parameters"
+            )));
+        }
+        let pairs = pairs.map(|pair| {
+            let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
+            // Forms write a space like that, and so do the libraries of most languages.
+            let decode = |text: &str| decode(&text.replace('+', " "));
+            Ok((decode(name)?, decode(value)?))
+        });
+        Ok(Self(pairs.collect::<Result<_, Problem>>()?))
+    }
+
+    pub fn take(&mut self, name: &str) -> Option<String> {
+        let place = self.0.iter().position(|(other, _)| other == name)?;
+        Some(self.0.remove(place).1)
+    }
+
+    pub fn take_needed(&mut self, name: &str) -> Result<String, Problem> {
+        let missing = || Problem::invalid(format!("the parameter `{name}` is missing"));
+        self.take(name).ok_or_else(missing)
+    }
+
+    /// Whether there is a parameter that needs no value, such as `desc`.
+    pub fn take_flag(&mut self, name: &str) -> Result<bool, Problem> {
+        match self.take(name).as_deref() {
+            None | Some("false") => Ok(false),
+            Some("" | "true") => Ok(true),
+            Some(value) => Err(Problem::invalid(format!(
+                "`{name}` is set or not, and no `{value}`"
+            ))),
+        }
+    }
+
+    pub fn take_number<T: FromStr>(&mut self, name: &str) -> Result<Option<T>, Problem> {
+        let parse = |value: String| {
+            let parsed = value.parse();
+            parsed.map_err(|_| Problem::invalid(format!("`{name}` is a number, and not `{value}`")))
+        };
+        self.take(name).map(parse).transpose()
+    }
+
+    /// Returns all values of a parameter.
+    pub fn take_all(&mut self, name: &str) -> Vec<String> {
+        std::iter::from_fn(|| self.take(name)).collect()
+    }
+
+    /// Fails for a parameter that a route does not have, or has only once. It is checked before the route changes anything.
+    /// `known` has the name of each parameter, and whether it may be repeated.
+    pub fn check<'a>(
+        &self,
+        known: &(impl Iterator<Item = (&'a str, bool)> + Clone),
+    ) -> Result<(), Problem> {
+        for (place, (name, _)) in self.0.iter().enumerate() {
+            let Some((_, is_list)) = known.clone().find(|(other, _)| other == name) else {
+                let names = known.clone().map(|(name, _)| format!("`{name}`"));
+                let names = names.collect::<Vec<_>>().join(", ");
+                let names = if names.is_empty() { "none" } else { &names };
+                return Err(Problem::invalid(format!(
+                    "`{name}` is no parameter of this request, which has {names}"
+                )));
+            };
+            if !is_list && self.0[..place].iter().any(|(other, _)| other == name) {
+                return Err(Problem::invalid(format!("`{name}` is given twice")));
+            }
+        }
+        Ok(())
+    }
+
+    /// Fails if there is something that was not taken.
+    pub fn finish(&self) -> Result<(), Problem> {
+        match self.0.first() {
+            Some((name, _)) => Err(Problem::invalid(format!(
+                "`{name}` does not go with the rest of this request"
+            ))),
+            None => Ok(()),
+        }
+    }
+}
+
+/// Decodes a name of a path or a parameter.
+pub fn decode(text: &str) -> Result<String, Problem> {
+    let decoded = percent_decode_str(text).decode_utf8();
+    let decoded = decoded.map_err(|_| Problem::invalid(format!("`{text}` is no text")))?;
+    Ok(decoded.into_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_plus_is_a_space() {
+        let mut query = Query::parse("where=@.a+==+1%2B1&desc").unwrap();
+        assert_eq!(query.take("where").unwrap(), "@.a == 1+1");
+        assert!(query.take_flag("desc").unwrap());
+        query.finish().unwrap();
+    }
+}

@@ -1,0 +1,62 @@
+//! The labels of a request for metrics and logs: never ids, keys or contents.
+
+use crate::message::Method;
+
+/// What a request is about.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct About {
+    /// The method and the path of its route, such as `GET /db/{database}`.
+    pub operation: &'static str,
+    /// The database.
+    pub database: Option<String>,
+    /// The collection, and the view behind it if there is one.
+    pub collection: Option<String>,
+}
+
+impl About {
+    /// Finds out what a request is about, or returns nothing if there is no such path.
+    #[must_use]
+    pub fn request(method: Method, target: &str) -> Option<Self> {
+        let path = target.split('?').next().unwrap_or_default();
+        let (route, names) = super::find(method, path).ok()?;
+        let find = |wanted| {
+            Some(
+                route
+                    .named(&names, wanted)?
+                    .chars()
+                    .take(255)
+                    .collect::<String>(),
+            )
+        };
+        let collection = find("{collection}");
+        let of_view = collection.clone().zip(find("{view}"));
+        Some(Self {
+            operation: route.operation,
+            database: find("{database}"),
+            collection: of_view
+                .map(|(collection, view)| format!("{collection}.{view}"))
+                .or(collection),
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn requests_are_about_collections_and_not_about_ids() {
+        let about = |target| About::request(Method::Get, target).unwrap();
+        let document = about("/db/home/docs/notes/secret?x=y");
+        assert_eq!(
+            document.operation,
+            "GET /db/{database}/docs/{collection}/{id}"
+        );
+        assert_eq!(document.database.as_deref(), Some("home"));
+        assert_eq!(document.collection.as_deref(), Some("notes"));
+        let view = about("/db/home/views/notes/by-color");
+        assert_eq!(view.collection.as_deref(), Some("notes.by-color"));
+        assert_eq!(about("/db/home/kv/secret").collection, None);
+        assert_eq!(About::request(Method::Get, "/nothing"), None);
+    }
+}

@@ -1,0 +1,378 @@
+//! The routing table: a handler for each method and path.
+
+mod labels;
+mod needs;
+mod openapi;
+mod shape;
+mod spec;
+
+use std::pin::Pin;
+
+use serde_json::Value;
+
+pub use self::labels::About;
+use self::needs::Needs;
+#[allow(clippy::wildcard_imports)] // they are for the table
+use self::spec::*;
+use crate::handlers::{
+    calls, databases, documents, events, groups, kv, lists, login, maintenance, permissions,
+    status, tasks, tokens, transactions, users, views,
+};
+use crate::message::{Method, Request, Response};
+use crate::problem::Problem;
+use crate::query::{Query, decode};
+use crate::request_context::Asked;
+
+type Answering<'a> = Pin<Box<dyn Future<Output = Result<Response, Problem>> + Send + 'a>>;
+type CarryOut = for<'a> fn(Asked<'a>, &'a mut Query) -> Answering<'a>;
+
+/// A route.
+#[derive(Clone, Copy, Debug)]
+pub struct Route {
+    /// The method.
+    pub method: Method,
+    /// The path. What is in braces stands for one name.
+    pub path: &'static str,
+    /// Both in one, such as `GET /db`.
+    pub operation: &'static str,
+    /// What it does.
+    pub summary: &'static str,
+    pub(crate) needs: Needs,
+    pub(crate) facts: Facts,
+    pub(crate) carry_out: CarryOut,
+}
+
+/// The names in paths, with an example of each.
+pub const NAMES: &[(&str, &str, &str)] = &[
+    ("database", "notes", "The name of the database"),
+    (
+        "collection",
+        "notes",
+        "The name of the collection, with its authority unless that is `private`",
+    ),
+    (
+        "id",
+        "1",
+        "The id: `42`, or `DE,2024` if it has several fields",
+    ),
+    ("view", "by-color", "The name of the view"),
+    ("key", "greeting", "The key"),
+    ("topic", "chat", "The topic"),
+    ("api", "refund", "The name of the API"),
+    ("user", "ada", "The name of the user"),
+    ("group", "readers", "The name of the group"),
+    ("role", "clerk", "The name of the role"),
+];
+
+/// The name that a segment of a path stands for, if it does.
+pub fn name_of(segment: &str) -> Option<&str> {
+    segment.strip_prefix('{')?.strip_suffix('}')
+}
+
+impl Route {
+    /// Returns the parameters: its own, and `name` if the last segment of its path is a name that proxies might change.
+    pub(crate) fn parameters(&self) -> impl Iterator<Item = &'static Parameter> + Clone {
+        let has_free_name = ["{id}", "{key}", "{topic}", "{user}", "{group}", "{role}"]
+            .iter()
+            .any(|name| self.path.ends_with(name));
+        self.facts
+            .query
+            .iter()
+            .copied()
+            .flatten()
+            .chain(has_free_name.then_some(&NAME))
+    }
+
+    /// Returns what stands in a path for the segment `name`, such as `{database}`.
+    pub(crate) fn named<'a>(&self, names: &'a [String], name: &str) -> Option<&'a str> {
+        let mut segments = self
+            .path
+            .split('/')
+            .filter(|segment| segment.starts_with('{'));
+        names
+            .get(segments.position(|segment| segment == name)?)
+            .map(String::as_str)
+    }
+
+    /// Fails if a request has a precondition that this route would not check.
+    pub(crate) fn check_preconditions(&self, request: &Request) -> Result<(), Problem> {
+        for name in [IF_MATCH.name, IF_NONE_MATCH.name] {
+            // Caches send it with any read, and a whole answer is always right.
+            let is_optional = name == IF_NONE_MATCH.name && self.method == Method::Get;
+            let is_checked = self.facts.headers.iter().any(|header| header.name == name);
+            if request.header(name).is_some() && !is_checked && !is_optional {
+                return Err(Problem::invalid(format!(
+                    "`{}` does not check `{name}`",
+                    self.operation
+                )));
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns a request as it may look.
+    pub fn example(&self) -> Request {
+        let names = self.path.split('/').skip(1).map(|segment| {
+            let name = name_of(segment);
+            let example = NAMES.iter().find(|(other, ..)| Some(*other) == name);
+            example.map_or(segment, |(_, example, _)| *example)
+        });
+        let mut request = Request::new(self.method, names);
+        let parameters = self.facts.query.iter().copied().flatten();
+        for parameter in parameters.filter(|parameter| parameter.use_ != Use::Sometimes) {
+            // One of several is enough.
+            let text = match parameter.example() {
+                Value::String(text) => text,
+                Value::Array(texts) => texts[0].as_str().unwrap_or_default().to_owned(),
+                value => value.to_string(),
+            };
+            request = request.with_query(parameter.name, &text);
+        }
+        match shape::parse(self.facts.body) {
+            Some(body) => request.with_body(shape::example(&body).to_string()),
+            None => request,
+        }
+    }
+}
+
+macro_rules! verb {
+    (Get) => {
+        "GET"
+    };
+    (Post) => {
+        "POST"
+    };
+    (Put) => {
+        "PUT"
+    };
+    (Patch) => {
+        "PATCH"
+    };
+    (Delete) => {
+        "DELETE"
+    };
+}
+
+macro_rules! routes {
+    ($($method:ident $path:literal $needs:ident $summary:literal => $function:path $({ $($fact:ident: $value:expr),* })?;)*) => {
+        /// All routes.
+        pub const ROUTES: &[Route] = &[$(Route {
+            method: Method::$method,
+            path: $path,
+            operation: concat!(verb!($method), " ", $path),
+            summary: $summary,
+            needs: needs::$needs,
+            facts: Facts { $($($fact: $value,)*)? ..NOTHING },
+            carry_out: |asked, query| Box::pin($function(asked, query)),
+        }),*];
+    };
+}
+
+routes! {
+    Get "/login" PUBLIC "Say who asks" => login::who {
+        answer: r#"{"user?": "ada", "role?": "clerk", "first?": true}"#
+    };
+    Post "/login" PUBLIC "Log in" => login::log_in {
+        query: &[COOKIE], body: r#"{"username": "ada", "password": "correct horse"}"#, answer: LOGGED_IN, fails: &[429]
+    };
+    Delete "/login" PUBLIC "Log out" => login::log_out;
+    Post "/login/first" PUBLIC "Create the first administrator" => login::log_in_first {
+        body: r#"{"secret": "secret", "username": "ada", "password": "correct horse"}"#, answer: LOGGED_IN
+    };
+    Post "/login/password" PUBLIC "Change the own password" => login::change_password {
+        query: &[COOKIE], body: r#"{"password": "correct horse", "new": "battery staple"}"#, answer: LOGGED_IN, fails: &[429]
+    };
+    Post "/login/ticket" PUBLIC "Get a ticket for one request" => login::ticket {
+        answer: r#"{"ticket": "secret"}"#
+    };
+    Get "/db" LIST_DATABASES "List the databases" => databases::list {
+        answer: r#"[{"name": "notes", "schema": "private.notes"}]"#
+    };
+    Post "/db" CREATE_DATABASE "Create a database; with `shards`, over so many shards" => databases::create {
+        body: r#"{"name": "notes", "schema": "private.notes"}"#, fails: &[404, 409]
+    };
+    Get "/db/{database}" DESCRIBE "Describe a database: its collections and views" => databases::describe {
+        query: &[BRIEF], answer: DATABASE
+    };
+    Delete "/db/{database}" DELETE_DATABASE "Delete a database" => databases::delete {
+        query: &[CONFIRM]
+    };
+    Get "/db/{database}/docs/{collection}" LIST "List documents" => lists::list {
+        query: &[RANGE, PAGE, FILTER], answer: DOCUMENTS, gives_lines: true
+    };
+    Post "/db/{database}/docs/{collection}" ADD "Add a document, or one for each line" => documents::add {
+        query: &[IMPORT], body: DOCUMENT, takes_lines: true, status: 201, answer: WRITTEN, gives_revision: true, fails: &[405, 409]
+    };
+    Get "/db/{database}/docs/{collection}/{id}" GET "Get a document" => documents::get {
+        headers: &[IF_CHANGED], answer: DOCUMENT, gives_revision: true
+    };
+    Put "/db/{database}/docs/{collection}/{id}" PUT "Store a document" => documents::put {
+        headers: &[IF_MATCH, IF_NONE_MATCH], body: DOCUMENT, answer: WRITTEN, gives_revision: true, fails: &[405, 409, 412]
+    };
+    Patch "/db/{database}/docs/{collection}/{id}" UPDATE "Change fields of a document" => documents::patch {
+        headers: &[IF_MATCH], body: r#"{"..": {"color": "red"}}"#, answer: WRITTEN, gives_revision: true, fails: &[405, 409, 412]
+    };
+    Delete "/db/{database}/docs/{collection}/{id}" DELETE "Delete a document" => documents::delete {
+        headers: &[IF_MATCH], fails: &[409, 412]
+    };
+    Get "/db/{database}/views/{collection}/{view}" QUERY "Query a view" => views::query {
+        query: &[RANGE, PAGE, OF_VIEW], answer: MAPPINGS, gives_lines: true
+    };
+    Post "/db/{database}/transaction" CHANGE "Change documents: all, or none" => transactions::apply {
+        body: CHANGES, answer: r#"[{"|": [{"id": {"..": 42}, "rev": "0-9f0c", "ignored?": ["colour"]}, null]}]"#, fails: &[405, 409]
+    };
+    Get "/db/{database}/kv" USE_KEYS "List keys" => kv::list {
+        query: &[KEYS, NAMESPACE], answer: r#"{"items": [{"..": "greeting"}], "after": {"..": "greeting"}}"#
+    };
+    Get "/db/{database}/kv/{key}" USE_KEYS "Get the value of a key" => kv::get {
+        query: &[NAMESPACE], answer: r#"{"..": "hello"}"#
+    };
+    Put "/db/{database}/kv/{key}" USE_KEYS "Set the value of a key" => kv::set {
+        query: &[NAMESPACE, TIME_TO_LIVE], headers: &[IF_NONE_MATCH], body: r#"{"..": "hello"}"#, fails: &[412]
+    };
+    Post "/db/{database}/kv/{key}" USE_KEYS "Add to the number of a key" => kv::add {
+        query: &[NAMESPACE], body: "1.5", answer: "1.5"
+    };
+    Delete "/db/{database}/kv/{key}" USE_KEYS "Delete a key" => kv::delete {
+        query: &[NAMESPACE]
+    };
+    Post "/db/{database}/compact" COMPACT "Give space back that is not used any more" => maintenance::compact;
+    Get "/db/{database}/events" FOLLOW "Follow messages and changes" => events::follow {
+        query: &[FOLLOWED], headers: &[LAST_EVENT], fails: &[410], answer: r#"{"..": {"transaction": 7}}"#, gives_lines: true
+    };
+    Post "/db/{database}/topics/{topic}" PUBLISH "Publish a message" => events::publish {
+        body: r#"{"..": {"text": "hello"}}"#
+    };
+    Post "/call/{api}" PUBLIC "Have a custom API answer the request in the body" => calls::call {
+        body: r#"{"..": {"order": 1}}"#, answer: r#"{"..": true}"#
+    };
+    Get "/users" READ_ACCOUNTS "List users, with their groups and roles" => users::list {
+        answer: r#"[{"name": "ada", "groups": ["readers"], "roles": ["clerk"], "password": true}]"#
+    };
+    Post "/users" CREATE_USER "Create a user" => users::create {
+        body: r#"{"name": "ada", "password?": "correct horse", "groups?": ["readers"], "roles?": ["clerk"]}"#, status: 201, answer: r#"{"name": "ada"}"#, fails: &[404, 409]
+    };
+    Patch "/users/{user}" CHANGE_USER "Change a user: each field replaces what the user has" => users::change {
+        body: r#"{"name?": "ada", "password?": "correct horse", "groups?": ["readers"], "roles?": ["clerk"]}"#, fails: &[409]
+    };
+    Delete "/users/{user}" DELETE_USER "Delete a user" => users::delete;
+    Get "/groups" READ_ACCOUNTS "List groups, with what their members may do" => groups::list {
+        answer: r#"[{"name": "readers", "statements": [{"resources": [{"..": "bonsaidb.notes"}], "actions": {"|": ["all", ["Database.Document.Get"]]}, "configuration?": {"..": {}}}]}]"#
+    };
+    Put "/groups/{group}" CHANGE_ACCOUNTS "Create a group, or replace what its members may do" => groups::put {
+        body: r#"{"statements": [{"resources": [{"..": "bonsaidb.notes"}], "actions": {"|": ["all", ["Database.Document.Get"]]}, "configuration?": {"..": {}}}]}"#, fails: &[409]
+    };
+    Delete "/groups/{group}" CHANGE_ACCOUNTS "Delete a group" => groups::delete;
+    Get "/roles" READ_ACCOUNTS "List roles, with the groups that those are in who have them" => groups::list_roles {
+        answer: r#"[{"name": "clerk", "groups": ["readers"]}]"#
+    };
+    Put "/roles/{role}" CHANGE_ACCOUNTS "Create a role, or replace its groups" => groups::put_role {
+        body: r#"{"groups": ["readers"]}"#, fails: &[409]
+    };
+    Delete "/roles/{role}" CHANGE_ACCOUNTS "Delete a role" => groups::delete_role;
+    Get "/tokens" READ_ACCOUNTS "List tokens, by which programs log in" => tokens::list {
+        answer: r#"[{"id": "7", "created": "2031-03-20T04:31:47Z", "expires?": "2031-03-21T04:31:48Z", "user?": {"..": "ada"}, "role?": {"..": null}}]"#
+    };
+    Post "/tokens" CHANGE_ACCOUNTS "Create a token for a user or a role. It is not shown again" => tokens::create {
+        body: r#"{"|": [{"user": "ada", "expires_in?": 86400}, {"role": "clerk", "expires_in?": 86400}]}"#, status: 201, answer: r#"{"id": "7", "token": "bdb_7_secret"}"#, fails: &[404]
+    };
+    Delete "/tokens/{id}" CHANGE_ACCOUNTS "Delete a token" => tokens::delete;
+    Get "/can" READ_ACCOUNTS "Say whether a user may do something, and what allows it" => permissions::can {
+        query: &[MAY], answer: r#"{"allowed": true, "by": [{"group": "readers", "role?": "clerk", "statement": {"..": {}}}]}"#, fails: &[404]
+    };
+    Get "/actions" PUBLIC "List the names of actions" => permissions::actions {
+        answer: r#"["Database.Document.Get"]"#
+    };
+    Get "/tasks" MAINTAIN "List what runs on when its request is answered, and what came of it" => tasks::list {
+        answer: TASKS, fails: &[404]
+    };
+    Post "/tasks" MAINTAIN "Compact or verify databases, or make a backup, without waiting for it" => tasks::begin {
+        body: ORDER, status: 202, answer: TASK, fails: &[404, 429]
+    };
+    Delete "/tasks/{id}" MAINTAIN "Cancel a task, or forget one that has ended" => tasks::cancel;
+    Get "/openapi.json" PUBLIC "Describe all of this for tools, as `OpenAPI` 3.1 has it" => openapi::describe {
+        answer: r#"{"..": {}}"#
+    };
+    Get "/status" LIST_DATABASES "Tell how the server is doing: its databases, its disk and the slowest requests" => status::show {
+        answer: STATUS
+    };
+    Get "/problems" MAINTAIN "Read everything, and list what is damaged" => maintenance::verify {
+        answer: r#"[{"database": "notes", "collection": {"..": "notes"}, "view": {"..": null}, "detail": "document 42 is damaged"}]"#
+    };
+    Post "/backup" LIST_DATABASES "Copy all databases to a folder of the server's machine" => maintenance::back_up {
+        body: r#"{"path": "/backups/notes"}"#
+    };
+    Post "/restore" CREATE_DATABASE "Bring back the databases of a backup" => maintenance::restore {
+        body: r#"{"path": "/backups/notes"}"#, fails: &[404, 409]
+    };
+}
+
+/// Finds the route of a request, and the names in its path.
+pub fn find(method: Method, path: &str) -> Result<(&'static Route, Vec<String>), Problem> {
+    for route in ROUTES.iter().filter(|route| route.method == method) {
+        if let Some(names) = names(route.path, path)? {
+            return Ok((route, names));
+        }
+    }
+    let methods = methods(path);
+    if methods.is_empty() {
+        let detail = format!("there is nothing at `{path}`");
+        return Err(Problem::new(404, "no-such-path", detail));
+    }
+    let detail = format!("`{path}` takes {methods}");
+    Err(Problem::new(405, "method-not-allowed", detail))
+}
+
+/// Returns the methods that a path takes, as the header `Allow` has them. There are none if there is nothing.
+pub fn methods(path: &str) -> String {
+    let routes = ROUTES.iter();
+    let routes = routes.filter(|route| matches!(names(route.path, path), Ok(Some(_))));
+    let methods = routes.filter_map(|route| route.operation.split(' ').next());
+    methods.collect::<Vec<_>>().join(", ")
+}
+
+/// What `path` has where `pattern` has names, if it is of this form.
+fn names(pattern: &str, path: &str) -> Result<Option<Vec<String>>, Problem> {
+    let (mut expected, mut found) = (pattern.split('/'), path.split('/'));
+    let mut names = Vec::new();
+    loop {
+        match (expected.next(), found.next()) {
+            (None, None) => break,
+            (Some(expected), Some(found)) if expected.starts_with('{') => names.push(found),
+            (Some(expected), Some(found)) if expected == found => {}
+            _ => return Ok(None),
+        }
+    }
+    let names = names.into_iter().map(decode);
+    names.collect::<Result<_, _>>().map(Some)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fmt::Write;
+
+    use super::*;
+
+    #[test]
+    fn paths_lead_to_their_routes() {
+        let (route, names) = find(Method::Get, "/db/home/docs/notes/a%2Fb").unwrap();
+        assert_eq!(route.summary, "Get a document");
+        assert_eq!(names, ["home", "notes", "a/b"]);
+        assert_eq!(find(Method::Get, "/nothing").unwrap_err().status, 404);
+        let wrong = find(Method::Patch, "/db").unwrap_err();
+        assert_eq!(
+            (wrong.status, &*wrong.detail),
+            (405, "`/db` takes GET, POST")
+        );
+    }
+
+    #[test]
+    fn the_documentation_has_all_routes() {
+        let mut table = "| request | what it does |\n|---|---|\n".to_owned();
+        for route in ROUTES {
+            let method = format!("{:?}", route.method).to_uppercase();
+            writeln!(table, "| `{method} {}` | {} |", route.path, route.summary).unwrap();
+        }
+        assert!(include_str!("routes.md").starts_with(&table), "{table}");
+    }
+}

@@ -1,0 +1,221 @@
+//! The description of all routes, as `OpenAPI` 3.1 has it: made of their table, so that it cannot say anything else.
+
+use serde_json::{Map, Value, json};
+
+use super::shape::{self, example, schema};
+use super::spec::{Parameter, Use};
+use super::{NAMES, ROUTES, Route, name_of};
+use crate::handlers::events;
+use crate::live::is_live;
+use crate::message::{EVENTS, LINES, Method, Response};
+use crate::problem::Problem;
+use crate::query::Query;
+use crate::request_context::Asked;
+
+/// What a problem looks like.
+const PROBLEM: &str = r#"{"type": "urn:bonsaidb:document-not-found", "status": 404, "detail": "there is no such document", "revision?": "3-9f0c", "line?": 7, "error?": {"..": {}}}"#;
+
+/// What went wrong, by status.
+const PROBLEMS: &[(u16, &str)] = &[
+    (400, "The request makes no sense"),
+    (401, "The login is wrong, or is needed"),
+    (403, "The client may not do this"),
+    (404, "Something that is named is not there"),
+    (405, "This cannot be done with it"),
+    (409, "It contradicts what is stored"),
+    (410, "It was there, and is not kept any more"),
+    (412, "What is stored is not as it was expected"),
+    (422, "The body does not fit; the detail names the field"),
+    (429, "There are too many of these at once"),
+    (507, "The disk is full"),
+];
+
+/// Describes all routes.
+#[allow(clippy::unused_async)] // as all routes are
+pub async fn describe(_: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
+    Ok(Response::json(200, &description())?)
+}
+
+fn description() -> Value {
+    let mut paths = Map::new();
+    for route in ROUTES {
+        let methods = paths.entry(route.path).or_insert_with(|| json!({}));
+        methods[method(route.method)] = operation(route);
+    }
+    let problems = PROBLEMS.iter().map(|(status, about)| {
+        let schema = json!({ "$ref": "#/components/schemas/Problem" });
+        let content = json!({ "application/problem+json": { "schema": schema } });
+        (
+            format!("Problem{status}"),
+            json!({ "description": about, "content": content }),
+        )
+    });
+    json!({
+        "openapi": "3.1.0",
+        "info": {
+            "title": "BonsaiDb",
+            "version": env!("CARGO_PKG_VERSION"),
+            "description": "Documents, views, keys, messages and administration of the databases of a server.",
+        },
+        // From where this is, wherever that is mounted.
+        "servers": [{ "url": "../api" }],
+        "security": [{}, { "token": [] }, { "cookie": [] }],
+        "paths": paths,
+        "components": {
+            "schemas": { "Problem": shape::parse(PROBLEM).map(|shape| schema(&shape, false)) },
+            "responses": problems.collect::<Map<_, _>>(),
+            "securitySchemes": {
+                "token": { "type": "http", "scheme": "bearer", "description": "The token of a login, or one of `/tokens`" },
+                "cookie": { "type": "apiKey", "in": "cookie", "name": "__Host-bonsaidb" },
+            },
+        },
+    })
+}
+
+fn method(method: Method) -> String {
+    format!("{method:?}").to_lowercase()
+}
+
+fn operation(route: &Route) -> Value {
+    let facts = &route.facts;
+    let names = route.path.split('/').filter_map(name_of).map(|name| {
+        let known = NAMES.iter().find(|(other, ..)| *other == name);
+        let (_, example, about) = known.expect("a test knows all names");
+        json!({
+            "name": name, "in": "path", "required": true, "description": about,
+            "schema": { "type": "string", "minLength": 1 }, "example": example,
+        })
+    });
+    let query = route.parameters().map(|one| parameter(one, "query"));
+    let headers = facts.headers.iter().map(|one| parameter(one, "header"));
+    let words = route
+        .path
+        .split('/')
+        .map(|word| name_of(word).unwrap_or(word));
+    let id = format!(
+        "{}{}",
+        method(route.method),
+        words.collect::<Vec<_>>().join("-")
+    );
+    let mut operation = json!({
+        "operationId": id,
+        "summary": route.summary,
+        "tags": [route.path.split('/').nth(1)],
+        "parameters": names.chain(query).chain(headers).collect::<Vec<_>>(),
+        "responses": responses(route),
+    });
+    if let Some(body) = shape::parse(facts.body) {
+        let content = content(&body, true, facts.takes_lines);
+        operation["requestBody"] = json!({ "required": true, "content": content });
+    }
+    operation
+}
+
+fn parameter(parameter: &Parameter, place: &str) -> Value {
+    let schema = shape::parse(parameter.value).map(|shape| schema(&shape, true));
+    json!({
+        "name": parameter.name,
+        "in": place,
+        "required": parameter.use_ == Use::Always,
+        "description": parameter.about,
+        "schema": schema,
+        "example": parameter.example(),
+    })
+}
+
+/// The types that a body can have.
+fn content(shape: &Value, closed: bool, may_have_lines: bool) -> Value {
+    let json = json!({ "schema": schema(shape, closed), "example": example(shape) });
+    let mut content = json!({ "application/json": json });
+    if may_have_lines {
+        let about = "A value in each line, as many as there are";
+        content[LINES] = json!({ "schema": { "type": "string", "description": about } });
+    }
+    content
+}
+
+fn responses(route: &Route) -> Value {
+    let facts = &route.facts;
+    let mut responses = json!({});
+    let answer = shape::parse(facts.answer);
+    let status = match facts.status {
+        0 if answer.is_none() => 204,
+        0 => 200,
+        status => status,
+    };
+    let mut done = json!({ "description": "Done" });
+    if let Some(answer) = answer {
+        done["content"] = content(&answer, false, facts.gives_lines);
+        if route.method == Method::Get && (is_live(route.path) || route.path == events::PATH) {
+            let about = "The answer of now, and another one whenever it changes";
+            done["content"][EVENTS] =
+                json!({ "schema": { "type": "string", "description": about } });
+        }
+    }
+    if facts.gives_revision {
+        let about = "The revision of the document, for `If-Match`";
+        done["headers"] =
+            json!({ "ETag": { "description": about, "schema": { "type": "string" } } });
+    }
+    responses[status.to_string()] = done;
+    if route.method == Method::Get && facts.gives_revision {
+        responses["304"] = json!({ "description": "The client has this revision" });
+    }
+    let has_names = route.path.contains('{');
+    let has_body = !facts.body.is_empty();
+    let usual = [
+        (400, has_names || has_body || !facts.query.is_empty()),
+        (401, true),
+        (403, true),
+        (404, has_names),
+        (422, has_body),
+        (507, route.method != Method::Get),
+    ];
+    let usual = usual
+        .iter()
+        .filter_map(|(status, can_be)| can_be.then_some(status));
+    for status in usual.chain(facts.fails) {
+        let problem = format!("#/components/responses/Problem{status}");
+        responses[status.to_string()] = json!({ "$ref": problem });
+    }
+    responses
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Calls `look` with all references.
+    fn references(value: &Value, look: &mut impl FnMut(&str)) {
+        match value {
+            Value::Object(fields) => {
+                if let Some(Value::String(to)) = fields.get("$ref") {
+                    look(to);
+                }
+                fields.values().for_each(|value| references(value, look));
+            }
+            Value::Array(items) => items.iter().for_each(|value| references(value, look)),
+            _ => {}
+        }
+    }
+
+    #[test]
+    fn the_description_is_whole() {
+        let description = description();
+        references(&description, &mut |to| {
+            let found = description.pointer(to.trim_start_matches('#'));
+            assert!(found.is_some(), "{to}");
+        });
+        let paths = description["paths"].as_object().unwrap();
+        let methods = paths
+            .values()
+            .map(|methods| methods.as_object().unwrap().len());
+        assert_eq!(methods.sum::<usize>(), ROUTES.len());
+        let mut ids = std::collections::HashSet::new();
+        for methods in paths.values() {
+            for operation in methods.as_object().unwrap().values() {
+                assert!(ids.insert(&operation["operationId"]), "{operation}");
+            }
+        }
+    }
+}

@@ -1,0 +1,309 @@
+//! The parameters and response shapes of routes, for [`openapi`](crate::openapi).
+
+use serde_json::Value;
+
+use super::shape;
+
+/// What a route takes and gives, beside the names in its path. Everything in JSON is a [shape](super::shape).
+#[derive(Clone, Copy, Debug)]
+pub struct Facts {
+    /// The parameters behind `?`.
+    pub query: &'static [&'static [Parameter]],
+    /// The headers that change what it does.
+    pub headers: &'static [Parameter],
+    /// The body that it takes.
+    pub body: &'static str,
+    /// Whether the body may have a value in each line instead.
+    pub takes_lines: bool,
+    /// The status if all went well: unless set, 200, or 204 without an answer.
+    pub status: u16,
+    /// What it answers.
+    pub answer: &'static str,
+    /// Whether the answer may have a value in each line instead.
+    pub gives_lines: bool,
+    /// Whether the answer has the revision of a document in `ETag`.
+    pub gives_revision: bool,
+    /// The statuses of problems that are its own.
+    pub fails: &'static [u16],
+}
+
+/// A parameter, or a header.
+#[derive(Clone, Copy, Debug)]
+pub struct Parameter {
+    pub name: &'static str,
+    /// The [shape](super::shape) of its value.
+    pub value: &'static str,
+    pub about: &'static str,
+    pub use_: Use,
+}
+
+/// When a parameter is given.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Use {
+    Always,
+    /// In examples, which would be wrong without.
+    Usually,
+    Sometimes,
+}
+
+const fn parameter(name: &'static str, value: &'static str, about: &'static str) -> Parameter {
+    Parameter {
+        name,
+        value,
+        about,
+        use_: Use::Sometimes,
+    }
+}
+
+impl Parameter {
+    pub fn example(&self) -> Value {
+        shape::parse(self.value).map_or(Value::Null, |shape| shape::example(&shape))
+    }
+
+    /// Whether it may be given several times.
+    pub fn is_list(&self) -> bool {
+        self.value.starts_with('[')
+    }
+
+    const fn used(self, use_: Use) -> Self {
+        Self { use_, ..self }
+    }
+}
+
+/// What a route has that says nothing else.
+pub const NOTHING: Facts = Facts {
+    query: &[],
+    headers: &[],
+    body: "",
+    takes_lines: false,
+    status: 0,
+    answer: "",
+    gives_lines: false,
+    gives_revision: false,
+    fails: &[],
+};
+
+pub const BRIEF: &[Parameter] = &[parameter(
+    "brief",
+    "true",
+    "Without counting documents, which takes a while if there are many",
+)];
+
+pub const CONFIRM: &[Parameter] = &[parameter(
+    "confirm",
+    r#""notes""#,
+    "The name of the database again, so that no shortened path deletes it",
+)
+.used(Use::Always)];
+
+pub static NAME: Parameter = parameter(
+    "name",
+    r#""..""#,
+    "The last name of the path, where `-` stands in its place. Clients and proxies change names such as `..` or `a/b` in a path",
+);
+
+/// Which keys or ids.
+pub const RANGE: &[Parameter] = &[
+    parameter("key", r#""42""#, "The only key"),
+    parameter(
+        "prefix",
+        r#""4""#,
+        "What keys begin with: text, or whole fields",
+    ),
+    parameter("from", r#""10""#, "The first key"),
+    parameter("to", r#""99""#, "The last key, which is included"),
+];
+
+/// Which page of a list.
+pub const PAGE: &[Parameter] = &[
+    parameter("desc", "true", "From the last one on"),
+    parameter(
+        "limit",
+        "100",
+        "How many at most: 100 unless set, up to 1000 in a page",
+    ),
+    parameter(
+        "after",
+        r#""000000000000002a""#,
+        "The field `after` of the last page",
+    ),
+];
+
+pub const FILTER: &[Parameter] = &[
+    parameter(
+        "where",
+        r#""color == 'green'""#,
+        "A filter that documents have to match",
+    ),
+    parameter("count", "true", "Answer how many there are"),
+];
+
+pub const OF_VIEW: &[Parameter] = &[
+    parameter("docs", "true", "With the documents"),
+    parameter("reduce", "true", "Answer the value of all mappings"),
+    parameter("group", "true", "Answer the value of each key"),
+    parameter(
+        "skip_unreadable",
+        "true",
+        "Answer although the view lacks documents that could not be read",
+    ),
+    parameter(
+        "stale",
+        "true",
+        "Answer from the view as it is, although it may lack the latest changes",
+    ),
+];
+
+/// How a body with lines is imported.
+pub const IMPORT: &[Parameter] = &[
+    parameter(
+        "existing",
+        r#"{"|": ["fail", "skip", "replace"]}"#,
+        "What happens to documents that are there already, if the body has lines",
+    ),
+    parameter(
+        "renumber",
+        "true",
+        "Give the documents in the lines new ids, whatever their `id` or `_id` is",
+    ),
+];
+
+pub const NAMESPACE: &[Parameter] = &[parameter("ns", r#""names""#, "The namespace of the key")];
+
+pub const TIME_TO_LIVE: &[Parameter] = &[parameter(
+    "ttl",
+    "60",
+    "After how many seconds the key is deleted",
+)];
+
+pub const KEYS: &[Parameter] = &[
+    parameter(
+        "values",
+        "true",
+        "With values, and the seconds until they expire",
+    ),
+    parameter("prefix", r#""gr""#, "What keys begin with"),
+    parameter("limit", "1000", "How many at most"),
+    parameter(
+        "after",
+        r#""greeting""#,
+        "The key that the list begins behind",
+    ),
+];
+
+pub const FOLLOWED: &[Parameter] = &[
+    parameter(
+        "changes",
+        r#"["notes"]"#,
+        "A collection whose changes are told",
+    )
+    .used(Use::Usually),
+    parameter("topics", r#"["chat"]"#, "A topic whose messages are told"),
+    parameter(
+        "after",
+        "7",
+        "The transaction behind which changes begin: the last one unless set",
+    ),
+];
+
+pub const MAY: &[Parameter] = &[
+    parameter("user", r#""ada""#, "The name of the user").used(Use::Always),
+    parameter("action", r#""Database.Document.Get""#, "What is to be done").used(Use::Always),
+    parameter(
+        "resource",
+        r#""bonsaidb.notes.notes""#,
+        "What it is to be done to",
+    )
+    .used(Use::Always),
+];
+
+pub const COOKIE: &[Parameter] = &[parameter(
+    "cookie",
+    "true",
+    "Prove the login by a cookie, for browsers, and not by a token",
+)];
+
+pub const LAST_EVENT: Parameter = parameter(
+    "Last-Event-ID",
+    "7",
+    "The last transaction that was seen before the connection was lost",
+);
+pub const IF_MATCH: Parameter = parameter(
+    "If-Match",
+    r#""\"3\"""#,
+    "Only if the document has this revision; its number is enough",
+);
+pub const IF_CHANGED: Parameter = parameter(
+    "If-None-Match",
+    r#""\"3-9f0c\"""#,
+    "Answer 304 if the document still has this revision",
+);
+pub const IF_NONE_MATCH: Parameter = parameter(
+    "If-None-Match",
+    r#"{"|": ["*"]}"#,
+    "Only if there is none yet",
+);
+
+pub const DATABASE: &str = r#"{
+    "name": "notes", "schema": "private.notes", "bytes": {"|": [65536, null]},
+    "collections": [{
+        "name": "notes", "id": "u64", "documents": {"|": [1204000, null]}, "version": 0,
+        "views": [{"name": "by-color", "behind": {"|": [12, null]}, "bytes": {"|": [16384, null]}, "key": "text", "policy": "lazy", "version": 0}]
+    }]
+}"#;
+/// Several changes of documents.
+pub const CHANGES: &str = r#"[{"|": [
+    {"insert": "notes", "id?": {"..": 42}, "doc": {"..": {"text": "Water the tree", "color": "green"}}},
+    {"update": "notes", "id": {"..": 42}, "rev?": "3-9f0c", "doc": {"..": {}}},
+    {"overwrite": "notes", "id": {"..": 42}, "doc": {"..": {}}},
+    {"delete": "notes", "id": {"..": 42}, "rev?": "3-9f0c"},
+    {"check": "notes", "id": {"..": 42}, "rev?": "3-9f0c"}
+]}]"#;
+/// What is to be done without waiting for it.
+pub const ORDER: &str = r#"{"|": [
+    {"name": {"|": ["compact", "verify"]}, "database?": "notes"},
+    {"name": {"|": ["backup"]}, "path?": "/backups/notes"}
+]}"#;
+/// How the storage is doing, and its server, if one answers.
+pub const STATUS: &str = r#"{
+    "version": "0.6.0", "writing": {"|": ["possible", "read-only", "disk-full", "failed"]},
+    "disk": {"free_bytes": {"|": [65536, null]}, "file_bytes": 65536, "log_bytes": 65536}, "memtable_bytes": 65536,
+    "commits": {"count": 1204, "seconds": 1.5}, "messages_lost": 0, "last_backup": {"..": "2031-03-20T04:31:47Z"},
+    "databases": [{
+        "name": "notes", "bytes": 65536, "commits": 1204, "conflicts": 3, "failed": false,
+        "views": [{"name": "private.notes.by-color", "behind": 12, "errors": 0}]
+    }],
+    "uptime_seconds?": 86400, "connections?": {"..": {"http": 3}}, "logins?": {"..": {"ok": 7, "refused": 1}},
+    "certificate_expires?": {"..": "2031-03-20T04:31:47Z"},
+    "cluster?": {"mode": "quorum", "epoch": 0, "elsewhere": ["orders"], "problem": {"..": "database `notes`: changing voters"}, "nodes": [{
+        "node": "3f9ab2b7aede3ce4", "address": "10.0.0.1:5646", "state": "leads, this one", "lag": {"..": 0}, "version": "0.6.0"
+    }]},
+    "slowest?": [{
+        "operation": "GET /db/{database}/docs/{collection}", "transport": "http", "database": {"..": "notes"},
+        "collection": {"..": "notes"}, "milliseconds": 812, "ended": "2031-03-20T04:31:47Z"
+    }]
+}"#;
+pub const LOGGED_IN: &str = r#"{"user": "ada", "token?": "secret"}"#;
+/// A page of documents, or how many there are.
+pub const DOCUMENTS: &str = r#"{"|": [
+    {"items": [{"id": {"..": 42}, "rev?": "3-9f0c", "doc?": {"..": {"text": "Water the tree", "color": "green"}}, "error?": "it is damaged"}], "next?": "/db/notes/docs/notes?after=2a", "after?": "2a"},
+    1204000
+]}"#;
+/// A page of mappings, groups, or the value of all.
+pub const MAPPINGS: &str = r#"{"|": [
+    {"items": [{"key": {"..": "green"}, "value": {"..": 1}, "id": {"..": 42}, "rev?": "3-9f0c", "doc?": {"..": {}}, "error?": {"..": "it is damaged"}}], "next?": "/db/notes/views/notes/by-color?after=2a", "after?": "2a"},
+    [{"key": {"..": "green"}, "value": {"..": 1530}}],
+    {"..": 5741}
+]}"#;
+pub const DOCUMENT: &str = r#"{"..": {"text": "Water the tree", "color": "green"}}"#;
+/// What is answered when a document was written.
+pub const WRITTEN: &str = r#"{"id": {"..": 42}, "rev": "0-9f0c", "ignored?": ["colour"]}"#;
+
+macro_rules! task {
+    () => {
+        r#"{"id": "7", "name": {"|": ["backup", "compact", "verify"]}, "state": {"|": ["running", "done", "failed", "cancelled"]}, "progress": {"|": [0.74, null]}, "seconds": 12, "database?": "notes", "detail?": "notes: 1200 rows read", "problems?": [{"..": {}}]}"#
+    };
+}
+
+pub const TASK: &str = task!();
+pub const TASKS: &str = concat!("[", task!(), "]");

@@ -1,0 +1,208 @@
+//! The API with JSON: from a request to the gateway and back.
+
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bonsaidb_core::connection::{HasSession, Session};
+use bonsaidb_server::internal::{Caller, Meter, Principal, ServerHandle};
+use hyper::header::{self, HeaderValue};
+use hyper::{Request, Response, StatusCode};
+use tokio::time::timeout;
+
+use super::authentication::Asking;
+use super::body::{self, HttpBody, RequestBody};
+use super::client::Visitor;
+use super::origin::Site;
+use super::streaming_body::{with_quota, with_session};
+use super::{Http, problem_response};
+use crate::custom_apis::find_api;
+use crate::gateway::{self, Access, Method, Problem, answer};
+
+/// How long an answer may take until it begins.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
+
+impl Http {
+    pub(super) async fn answer_api(
+        &self,
+        visitor: &Visitor,
+        meter: &Arc<Meter>,
+        host: &str,
+        request: Request<RequestBody>,
+    ) -> Response<HttpBody> {
+        let site = Site::of(request.headers(), host, &self.settings.origins);
+        let uri = request.uri().clone();
+        let mut response = if request.method() == hyper::Method::OPTIONS {
+            site.answer_preflight()
+        } else {
+            let answered = self
+                .ask_gateway(visitor, meter, (host, &site), request)
+                .await;
+            answered.unwrap_or_else(problem_response)
+        };
+        ask_for_login(&mut response);
+        site.allow(&mut response);
+        if response.status() == StatusCode::TOO_MANY_REQUESTS {
+            response
+                .headers_mut()
+                .entry(header::RETRY_AFTER)
+                .or_insert(HeaderValue::from_static("60"));
+        }
+        let is_wrong_method = response.status() == StatusCode::METHOD_NOT_ALLOWED;
+        let headers = response.headers_mut();
+        if is_wrong_method && let Ok(methods) = gateway::methods(path(&uri)).parse() {
+            headers.insert(header::ALLOW, methods);
+        }
+        let no_store = HeaderValue::from_static("no-store");
+        headers.entry(header::CACHE_CONTROL).or_insert(no_store);
+        response
+    }
+
+    async fn ask_gateway(
+        &self,
+        visitor: &Visitor,
+        meter: &Arc<Meter>,
+        (host, site): (&str, &Site),
+        request: Request<RequestBody>,
+    ) -> Result<Response<HttpBody>, Problem> {
+        visitor.admit(&self.server).await?;
+        let method = method(request.method())?;
+        // A form of another site could act for the one who looks at it, or for strangers on this machine.
+        if method != Method::Get && *site == Site::Foreign {
+            let detail = "pages of this origin may not ask: `--allow-origin` lets them";
+            return Err(Problem::new(403, "origin-not-allowed", detail));
+        }
+        let (target, ticket) = target(request.uri());
+        let headers = request.headers();
+        let asking = Asking::find(self, visitor, headers, (host, site), ticket.as_deref()).await?;
+        let headers = headers.iter();
+        let headers = headers
+            .filter_map(|(name, value)| Some((name.to_string(), value.to_str().ok()?.to_owned())));
+        let headers = headers.collect();
+        let state = &self.server.state;
+        let identity = asking.storage().session().and_then(Session::identity);
+        let quota = if identity.is_some() {
+            Some(meter.assign(state.quotas.of(Principal::of(identity))))
+        } else if visitor.client.has_anonymous_rights() || names_api(&target, &self.server) {
+            Some(meter.assign(state.quotas.of(Principal::Address(asking.address))))
+        } else {
+            None
+        };
+
+        meter.yield_if_spent().await;
+        let apis = Caller {
+            server: &self.server,
+            client: &visitor.client,
+            storage: asking.storage(),
+        };
+        let access = Access {
+            apis: Some(&apis),
+            logins: Some(&asking),
+            ..self.state.access(state)
+        };
+        gateway::authorize(asking.storage(), access, method, &target)?;
+        let answered = async {
+            let (body, _room) = body::read(request, quota.map(|quota| &**quota)).await?;
+            let request = gateway::Request {
+                method,
+                target,
+                headers,
+                body,
+            };
+            let answered = async {
+                // Logins wait for each other already.
+                let _permit = match quota {
+                    Some(quota) if !request.target.starts_with("/login") => {
+                        Some(quota.acquire_worker().await)
+                    }
+                    _ => None,
+                };
+                answer(asking.storage(), access, request).await
+            };
+            timeout(RESPONSE_TIMEOUT, answered).await.map_err(|_| {
+                let detail = "the answer takes too long. What was asked for may still be done";
+                Problem::new(504, "request-timeout", detail)
+            })
+        };
+        let answered = pin!(answered);
+        let answered = if quota.is_some() {
+            Some(answered.await)
+        } else {
+            state.unproven.run(asking.address, answered).await
+        };
+        let answered = answered.ok_or_else(|| {
+            Problem::new(
+                503,
+                "overloaded",
+                "too many requests without a login are open: try again",
+            )
+        })??;
+        let answered = with_quota(
+            with_session(answered, asking.session.as_ref(), state),
+            meter,
+        )?;
+        Ok(body::response(answered, quota, Some(&state.shutdown)))
+    }
+}
+
+/// Whether a target calls a custom API of this server, which decides itself who may.
+fn names_api(target: &str, server: &ServerHandle) -> bool {
+    let name = target
+        .strip_prefix("/call/")
+        .and_then(|rest| rest.split('?').next());
+    name.is_some_and(|name| {
+        find_api(
+            server,
+            &percent_encoding::percent_decode_str(name).decode_utf8_lossy(),
+        )
+        .is_ok()
+    })
+}
+
+/// Says how to log in where that is missing.
+pub(super) fn ask_for_login(response: &mut Response<HttpBody>) {
+    if response.status() == StatusCode::UNAUTHORIZED {
+        let scheme = HeaderValue::from_static("Bearer");
+        let headers = response.headers_mut();
+        headers.insert(header::WWW_AUTHENTICATE, scheme);
+    }
+}
+
+pub(super) fn method(method: &hyper::Method) -> Result<Method, Problem> {
+    Ok(match *method {
+        hyper::Method::GET | hyper::Method::HEAD => Method::Get,
+        hyper::Method::POST => Method::Post,
+        hyper::Method::PUT => Method::Put,
+        hyper::Method::PATCH => Method::Patch,
+        hyper::Method::DELETE => Method::Delete,
+        _ => {
+            let detail = format!("there is no {method} here");
+            return Err(Problem::new(405, "method-not-allowed", detail));
+        }
+    })
+}
+
+/// The path below `/api`.
+fn path(uri: &hyper::Uri) -> &str {
+    uri.path().strip_prefix("/api").unwrap_or_default()
+}
+
+/// The target without `/api`, and the ticket, which is no parameter of any route.
+fn target(uri: &hyper::Uri) -> (String, Option<String>) {
+    let path = path(uri);
+    let mut ticket = None;
+    let pairs = uri.query().unwrap_or_default().split('&');
+    let others = pairs.filter(|pair| match pair.strip_prefix("ticket=") {
+        Some(text) => {
+            ticket = Some(text.to_owned());
+            false
+        }
+        None => !pair.is_empty(),
+    });
+    let others = others.collect::<Vec<_>>().join("&");
+    let target = match &*others {
+        "" => path.to_owned(),
+        others => format!("{path}?{others}"),
+    };
+    (target, ticket)
+}

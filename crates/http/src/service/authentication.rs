@@ -1,0 +1,239 @@
+//! Authentication, login and logout for one HTTP request.
+
+use std::fmt::{self, Debug};
+use std::net::IpAddr;
+
+use async_trait::async_trait;
+use bonsaidb_core::Error;
+use bonsaidb_core::admin::User;
+use bonsaidb_core::connection::{
+    AsyncStorageConnection, Authentication, HasSession, Identity, SensitiveString,
+};
+use bonsaidb_local::AsyncStorage;
+use bonsaidb_server::internal::{BearerSession, counted_address};
+use hyper::header::{self, HeaderMap};
+
+use super::Http;
+use super::client::Visitor;
+use super::cookie::Cookie;
+use super::origin::Site;
+use crate::gateway::{LoggedIn, Logins, Problem};
+use crate::tickets::random_secret;
+
+/// What a request was proven with, and what it can be answered with.
+pub(super) struct Asking<'a> {
+    pub http: &'a Http,
+    pub visitor: &'a Visitor,
+    /// The address of the client, as far as it is known.
+    pub address: Option<IpAddr>,
+    cookie: Cookie,
+    is_by_ticket: bool,
+    /// None for strangers.
+    pub session: Option<BearerSession>,
+}
+
+impl<'a> Asking<'a> {
+    /// Finds out who asks: by the header `Authorization`, a ticket, or the cookie, which counts for pages of this server alone.
+    pub async fn find(
+        http: &'a Http,
+        visitor: &'a Visitor,
+        headers: &HeaderMap,
+        (host, site): (&str, &Site),
+        ticket: Option<&str>,
+    ) -> Result<Self, Problem> {
+        let cookie = Cookie::of(host, visitor.is_secure || http.is_by_proxy(visitor));
+        let bearer = headers.get(header::AUTHORIZATION);
+        let of_cookie = cookie.find(headers).filter(|_| *site == Site::Own);
+        let has_credentials = bearer.is_some() || ticket.is_some() || of_cookie.is_some();
+        if has_credentials {
+            http.check_privacy(visitor)?;
+        }
+        let (sessions, anonymous) = (&http.server.state.sessions, visitor.client.anonymous());
+        let session = if let Some(bearer) = bearer {
+            let text = bearer.to_str().unwrap_or_default();
+            let (scheme, token) = text.split_once(' ').unwrap_or_default();
+            if !scheme.eq_ignore_ascii_case("bearer") {
+                let detail = "write `Authorization: Bearer`, and a token behind it";
+                return Err(Problem::new(401, "invalid-credentials", detail));
+            }
+            let found = sessions.find_bearer(anonymous, token.trim()).await?;
+            if found.is_none() {
+                anonymous.as_blocking().count_refused_login();
+            }
+            Some(found.ok_or_else(|| refused("the token is wrong, was deleted, or has expired"))?)
+        } else if let Some(ticket) = ticket {
+            match http.state.tickets.redeem(ticket) {
+                Some(session) if sessions.is_valid(&session).await? => Some(session),
+                _ => return Err(refused("the ticket was used, or is too old")),
+            }
+        } else if let Some(secret) = of_cookie {
+            // A session that is over leaves a stranger, who can log in.
+            sessions.find_bearer(anonymous, secret).await?
+        } else {
+            None
+        };
+        Ok(Self {
+            http,
+            visitor,
+            address: counted_address(http.address(visitor, headers)),
+            cookie,
+            is_by_ticket: bearer.is_none() && ticket.is_some(),
+            session,
+        })
+    }
+
+    /// What the request may do.
+    pub fn storage(&self) -> &AsyncStorage {
+        let session = self.session.as_ref().map(|session| &session.storage);
+        session.unwrap_or_else(|| self.visitor.client.anonymous())
+    }
+
+    async fn check_password(
+        &self,
+        username: &str,
+        password: SensitiveString,
+    ) -> Result<AsyncStorage, Problem> {
+        let http = self.http;
+        http.check_privacy(self.visitor)?;
+        let anonymous = self.visitor.client.anonymous();
+
+        if self.address.is_none() && self.visitor.is_of_router {
+            static UNKNOWN: std::sync::Once = std::sync::Once::new();
+            UNKNOWN.call_once(|| tracing::warn!("the router does not tell the addresses of clients, so a guesser can delay the owner of an account: serve it with `into_make_service_with_connect_info::<SocketAddr>()`"));
+        }
+        let password = Authentication::password(username, password)?;
+        let limiter = &http.server.state.login_limiter;
+        let login = limiter.authenticate(self.address, anonymous, password);
+        login.await.map_err(|error| match error {
+            Error::InvalidCredentials => {
+                tracing::warn!(address = ?self.address, "a login has failed");
+                refused("the name or the password is wrong")
+            }
+
+            error => error.into(),
+        })
+    }
+
+    /// Begins a session of a user who has just proven to be that.
+    async fn log_in_again(&self, username: &str, id: u64) -> Result<LoggedIn, Problem> {
+        let login = User::assume_identity_async(id, &self.http.server.state.storage).await?;
+        self.create_session(username, login).await
+    }
+
+    async fn create_session(
+        &self,
+        username: &str,
+        login: AsyncStorage,
+    ) -> Result<LoggedIn, Problem> {
+        let sessions = &self.http.server.state.sessions;
+        let token = SensitiveString(sessions.create_bearer(&login, &random_secret()?).await?);
+        let created = sessions
+            .find_bearer(self.visitor.client.anonymous(), &token)
+            .await?;
+        if let Some(session) = created.ok_or(Error::InvalidCredentials)?.storage.session() {
+            let client = &self.visitor.client;
+            self.http.server.notify_authenticated(client, session).await;
+        }
+        Ok(LoggedIn {
+            username: username.to_owned(),
+            cookie: self.cookie.set(token.as_str()),
+            token,
+        })
+    }
+}
+
+fn refused(detail: &str) -> Problem {
+    Problem::new(401, "invalid-credentials", detail)
+}
+
+impl Http {
+    /// Fails where others could read what proves a session.
+    fn check_privacy(&self, visitor: &Visitor) -> Result<(), Problem> {
+        if self.is_private(visitor) {
+            return Ok(());
+        }
+        let detail = "passwords and tokens are taken by HTTPS only: use `serve DOMAIN`, `--https`, or `--behind-proxy ADDRESS` if a proxy of yours terminates TLS";
+        Err(Problem::new(403, "not-encrypted", detail))
+    }
+}
+
+#[async_trait]
+impl Logins for Asking<'_> {
+    async fn log_in(&self, username: &str, password: SensitiveString) -> Result<LoggedIn, Problem> {
+        let login = self.check_password(username, password).await?;
+        self.create_session(username, login).await
+    }
+
+    async fn awaits_first(&self) -> bool {
+        self.http
+            .state
+            .setup
+            .is_pending(&self.http.server.state.storage)
+            .await
+    }
+
+    async fn log_in_first(
+        &self,
+        secret: &SensitiveString,
+        username: &str,
+        password: SensitiveString,
+    ) -> Result<LoggedIn, Problem> {
+        self.http.check_privacy(self.visitor)?;
+        let (setup, storage) = (&self.http.state.setup, &self.http.server.state.storage);
+        let created = setup.complete(storage, secret, username, password).await?;
+        let Some(id) = created else {
+            let detail = "the link does not count any more: it works once, for 30 minutes, and as long as there are no users; without any, starting the server again gives another one";
+            return Err(Problem::new(403, "link-expired", detail));
+        };
+        self.log_in_again(username, id).await
+    }
+
+    async fn change_password(
+        &self,
+        present: SensitiveString,
+        new: SensitiveString,
+    ) -> Result<LoggedIn, Problem> {
+        let session = self.storage().session();
+        let identity = session.and_then(|session| session.identity());
+        let Some(Identity::User { id, username }) = identity else {
+            return Err(refused("log in as a user before"));
+        };
+        drop(self.check_password(username, present).await?);
+        let storage = &self.http.server.state.storage;
+        storage.set_user_password(*id, new).await?;
+        self.log_in_again(username, *id).await
+    }
+
+    async fn log_out(&self) -> Result<String, Problem> {
+        if let Some(session) = &self.session {
+            self.http
+                .server
+                .state
+                .sessions
+                .log_out_bearer(session)
+                .await?;
+        }
+        Ok(self.cookie.clear())
+    }
+
+    fn ticket(&self) -> Result<String, Problem> {
+        // A chain of tickets would turn one that has leaked from an address into a login.
+        let session = self.session.clone().filter(|_| !self.is_by_ticket);
+        let session =
+            session.ok_or_else(|| refused("log in before: a ticket does not get another one"))?;
+        let ticket = self.http.state.tickets.issue(session)?;
+        ticket.ok_or_else(|| {
+            Problem::new(
+                429,
+                "too-many-tickets",
+                "too many tickets are unused: wait 30 seconds",
+            )
+        })
+    }
+}
+
+impl Debug for Asking<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Asking").finish_non_exhaustive()
+    }
+}

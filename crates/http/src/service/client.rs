@@ -1,0 +1,71 @@
+//! The other side of a connection by HTTP.
+
+use std::net::{Ipv4Addr, SocketAddr};
+use std::sync::Arc;
+
+use axum::extract::ConnectInfo;
+use bonsaidb_server::Transport;
+use bonsaidb_server::internal::{Client, ServerHandle};
+use tokio::sync::OnceCell;
+
+use crate::gateway::Problem;
+
+/// The other side of a connection.
+pub(super) struct Visitor {
+    pub address: SocketAddr,
+    /// Whether the connection is encrypted.
+    pub is_secure: bool,
+    /// Whether a router of the program has taken the request, and answers for how it came.
+    pub is_of_router: bool,
+    pub client: Arc<Client>,
+    /// Whether the client is wanted, once there was a request that is for the API.
+    admitted: OnceCell<Result<(), String>>,
+}
+
+impl Visitor {
+    pub fn new(server: &ServerHandle, address: SocketAddr, is_secure: bool) -> Self {
+        Self {
+            address,
+            is_secure,
+            is_of_router: false,
+            client: server.new_client(address, Transport::WebSocket),
+            admitted: OnceCell::new(),
+        }
+    }
+
+    /// The router tells the peer by an extension of the request: axum's `ConnectInfo<SocketAddr>`, or a `SocketAddr`.
+    pub fn of_router(server: &ServerHandle, extensions: &hyper::http::Extensions) -> Self {
+        let peer = extensions
+            .get::<ConnectInfo<SocketAddr>>()
+            .map(|peer| &peer.0)
+            .or_else(|| extensions.get());
+        let peer = peer
+            .copied()
+            .unwrap_or_else(|| (Ipv4Addr::UNSPECIFIED, 0).into());
+        Self {
+            is_of_router: true,
+            ..Self::new(server, peer, false)
+        }
+    }
+
+    /// Fails if the server does not want the client.
+    pub async fn admit(&self, server: &ServerHandle) -> Result<(), Problem> {
+        let refused = |detail: &String| Problem::new(403, "not-admitted", detail.clone());
+        if self.is_of_router {
+            // There is no connection that the backend could be asked about.
+            return self
+                .client
+                .check_connect_permission()
+                .map_err(|detail| refused(&detail));
+        }
+        let admitted = self.admitted.get_or_init(|| server.admit(&self.client));
+        admitted.await.as_ref().copied().map_err(refused)
+    }
+
+    /// Tells the backend that a client is gone that it was told of.
+    pub async fn end(&self, server: &ServerHandle) {
+        if let Some(Ok(())) = self.admitted.get() {
+            server.notify_disconnected(&self.client).await;
+        }
+    }
+}

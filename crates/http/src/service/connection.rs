@@ -1,0 +1,80 @@
+//! Connections by HTTP.
+
+use std::convert::Infallible;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bonsaidb_core::boxed;
+use bonsaidb_server::internal::{BoxedStream, Progress, Protocol};
+use hyper::server::conn::http1;
+use hyper::service::service_fn;
+use hyper_util::rt::{TokioIo, TokioTimer};
+use tokio::sync::oneshot;
+
+use super::Http;
+use super::body::{Serving, erase};
+use super::client::Visitor;
+use super::write_timeout::WriteTimeout;
+
+/// How long the head of a request may take to come, how long a connection lasts without one, and how long a client may take nothing.
+const IDLE: Duration = Duration::from_secs(60);
+/// How much of an answer without an end is kept for a client that does not read it. A head has no more, either.
+const UNREAD_BYTES: usize = 64 << 10;
+
+impl Http {
+    /// Serves a connection until it ends. When there are too many that ask nothing, the oldest is closed.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn serve(&self, stream: BoxedStream, address: SocketAddr, is_secure: bool) {
+        let (ended, end) = oneshot::channel::<()>();
+        let http = self.clone();
+        self.idle.begin(move |progress| async move {
+            http.carry(stream, address, is_secure, progress).await;
+            drop(ended);
+        });
+        let _ = end.await; // Nothing is sent: it is dropped at the end, however that comes.
+    }
+
+    async fn carry(
+        &self,
+        stream: BoxedStream,
+        address: SocketAddr,
+        is_secure: bool,
+        progress: Progress,
+    ) {
+        let shutdown = Arc::clone(&self.server.state.shutdown);
+        let _counted = shutdown.count();
+        let _connected = self.server.state.metrics.connect(Protocol::Http);
+        let visitor = Arc::new(Visitor::new(&self.server, address, is_secure));
+        let service = service_fn(|request: hyper::Request<_>| {
+            let request = request.map(erase);
+            let serving = Serving::begin(&progress);
+            let (http, visitor) = (self.clone(), Arc::clone(&visitor));
+            async move {
+                let response = http.respond(&visitor, request).await;
+                Ok::<_, Infallible>(response.map(|body| body.with(serving)))
+            }
+        });
+        let mut builder = http1::Builder::new();
+        builder.timer(TokioTimer::new()).header_read_timeout(IDLE);
+        builder.max_buf_size(UNREAD_BYTES);
+        let connection =
+            builder.serve_connection(TokioIo::new(WriteTimeout::new(stream, IDLE)), service);
+        let mut connection = std::pin::pin!(connection.with_upgrades());
+        let ended = tokio::select! {
+            ended = &mut connection => ended,
+            () = shutdown.begun() => {
+                connection.as_mut().graceful_shutdown();
+                tokio::select! {
+                    ended = &mut connection => ended,
+                    () = shutdown.over() => Ok(()),
+                }
+            }
+        };
+        if let Err(error) = ended {
+            tracing::debug!(%address, %error, "a connection by HTTP has ended");
+        }
+        visitor.end(&self.server).await;
+    }
+}

@@ -1,0 +1,116 @@
+//! The files of the console: pages for people, which ask the API.
+
+use hyper::header::{self, HeaderValue};
+use hyper::{Request, Response, StatusCode};
+
+use super::body::{HttpBody, RequestBody};
+use super::empty;
+
+/// A page may load what this server has, and nothing else; and no other page may show it.
+const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
+    base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
+
+macro_rules! files {
+    ($($name:literal)*) => {
+        /// The files.
+        const FILES: &[(&str, &[u8])] = &[$(($name, include_bytes!(concat!("../../console/", $name)))),*];
+    };
+}
+
+files! {
+    "access.js"
+    "api.js"
+    "compare.js"
+    "copy.js"
+    "data.js"
+    "document.js"
+    "dom.js"
+    "fields.js"
+    "format.js"
+    "groups.js"
+    "icon.svg"
+    "index.html"
+    "json.js"
+    "keys.js"
+    "list.js"
+    "listing.js"
+    "live.js"
+    "login.js"
+    "main.js"
+    "may.js"
+    "named.js"
+    "operations.js"
+    "people.js"
+    "reference.js"
+    "router.js"
+    "rows.js"
+    "sidebar.js"
+    "style.css"
+    "tokens.js"
+    "views.js"
+}
+
+fn kind(name: &str) -> &'static str {
+    match name.rsplit('.').next() {
+        Some("html") => "text/html; charset=utf-8",
+        Some("css") => "text/css; charset=utf-8",
+        Some("js") => "text/javascript; charset=utf-8",
+        Some("svg") => "image/svg+xml",
+        _ => "application/octet-stream",
+    }
+}
+
+/// Sends browsers to another path, which is relative to that of the request.
+pub(super) fn lead_there(path: &'static str) -> Response<HttpBody> {
+    let mut response = empty(StatusCode::TEMPORARY_REDIRECT);
+    let path = HeaderValue::from_static(path);
+    response.headers_mut().insert(header::LOCATION, path);
+    response
+}
+
+/// Answers with a file.
+pub(super) fn answer(path: &str, request: &Request<RequestBody>) -> Response<HttpBody> {
+    if !matches!(*request.method(), hyper::Method::GET | hyper::Method::HEAD) {
+        return empty(StatusCode::METHOD_NOT_ALLOWED);
+    }
+    let name = match path.strip_prefix("/admin") {
+        Some("") => return lead_there("admin/"),
+        Some("/") => "index.html",
+        Some(path) => path.trim_start_matches('/'),
+        None => "",
+    };
+    let Some((_, contents)) = FILES.iter().find(|(file, _)| *file == name) else {
+        return empty(StatusCode::NOT_FOUND);
+    };
+    let mut response = Response::new(HttpBody::whole(*contents));
+    let headers = response.headers_mut();
+    let mut set = |name, value| headers.insert(name, HeaderValue::from_static(value));
+    set(header::CONTENT_TYPE, kind(name));
+    set(header::CONTENT_SECURITY_POLICY, POLICY);
+    set(header::REFERRER_POLICY, "no-referrer");
+    // The next version of the program has others.
+    set(header::CACHE_CONTROL, "no-cache");
+    response
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+    use std::path::Path;
+
+    use super::*;
+
+    #[test]
+    fn all_files_of_the_console_are_served() {
+        let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("console");
+        let files = fs::read_dir(folder)
+            .unwrap()
+            .map(|file| file.unwrap().file_name());
+        let mut files = files
+            .map(|name| name.into_string().unwrap())
+            .collect::<Vec<_>>();
+        files.sort();
+        let served = FILES.iter().map(|(name, _)| *name).collect::<Vec<_>>();
+        assert_eq!(served, files);
+    }
+}

@@ -1,0 +1,90 @@
+//! The cookie by which a browser proves a session.
+
+use bonsaidb_server::internal::WEB_SESSION_LIFETIME;
+use hyper::header::{self, HeaderMap};
+
+use super::host::is_local;
+
+/// The cookie of a host.
+#[derive(Clone, Debug)]
+pub(super) struct Cookie {
+    name: String,
+    is_secure: bool,
+}
+
+impl Cookie {
+    /// On this machine, a server without TLS has a cookie that browsers keep there, with a name for each port, since they tell
+    /// hosts apart, but not their ports.
+    pub fn of(host: &str, is_encrypted: bool) -> Self {
+        let is_secure = is_encrypted || !is_local(host);
+        let name = if is_secure {
+            "__Host-bonsaidb".to_owned()
+        } else {
+            let port = host
+                .rsplit(':')
+                .next()
+                .filter(|port| port.parse::<u16>().is_ok());
+            format!("bonsaidb-{}", port.unwrap_or("80"))
+        };
+        Self { name, is_secure }
+    }
+
+    /// Returns its value in a request.
+    pub fn find<'a>(&self, headers: &'a HeaderMap) -> Option<&'a str> {
+        let cookies = headers.get_all(header::COOKIE).into_iter();
+        let cookies = cookies.filter_map(|cookies| cookies.to_str().ok());
+        let mut pairs = cookies.flat_map(|cookies| cookies.split(';'));
+        pairs.find_map(|pair| pair.trim().strip_prefix(&*self.name)?.strip_prefix('='))
+    }
+
+    /// The header that has a browser keep a value.
+    pub fn set(&self, value: &str) -> String {
+        self.header(value, WEB_SESSION_LIFETIME.as_secs())
+    }
+
+    /// The header that has a browser forget it.
+    pub fn clear(&self) -> String {
+        self.header("", 0)
+    }
+
+    fn header(&self, value: &str, seconds: u64) -> String {
+        let secure = if self.is_secure { "; Secure" } else { "" };
+        let name = &self.name;
+        format!("{name}={value}; Path=/; Max-Age={seconds}; HttpOnly; SameSite=Strict{secure}")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use hyper::header::HeaderValue;
+
+    use super::*;
+
+    #[test]
+    fn a_cookie_is_found_among_others() {
+        let cookie = Cookie::of("localhost:5645", false);
+        let headers = |text| {
+            let pair = (header::COOKIE, HeaderValue::from_static(text));
+            HeaderMap::from_iter([pair])
+        };
+        let found = headers("a=b; bonsaidb-5645=secret; bonsaidb-5646=other");
+        assert_eq!(cookie.find(&found), Some("secret"));
+        assert_eq!(
+            cookie.find(&headers("xbonsaidb-5645=a; bonsaidb-56450=b")),
+            None
+        );
+    }
+
+    #[test]
+    fn only_this_machine_has_cookies_without_tls() {
+        assert!(
+            !Cookie::of("localhost:5645", false)
+                .set("a")
+                .contains("Secure")
+        );
+        for (host, is_encrypted) in [("localhost", true), ("example.com", false)] {
+            let set = Cookie::of(host, is_encrypted).set("a");
+            assert!(set.starts_with("__Host-bonsaidb=a; Path=/;") && set.ends_with("Secure"));
+        }
+    }
+}

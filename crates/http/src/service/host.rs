@@ -1,0 +1,89 @@
+//! Validation of the host of a request.
+
+use std::net::IpAddr;
+
+use hyper::{Request, header};
+
+use super::Http;
+use super::body::RequestBody;
+use super::client::Visitor;
+use crate::gateway::Problem;
+
+impl Http {
+    /// Returns the host that a request is for, with its port. It has to be one that this server is known as: a page whose name
+    /// leads here for a moment could read answers otherwise (DNS rebinding).
+    pub(super) fn check_host(
+        &self,
+        visitor: &Visitor,
+        request: &Request<RequestBody>,
+    ) -> Result<String, Problem> {
+        let headers = request.headers();
+        let by_proxy = headers.get("x-forwarded-host");
+        let host = by_proxy.filter(|_| self.is_by_proxy(visitor));
+        let host = host.or_else(|| headers.get(header::HOST));
+        let host = host.and_then(|host| host.to_str().ok());
+        let host = host.or_else(|| Some(request.uri().authority()?.as_str()));
+        let host = host.unwrap_or_default().to_ascii_lowercase();
+        let is_others = visitor.is_of_router || self.is_by_proxy(visitor);
+        if is_others || self.is_ours(&host) {
+            return Ok(host);
+        }
+        let detail = format!(
+            "this server is not known as `{host}`: let it know by `--allow-origin http://{host}`"
+        );
+        Err(Problem::new(421, "unknown-host", detail))
+    }
+
+    fn is_ours(&self, host: &str) -> bool {
+        let name = name(host);
+        let is_allowed = |origin: &String| origin.split("//").nth(1) == Some(host);
+        // No page has a number for its name that another server has.
+        is_local(host)
+            || name.parse::<IpAddr>().is_ok()
+            || name == self.server.state.certificates.host()
+            || self.settings.origins.iter().any(is_allowed)
+    }
+}
+
+/// The host without its port.
+fn name(host: &str) -> &str {
+    if let Some(rest) = host.strip_prefix('[') {
+        return rest.split(']').next().unwrap_or_default();
+    }
+    host.split(':').next().unwrap_or_default()
+}
+
+/// Whether it is this machine whatever the network says.
+pub(super) fn is_local(host: &str) -> bool {
+    let name = name(host);
+    let is_loopback = |address: IpAddr| address.is_loopback();
+    name == "localhost" || name.ends_with(".localhost") || name.parse().is_ok_and(is_loopback)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn this_machine_has_several_names() {
+        for local in [
+            "localhost",
+            "localhost:5645",
+            "[::1]:5645",
+            "127.0.0.1",
+            "notes.localhost",
+        ] {
+            assert!(is_local(local), "{local}");
+        }
+        for other in [
+            "",
+            "localhost.example.com",
+            "example.com:5645",
+            "[::2]",
+            "10.0.0.1",
+            "notlocalhost",
+        ] {
+            assert!(!is_local(other), "{other}");
+        }
+    }
+}

@@ -1,0 +1,157 @@
+//! Counting requests by HTTP, and the metrics of the server, at `/metrics`.
+
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::SystemTime;
+
+use bonsaidb_local::AsyncStorage;
+use bonsaidb_server::internal::{
+    Meter, Outcome, Principal, Protocol, SlowRequest, counted_address,
+};
+use hyper::header::{self, HeaderMap, HeaderValue};
+use hyper::{Request, Response};
+
+use super::authentication::Asking;
+use super::body::{HttpBody, RequestBody};
+use super::client::Visitor;
+use super::origin::Site;
+use super::{Http, api, asks_for_websocket, problem_response};
+use crate::gateway::Problem;
+use crate::metrics::{CONTENT_TYPE, render};
+use crate::routes::About;
+
+/// Custom APIs take as long as their programs want.
+const CALL: &str = "POST /call/{api}";
+
+impl Http {
+    /// Answers a request, and counts it.
+    pub(super) async fn respond(
+        &self,
+        visitor: &Visitor,
+        request: Request<RequestBody>,
+    ) -> Response<HttpBody> {
+        let about = about(&request);
+        let is_check = matches!(request.uri().path(), "/livez" | "/readyz");
+        let metrics = Arc::clone(&self.server.state.metrics);
+        let begun = metrics.begin(Protocol::Http, about.operation);
+        let is_about_login = request.uri().path().starts_with("/api/login");
+        let address = counted_address(self.address(visitor, request.headers()));
+        let meter = Arc::<Meter>::default();
+        let running = meter.begin();
+        let mut response = meter
+            .run(pin!(self.find_answer(visitor, &meter, request)))
+            .await;
+        running.end(response.status().as_u16() < 400 && !is_about_login);
+        // What a check finds does not say how it went.
+        let outcome = match response.status().as_u16() {
+            503 if is_check => Outcome::Ok,
+            status => Outcome::of_status(status),
+        };
+        self.server
+            .state
+            .write_alarm
+            .observe(&self.server.state.storage, outcome)
+            .await;
+        if let Some(time) = begun.end(outcome)
+            && about.operation != CALL
+        {
+            metrics.add_slow(SlowRequest {
+                ended_at: SystemTime::now(),
+                protocol: Protocol::Http,
+                operation: about.operation,
+                database: about.database,
+                collection: about.collection,
+                time,
+            });
+        }
+        // The request has got no quota if its client may do nothing. The next one of its connection comes after this answer.
+        if meter.quota().is_none() && !self.settings.is_for_metrics {
+            let quota = self.server.state.quotas.of(Principal::Address(address));
+            quota.charge_without_rights(&meter);
+            if let Some(budget) = quota.offenders_pause()
+                && self
+                    .server
+                    .state
+                    .unproven
+                    .run(address, budget.wait())
+                    .await
+                    .is_none()
+            {
+                response
+                    .headers_mut()
+                    .insert(header::CONNECTION, HeaderValue::from_static("close"));
+            }
+        }
+        response
+    }
+
+    /// Answers with the metrics of the server, for those who may list databases.
+    pub(super) async fn answer_metrics(
+        &self,
+        visitor: &Visitor,
+        host: &str,
+        headers: &HeaderMap,
+    ) -> Response<HttpBody> {
+        let site = Site::of(headers, host, &self.settings.origins);
+        let asked = async {
+            visitor.admit(&self.server).await?;
+            Asking::find(self, visitor, headers, (host, &site), None).await
+        };
+        let answered = async {
+            let asking = asked.await?;
+            let answered = self.render_metrics(asking.storage()).await;
+            answered.map_err(|problem| match problem.status {
+                403 if asking.session.is_none() => Problem {
+                    status: 401,
+                    detail: format!("log in: {}", problem.detail),
+                    ..problem
+                },
+                _ => problem,
+            })
+        };
+        let mut response = answered.await.unwrap_or_else(problem_response);
+        api::ask_for_login(&mut response);
+        response
+    }
+
+    /// Answers with all metrics, if `storage` may list databases.
+    pub(super) async fn render_metrics(
+        &self,
+        storage: &AsyncStorage,
+    ) -> Result<Response<HttpBody>, Problem> {
+        let statistics = storage.statistics().await?;
+        let state = &self.server.state;
+        let expiry = state.certificates.expires_at();
+        let text = render(&state.metrics, &self.state.labels, &statistics, expiry);
+        #[cfg(feature = "cluster")]
+        let text = match state.cluster.node() {
+            Some(node) => text + &crate::metrics::cluster::text(&node.last_status()),
+            None => text,
+        };
+        let mut response = Response::new(HttpBody::whole(text));
+        let kind = HeaderValue::from_static(CONTENT_TYPE);
+        response.headers_mut().insert(header::CONTENT_TYPE, kind);
+        Ok(response)
+    }
+}
+
+/// What a request is about. There are few operations, whatever clients ask for.
+fn about(request: &Request<RequestBody>) -> About {
+    let path = request.uri().path();
+    let asked = path.strip_prefix("/api").and_then(|target| {
+        let method = api::method(request.method()).ok()?;
+        About::request(method, target)
+    });
+    asked.unwrap_or_else(|| About {
+        operation: match path.split('/').nth(1) {
+            _ if asks_for_websocket(request) => "WebSocket",
+            Some("admin") => "GET /admin",
+            Some("metrics") => "GET /metrics",
+            Some("livez") => "GET /livez",
+            Some("readyz") => "GET /readyz",
+            _ => "unknown",
+        },
+        database: None,
+        collection: None,
+    })
+}

@@ -1,0 +1,229 @@
+//! The HTTP service: a JSON API below `/api`, the console below `/admin`, metrics, and WebSocket upgrades.
+
+mod api;
+
+mod authentication;
+mod body;
+mod client;
+mod connection;
+mod console;
+mod cookie;
+mod health;
+mod host;
+mod metrics;
+mod origin;
+mod proxies;
+mod settings;
+mod streaming_body;
+mod write_timeout;
+
+use std::convert::Infallible;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+
+use async_trait::async_trait;
+use bonsaidb_core::boxed;
+use bonsaidb_server::internal::{HalfOpen, Meter, ServerHandle, upgrade};
+use bonsaidb_server::{Backend, CustomServer, HttpService, Peer};
+use hyper::header::{self, HeaderValue};
+use hyper::{Request, Response, StatusCode};
+use tokio::io::{AsyncRead, AsyncWrite};
+use tower_service::Service;
+
+pub use self::body::HttpBody;
+use self::body::{Incoming, RequestBody};
+use self::client::Visitor;
+use self::origin::Site;
+pub use self::proxies::TrustedProxies;
+use self::settings::Settings;
+pub use self::settings::parse_origin;
+use crate::gateway::Problem;
+use crate::state::HttpState;
+
+/// Answers by HTTP for a server. It takes the connections of [`listen_for_tcp_on`](CustomServer::listen_for_tcp_on), and is a
+/// service for routers such as axum's:
+///
+/// ```ignore
+/// let router = Router::new().route("/", get(home)).nest_service("/db", server.http().with_console());
+/// ```
+///
+/// There, the API is at `/db/api`. The router decides who may reach it, and has to speak TLS or stand behind something that does.
+/// Serve it with `into_make_service_with_connect_info::<SocketAddr>()`, or put the peer's `SocketAddr` into the extensions of each
+/// request. Otherwise the limits on logins cannot tell clients apart.
+#[derive(Clone, Debug)]
+#[must_use]
+pub struct Http {
+    server: ServerHandle,
+    state: Arc<HttpState>,
+    settings: Arc<Settings>,
+    /// Connections that have no request under way.
+    idle: HalfOpen,
+}
+
+/// The HTTP methods of a [`CustomServer`].
+pub trait HttpExt {
+    /// Returns a new HTTP service for this server. It also [enables](Self::enable_json_api) the JSON API on the other listeners.
+    fn http(&self) -> Http;
+
+    /// Enables the JSON API over QUIC, WebSockets and Unix sockets, which the command line needs with `--url`.
+    fn enable_json_api(&self) {
+        drop(self.http());
+    }
+}
+
+impl<B: Backend> HttpExt for CustomServer<B> {
+    fn http(&self) -> Http {
+        Http {
+            server: self.handle().for_connection(),
+            state: HttpState::of(self.handle()),
+            settings: Arc::default(),
+            idle: HalfOpen::default(),
+        }
+    }
+}
+
+impl Http {
+    #[boxed]
+    async fn respond_to_router(
+        self,
+        request: Request<RequestBody>,
+    ) -> Result<Response<HttpBody>, Infallible> {
+        if self.server.state.shutdown.has_begun() {
+            return Ok(empty(StatusCode::SERVICE_UNAVAILABLE));
+        }
+        let visitor = Visitor::of_router(&self.server, request.extensions());
+        Ok(self.respond(&visitor, request).await)
+    }
+
+    /// Returns a one-time secret that creates the first administrator, or `None` if there are users.
+    #[doc(hidden)]
+    #[boxed]
+    pub async fn await_first(&self) -> Result<Option<String>, bonsaidb_core::Error> {
+        self.state.setup.begin(&self.server.state.storage).await
+    }
+
+    /// Sets the location of the backups that the console starts.
+    #[doc(hidden)]
+    pub fn add_backups_to(&self, folder: std::path::PathBuf) {
+        self.state.tasks.add_backups_to(folder);
+    }
+
+    async fn find_answer(
+        &self,
+        visitor: &Visitor,
+        meter: &Arc<Meter>,
+        request: Request<RequestBody>,
+    ) -> Response<HttpBody> {
+        match request.uri().path() {
+            "/livez" => return health::live(),
+            "/readyz" => return health::ready(&self.server).await,
+            "/metrics" if self.settings.is_for_metrics => {
+                let all = self.render_metrics(&self.server.state.storage).await;
+                return all.unwrap_or_else(problem_response);
+            }
+            path if self.settings.is_for_metrics => {
+                let detail = format!("there is nothing at `{path}`: this address is for /metrics");
+                return problem_response(Problem::new(404, "no-such-path", detail));
+            }
+            _ => {}
+        }
+        if asks_for_websocket(&request) {
+            return self.answer_upgrade(visitor, request);
+        }
+        let host = match self.check_host(visitor, &request) {
+            Ok(host) => host,
+            Err(problem) => return problem_response(problem),
+        };
+        let path = request.uri().path();
+        let mut response = match path.split('/').nth(1) {
+            Some("api") if path.len() > 4 => self.answer_api(visitor, meter, &host, request).await,
+            Some("metrics") if path == "/metrics" => {
+                self.answer_metrics(visitor, &host, request.headers()).await
+            }
+            Some("admin") if self.settings.has_console => console::answer(path, &request),
+            Some("") if path == "/" && self.settings.has_console => console::lead_there("admin/"),
+            _ => {
+                let detail = format!("there is nothing at `{path}`: the API is below /api");
+                problem_response(Problem::new(404, "no-such-path", detail))
+            }
+        };
+        let headers = response.headers_mut();
+        let no_sniffing = HeaderValue::from_static("nosniff");
+        headers.insert(header::X_CONTENT_TYPE_OPTIONS, no_sniffing);
+        if visitor.is_secure && self.settings.has_domain {
+            let year = HeaderValue::from_static("max-age=31536000");
+            headers.insert(header::STRICT_TRANSPORT_SECURITY, year);
+        }
+        response
+    }
+
+    /// Gives a WebSocket to programs and to pages that may ask. What it may do is up to the logins within.
+    fn answer_upgrade(
+        &self,
+        visitor: &Visitor,
+        request: Request<RequestBody>,
+    ) -> Response<HttpBody> {
+        let headers = request.headers();
+        // Browsers let any page connect, and say which one it is.
+        if headers.contains_key(header::ORIGIN) {
+            let host = self.check_host(visitor, &request).ok();
+            let name = host.as_deref().unwrap_or_default();
+            let is_allowed = match Site::of(headers, name, &self.settings.origins) {
+                Site::Allowed(_) => true,
+                Site::Own => host.is_some(),
+                Site::Foreign | Site::None => false,
+            };
+            if !is_allowed {
+                let detail = "pages of this origin may not connect: `--allow-origin` lets them";
+                return problem_response(Problem::new(403, "origin-not-allowed", detail));
+            }
+        }
+        let (address, is_private) = (self.address(visitor, headers), self.is_private(visitor));
+        upgrade(&self.server, address, is_private, request.map(drop)).map(|()| HttpBody::default())
+    }
+}
+
+fn asks_for_websocket(request: &Request<RequestBody>) -> bool {
+    let upgrade = request.headers().get(header::UPGRADE);
+    upgrade.is_some_and(|value| value.as_bytes().eq_ignore_ascii_case(b"websocket"))
+}
+
+fn problem_response(problem: Problem) -> Response<HttpBody> {
+    body::response(problem.into(), None, None)
+}
+
+fn empty(status: StatusCode) -> Response<HttpBody> {
+    let mut response = Response::new(HttpBody::default());
+    *response.status_mut() = status;
+    response
+}
+
+#[async_trait]
+impl HttpService for Http {
+    async fn handle_connection<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
+        &self,
+        connection: S,
+        peer: &Peer,
+    ) -> Result<(), S> {
+        self.serve(Box::pin(connection), peer.address, peer.secure)
+            .await;
+        Ok(())
+    }
+}
+
+type Answering = Pin<Box<dyn Future<Output = Result<Response<HttpBody>, Infallible>> + Send>>;
+
+impl<Body: Incoming> Service<Request<Body>> for Http {
+    type Error = Infallible;
+    type Future = Answering;
+    type Response = Response<HttpBody>;
+
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn call(&mut self, request: Request<Body>) -> Answering {
+        self.clone().respond_to_router(request.map(body::erase))
+    }
+}

@@ -1,0 +1,108 @@
+//! The settings of the HTTP service.
+
+use std::sync::Arc;
+
+use super::{Http, TrustedProxies};
+
+/// What a program decides.
+#[derive(Clone, Debug, Default)]
+
+pub(super) struct Settings {
+    pub has_console: bool,
+    /// Whether there are metrics, for everyone, and nothing else.
+    pub is_for_metrics: bool,
+    pub proxies: TrustedProxies,
+    /// Whether browsers are to come by HTTPS alone from now on.
+    pub has_domain: bool,
+    /// Those of other sites whose pages may ask, such as `https://example.com`.
+    pub origins: Vec<String>,
+}
+
+impl Http {
+    fn with(mut self, change: impl FnOnce(&mut Settings)) -> Self {
+        change(Arc::make_mut(&mut self.settings));
+        self
+    }
+
+    /// Adds the console, for people, at `/admin/`.
+    pub fn with_console(self) -> Self {
+        self.with(|settings| settings.has_console = true)
+    }
+
+    /// Trusts reverse proxies on this machine. See [`trusted_proxies`](Self::trusted_proxies).
+    pub fn behind_proxy(self) -> Self {
+        self.trusted_proxies(TrustedProxies::LOOPBACK)
+    }
+
+    /// Trusts these reverse proxies to terminate TLS, to pass on only requests for your host names, and to name the client in
+    /// `X-Forwarded-For`. From other peers, passwords and tokens are taken only by TLS or on this machine.
+    pub fn trusted_proxies(self, proxies: TrustedProxies) -> Self {
+        self.with(|settings| settings.proxies = proxies)
+    }
+
+    /// Lets pages of another site ask, such as `https://example.com`. They need a token or a ticket; cookies are for the console.
+    /// There is no text for all sites, and one that is no origin allows none.
+    pub fn allow_origin(self, origin: impl AsRef<str>) -> Self {
+        match parse_origin(origin.as_ref()) {
+            Ok(origin) => self.with(|settings| settings.origins.push(origin)),
+            Err(error) => {
+                tracing::error!("{error}");
+                self
+            }
+        }
+    }
+
+    /// Answers with metrics, for everyone, and with nothing else.
+    #[doc(hidden)]
+    pub fn for_metrics(self) -> Self {
+        self.with(|settings| settings.is_for_metrics = true)
+    }
+
+    #[doc(hidden)]
+    pub fn for_domain(self) -> Self {
+        self.with(|settings| settings.has_domain = true)
+    }
+}
+
+/// Reads an origin, as browsers write it: a scheme, a host, and its port if it is not the usual one.
+pub fn parse_origin(text: &str) -> Result<String, String> {
+    let origin = text.trim_end_matches('/').to_ascii_lowercase();
+    let parsed = origin.parse::<hyper::Uri>().ok();
+    let is_whole = parsed.is_some_and(|uri| {
+        let scheme = uri
+            .scheme_str()
+            .is_some_and(|scheme| ["http", "https"].contains(&scheme));
+        let host = uri
+            .authority()
+            .is_some_and(|host| !host.as_str().contains(['@', '*']));
+        scheme && host && uri.path() == "/" && uri.query().is_none()
+    });
+    if is_whole {
+        Ok(origin)
+    } else {
+        Err(format!("`{text}` is no origin such as https://example.com"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn origins_have_a_scheme_and_a_host_and_nothing_else() {
+        let notes = Ok("https://notes.example.org:8443".to_owned());
+        assert_eq!(parse_origin("https://Notes.example.org:8443/"), notes);
+        for wrong in [
+            "example.com",
+            "*",
+            "null",
+            "https://*",
+            "https://a.b/path",
+            "ftp://a.b",
+            "https://c@a.b",
+            "",
+        ] {
+            assert!(parse_origin(wrong).is_err(), "{wrong}");
+        }
+    }
+}

@@ -1,0 +1,93 @@
+//! Answers in parts: they end with the session that asked, and count for its quota.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use bonsaidb_core::Error;
+use bonsaidb_server::internal::{BearerSession, ConnectionPermit, Meter, ServerState, Unsent};
+
+use crate::gateway::{Body, Parts, Response};
+
+/// A body whose parts are sent as long as the session goes on.
+struct SessionBoundBody {
+    state: Arc<ServerState>,
+    session: BearerSession,
+    parts: Box<dyn Parts>,
+}
+
+#[async_trait]
+impl Parts for SessionBoundBody {
+    async fn next(&mut self) -> Result<Option<Vec<u8>>, Error> {
+        let part = self.parts.next().await?;
+        // It may have taken hours to come.
+        let is_valid = self.state.sessions.is_valid(&self.session).await?;
+        // A list that ends early must not look complete.
+        if part.is_some() && !is_valid && !self.parts.is_endless() {
+            return Err(Error::InvalidCredentials);
+        }
+        Ok(part.filter(|_| is_valid))
+    }
+
+    fn is_endless(&self) -> bool {
+        self.parts.is_endless()
+    }
+}
+
+/// Has a response end when the session does.
+pub(super) fn with_session(
+    response: Response,
+    session: Option<&BearerSession>,
+    state: &Arc<ServerState>,
+) -> Response {
+    let (session, parts) = match (session, response.body) {
+        (Some(session), Body::Parts(parts)) => (session.clone(), parts),
+        (_, body) => return Response { body, ..response },
+    };
+    let state = Arc::clone(state);
+    let body = Body::Parts(Box::new(SessionBoundBody {
+        state,
+        session,
+        parts,
+    }));
+    Response { body, ..response }
+}
+
+/// A body whose parts are made within the quota of its request.
+struct Limited {
+    meter: Arc<Meter>,
+    permit: ConnectionPermit,
+    /// The last part. The next one is asked for when that is sent.
+    unsent: Option<Unsent>,
+    parts: Box<dyn Parts>,
+}
+
+#[async_trait]
+impl Parts for Limited {
+    async fn next(&mut self) -> Result<Option<Vec<u8>>, Error> {
+        self.unsent = None;
+        let quota = &self.permit.0;
+        let _permit = if self.parts.is_endless() {
+            None
+        } else {
+            Some(quota.acquire_worker().await)
+        };
+        let mut next = self.parts.next();
+        let next = std::pin::pin!(quota.with_capacity(next.as_mut()));
+        let part = self.meter.run(next).await?;
+        self.unsent = quota.hold(part.as_ref().map_or(0, Vec::len));
+        Ok(part)
+    }
+}
+
+pub(super) fn with_quota(response: Response, meter: &Arc<Meter>) -> Result<Response, Error> {
+    let body = match (meter.quota(), response.body) {
+        (Some(quota), Body::Parts(parts)) => Body::Parts(Box::new(Limited {
+            meter: Arc::clone(meter),
+            permit: quota.admit_connection()?,
+            unsent: None,
+            parts,
+        })),
+        (_, body) => body,
+    };
+    Ok(Response { body, ..response })
+}

@@ -1,0 +1,315 @@
+//! Background tasks that outlive their request: compaction, verification, backups.
+//!
+//! Each runs in a thread of its own, with the permissions of the client that has begun it. All of it is for those who may compact everything.
+
+use std::collections::VecDeque;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, OnceLock};
+use std::thread;
+use std::time::Instant;
+
+use bonsaidb_core::Error;
+use bonsaidb_core::connection::{
+    AsyncLowLevelConnection, AsyncStorageConnection, Connection, HasSchema, Range,
+};
+use bonsaidb_local::{self as local, AsyncStorage, BackupSeries, Watch};
+use bonsaidb_server::internal::lock;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use tokio::runtime::Handle;
+
+use crate::lookup::short;
+use crate::message::given;
+use crate::problem::Problem;
+
+/// How many run at once.
+const RUNNING_MAX: usize = 4;
+/// How many are kept that have ended.
+const ENDED_MAX: usize = 50;
+/// How many problems one tells of.
+const PROBLEMS_MAX: usize = 100;
+
+/// The tasks of a server, for all clients. Dropping this cancels the running ones.
+#[derive(Debug, Default)]
+pub struct Tasks {
+    /// The folder of a series, for backups whose place the client does not name.
+    pub(crate) backups: OnceLock<PathBuf>,
+    kept: Mutex<Kept>,
+}
+
+#[derive(Debug, Default)]
+struct Kept {
+    /// The id of the last one.
+    last: u64,
+    /// From the oldest on.
+    tasks: VecDeque<Arc<Task>>,
+}
+
+impl Tasks {
+    /// Has backups added to the series in `folder` whose place the client does not name.
+    pub fn add_backups_to(&self, folder: PathBuf) {
+        // The first one stays.
+        let _ = self.backups.set(folder);
+    }
+
+    /// Describes the tasks, newest first.
+    pub(crate) fn list(&self) -> Vec<Value> {
+        let tasks = lock(&self.kept).tasks.clone();
+        tasks.iter().rev().map(|task| task.json()).collect()
+    }
+
+    /// Starts a task with the permissions of `storage`, and describes it.
+    pub(crate) fn start(&self, storage: &AsyncStorage, order: Order) -> Result<Value, Problem> {
+        let copies_all = order.path.is_some();
+        let task = self.add(order)?;
+        let (handle, runtime) = (storage.clone(), Handle::current());
+        let (running, backups) = (
+            Arc::clone(&task),
+            self.backups.get().cloned().unwrap_or_default(),
+        );
+        // Not one of the runtime's threads, which would keep the process until it is done.
+        let thread = thread::Builder::new().name("task".to_owned());
+        let begun = thread.spawn(move || running.run(&handle, &runtime, &backups));
+        begun.map_err(Error::internal)?;
+        if copies_all {
+            let (storage, task) = (storage.clone(), Arc::clone(&task));
+            tokio::spawn(async move {
+                if let Ok(count) = count_documents(&storage).await {
+                    let _ = task.total.set(count);
+                }
+            });
+        }
+        Ok(task.json())
+    }
+
+    pub(crate) fn cancel(&self, id: &str) -> Result<(), Problem> {
+        let mut kept = lock(&self.kept);
+        let place = kept.tasks.iter().position(|task| task.id.to_string() == id);
+        let Some(place) = place else {
+            let detail = format!("there is no task `{id}`");
+            return Err(Problem::new(404, "task-not-found", detail));
+        };
+        if kept.tasks[place].ended.get().is_some() {
+            kept.tasks.remove(place);
+        } else {
+            kept.tasks[place].watch.cancel();
+        }
+        Ok(())
+    }
+
+    /// Takes in a task that is to run, if there is room.
+    fn add(&self, order: Order) -> Result<Arc<Task>, Problem> {
+        let mut kept = lock(&self.kept);
+        let running = kept.tasks.iter().filter(|task| task.ended.get().is_none());
+        if running.count() >= RUNNING_MAX {
+            let detail = format!("{RUNNING_MAX} tasks are running: wait for one, or cancel it");
+            return Err(Problem::new(429, "too-many-tasks", detail));
+        }
+        if kept.tasks.len() >= RUNNING_MAX + ENDED_MAX {
+            let oldest = kept
+                .tasks
+                .iter()
+                .position(|task| task.ended.get().is_some());
+            oldest.and_then(|oldest| kept.tasks.remove(oldest));
+        }
+        kept.last += 1;
+        let task = Arc::new(Task {
+            id: kept.last,
+            order,
+            began: Instant::now(),
+            total: OnceLock::new(),
+            watch: Watch::default(),
+            ended: OnceLock::new(),
+        });
+        kept.tasks.push_back(Arc::clone(&task));
+        Ok(task)
+    }
+}
+
+impl Drop for Tasks {
+    fn drop(&mut self) {
+        for task in &lock(&self.kept).tasks {
+            task.watch.cancel();
+        }
+    }
+}
+
+/// What a client wants to have done.
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Order {
+    pub name: Kind,
+    /// The only database. Backups have all.
+    #[serde(default, deserialize_with = "given")]
+    pub database: Option<String>,
+    /// Where a backup goes.
+    #[serde(default, deserialize_with = "given")]
+    pub path: Option<PathBuf>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Kind {
+    Compact,
+    Verify,
+    Backup,
+}
+
+#[derive(Debug)]
+struct Task {
+    id: u64,
+    order: Order,
+    began: Instant,
+    /// How many documents there are to be copied, once that is known.
+    total: OnceLock<u64>,
+    watch: Watch,
+    ended: OnceLock<Ended>,
+}
+
+/// What has come of a task.
+#[derive(Debug)]
+struct Ended {
+    seconds: u64,
+    outcome: Result<Vec<local::Problem>, local::Error>,
+}
+
+impl Task {
+    fn run(&self, storage: &AsyncStorage, runtime: &Handle, backups: &Path) {
+        let work = || match self.order.name {
+            Kind::Backup => back_up(storage, self.order.path.as_deref(), backups),
+            kind => self.care_for_databases(kind, storage, runtime),
+        };
+        // Functions of views are run by it, which may panic.
+        let outcome = catch_unwind(AssertUnwindSafe(|| self.watch.during(work)));
+        let outcome = outcome.unwrap_or_else(|_| Err(Error::internal("the task panicked").into()));
+        let seconds = self.began.elapsed().as_secs();
+        if let Err(error) = &outcome
+            && !self.watch.is_cancelled()
+        {
+            tracing::error!(task = ?self.order.name, %error, "a task has failed");
+        }
+        // This is the only place where it is set.
+        let _ = self.ended.set(Ended { seconds, outcome });
+    }
+
+    fn care_for_databases(
+        &self,
+        kind: Kind,
+        storage: &AsyncStorage,
+        runtime: &Handle,
+    ) -> Result<Vec<local::Problem>, local::Error> {
+        let names = match &self.order.database {
+            Some(name) => vec![name.clone()],
+            None if kind == Kind::Verify => return storage.as_blocking().verify(),
+            None => {
+                let databases = runtime.block_on(storage.list_databases())?;
+                databases
+                    .into_iter()
+                    .map(|database| database.name)
+                    .collect()
+            }
+        };
+        let mut problems = Vec::new();
+        for name in names {
+            let database = runtime.block_on(storage.database_by_name(&name))?;
+            match kind {
+                Kind::Verify => problems.extend(database.as_blocking().verify()?),
+                _ => Connection::compact(database.as_blocking())?,
+            }
+        }
+        Ok(problems)
+    }
+
+    fn json(&self) -> Value {
+        let ended = self.ended.get();
+        let (state, detail) = match ended.map(|ended| &ended.outcome) {
+            None => ("running", self.position()),
+            Some(Ok(_)) => ("done", None),
+            Some(Err(_)) if self.watch.is_cancelled() => ("cancelled", self.position()),
+            Some(Err(error)) => ("failed", Some(error.to_string())),
+        };
+        let progress = if state == "done" {
+            Some(1.0)
+        } else {
+            self.progress()
+        };
+        let seconds = ended.map_or_else(|| self.began.elapsed().as_secs(), |ended| ended.seconds);
+        let mut json = json!({
+            "id": self.id.to_string(),
+            "name": self.order.name,
+            "state": state,
+            "progress": progress,
+            "seconds": seconds,
+        });
+        if let Some(database) = &self.order.database {
+            json["database"] = json!(database);
+        }
+        if let Some(detail) = detail {
+            json["detail"] = json!(detail);
+        }
+        if let (Kind::Verify, Some(Ok(problems))) = (self.order.name, ended.map(|e| &e.outcome)) {
+            let listed = problems.iter().take(PROBLEMS_MAX).map(problem_json);
+            json["problems"] = listed.collect();
+        }
+        json
+    }
+
+    /// Where it is, for people.
+    fn position(&self) -> Option<String> {
+        let position = self.watch.position();
+        let what = match self.order.name {
+            Kind::Backup => "documents and keys copied",
+            Kind::Compact => "rows copied",
+            Kind::Verify => "rows read",
+        };
+        let (database, count) = (position.database, position.count);
+        (!database.is_empty()).then(|| format!("{database}: {count} {what}"))
+    }
+
+    /// The part that is done, if it is known how much there is. Keys are not counted before.
+    fn progress(&self) -> Option<f64> {
+        let position = self.watch.position();
+        let total = *self.total.get().filter(|total| **total > 0)?;
+        #[allow(clippy::cast_precision_loss)] // two digits of it are shown
+        let part = (position.count_before + position.count) as f64 / total as f64;
+        Some(part.min(0.99))
+    }
+}
+
+/// Copies everything to `path`, or what has changed to the series in `backups`.
+fn back_up(
+    storage: &AsyncStorage,
+    path: Option<&Path>,
+    backups: &Path,
+) -> Result<Vec<local::Problem>, local::Error> {
+    let storage = storage.as_blocking();
+    match path {
+        Some(path) => storage.backup(&local::BackupPlace::open(path)?)?,
+        None => drop(BackupSeries::new(storage, local::BackupPlace::open(backups)?).add()?),
+    }
+    Ok(Vec::new())
+}
+
+/// Returns how many documents there are.
+async fn count_documents(storage: &AsyncStorage) -> Result<u64, Error> {
+    let mut count = 0;
+    for database in storage.list_databases().await? {
+        let database = storage.database_by_name(&database.name).await?;
+        for collection in database.schematic().collections() {
+            let documents = database.count_from_collection(Range::default(), collection);
+            count += documents.await?;
+        }
+    }
+    Ok(count)
+}
+
+/// What is wrong with a database.
+pub fn problem_json(problem: &local::Problem) -> Value {
+    json!({
+        "database": problem.database,
+        "collection": problem.collection.as_ref().map(short),
+        "view": problem.view.as_ref().map(ToString::to_string),
+        "detail": problem.detail,
+    })
+}

@@ -1,0 +1,269 @@
+//! Users, groups, roles and tokens, and who may do what.
+
+use bonsaidb_core::permissions::bonsai::{BonsaiAction, ServerAction};
+use bonsaidb_core::permissions::{Permissions, Statement};
+use bonsaidb_http::gateway::{Access, Body, Method, Request, answer};
+use bonsaidb_local::AsyncStorage;
+use bonsaidb_local::argon2::ParamsBuilder;
+use bonsaidb_local::config::{ArgonParams, Builder, StorageConfiguration};
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+struct World {
+    _folder: TempDir,
+    storage: AsyncStorage,
+}
+
+async fn ask(storage: &AsyncStorage, method: Method, target: &str, body: Value) -> (u16, Value) {
+    let mut request = Request::new(method, []);
+    target.clone_into(&mut request.target);
+    let request = request.with_body(body.to_string());
+    let response = answer(storage, Access::default(), request).await;
+    let Body::Whole(body) = response.body else {
+        panic!("{target} is answered in one piece");
+    };
+    let body = serde_json::from_slice(&body).unwrap_or_default();
+    (response.status, body)
+}
+
+impl World {
+    async fn new() -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        let mut configuration = StorageConfiguration::new(folder.path());
+        // As little work as there can be.
+        let mut params = ParamsBuilder::new();
+        params.m_cost(8).t_cost(1).p_cost(1);
+        configuration.argon.params = ArgonParams::Params(params);
+        let configuration = configuration.with_schema::<()>().unwrap();
+        let storage = AsyncStorage::open(configuration).await.unwrap();
+        Self {
+            _folder: folder,
+            storage,
+        }
+    }
+
+    async fn done(&self, method: Method, target: &str, body: Value) -> Value {
+        let (status, answer) = ask(&self.storage, method, target, body).await;
+        assert!(status < 300, "{target}: {status} {answer}");
+        answer
+    }
+
+    async fn get(&self, target: &str) -> Value {
+        self.done(Method::Get, target, Value::Null).await
+    }
+
+    async fn fails(&self, method: Method, target: &str, body: Value) -> (u16, String, String) {
+        let (status, problem) = ask(&self.storage, method, target, body).await;
+        let text = |name: &str| problem[name].as_str().unwrap_or_default().to_owned();
+        (
+            status,
+            text("type").replace("urn:bonsaidb:", ""),
+            text("detail"),
+        )
+    }
+
+    /// Has ada, a clerk, in the group `readers`.
+    async fn with_ada() -> Self {
+        let world = Self::new().await;
+        let readers = json!({"statements": [
+            {"resources": ["bonsaidb.shop"], "actions": ["Database.Document.Get", "Shop.Refund"]},
+        ]});
+        world.done(Method::Put, "/groups/readers", readers).await;
+        let clerk = json!({"groups": ["readers"]});
+        world.done(Method::Put, "/roles/clerk", clerk).await;
+        let ada = json!({"name": "ada", "password": "secret", "roles": ["clerk"]});
+        world.done(Method::Post, "/users", ada).await;
+        world
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn users_have_what_was_set_last() {
+    let world = World::with_ada().await;
+    let ada = json!({"name": "ada", "groups": [], "roles": ["clerk"], "password": true});
+    assert_eq!(world.get("/users").await, json!([ada]));
+
+    let moved = json!({"groups": ["readers"], "roles": []});
+    world.done(Method::Patch, "/users/ada", moved).await;
+    let renamed = json!({"name": "ada l."});
+    world.done(Method::Patch, "/users/ada", renamed).await;
+    let ada = json!({"name": "ada l.", "groups": ["readers"], "roles": [], "password": true});
+    assert_eq!(world.get("/users").await, json!([ada]));
+
+    let other = json!({"name": "ben"});
+    world.done(Method::Post, "/users", other.clone()).await;
+    let (status, kind, detail) = world.fails(Method::Patch, "/users/ada%20l.", other).await;
+    assert_eq!((status, &*kind), (409, "unique-key-violation"));
+    assert_eq!(detail, "there is a user `ben` already");
+    world.done(Method::Delete, "/users/ben", Value::Null).await;
+    world
+        .done(Method::Delete, "/users/ada%20l.", Value::Null)
+        .await;
+    assert_eq!(world.get("/users").await, json!([]));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn what_is_not_there_is_named_with_what_is() {
+    let world = World::with_ada().await;
+    let ben = json!({"name": "ben", "groups": ["writers"]});
+    let missing = world.fails(Method::Post, "/users", ben).await;
+    let detail = "there is no group `writers`: there are `readers`".to_owned();
+    assert_eq!(missing, (404, "group-not-found".to_owned(), detail));
+    // Nothing of it was done.
+    assert_eq!(world.get("/users").await.as_array().unwrap().len(), 1);
+
+    for (method, target, body, kind) in [
+        (Method::Delete, "/users/ben", json!(null), "user-not-found"),
+        (
+            Method::Patch,
+            "/users/ben",
+            json!({"password": "a"}),
+            "user-not-found",
+        ),
+        (Method::Patch, "/users/ben", json!({}), "user-not-found"),
+        (
+            Method::Patch,
+            "/users/ada",
+            json!({"roles": ["b"]}),
+            "role-not-found",
+        ),
+        (
+            Method::Delete,
+            "/groups/writers",
+            json!(null),
+            "group-not-found",
+        ),
+        (
+            Method::Delete,
+            "/roles/writers",
+            json!(null),
+            "role-not-found",
+        ),
+        (
+            Method::Post,
+            "/tokens",
+            json!({"role": "b"}),
+            "role-not-found",
+        ),
+        (Method::Delete, "/tokens/1", json!(null), "token-not-found"),
+        (Method::Delete, "/tokens/a", json!(null), "token-not-found"),
+    ] {
+        let (status, found, detail) = world.fails(method, target, body).await;
+        assert_eq!((status, &*found), (404, kind), "{target}: {detail}");
+    }
+
+    let wrong = json!({"statements": [{"resources": ["*"], "actions": ["Database.View.Gt"]}]});
+    let (status, _, detail) = world.fails(Method::Put, "/groups/readers", wrong).await;
+    let expected =
+        "statements[0].actions: `Database.View.Gt` is no action: there are Database.View.Query";
+    assert!(status == 422 && detail.starts_with(expected), "{detail}");
+    let (status, _, detail) = world
+        .fails(Method::Patch, "/users/ada", json!({"groups": null}))
+        .await;
+    assert!(status == 422 && detail.starts_with("groups: "), "{detail}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn groups_are_listed_as_they_are_put() {
+    let world = World::new().await;
+    let group = json!({"statements": [
+        {"resources": ["*"], "actions": "all"},
+        {"resources": ["bonsaidb.shop", r"bonsaidb.my\.shop"], "actions": ["Database.Document", "Shop.Refund"]},
+    ]});
+    world.done(Method::Put, "/groups/all", group.clone()).await;
+    let mut listed = world.get("/groups").await;
+    assert_eq!(listed[0]["name"].take(), "all");
+    assert_eq!(listed[0]["statements"], group["statements"]);
+    world
+        .done(Method::Put, "/groups/all", json!({"statements": []}))
+        .await;
+    assert_eq!(
+        world.get("/groups").await,
+        json!([{"name": "all", "statements": []}])
+    );
+    world.done(Method::Delete, "/groups/all", Value::Null).await;
+    assert_eq!(world.get("/groups").await, json!([]));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn tokens_are_for_users_and_roles() {
+    let world = World::with_ada().await;
+    let created = world
+        .done(Method::Post, "/tokens", json!({"user": "ada"}))
+        .await;
+    let id = created["id"].as_str().unwrap();
+    let text = created["token"].as_str().unwrap();
+    assert!(text.starts_with(&format!("bdb_{id}_")), "{text}");
+    let listed = world.get("/tokens").await;
+    assert_eq!(
+        (&listed[0]["id"], &listed[0]["user"]),
+        (&created["id"], &json!("ada"))
+    );
+    let time = listed[0]["created"].as_str().unwrap();
+    assert!(
+        time.len() > 19 && &time[10..11] == "T" && time.ends_with('Z'),
+        "{time}"
+    );
+    assert!(!listed.to_string().contains(text));
+    world
+        .done(Method::Delete, &format!("/tokens/{id}"), Value::Null)
+        .await;
+    assert_eq!(world.get("/tokens").await, json!([]));
+    let both = json!({"user": "ada", "role": "clerk"});
+    assert_eq!(world.fails(Method::Post, "/tokens", both).await.0, 400);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn it_is_said_who_may_do_what_and_why() {
+    let world = World::with_ada().await;
+    let can = |action: &str| format!("/can?user=ada&action={action}&resource=bonsaidb.shop.orders");
+    let readers = world.get("/groups").await[0]["statements"][0].clone();
+    let why = json!({"group": "readers", "role": "clerk", "statement": readers});
+    for action in ["Database.Document.Get", "Shop.Refund"] {
+        let expected = json!({"allowed": true, "by": [why]});
+        assert_eq!(world.get(&can(action)).await, expected);
+    }
+    let refused = json!({"allowed": false, "by": []});
+    assert_eq!(world.get(&can("Database.Document.Delete")).await, refused);
+    let wrong = world
+        .fails(Method::Get, &can("Database.Document.Gt"), Value::Null)
+        .await;
+    assert!(
+        wrong.0 == 400 && wrong.2.contains("Database.Document.Get"),
+        "{}",
+        wrong.2
+    );
+    let actions = world.get("/actions").await;
+    let names = actions.as_array().unwrap();
+    for name in ["Server", "Database.Document", "Database.Document.Get"] {
+        assert!(names.contains(&json!(name)), "{name}");
+    }
+}
+
+/// Who may not read about users has a password all the same.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_password_takes_the_permission_to_set_it_alone() {
+    let world = World::with_ada().await;
+    let setting = BonsaiAction::Server(ServerAction::SetPassword);
+    let permissions = Permissions::from(Statement::for_any().allowing(&setting));
+    let limited = world
+        .storage
+        .with_effective_permissions(permissions)
+        .unwrap();
+    let mut fields = json!({"password": "other"});
+    let change = ask(&limited, Method::Patch, "/users/ada", fields.clone());
+    assert_eq!(change.await.0, 204);
+    fields["groups"] = json!([]);
+    assert_eq!(
+        ask(&limited, Method::Patch, "/users/ada", fields).await.0,
+        403
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_password_that_is_too_long_is_a_fault_of_the_request() {
+    let world = World::new().await;
+    let fields = json!({"name": "ben", "password": "p".repeat(4_097)});
+    let (status, problem) = ask(&world.storage, Method::Post, "/users", fields).await;
+    assert_eq!(status, 422, "{problem}");
+}

@@ -1,0 +1,99 @@
+//! Following messages and changes: what comes, and going on where a client was.
+
+use std::collections::BTreeSet;
+
+use bonsaidb_core::connection::AsyncConnection;
+use bonsaidb_http::gateway::Method;
+use serde_json::{Value, json};
+
+use crate::streams::{CARTS, ORDERS, World, request, stream};
+
+const CHANGES: &str = "/db/shop/events?changes=orders";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn changes_have_numbers_and_messages_have_none() {
+    let world = World::new().await;
+    let both = "/db/shop/events?changes=orders&changes=carts&topics=chat";
+    let mut events = world.stream(both).await;
+    // Where it begins is told first, in case that the connection ends before anything changes.
+    let begin = events.next().await.unwrap();
+    assert_eq!(
+        (begin.id.parse::<u64>().is_ok(), begin.data),
+        (true, Value::Null)
+    );
+
+    world
+        .write(Method::Post, "/db/shop/topics/chat", &json!("hello"))
+        .await;
+    let message = events.next().await.unwrap();
+    let expected = json!({"topic": "chat", "message": "hello"});
+    assert_eq!((&*message.id, message.data), ("", expected));
+    for (target, collection) in [(ORDERS, "orders"), (CARTS, "carts")] {
+        let document = json!({"status": "open", "total": 1, "items": 1});
+        world.write(Method::Post, target, &document).await;
+        let change = events.next().await.unwrap();
+        assert_eq!(change.id, change.data["transaction"].to_string());
+        assert_eq!(
+            change.data["changes"],
+            json!([{"collection": collection, "id": 1}])
+        );
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_client_that_comes_back_misses_nothing_and_gets_nothing_twice() {
+    const WRITERS: u64 = 4;
+    const ORDERS_EACH: u64 = 100;
+    let world = World::new().await;
+    let write = async || {
+        for _ in 0..ORDERS_EACH {
+            world.add_order(1).await;
+        }
+    };
+    let read = async || {
+        let (mut seen, mut last) = (BTreeSet::new(), "0".to_owned());
+        // The connection ends now and then, also before anything has changed.
+        for turn in 0.. {
+            let again = stream(CHANGES).with_header("Last-Event-ID", last.clone());
+            let mut events = world.stream_as(&world.storage, again).await;
+            for _ in 0..=turn % 4 {
+                let event = events.next().await.unwrap();
+                last = event.id;
+                for change in event.data["changes"].as_array().into_iter().flatten() {
+                    let id = change["id"].as_u64().unwrap();
+                    assert!(seen.insert(id), "{id} came twice");
+                }
+                if seen.len() as u64 == WRITERS * ORDERS_EACH {
+                    return seen;
+                }
+            }
+        }
+        seen
+    };
+    let (seen, ..) = tokio::join!(read(), write(), write(), write(), write());
+    assert_eq!(seen, (1..=WRITERS * ORDERS_EACH).collect());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn who_comes_back_too_late_is_told_so() {
+    let world = World::keeping(3).await;
+    for _ in 0..10 {
+        world.add_order(1).await;
+    }
+    let shop = world.storage.database_by_name("shop").await.unwrap();
+    AsyncConnection::compact(&shop).await.unwrap();
+    let newest = shop.last_transaction_id().await.unwrap().unwrap();
+    for (last, status) in [
+        (1, 410),
+        (newest + 1, 410),
+        (newest - 2, 200),
+        (newest, 200),
+    ] {
+        let events = stream(CHANGES).with_header("Last-Event-ID", last.to_string());
+        let lines = request(Method::Get, &format!("{CHANGES}&after={last}"));
+        for request in [events, lines] {
+            let response = world.ask_as(&world.storage, request).await;
+            assert_eq!(response.status, status, "{last} of {newest}");
+        }
+    }
+}

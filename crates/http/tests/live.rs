@@ -1,0 +1,235 @@
+//! Live answers: when there is another one, who gets it, and what that costs.
+
+use std::time::Duration;
+
+use bonsaidb_core::admin::PermissionGroup;
+use bonsaidb_core::connection::{AsyncStorageConnection, IdentityReference};
+use bonsaidb_core::permissions::bonsai::{
+    BonsaiAction, DatabaseAction, DocumentAction, database_resource_name,
+};
+use bonsaidb_core::permissions::{Permissions, Statement};
+use bonsaidb_core::schema::SerializedCollection;
+use bonsaidb_http::gateway::{Access, Method, answer};
+use serde_json::{Value, json};
+use tokio::time::timeout;
+
+use crate::streams::{CARTS, ORDERS, PATIENCE, World, stream};
+
+const TOTAL: &str = "/db/shop/views/orders/by-status?reduce";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn there_is_another_answer_when_a_reduction_changes_and_not_when_something_else_does() {
+    let world = World::new().await;
+    let mut total = world.stream(TOTAL).await;
+    assert_eq!(total.data().await, 0);
+    for expected in [3, 6] {
+        world.write(Method::Post, CARTS, &json!({"items": 1})).await;
+        world
+            .write(Method::Put, "/db/shop/kv/a", &json!(expected))
+            .await;
+        world.add_order(3).await;
+        assert_eq!(total.data().await, expected);
+    }
+    assert_eq!(world.live.evaluations(), 3);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_answer_is_made_once_for_all_who_listen() {
+    let world = World::new().await;
+    let mut streams = Vec::new();
+    for _ in 0..1_000 {
+        streams.push(world.stream(TOTAL).await);
+    }
+    for expected in [0, 5] {
+        for stream in &mut streams {
+            assert_eq!(stream.data().await, expected);
+        }
+        if expected == 0 {
+            world.add_order(5).await;
+        }
+    }
+    assert_eq!((world.live.evaluations(), world.live.groups()), (2, 1));
+
+    drop(streams);
+    let ended = async {
+        while world.live.groups() > 0 {
+            tokio::time::sleep(Duration::from_millis(1)).await;
+        }
+    };
+    timeout(PATIENCE, ended).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn nothing_is_missed_while_an_answer_is_made() {
+    let world = World::new().await;
+    let mut total = world.stream(TOTAL).await;
+    let writing = async {
+        for _ in 0..200 {
+            world.add_order(1).await;
+        }
+    };
+    let reading = async { while total.data().await != 200 {} };
+    tokio::join!(writing, reading);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn who_may_not_read_any_more_gets_no_further_answer() {
+    let world = World::new().await;
+    let admin = world.storage.admin().await;
+    let reads = BonsaiAction::Database(DatabaseAction::Document(DocumentAction::List));
+    let statement = Statement::for_resource(database_resource_name("shop")).allowing(&reads);
+    let group = PermissionGroup {
+        name: "readers".to_owned(),
+        statements: vec![statement],
+    };
+    let mut group = group.push_into_async(&admin).await.unwrap();
+    world.storage.create_user("ada").await.unwrap();
+    let joined = world.storage.add_permission_group_to_user("ada", "readers");
+    joined.await.unwrap();
+    let ada = world
+        .storage
+        .assume_identity(IdentityReference::user("ada").unwrap());
+    let ada = ada.await.unwrap();
+
+    let mut orders = world.stream_as(&ada, stream(ORDERS)).await;
+    assert_eq!(orders.data().await["items"], json!([]));
+    world.add_order(1).await;
+    assert_eq!(orders.data().await["items"][0]["id"], 1);
+
+    group.contents.statements.clear();
+    group.update_async(&admin).await.unwrap();
+    world.add_order(2).await;
+    let last = orders.next().await.unwrap();
+    assert_eq!(
+        (&*last.name, &last.data["status"]),
+        ("problem", &json!(403))
+    );
+    assert_eq!(orders.next().await, None);
+    assert_eq!(world.ask_as(&ada, stream(ORDERS)).await.status, 403);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn those_who_may_do_less_get_their_own_answer() {
+    let world = World::new().await;
+    let nothing = world
+        .storage
+        .with_effective_permissions(Permissions::default());
+    let _all = world.stream(ORDERS).await;
+    let response = world.ask_as(&nothing.unwrap(), stream(ORDERS)).await;
+    assert_eq!(response.status, 403);
+    let hidden = world.ask_as(&world.storage, stream("/db/hidden/docs/orders"));
+    assert_eq!(hidden.await.status, 404);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_document_may_go_and_come_back() {
+    let world = World::new().await;
+    let target = "/db/shop/docs/orders/7";
+    assert_eq!(
+        world.ask_as(&world.storage, stream(target)).await.status,
+        404
+    );
+    let order = json!({"status": "open", "total": 1});
+    world.write(Method::Put, target, &order).await;
+    let mut document = world.stream(target).await;
+    assert_eq!(document.data().await, order);
+
+    world.write(Method::Delete, target, &Value::Null).await;
+    let problem = document.next().await.unwrap();
+    assert_eq!(problem.name, "problem");
+    assert_eq!(problem.data["type"], "urn:bonsaidb:document-not-found");
+    world.write(Method::Put, target, &order).await;
+    // A listener that comes now is not told of what is over.
+    assert_eq!(world.stream(target).await.data().await, order);
+    assert_eq!(document.data().await, order);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_database_may_go_and_come_back() {
+    let world = World::new().await;
+    world.add_order(1).await;
+    world.write(Method::Put, "/db/shop/kv/a", &json!(1)).await;
+    let mut names = world.stream("/db").await;
+    assert_eq!(names.data().await[1]["name"], "shop");
+    let mut total = world.stream(TOTAL).await;
+    assert_eq!(total.data().await, 1);
+    let mut key = world.stream("/db/shop/kv/a").await;
+    assert_eq!(key.data().await, 1);
+
+    world
+        .write(Method::Delete, "/db/shop?confirm=shop", &Value::Null)
+        .await;
+    for stream in [&mut total, &mut key] {
+        let problem = stream.next().await.unwrap();
+        assert_eq!(problem.data["type"], "urn:bonsaidb:database-not-found");
+    }
+    assert_eq!(names.data().await[1], Value::Null);
+    world.create().await;
+    world.add_order(2).await;
+    world.write(Method::Put, "/db/shop/kv/a", &json!(2)).await;
+    for stream in [&mut total, &mut key] {
+        // The new database may be seen before it has anything.
+        while stream.next().await.unwrap().data != 2 {}
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn keys_are_live() {
+    let world = World::new().await;
+    let target = "/db/shop/kv/a";
+    world.write(Method::Put, target, &json!("one")).await;
+    let mut key = world.stream(target).await;
+    assert_eq!(key.data().await, "one");
+    let mut keys = world.stream("/db/shop/kv").await;
+    assert_eq!(keys.data().await["items"], json!(["a"]));
+
+    world.write(Method::Put, target, &json!("two")).await;
+    assert_eq!(key.data().await, "two");
+    world
+        .write(Method::Put, "/db/shop/kv/b?ttl=1", &json!(1))
+        .await;
+    assert_eq!(keys.data().await["items"], json!(["a", "b"]));
+    assert_eq!(keys.data().await["items"], json!(["a"]), "it has expired");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn who_has_the_answer_gets_the_next_one() {
+    let world = World::new().await;
+    let first = world.stream(TOTAL).await.next().await.unwrap();
+    let again = || stream(TOTAL).with_header("Last-Event-ID", &*first.id);
+    let mut total = world.stream_as(&world.storage, again()).await;
+    assert!(total.is_quiet().await);
+    world.add_order(4).await;
+    assert_eq!(total.data().await, 4);
+    // It has changed while the client was away.
+    let mut total = world.stream_as(&world.storage, again()).await;
+    assert_eq!(total.data().await, 4);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_listener_that_does_not_read_gets_the_newest_answer_alone() {
+    let world = World::new().await;
+    let mut slow = world.stream(TOTAL).await;
+    let mut fast = world.stream(TOTAL).await;
+    assert_eq!(fast.data().await, 0);
+    for total in 1..=5 {
+        world.add_order(1).await;
+        assert_eq!(fast.data().await, total);
+    }
+    assert_eq!(slow.data().await, 5);
+    assert!(slow.is_quiet().await);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn what_is_not_live_says_so() {
+    let world = World::new().await;
+    assert_eq!(
+        world
+            .ask_as(&world.storage, stream("/problems"))
+            .await
+            .status,
+        406
+    );
+    let without = answer(&world.storage, Access::default(), stream(TOTAL)).await;
+    assert_eq!(without.status, 406);
+}

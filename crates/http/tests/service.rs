@@ -1,0 +1,1067 @@
+//! The HTTP service: access, origins, and the lifetime of logins.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use bonsaidb_core::admin::AuthenticationToken;
+use bonsaidb_core::connection::{AsyncStorageConnection, AuthenticationMethod, IdentityReference};
+use bonsaidb_core::permissions::bonsai::{BonsaiAction, ServerAction};
+use bonsaidb_core::permissions::{Permissions, Statement};
+use bonsaidb_core::schema::{Collection, SerializedCollection};
+use bonsaidb_http::{Http, HttpExt};
+use bonsaidb_local::StorageNonBlocking;
+use bonsaidb_local::argon2::ParamsBuilder;
+use bonsaidb_local::config::{ArgonParams, Builder};
+use bonsaidb_server::{HttpService, Peer, Server, ServerConfiguration, StandardTcpProtocols};
+use http_body_util::{BodyExt, Full};
+use hyper::body::{Bytes, Incoming};
+use hyper::client::conn::http1;
+use hyper::header::HeaderMap;
+use hyper::{Method, Request, Response};
+use hyper_util::rt::TokioIo;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use tempfile::TempDir;
+use tokio::io::AsyncWriteExt;
+use tokio::time::timeout;
+
+#[derive(Debug, Serialize, Deserialize, Collection)]
+#[collection(name = "notes")]
+struct Note {
+    text: String,
+}
+
+const NOTES: &str = "/api/db/home/docs/notes";
+const HERE: &str = "127.0.0.1:50000";
+
+struct World {
+    _folder: TempDir,
+    server: Server,
+}
+
+/// A request to be, and where it comes from.
+struct Ask<'a> {
+    http: &'a Http,
+    from: SocketAddr,
+    is_secure: bool,
+    request: hyper::http::request::Builder,
+    body: String,
+}
+
+#[derive(Debug)]
+struct Answer {
+    status: u16,
+    headers: HeaderMap,
+    body: Vec<u8>,
+}
+
+impl Answer {
+    fn header(&self, name: &str) -> &str {
+        self.headers
+            .get(name)
+            .map_or("", |value| value.to_str().unwrap())
+    }
+
+    fn json(&self) -> Value {
+        serde_json::from_slice(&self.body).unwrap()
+    }
+
+    fn kind(&self) -> String {
+        let kind = self.json()["type"].as_str().unwrap().to_owned();
+        kind.strip_prefix("urn:bonsaidb:").unwrap().to_owned()
+    }
+}
+
+fn ask<'a>(http: &'a Http, method: &Method, target: &str) -> Ask<'a> {
+    Ask {
+        http,
+        from: HERE.parse().unwrap(),
+        is_secure: false,
+        request: Request::builder().method(method).uri(target),
+        body: String::new(),
+    }
+}
+
+impl Ask<'_> {
+    fn with(self, name: &str, value: &str) -> Self {
+        let request = self.request.header(name, value);
+        Self { request, ..self }
+    }
+
+    fn by(self, token: &str) -> Self {
+        self.with("authorization", &format!("Bearer {token}"))
+    }
+
+    fn body(self, body: &Value) -> Self {
+        let body = body.to_string();
+        Self { body, ..self }
+    }
+
+    async fn answer(self) -> Answer {
+        let (head, body) = self.response().await.into_parts();
+        Answer {
+            status: head.status.as_u16(),
+            headers: head.headers,
+            body: body.collect().await.unwrap().to_bytes().into(),
+        }
+    }
+
+    /// Returns the answer when it begins.
+    async fn response(self) -> Response<Incoming> {
+        let (ours, theirs) = tokio::io::duplex(64 << 10);
+        let peer = Peer {
+            address: self.from,
+            secure: self.is_secure,
+            protocol: StandardTcpProtocols::Http1,
+        };
+        let http = self.http.clone();
+        tokio::spawn(async move {
+            assert!(http.handle_connection(theirs, &peer).await.is_ok());
+        });
+        let (mut sender, connection) = http1::handshake(TokioIo::new(ours)).await.unwrap();
+        tokio::spawn(connection);
+        let mut request = self.request.body(Full::<Bytes>::from(self.body)).unwrap();
+        let headers = request.headers_mut();
+        headers
+            .entry("host")
+            .or_insert("localhost:5645".parse().unwrap());
+        sender.send_request(request).await.unwrap()
+    }
+}
+
+impl World {
+    /// A server where strangers may log in, with a user who may do everything.
+    async fn new() -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        let log_in = [
+            AuthenticationMethod::PasswordHash,
+            AuthenticationMethod::Token,
+        ];
+        let actions = log_in.map(ServerAction::Authenticate).into_iter();
+        let statement = actions
+            .chain([ServerAction::Connect])
+            .fold(Statement::for_any(), |statement, action| {
+                statement.allowing(&BonsaiAction::Server(action))
+            });
+        let mut configuration = ServerConfiguration::new(folder.path())
+            .with_schema::<Note>()
+            .unwrap()
+            .default_permissions(Permissions::from(statement));
+        let mut params = ParamsBuilder::new();
+        params.m_cost(8).t_cost(1).p_cost(1);
+        configuration.storage.argon.params = ArgonParams::Params(params);
+        let server = Server::open(configuration).await.unwrap();
+        server.create_database::<Note>("home", false).await.unwrap();
+        let created = server.create_first_administrator("ada", "secret".into());
+        assert!(created.await.unwrap().is_some());
+        Self {
+            _folder: folder,
+            server,
+        }
+    }
+
+    async fn log_in(&self, http: &Http) -> String {
+        let credentials = json!({"username": "ada", "password": "secret"});
+        let begun = ask(http, &Method::POST, "/api/login").body(&credentials);
+        let begun = begun.answer().await;
+        assert_eq!(begun.status, 200, "{begun:?}");
+        begun.json()["token"].as_str().unwrap().to_owned()
+    }
+
+    async fn cookie(&self, http: &Http) -> String {
+        let credentials = json!({"username": "ada", "password": "secret"});
+        let begun = ask(http, &Method::POST, "/api/login?cookie").body(&credentials);
+        let begun = begun.answer().await;
+        assert_eq!(begun.json(), json!({"user": "ada"}));
+        let cookie = begun.header("set-cookie");
+        assert!(cookie.contains("HttpOnly") && cookie.contains("SameSite=Strict"));
+        cookie.split(';').next().unwrap().to_owned()
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn who_has_logged_in_reads_and_writes_documents() {
+    let world = World::new().await;
+    let http = world.server.http();
+    let stranger = ask(&http, &Method::GET, NOTES).answer().await;
+    assert_eq!(
+        (stranger.status, stranger.header("www-authenticate")),
+        (401, "Bearer")
+    );
+
+    let token = world.log_in(&http).await;
+    let note = json!({"text": "Water the tree"});
+    let added = ask(&http, &Method::POST, NOTES)
+        .by(&token)
+        .body(&note)
+        .answer()
+        .await;
+    assert_eq!((added.status, &added.json()["id"]), (201, &json!(1)));
+    let one = format!("{NOTES}/1");
+    let found = ask(&http, &Method::GET, &one).by(&token).answer().await;
+    assert_eq!(
+        (found.json(), found.header("etag")),
+        (note.clone(), added.header("etag"))
+    );
+    let head = ask(&http, &Method::HEAD, &one).by(&token).answer().await;
+    assert_eq!((head.status, head.body.len()), (200, 0));
+
+    let late = ask(&http, &Method::PUT, &one)
+        .by(&token)
+        .with("if-match", "\"9-0\"");
+    assert_eq!(late.body(&note).answer().await.status, 412);
+    let wrong = ask(&http, &Method::POST, NOTES)
+        .by(&token)
+        .body(&json!({"text": 1}));
+    let wrong = wrong.answer().await;
+    assert_eq!(wrong.status, 422);
+    assert!(
+        wrong.json()["detail"]
+            .as_str()
+            .unwrap()
+            .starts_with("text:"),
+        "{wrong:?}"
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_wrong_method_is_answered_with_the_right_ones() {
+    let world = World::new().await;
+    let http = world.server.http();
+    for method in [Method::TRACE, Method::PUT] {
+        let wrong = ask(&http, &method, "/api/db?a=b").answer().await;
+        assert_eq!((wrong.status, wrong.header("allow")), (405, "GET, POST"));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_login_ends_with_its_token_its_password_and_by_hand() {
+    let world = World::new().await;
+    let http = world.server.http();
+    let who = async |token: &str| {
+        ask(&http, &Method::GET, "/api/login")
+            .by(token)
+            .answer()
+            .await
+    };
+
+    let admin = AsyncStorageConnection::admin(&*world.server).await;
+    let ada = IdentityReference::user("ada").unwrap();
+    let program = AuthenticationToken::create_async(ada, &admin)
+        .await
+        .unwrap();
+    let text = AuthenticationToken::to_text(program.header.id, &program.contents.token);
+    assert_eq!(who(&text).await.json(), json!({"user": "ada"}));
+    program.delete_async(&admin).await.unwrap();
+    assert_eq!(who(&text).await.status, 401);
+
+    let (first, second) = (world.log_in(&http).await, world.log_in(&http).await);
+    let ended = ask(&http, &Method::DELETE, "/api/login")
+        .by(&first)
+        .answer()
+        .await;
+    assert_eq!(ended.status, 204);
+    assert_eq!(who(&first).await.status, 401);
+    assert_eq!(who(&second).await.status, 200);
+    world
+        .server
+        .set_user_password("ada", "another".into())
+        .await
+        .unwrap();
+    assert_eq!(who(&second).await.status, 401);
+    assert_eq!(who("bdb_session_guessed").await.status, 401);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn users_change_their_own_password_by_the_present_one() {
+    let world = World::new().await;
+    let http = world.server.http();
+    // This one has no permission for anything.
+    let ben = world.server.create_user("ben").await.unwrap();
+    let set = world.server.set_user_password(ben, "old".into());
+    set.await.unwrap();
+    let log_in = async |password: &str| {
+        let credentials = json!({"username": "ben", "password": password});
+        let begun = ask(&http, &Method::POST, "/api/login").body(&credentials);
+        begun.answer().await
+    };
+    let begun = log_in("old").await.json();
+    let first = begun["token"].as_str().unwrap();
+    let change = async |token: &str, passwords: Value| {
+        let changed = ask(&http, &Method::POST, "/api/login/password").body(&passwords);
+        changed.by(token).answer().await
+    };
+
+    let wrong = json!({"password": "guessed", "new": "new"});
+    assert_eq!(change(first, wrong).await.status, 401);
+    let empty = json!({"password": "old", "new": ""});
+    assert_eq!(change(first, empty).await.status, 422);
+    let right = json!({"password": "old", "new": "new"});
+    let stranger = ask(&http, &Method::POST, "/api/login/password").body(&right);
+    assert_eq!(stranger.answer().await.status, 401);
+    let changed = change(first, right).await;
+    assert_eq!(
+        (changed.status, &changed.json()["user"]),
+        (200, &json!("ben"))
+    );
+
+    let who = async |token: &str| {
+        let asked = ask(&http, &Method::GET, "/api/login").by(token);
+        asked.answer().await.status
+    };
+    assert_eq!(who(first).await, 401);
+    assert_eq!(who(changed.json()["token"].as_str().unwrap()).await, 200);
+    assert_eq!(log_in("old").await.status, 401);
+    assert_eq!(log_in("new").await.status, 200);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn live_answers_end_with_the_login() {
+    let world = World::new().await;
+    let http = world.server.http();
+    let (first, second) = (world.log_in(&http).await, world.log_in(&http).await);
+    let count = format!("{NOTES}?count");
+    let stream = |token| {
+        let stream = ask(&http, &Method::GET, &count).by(token);
+        stream.with("accept", "text/event-stream").response()
+    };
+    let (mut ending, mut lasting) = (stream(&first).await, stream(&second).await);
+    assert_eq!(ending.headers()["content-type"], "text/event-stream");
+    let next = async |stream: &mut Response<Incoming>| {
+        let frame = stream.body_mut().frame().await?.unwrap();
+        let event = frame.into_data().unwrap();
+        let text = std::str::from_utf8(&event).unwrap().to_owned();
+        Some(text.split_once("data: ")?.1.trim().to_owned())
+    };
+    for stream in [&mut ending, &mut lasting] {
+        assert_eq!(next(stream).await.as_deref(), Some("0"));
+    }
+
+    let ended = ask(&http, &Method::DELETE, "/api/login").by(&first);
+    assert_eq!(ended.answer().await.status, 204);
+    let note = json!({"text": "Water the tree"});
+    let added = ask(&http, &Method::POST, NOTES).by(&second).body(&note);
+    assert_eq!(added.answer().await.status, 201);
+    assert_eq!(next(&mut lasting).await.as_deref(), Some("1"));
+    assert_eq!(next(&mut ending).await, None);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_cookie_counts_for_pages_of_this_server_alone() {
+    let world = World::new().await;
+    let http = world.server.http();
+    let cookie = world.cookie(&http).await;
+    let read = |site: &str| {
+        let request = ask(&http, &Method::GET, NOTES).with("cookie", &cookie);
+        request.with("sec-fetch-site", site)
+    };
+    assert_eq!(read("same-origin").answer().await.status, 200);
+    for other in ["none", "same-site", "cross-site"] {
+        assert_eq!(read(other).answer().await.status, 401, "{other}");
+    }
+    let write = |origin: &str| {
+        let request = ask(&http, &Method::POST, NOTES).with("cookie", &cookie);
+        request.with("origin", origin).body(&json!({"text": "a"}))
+    };
+    let forged = write("https://evil.example").answer().await;
+    assert_eq!(
+        (forged.status, &*forged.kind()),
+        (403, "origin-not-allowed")
+    );
+    assert_eq!(write("http://localhost:5645").answer().await.status, 201);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn pages_of_other_sites_ask_with_a_token_if_they_are_allowed() {
+    let world = World::new().await;
+    let site = "https://notes.example.org";
+    let http = world.server.http().allow_origin(format!("{site}/"));
+    let token = world.log_in(&http).await;
+    let preflight = ask(&http, &Method::OPTIONS, NOTES).with("origin", site);
+    let preflight = preflight.answer().await;
+    assert_eq!(
+        (
+            preflight.status,
+            preflight.header("access-control-allow-origin")
+        ),
+        (204, site)
+    );
+    let add = |site: &str| {
+        let request = ask(&http, &Method::POST, NOTES)
+            .by(&token)
+            .with("origin", site);
+        request.body(&json!({"text": "a"}))
+    };
+    let added = add(site).answer().await;
+    assert_eq!(
+        (added.status, added.header("access-control-allow-origin")),
+        (201, site)
+    );
+    assert!(added.header("access-control-allow-credentials").is_empty());
+    let other = add("https://example.org").answer().await;
+    assert_eq!(
+        (other.status, other.header("access-control-allow-origin")),
+        (403, "")
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_name_that_leads_here_for_a_moment_gets_no_answer() {
+    let world = World::new().await;
+    let http = world.server.http();
+    let rebound = ask(&http, &Method::GET, "/api/login").with("host", "evil.example:5645");
+    let rebound = rebound.answer().await;
+    assert_eq!((rebound.status, &*rebound.kind()), (421, "unknown-host"));
+    for host in ["localhost:5645", "127.0.0.1", "[::1]:5645", "10.1.2.3"] {
+        let known = ask(&http, &Method::GET, "/api/login").with("host", host);
+        assert_eq!(known.answer().await.status, 200, "{host}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn nothing_secret_is_taken_where_others_could_read_it() {
+    let world = World::new().await;
+    let http = world.server.http();
+    let token = world.log_in(&http).await;
+    let from = |http, address: &str, is_secure| Ask {
+        from: address.parse().unwrap(),
+        is_secure,
+        ..ask(http, &Method::GET, NOTES)
+    };
+    let plain = from(&http, "10.1.2.3:50000", false)
+        .by(&token)
+        .answer()
+        .await;
+    assert_eq!((plain.status, &*plain.kind()), (403, "not-encrypted"));
+    let encrypted = from(&http, "10.1.2.3:50000", true).by(&token);
+    assert_eq!(encrypted.answer().await.status, 200);
+    let mapped = from(&http, "[::ffff:127.0.0.1]:50000", false).by(&token);
+    assert_eq!(mapped.answer().await.status, 200);
+    let local_proxy = world.server.http().behind_proxy();
+    assert_eq!(
+        from(&local_proxy, "10.1.2.3:50000", false)
+            .by(&token)
+            .answer()
+            .await
+            .status,
+        403
+    );
+    let by_proxy = world
+        .server
+        .http()
+        .trusted_proxies("10.1.0.0/16".parse().unwrap());
+    assert_eq!(
+        from(&by_proxy, "10.1.2.3:50000", false)
+            .by(&token)
+            .answer()
+            .await
+            .status,
+        200
+    );
+    assert_eq!(
+        from(&by_proxy, "10.2.2.3:50000", false)
+            .by(&token)
+            .answer()
+            .await
+            .status,
+        403
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_ticket_stands_for_a_login_once() {
+    let world = World::new().await;
+    let http = world.server.http();
+    let token = world.log_in(&http).await;
+    let ticket = ask(&http, &Method::POST, "/api/login/ticket").by(&token);
+    let ticket = ticket.answer().await.json()["ticket"].clone();
+    let target = format!("{NOTES}?limit=1&ticket={}", ticket.as_str().unwrap());
+    assert_eq!(ask(&http, &Method::GET, &target).answer().await.status, 200);
+    assert_eq!(ask(&http, &Method::GET, &target).answer().await.status, 401);
+    let none = ask(&http, &Method::POST, "/api/login/ticket")
+        .answer()
+        .await;
+    assert_eq!(none.status, 401);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_address_that_guesses_has_to_wait() {
+    let world = World::new().await;
+    let http = world.server.http();
+    let guess = |from: &str, name: &str| {
+        let credentials = json!({"username": name, "password": "guessed"});
+        let request = ask(&http, &Method::POST, "/api/login").body(&credentials);
+        let (from, is_secure) = (from.parse().unwrap(), true);
+        Ask {
+            from,
+            is_secure,
+            ..request
+        }
+    };
+    for number in 0..10 {
+        let wrong = guess("10.1.2.3:1", &format!("user {number}"))
+            .answer()
+            .await;
+        assert_eq!(wrong.status, 401);
+    }
+    assert_eq!(guess("10.1.2.3:2", "ada").answer().await.status, 429);
+    assert_eq!(guess("10.1.2.4:1", "ada").answer().await.status, 401);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_body_has_a_limit() {
+    let world = World::new().await;
+    let http = world.server.http();
+    let token = world.log_in(&http).await;
+    let long = json!({"text": "a".repeat(17 << 20)});
+    let long = ask(&http, &Method::POST, NOTES).by(&token).body(&long);
+    assert_eq!(long.answer().await.status, 413);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_session_outlives_the_server() {
+    let world = World::new().await;
+    let token = world.log_in(&world.server.http()).await;
+    let World {
+        _folder: folder,
+        server,
+    } = world;
+    let storage = bonsaidb_local::Storage::from(&server);
+    let path = storage.path().to_owned();
+    drop((server, storage));
+    let configuration = ServerConfiguration::new(path)
+        .with_schema::<Note>()
+        .unwrap();
+    let configuration = configuration.default_permissions(Permissions::allow_all());
+    let server = Server::open(configuration).await.unwrap();
+    let http = server.http();
+    let who = ask(&http, &Method::GET, "/api/login")
+        .by(&token)
+        .answer()
+        .await;
+    assert_eq!(who.json(), json!({"user": "ada"}));
+    drop(folder);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_console_can_be_shown_by_no_other_page_and_loads_nothing_from_elsewhere() {
+    let world = World::new().await;
+    let page = "/admin/";
+    let off = ask(&world.server.http(), &Method::GET, page).answer().await;
+    assert_eq!(off.status, 404);
+    let http = world.server.http().with_console();
+    let page = ask(&http, &Method::GET, page).answer().await;
+    assert_eq!(
+        (page.status, page.header("content-type")),
+        (200, "text/html; charset=utf-8")
+    );
+    let policy = page.header("content-security-policy");
+    for part in [
+        "default-src 'none'",
+        "script-src 'self';",
+        "frame-ancestors 'none'",
+    ] {
+        assert!(policy.contains(part), "{policy}");
+    }
+    assert_eq!(page.header("x-content-type-options"), "nosniff");
+    for (from, to) in [("/", "admin/"), ("/admin", "admin/")] {
+        let led = ask(&http, &Method::GET, from).answer().await;
+        assert_eq!((led.status, led.header("location")), (307, to));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn long_bodies_that_do_not_come_hold_up_no_login() {
+    let world = World::new().await;
+    let http = world.server.http();
+    let mut waiting = Vec::new();
+    for _ in 0..20 {
+        let (mut ours, theirs) = tokio::io::duplex(64 << 10);
+        let peer = Peer {
+            address: HERE.parse().unwrap(),
+            secure: false,
+            protocol: StandardTcpProtocols::Http1,
+        };
+        let http = http.clone();
+        tokio::spawn(async move { http.handle_connection(theirs, &peer).await.is_ok() });
+        let head =
+            "POST /api/login HTTP/1.1\r\nHost: localhost\r\nContent-Length: 16000000\r\n\r\n";
+        ours.write_all(head.as_bytes()).await.unwrap();
+        waiting.push(ours);
+    }
+    // It would wait for half a minute.
+    let login = world.log_in(&http);
+    assert!(timeout(Duration::from_secs(10), login).await.is_ok());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn strangers_do_not_learn_which_databases_there_are() {
+    let world = World::new().await;
+    let http = world.server.http();
+    for path in [
+        "home",
+        "nothing",
+        "home/docs/notes",
+        "nothing/docs/notes",
+        "home/docs/nothing",
+    ] {
+        let asked = ask(&http, &Method::GET, &format!("/api/db/{path}"));
+        assert_eq!(asked.answer().await.status, 401, "{path}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_token_ends_with_its_user() {
+    let world = World::new().await;
+    let http = world.server.http();
+    let admin = AsyncStorageConnection::admin(&*world.server).await;
+    let id = world.server.create_user("bob").await.unwrap();
+    let bob = IdentityReference::user(id).unwrap();
+    let token = AuthenticationToken::create_async(bob, &admin)
+        .await
+        .unwrap();
+    let text = AuthenticationToken::to_text(token.header.id, &token.contents.token);
+    let who = || ask(&http, &Method::GET, "/api/login").by(&text).answer();
+    assert_eq!(who().await.json(), json!({"user": "bob"}));
+    world.server.delete_user(id).await.unwrap();
+    assert_eq!(who().await.status, 401);
+}
+
+/// Any page could connect to a server on the machine of the one who looked at it.
+#[tokio::test(flavor = "multi_thread")]
+async fn pages_of_other_sites_get_a_websocket_only_if_they_are_allowed() {
+    let world = World::new().await;
+    let site = "https://notes.example.org";
+    let http = world.server.http().allow_origin(site);
+    for (host, origin, is_refused) in [
+        ("db.internal", None, false),
+        ("db.internal", Some(site), false),
+        ("localhost:5645", Some("http://localhost:5645"), false),
+        ("localhost:5645", Some("https://example.org"), true),
+        ("localhost:5645", Some("null"), true),
+        ("evil.example:5645", Some("http://evil.example:5645"), true),
+    ] {
+        let mut upgrade = ask(&http, &Method::GET, "/")
+            .with("host", host)
+            .with("connection", "upgrade")
+            .with("upgrade", "websocket")
+            .with("sec-websocket-protocol", "bonsaidb.2")
+            .with("sec-websocket-version", "13")
+            .with("sec-websocket-key", "dGhlIHNhbXBsZSBub25jZQ==");
+        if let Some(origin) = origin {
+            upgrade = upgrade.with("origin", origin);
+        }
+        let status = upgrade.response().await.status().as_u16();
+        let expected = if is_refused { 403 } else { 101 };
+        assert_eq!(status, expected, "{host} {origin:?}");
+    }
+}
+
+/// A user who may do these actions on `resource`. Returns its token.
+async fn user_with(
+    http: &Http,
+    admin: &str,
+    name: &str,
+    resource: &str,
+    actions: &[&str],
+) -> String {
+    let statements = json!({"statements": [{"resources": [resource], "actions": actions}]});
+    let mut last = Value::Null;
+    for (method, target, body) in [
+        (Method::PUT, format!("/api/groups/{name}"), statements),
+        (
+            Method::POST,
+            "/api/users".to_owned(),
+            json!({"name": name, "groups": [name]}),
+        ),
+        (
+            Method::POST,
+            "/api/tokens".to_owned(),
+            json!({"user": name}),
+        ),
+    ] {
+        let answer = ask(http, &method, &target)
+            .by(admin)
+            .body(&body)
+            .answer()
+            .await;
+        assert!(answer.status < 300, "{target}: {}", answer.json());
+        last = serde_json::from_slice(&answer.body).unwrap_or_default();
+    }
+    last["token"].as_str().unwrap().to_owned()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn without_a_login_every_route_answers_401_before_it_reads_anything() {
+    let world = World::new().await;
+    let http = world.server.http();
+    let is_public = |path: &str| {
+        ["/login", "/openapi.json", "/actions", "/call/"]
+            .iter()
+            .any(|public| path.starts_with(public))
+    };
+    let mut count = 0;
+    for route in bonsaidb_http::gateway::ROUTES
+        .iter()
+        .filter(|route| !is_public(route.path))
+    {
+        let method = format!("{:?}", route.method)
+            .to_uppercase()
+            .parse()
+            .unwrap();
+        let mut refusals = Vec::new();
+        for (database, other) in [("home", "notes"), ("nowhere", "unknown")] {
+            let segments = route.path.split('/').map(|segment| match segment {
+                "{database}" => database,
+                _ if segment.starts_with('{') => other,
+                _ => segment,
+            });
+            let target = format!(
+                "/api{}?where=((&limit=x&%ff",
+                segments.collect::<Vec<_>>().join("/")
+            );
+            let answer = Ask {
+                body: "{".repeat(1_000),
+                ..ask(&http, &method, &target)
+            }
+            .answer()
+            .await;
+            assert_eq!(answer.status, 401, "{method} {target}: {}", answer.json());
+            refusals.push(
+                answer
+                    .json()
+                    .to_string()
+                    .replace(database, "")
+                    .replace(other, ""),
+            );
+        }
+        assert_eq!(refusals[0], refusals[1]);
+        count += 1;
+    }
+    assert!(count > 35, "{count}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_ticket_ends_with_its_login_and_buys_no_other() {
+    let world = World::new().await;
+    let http = world.server.http();
+    let token = world.log_in(&http).await;
+    let ticket = async || {
+        let answer = ask(&http, &Method::POST, "/api/login/ticket")
+            .by(&token)
+            .answer()
+            .await;
+        answer.json()["ticket"].as_str().unwrap().to_owned()
+    };
+    let (first, second) = (ticket().await, ticket().await);
+    assert_eq!(
+        ask(
+            &http,
+            &Method::POST,
+            &format!("/api/login/ticket?ticket={first}")
+        )
+        .answer()
+        .await
+        .status,
+        401
+    );
+    ask(&http, &Method::DELETE, "/api/login")
+        .by(&token)
+        .answer()
+        .await;
+    assert_eq!(
+        ask(&http, &Method::GET, &format!("{NOTES}?ticket={second}"))
+            .answer()
+            .await
+            .status,
+        401
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_token_ends_when_it_expires_or_gets_another_secret() {
+    let world = World::new().await;
+    let http = world.server.http();
+    let login = world.log_in(&http).await;
+    let status = async |token: &str| {
+        ask(&http, &Method::GET, NOTES)
+            .by(token)
+            .answer()
+            .await
+            .status
+    };
+    let create = async |body| {
+        ask(&http, &Method::POST, "/api/tokens")
+            .by(&login)
+            .body(&body)
+            .answer()
+            .await
+            .json()["token"]
+            .as_str()
+            .unwrap()
+            .to_owned()
+    };
+    let (lasting, expiring) = (
+        create(json!({"user": "ada"})).await,
+        create(json!({"user": "ada", "expires_in": 2})).await,
+    );
+    assert_eq!(
+        (status(&lasting).await, status(&expiring).await),
+        (200, 200)
+    );
+
+    let (id, secret) = AuthenticationToken::from_text(&lasting).unwrap();
+    let admin = AsyncStorageConnection::admin(&*world.server).await;
+    let mut stored = AuthenticationToken::get_async(&id, &admin)
+        .await
+        .unwrap()
+        .unwrap();
+    assert!(!stored.contents.token.contains(secret.as_str()));
+    assert_eq!(
+        status(&AuthenticationToken::to_text(id, &stored.contents.token)).await,
+        401
+    );
+    stored.contents.token = "another secret".into();
+    stored.update_async(&admin).await.unwrap();
+    assert_eq!(
+        (
+            status(&lasting).await,
+            status(&format!("bdb_{id}_another secret")).await
+        ),
+        (401, 200)
+    );
+
+    tokio::time::sleep(Duration::from_secs(3)).await;
+    assert_eq!(status(&expiring).await, 401);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn behind_a_proxy_and_below_a_router_only_the_guesser_waits() {
+    use tower_service::Service;
+
+    let world = World::new().await;
+    let mut http = world.server.http().behind_proxy();
+    let credentials = |name: &str, password| json!({"username": name, "password": password});
+    for number in 0..10 {
+        let forged = format!("9.9.9.{number}, 10.0.0.1:4711");
+        let guess = ask(&http, &Method::POST, "/api/login").with("x-forwarded-for", &forged);
+        assert_eq!(
+            guess
+                .body(&credentials(&number.to_string(), "guessed"))
+                .answer()
+                .await
+                .status,
+            401
+        );
+    }
+    for (peer, status) in [("10.0.0.1:1", 429), ("10.0.0.2:1", 200)] {
+        let peer = axum::extract::ConnectInfo(peer.parse::<SocketAddr>().unwrap());
+        let request = Request::post("/api/login")
+            .extension(peer)
+            .body(Full::<Bytes>::from(
+                credentials("ada", "secret").to_string(),
+            ));
+        assert_eq!(http.call(request.unwrap()).await.unwrap().status(), status);
+    }
+    let login = ask(&http, &Method::POST, "/api/login?cookie").with("x-forwarded-for", "10.0.0.2");
+    let login = login.body(&credentials("ada", "secret")).answer().await;
+    assert!(
+        login.header("set-cookie").starts_with("__Host-")
+            && login.header("set-cookie").ends_with("; Secure")
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_wildcard_does_not_reach_the_accounts_and_a_conflict_shows_no_hash() {
+    let world = World::new().await;
+    let http = world.server.http();
+    let admin = world.log_in(&http).await;
+    let reader = user_with(&http, &admin, "reader", "*", &["Database"]).await;
+    let added = ask(&http, &Method::POST, NOTES)
+        .by(&reader)
+        .body(&json!({"text": "4711"}))
+        .answer()
+        .await;
+    assert_eq!(added.status, 201);
+    for target in [
+        "/api/db/_admin/docs/bonsaidb.authentication-tokens",
+        "/api/db/_admin/docs/khonsulabs.user/1",
+        "/api/tokens",
+        "/api/db/_admin/views/khonsulabs.user/by-name",
+    ] {
+        assert_eq!(
+            ask(&http, &Method::GET, target)
+                .by(&reader)
+                .answer()
+                .await
+                .status,
+            403,
+            "{target}"
+        );
+    }
+    let inserter = user_with(
+        &http,
+        &admin,
+        "inserter",
+        "bonsaidb.home",
+        &["Database.Document.Insert"],
+    )
+    .await;
+    for (token, sees_hash) in [(&reader, true), (&inserter, false)] {
+        let insert = ask(&http, &Method::PUT, &format!("{NOTES}/1"))
+            .by(token)
+            .with("if-none-match", "*");
+        let conflict = insert.body(&json!({"text": ""})).answer().await.json();
+        assert_eq!(
+            (
+                conflict["type"].as_str(),
+                conflict["revision"] == added.json()["rev"]
+            ),
+            (Some("urn:bonsaidb:document-conflict"), sees_hash)
+        );
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_list_fails_when_its_permission_is_revoked() {
+    let world = World::new().await;
+    let http = world.server.http();
+    let admin = world.log_in(&http).await;
+    let inserts = vec![json!({"insert": "notes", "doc": {"text": "x".repeat(10_000)}}); 300];
+    assert_eq!(
+        ask(&http, &Method::POST, "/api/db/home/transaction")
+            .by(&admin)
+            .body(&json!(inserts))
+            .answer()
+            .await
+            .status,
+        200
+    );
+    let reader = user_with(
+        &http,
+        &admin,
+        "reader",
+        "bonsaidb.home",
+        &["Database.Document"],
+    )
+    .await;
+    let lines = ask(&http, &Method::GET, NOTES)
+        .by(&reader)
+        .with("accept", "application/x-ndjson")
+        .response()
+        .await;
+    assert_eq!(lines.status(), 200);
+    assert_eq!(
+        ask(&http, &Method::DELETE, "/api/groups/reader")
+            .by(&admin)
+            .answer()
+            .await
+            .status,
+        204
+    );
+    assert!(lines.into_body().collect().await.is_err());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_shortened_path_deletes_no_database() {
+    let world = World::new().await;
+    let http = world.server.http();
+    let admin = world.log_in(&http).await;
+    let status =
+        async |method, target: &str| ask(&http, &method, target).by(&admin).answer().await.status;
+    let key = "/api/db/home/kv/-?name=..";
+    assert_eq!(
+        ask(&http, &Method::PUT, key)
+            .by(&admin)
+            .body(&json!(1))
+            .answer()
+            .await
+            .status,
+        204
+    );
+    assert_eq!(status(Method::GET, "/api/db/home/kv/%2E%2E").await, 200);
+    for target in ["/api/db/home", "/api/db/home?confirm=other"] {
+        assert_eq!(status(Method::DELETE, target).await, 400);
+    }
+    assert_eq!(status(Method::DELETE, key).await, 204);
+    assert_eq!(
+        status(Method::DELETE, "/api/db/home?confirm=home").await,
+        204
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn one_listener_does_not_use_up_the_live_answers_of_others() {
+    let world = World::new().await;
+    let http = world.server.http();
+    let admin = world.log_in(&http).await;
+    let home = world.server.database::<Note>("home").await.unwrap();
+    Note {
+        text: "x".repeat(14 << 20),
+    }
+    .push_into_async(&home)
+    .await
+    .unwrap();
+    let reader = user_with(
+        &http,
+        &admin,
+        "reader",
+        "bonsaidb.home",
+        &["Database.Document.Get"],
+    )
+    .await;
+    let listen = async |token: &str, zeros| {
+        let target = format!("{NOTES}/{}1", "0".repeat(zeros));
+        ask(&http, &Method::GET, &target)
+            .by(token)
+            .with("accept", "text/event-stream")
+            .response()
+            .await
+    };
+    let mut open = Vec::new();
+    for zeros in 0..5 {
+        open.push(listen(&reader, zeros).await);
+    }
+    assert_eq!(
+        open.iter()
+            .map(|answer| answer.status().as_u16())
+            .collect::<Vec<_>>(),
+        [200, 200, 200, 200, 503]
+    );
+    assert_eq!(listen(&admin, 0).await.status(), 200);
+}
+
+/// The client comes from loopback, and the listener tells the server that it comes from `peer`.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_websocket_takes_passwords_only_where_http_does() {
+    let world = World::new().await;
+    for (proxies, is_taken) in [("", false), ("10.1.2.3", true)] {
+        let http = world
+            .server
+            .http()
+            .trusted_proxies(proxies.parse().unwrap());
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let url = format!("ws://{}", listener.local_addr().unwrap());
+        tokio::spawn(async move {
+            let peer = Peer {
+                address: "10.1.2.3:1".parse().unwrap(),
+                secure: false,
+                protocol: StandardTcpProtocols::Http1,
+            };
+            let _ = http
+                .handle_connection(listener.accept().await.unwrap().0, &peer)
+                .await;
+        });
+        let client = bonsaidb_client::AsyncClient::new(url.parse().unwrap()).unwrap();
+        match client
+            .authenticate_with_password("ada", "secret".into())
+            .await
+        {
+            Ok(_) => assert!(is_taken),
+            Err(error) => assert!(
+                !is_taken && error.to_string().contains("encrypted connection"),
+                "{error}"
+            ),
+        }
+    }
+}

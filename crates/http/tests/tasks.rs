@@ -1,0 +1,153 @@
+//! What runs on when its request is answered.
+
+use std::time::Duration;
+
+use bonsaidb_core::connection::AsyncStorageConnection;
+use bonsaidb_core::schema::{Collection, SerializedCollection};
+use bonsaidb_http::gateway::{Access, Body, Method, Request, Tasks, answer};
+use bonsaidb_local::config::{Builder, StorageConfiguration};
+use bonsaidb_local::{AsyncStorage, BackupSeries};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+#[derive(Debug, Serialize, Deserialize, Collection)]
+#[collection(name = "notes")]
+struct Note(u32);
+
+struct World {
+    folder: TempDir,
+    storage: AsyncStorage,
+    tasks: Tasks,
+}
+
+impl World {
+    async fn new(notes: u32) -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        let configuration = StorageConfiguration::new(folder.path().join("storage"));
+        let configuration = configuration.with_schema::<Note>().unwrap();
+        let storage = AsyncStorage::open(configuration).await.unwrap();
+        let home = storage
+            .create_database::<Note>("home", false)
+            .await
+            .unwrap();
+        Note::push_all_async((0..notes).map(Note), &home)
+            .await
+            .unwrap();
+        let tasks = Tasks::default();
+        Self {
+            folder,
+            storage,
+            tasks,
+        }
+    }
+
+    async fn ask(&self, method: Method, target: &str, body: Value) -> (u16, Value) {
+        let mut request = Request::new(method, []);
+        target.clone_into(&mut request.target);
+        let access = Access {
+            names_folders: true,
+            tasks: Some(&self.tasks),
+            ..Access::default()
+        };
+        let response = answer(&self.storage, access, request.with_body(body.to_string())).await;
+        let Body::Whole(body) = response.body else {
+            panic!("{target} is answered in one piece");
+        };
+        (
+            response.status,
+            serde_json::from_slice(&body).unwrap_or_default(),
+        )
+    }
+
+    /// Begins a task, and returns what came of it.
+    async fn run(&self, order: Value) -> Value {
+        let (status, begun) = self.ask(Method::Post, "/tasks", order).await;
+        assert_eq!(status, 202, "{begun}");
+        self.ended(&begun["id"]).await
+    }
+
+    async fn ended(&self, id: &Value) -> Value {
+        loop {
+            let (_, tasks) = self.ask(Method::Get, "/tasks", Value::Null).await;
+            let mut tasks = tasks.as_array().unwrap().iter();
+            let task = tasks.find(|task| task["id"] == *id).unwrap();
+            if task["state"] != "running" {
+                return task.clone();
+            }
+            tokio::time::sleep(Duration::from_millis(5)).await;
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn databases_are_cared_for_without_waiting() {
+    let world = World::new(10).await;
+    for order in [
+        json!({"name": "compact"}),
+        json!({"name": "compact", "database": "home"}),
+        json!({"name": "verify", "database": "home"}),
+    ] {
+        let task = world.run(order.clone()).await;
+        let found = (&task["name"], &task["state"], &task["progress"]);
+        assert_eq!(
+            found,
+            (&order["name"], &json!("done"), &json!(1.0)),
+            "{task}"
+        );
+    }
+    let verified = world.run(json!({"name": "verify"})).await;
+    assert_eq!(verified["problems"], json!([]));
+
+    for (order, status) in [
+        (json!({"name": "verify", "database": "elsewhere"}), 404),
+        (json!({"name": "verify", "path": "a"}), 400),
+        (json!({"name": "backup"}), 400),
+        (json!({"name": "dance"}), 422),
+        (json!({"name": "compact", "database": null}), 422),
+    ] {
+        assert_eq!(world.ask(Method::Post, "/tasks", order).await.0, status);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn backups_go_to_a_folder_or_to_the_series_of_the_server() {
+    let world = World::new(10).await;
+    let path = world.folder.path().join("copy");
+    let copied = world.run(json!({"name": "backup", "path": path})).await;
+    assert!(copied["state"] == "done" && path.exists(), "{copied}");
+
+    let series = world.folder.path().join("series");
+    world.tasks.add_backups_to(series.clone());
+    assert_eq!(world.run(json!({"name": "backup"})).await["state"], "done");
+    let series = BackupSeries::new(world.storage.as_blocking(), series);
+    assert_eq!(series.list().unwrap().len(), 1);
+    // The storage itself is no place for backups.
+    let path = world.folder.path().join("storage");
+    let failed = world.run(json!({"name": "backup", "path": path})).await;
+    assert_eq!(failed["state"], "failed");
+    assert!(
+        failed["detail"]
+            .as_str()
+            .unwrap()
+            .contains("name another one")
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn tasks_are_cancelled_and_forgotten() {
+    let world = World::new(20_000).await;
+    let path = world.folder.path().join("copy");
+    let order = json!({"name": "backup", "path": path});
+    let (_, begun) = world.ask(Method::Post, "/tasks", order).await;
+    let target = format!("/tasks/{}", begun["id"].as_str().unwrap());
+    assert_eq!(world.ask(Method::Delete, &target, Value::Null).await.0, 204);
+    assert_eq!(world.ended(&begun["id"]).await["state"], "cancelled");
+
+    assert_eq!(world.ask(Method::Delete, &target, Value::Null).await.0, 204);
+    assert_eq!(
+        world.ask(Method::Get, "/tasks", Value::Null).await.1,
+        json!([])
+    );
+    assert_eq!(world.ask(Method::Delete, &target, Value::Null).await.0, 404);
+}

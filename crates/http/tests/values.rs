@@ -1,0 +1,306 @@
+//! Values and ids keep their meaning in JSON, and no parameter or precondition is ignored.
+
+use std::collections::BTreeMap;
+
+use bonsaidb_core::connection::AsyncStorageConnection;
+use bonsaidb_core::keyvalue::AsyncKeyValue;
+use bonsaidb_core::schema::{Collection, Schema, SerializedCollection};
+use bonsaidb_http::gateway::{Access, Body, LINES, Method, ROUTES, Request, answer};
+use bonsaidb_local::config::{Builder, StorageConfiguration};
+use bonsaidb_local::{AsyncDatabase, AsyncStorage};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+#[derive(Debug, Serialize, Deserialize, Collection)]
+#[collection(name = "sales")]
+#[index(shop, reduce = (sum(amount), average(amount), max(amount)))]
+struct Sale {
+    shop: String,
+    amount: f64,
+}
+
+#[derive(Debug, PartialEq, Serialize, Deserialize, Collection)]
+#[collection(name = "odd", primary_key = u128)]
+struct Odd {
+    number: u8,
+    limit: Option<f64>,
+    wide: u128,
+    grid: BTreeMap<(u8, u8), u8>,
+}
+
+#[derive(Debug, Serialize, Deserialize, Collection)]
+#[collection(name = "users")]
+struct User {
+    #[natural_id]
+    email: String,
+}
+
+#[derive(Debug, Serialize, Deserialize, Collection)]
+#[collection(name = "things")]
+#[serde(transparent)]
+struct Thing(Value);
+
+#[derive(Debug, Schema)]
+#[schema(name = "shop", collections = [Sale, Odd, User, Thing])]
+struct Shop;
+
+struct World(AsyncStorage, AsyncDatabase);
+
+impl World {
+    async fn new() -> Self {
+        let configuration = StorageConfiguration::default().memory_only();
+        let storage = AsyncStorage::open(configuration.with_schema::<Shop>().unwrap())
+            .await
+            .unwrap();
+        let database = storage
+            .create_database::<Shop>("shop", false)
+            .await
+            .unwrap();
+        Self(storage, database)
+    }
+
+    async fn ask(&self, request: Request) -> (u16, String) {
+        let response = answer(&self.0, Access::default(), request).await;
+        let body = match response.body {
+            Body::Whole(body) => body,
+            Body::Parts(mut parts) => parts.next().await.unwrap().unwrap_or_default(),
+        };
+        (response.status, String::from_utf8(body).unwrap())
+    }
+
+    async fn text(&self, request: Request) -> String {
+        let (status, text) = self.ask(request).await;
+        assert!(status < 300, "{status}: {text}");
+        text
+    }
+
+    async fn json(&self, request: Request) -> Value {
+        serde_json::from_str(&self.text(request).await).unwrap()
+    }
+
+    async fn refuses(&self, request: Request, status: u16, why: &str) {
+        let found = self.ask(request).await;
+        assert!(found.0 == status && found.1.contains(why), "{found:?}");
+    }
+}
+
+fn request(method: Method, path: &str, body: &str) -> Request {
+    Request {
+        target: format!("/db/shop/{path}"),
+        ..Request::new(method, []).with_body(body)
+    }
+}
+
+fn get(path: &str) -> Request {
+    request(Method::Get, path, "")
+}
+
+fn import(path: &str, lines: &str) -> Request {
+    request(Method::Post, path, lines)
+        .with_header("content-type", format!("{LINES}; charset=utf-8"))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn reductions_show_their_exact_results_and_obey_order_and_limit() {
+    let world = World::new().await;
+    let sales = r#"{"shop": "a", "amount": 1234567.0}
+        {"shop": "a", "amount": 0.25}
+        {"shop": "b", "amount": 1}"#;
+    world.text(import("docs/sales", sales)).await;
+    let view = |query| world.json(get(&format!("views/sales/by-shop?{query}")));
+    let of_a = json!([1_234_567.25, 617_283.625, 1_234_567.0]);
+    assert_eq!(view("reduce&key=a").await, of_a);
+    assert_eq!(view("reduce&key=c").await, json!([0.0, null, null]));
+    assert_eq!(view("reduce&limit=2").await, of_a);
+    assert_eq!(
+        view("group&desc&limit=1").await,
+        json!([{"key": "b", "value": [1.0, 1.0, 1.0]}])
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn export_and_import_get_and_put_and_patch_keep_every_value() {
+    let (world, other) = (World::new().await, World::new().await);
+    let odd = |number| Odd {
+        number,
+        limit: Some(f64::INFINITY),
+        wide: u128::MAX,
+        grid: [((1, 2), 3)].into(),
+    };
+    odd(1)
+        .insert_into_async(&u128::MAX, &world.1)
+        .await
+        .unwrap();
+    let path = format!("docs/odd/{}", u128::MAX);
+    let body = world.text(get(&path)).await;
+    let written = world.json(request(Method::Put, &path, &body)).await;
+    assert_eq!(written["id"], u128::MAX.to_string());
+    world
+        .text(request(Method::Patch, &path, r#"{"number": 2}"#))
+        .await;
+    world
+        .refuses(
+            request(Method::Patch, &path, r#"{"nummer": 3}"#),
+            422,
+            "nummer",
+        )
+        .await;
+
+    let exported = world
+        .text(get("docs/odd").with_header("accept", LINES))
+        .await;
+    other.text(import("docs/odd", &exported)).await;
+    assert_eq!(
+        Odd::get_async(&u128::MAX, &other.1)
+            .await
+            .unwrap()
+            .unwrap()
+            .contents,
+        odd(2)
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn keys_come_back_as_they_were_set() {
+    let world = World::new().await;
+    for value in [
+        r#"{"bytes":1073741824.0}"#,
+        r#"{"$ref":"x"}"#,
+        r#"{"$number":"inf"}"#,
+        r#"{"$bytes":"00ff"}"#,
+        r#"[{"$number":"18446744073709551617"}]"#,
+        r#"{"$map":[[1,2]]}"#,
+    ] {
+        world.text(request(Method::Put, "kv/key", value)).await;
+        assert_eq!(world.text(get("kv/key")).await, value);
+    }
+    world.1.set_key("typed", &5_u32).await.unwrap();
+    let body = world.text(get("kv/typed")).await;
+    world.text(request(Method::Put, "kv/typed", &body)).await;
+    assert_eq!(
+        world.1.get_key("typed").into::<u32>().await.unwrap(),
+        Some(5)
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_import_keeps_ids_or_refuses() {
+    let world = World::new().await;
+    let rows = "\u{feff}{\"id\": 3, \"shop\": \"a\", \"amount\": 1}\r\n{\"_id\": {\"$numberLong\": \"9007199254740993\"}, \"shop\": \"b\", \"amount\": 2, \"tax\": 1}";
+    assert_eq!(
+        world.json(import("docs/sales", rows)).await,
+        json!({"stored": 2, "skipped": 0, "ignored": ["tax"]})
+    );
+    let listed = world.json(get("docs/sales")).await;
+    assert_eq!(
+        [&listed["items"][0]["id"], &listed["items"][1]["id"]],
+        [&json!(3), &json!("9007199254740993")]
+    );
+
+    let row = r#"{"_id": {"$oid": "5f1d7a3b9c0e4b0012345678"}, "shop": "c", "amount": 3}"#;
+    world
+        .refuses(import("docs/sales", row), 422, "renumber")
+        .await;
+    world.text(import("docs/sales?renumber", row)).await;
+    world
+        .refuses(
+            import("docs/users", r#"{"id": 7, "email": "a"}"#),
+            422,
+            "renumber",
+        )
+        .await;
+    world
+        .refuses(
+            import("docs/things", r#"{"id": 7, "error": "it is damaged"}"#),
+            422,
+            "could not read",
+        )
+        .await;
+
+    let manual = json!({"id": 50, "doc": "manual.pdf"});
+    world.text(import("docs/things", &manual.to_string())).await;
+    assert_eq!(world.json(get("docs/things/50")).await, manual);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_entrance_changes_a_natural_id() {
+    let world = World::new().await;
+    world
+        .text(request(Method::Post, "docs/users", r#"{"email": "a"}"#))
+        .await;
+    let step = r#"[{"overwrite": "users", "id": "a", "doc": {"email": "b"}}]"#;
+    for change in [
+        request(Method::Put, "docs/users/a", r#"{"email": "b"}"#),
+        request(Method::Patch, "docs/users/a", r#"{"email": "b"}"#),
+        request(Method::Post, "transaction", step),
+    ] {
+        world.refuses(change, 422, "natural-id-mismatch").await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_route_refuses_what_it_would_ignore_before_it_does_anything() {
+    let world = World::new().await;
+    for route in ROUTES {
+        world
+            .refuses(
+                route.example().with_query("dry_run", "true"),
+                400,
+                "`dry_run` is no parameter",
+            )
+            .await;
+        let checks_revisions =
+            route.path.ends_with("{collection}/{id}") && route.method != Method::Get;
+        if !checks_revisions {
+            world
+                .refuses(
+                    route.example().with_header("If-Match", "1"),
+                    400,
+                    "does not check",
+                )
+                .await;
+        }
+    }
+    let thing = |method, path| request(method, path, "{}");
+    world
+        .refuses(
+            thing(Method::Post, "docs/things?existing=skip"),
+            400,
+            "existing",
+        )
+        .await;
+    world
+        .refuses(
+            thing(Method::Put, "docs/things/1").with_header("If-None-Match", "1"),
+            400,
+            "If-None-Match",
+        )
+        .await;
+    world
+        .refuses(get("docs/things?count&limit=1"), 400, "limit")
+        .await;
+    world
+        .refuses(get("events?topics=a&after=1"), 400, "after")
+        .await;
+    let step = r#"[{"overwrite": "things", "id": 1, "rev": "0", "doc": {}}]"#;
+    world
+        .refuses(request(Method::Post, "transaction", step), 400, "rev")
+        .await;
+    assert_eq!(world.text(get("docs/things?count")).await, "0");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_link_to_a_page_is_for_one_history() {
+    let (world, other) = (World::new().await, World::new().await);
+    for world in [&world, &other] {
+        world.text(import("docs/things", "1\n2\n3")).await;
+    }
+    let page = world.json(get("docs/things?limit=1")).await;
+    let next = format!("docs/things{}", page["next"].as_str().unwrap());
+    assert_eq!(world.json(get(&next)).await["items"][0]["id"], 2);
+    assert_eq!(
+        world.json(get(&format!("{next}&from=3"))).await["items"][0]["id"],
+        3
+    );
+    other.refuses(get(&next), 410, "other-history").await;
+}
