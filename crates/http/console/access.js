@@ -1,4 +1,4 @@
-// The page *Access*: who there is, what they may do, and why.
+// The Access page: users, groups, roles, tokens and permission checks.
 import { fill, h } from "./dom.js";
 import groups from "./groups.js";
 import may from "./may.js";
@@ -6,7 +6,7 @@ import { roles, users } from "./people.js";
 import { address } from "./router.js";
 import tokens from "./tokens.js";
 
-/** Each is a function of the name that is open and of one that shows all again. It returns a list, and perhaps an editor. */
+/** Each section takes the selected name and a refresh callback, and returns a list and optionally an editor. */
 const SECTIONS = {
   users: { title: "Users", show: users },
   groups: { title: "Groups", show: groups },

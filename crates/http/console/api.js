@@ -1,10 +1,10 @@
-// Requests to the server, whose API is beside the console.
+// The client of the JSON API.
 import { parse } from "./json.js";
 
-/** Where the API is. */
+/** The base URL of the API. */
 export const API = new URL("../api", location.href.split("#")[0]).href;
 
-/** What the server refuses, and why. */
+/** An error response (RFC 9457). */
 class Problem extends Error {
   constructor(status, { detail, type = "", ...rest }) {
     super(detail || `The server answers with status ${status}.`);
@@ -12,7 +12,7 @@ class Problem extends Error {
   }
 }
 
-/** The target of names and a query. */
+/** Builds a request target from path segments and a query. */
 export function target(names, query = "") {
   query = new URLSearchParams(query);
   // Browsers and proxies change such names in a path.
@@ -26,12 +26,12 @@ export function target(names, query = "") {
 
 let logIn;
 
-/** Has `ask` called when a request needs a login. It returns whether there is one now. */
+/** Registers the callback for a request that needs a login. The callback returns whether the user logged in. */
 export function onLoginNeeded(ask) {
   logIn = ask;
 }
 
-/** Sends a request. Returns the text of the answer, and the revision of a document. */
+/** Sends a request. Returns the response text, and the revision of a document. */
 export async function send(method, to, { body, headers, signal } = {}) {
   let response;
   try {
@@ -48,7 +48,7 @@ export async function send(method, to, { body, headers, signal } = {}) {
   return { text, revision: response.headers.get("etag")?.replace(/^W\/|"/g, "") };
 }
 
-/** Something before the server may answer with another text. */
+/** Parses an error body, which may not be JSON if it comes from a proxy. */
 function asProblem(text) {
   try {
     return Object(JSON.parse(text));
@@ -57,21 +57,21 @@ function asProblem(text) {
   }
 }
 
-/** Returns the answer to a GET. */
+/** Sends a GET, and returns the parsed response. */
 export async function get(to, signal) {
   return parse((await send("GET", to, { signal })).text);
 }
 
-/** Sends a value, and returns the answer. */
+/** Sends a value, and returns the parsed response. */
 export async function post(to, value, method = "POST") {
   const headers = { "content-type": "application/json" };
   return parse((await send(method, to, { headers, body: JSON.stringify(value) })).text);
 }
 
 /**
- * Calls `take` with what a stream tells, until the function is called that this returns. `tell` hears whether it is connected.
+ * Calls `take` with each server-sent event, and `report` with the connection state. Returns a function that stops it.
  *
- * A hidden tab has no stream: browsers allow few, and it shows nothing.
+ * A hidden tab closes its stream, since browsers limit the connections per host.
  */
 export function follow(to, take, tell = () => {}) {
   let stream;

@@ -1,9 +1,9 @@
-// What two texts have that the other does not, line by line.
+// A line diff of two texts.
 import { h } from "./dom.js";
 
 const STEPS_MAX = 4_000_000;
 
-/** Shows lines of `mine` alone, of `stored` alone, and of both. */
+/** Renders the diff of `mine` and `stored`. */
 export function compare(mine, stored) {
   const line = ([sign, text]) => h({ "-": "del", "+": "ins", " ": "span" }[sign], {}, `${sign} ${text}\n`);
   return h("figure", { class: "compare" },

@@ -1,4 +1,4 @@
-// Commands to take away.
+// Shell commands for the current request, and buttons that copy them.
 import { API } from "./api.js";
 import { h, notify } from "./dom.js";
 
@@ -25,7 +25,7 @@ export function copyButton(label, make, properties = {}) {
       await navigator.clipboard.writeText(text);
       notify(`Copied: ${text.length > 160 ? `${text.slice(0, 160)}…` : text}`);
     } catch {
-      // Browsers keep the clipboard from pages that came without TLS.
+      // The clipboard API is unavailable without TLS.
       prompt("Copy this:", text);
     }
   };

@@ -1,4 +1,4 @@
-// The page *Data*: the collections of a database, the documents of one in a list, and one document to edit.
+// The Data page: collections, a document list and the document editor.
 import documentEditor from "./document.js";
 import { fill, h } from "./dom.js";
 import { neededFields } from "./fields.js";
@@ -15,7 +15,7 @@ export default function dataPage() {
   let recount;
   let pause = 0;
 
-  /** Counts the documents. That is done again after changes, and the less often the longer it takes. */
+  /** Recounts the documents after changes, at an interval that grows with the cost. */
   const changed = () => {
     recount ??= setTimeout(async () => {
       const [counted, begun] = [description, performance.now()];
@@ -41,7 +41,7 @@ export default function dataPage() {
     list.refresh();
   });
   let collection;
-  /** What is to be shown. It may have changed when something has been read. */
+  /** The requested route, which may change during a load. */
   let wanted;
 
   const showCollections = () => {

@@ -1,4 +1,4 @@
-// One document as JSON, to edit. What is not saved stays while others are looked at.
+// The JSON document editor. Unsaved drafts survive navigation.
 import { send, target } from "./api.js";
 import { compare } from "./compare.js";
 import { commandLine, copyButton, curl } from "./copy.js";
@@ -7,7 +7,7 @@ import { keyText, revision } from "./format.js";
 import { indent, parse, placeOf } from "./json.js";
 import { address, go } from "./router.js";
 
-/** What is not saved, by address: the text, and the revision that it is a change of. */
+/** Unsaved drafts by URL: the text and its base revision. */
 const drafts = new Map();
 
 window.addEventListener("beforeunload", (event) => {
@@ -138,7 +138,7 @@ export default function documentEditor(saved) {
     go([...names, keyText(parse(answer.text).id)], query);
   }
 
-  /** Tells what is wrong, and selects the value that it is about. */
+  /** Shows an error, and selects the offending value. */
   function refuse(error, at) {
     fill(trouble, problem(error));
     const [path] = error.message.split(": ");
@@ -191,7 +191,7 @@ export default function documentEditor(saved) {
   return {
     element,
     show,
-    /** The list has heard of these documents: the open one may have changed. */
+    /** Handles a live update of the list, which may include the open document. */
     async hear(items) {
       const item = items.find(({ id }) => keyText(id) === place?.id);
       if (!item?.rev || !stored?.revision || item.rev === stored.revision || drafts.has(key())) return;
@@ -208,7 +208,7 @@ export default function documentEditor(saved) {
   };
 }
 
-/** A document of the same fields, without what is in them. */
+/** Returns a document with the same fields and empty values. */
 function emptied(value) {
   if (Array.isArray(value)) return [];
   if (value && typeof value === "object") return Object.fromEntries(Object.entries(value).map(([name, value]) => [name, emptied(value)]));

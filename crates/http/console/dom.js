@@ -1,4 +1,4 @@
-// Elements. What comes from the database becomes text nodes and attributes, never markup.
+// DOM builders. Database contents become text nodes and attributes, never markup.
 
 /** Makes an element. Functions among `properties` listen to the event of their name. */
 export function h(name, properties = {}, ...children) {
@@ -11,7 +11,7 @@ export function h(name, properties = {}, ...children) {
   return element;
 }
 
-/** Replaces what is in an element. */
+/** Replaces the children of an element. */
 export function fill(element, ...children) {
   element.replaceChildren(...present(children));
   return element;
@@ -21,7 +21,7 @@ function present(children) {
   return children.flat(2).filter((child) => child !== undefined && child !== null && child !== false);
 }
 
-/** A button. While what it does is running it cannot be pressed again; a problem is told by `notify`. */
+/** A button that is disabled while its action runs. Errors go to `notify`. */
 export function button(label, action, properties = {}) {
   const element = h("button", { type: "button", ...properties }, label);
   element.addEventListener("click", async () => {
@@ -36,7 +36,7 @@ export function button(label, action, properties = {}) {
   return element;
 }
 
-/** A button for what cannot be undone: it asks once more. */
+/** A button that needs confirmation, for irreversible actions. */
 export function dangerous(label, question, action) {
   const sure = () => {
     const no = button("Cancel", () => ask.replaceWith(first));
@@ -85,16 +85,16 @@ export function table(label, heads, rows, properties = {}) {
   return h("div", { class: "scroll", tabindex: 0, role: "region", "aria-label": label }, content);
 }
 
-/** The heading of an editor, with a way out. */
+/** The heading of an editor, with a close link. */
 export const heading = (title, href, ...more) =>
   h("div", { class: "row head" }, h("h2", { title }, title), more, h("a", { class: "close", href, "aria-label": "Close" }, "✕"));
 
-/** What went wrong. */
+/** Renders an error. */
 export function problem(error) {
   return h("p", { class: "problem" }, error.message);
 }
 
-/** Tells something in the corner, for a while. */
+/** Shows a toast. */
 export function notify(text, kind = "") {
   const notice = h("p", { class: `notice ${kind}` }, text);
   document.querySelector("#notices").append(notice);

@@ -1,12 +1,12 @@
-// The fields that a new document needs, where there is no other to learn them from.
+// Discovery of required fields, for the first document of a collection.
 import { post, target } from "./api.js";
 
 const TRIES = 50;
 const known = new Map();
 
 /**
- * Returns a document that the type of a collection accepts, or comes near to that. The server is asked what is missing, again and
- * again. It stores nothing: the second change of each transaction is never valid.
+ * Returns a document that the collection's type accepts, or a close one, by repeatedly fixing the server's validation
+ * errors. Nothing is stored, since the second operation of each transaction is invalid.
  */
 export function neededFields(database, collection) {
   const key = target([database, collection]);

@@ -1,4 +1,4 @@
-// Values as people read them.
+// Display formats for numbers, sizes, times and keys.
 
 const compact = new Intl.NumberFormat("en", { notation: "compact", maximumFractionDigits: 1 });
 
@@ -29,7 +29,7 @@ export function duration(seconds) {
   return days ? `${days} d ${hours % 24} h` : `${hours} h ${minutes % 60} min`;
 }
 
-/** A moment, in the time of this place. */
+/** A timestamp in the local time zone. */
 export const time = (text) => new Date(text).toLocaleString("en-GB", { dateStyle: "medium", timeStyle: "short" });
 
 /** A value in one line: text as it is, the rest as JSON. */
@@ -38,10 +38,10 @@ export function line(value, length = 200) {
   return text.length > length ? `${text.slice(0, length)}…` : text;
 }
 
-/** The revision as people say it: the number in front. */
+/** The number of a revision. */
 export const revision = (text) => text?.split("-")[0] ?? "";
 
-/** A key as addresses have it: `42`, `DE,2024`. */
+/** A key in URL form: `42`, `DE,2024`. */
 export function keyText(key) {
   if (key === null) return "~";
   if (typeof key !== "object") return String(key);

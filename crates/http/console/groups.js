@@ -1,4 +1,4 @@
-// Groups: statements, each of which allows actions on resources.
+// The editor for permission groups and their statements.
 import { get, post, target } from "./api.js";
 import { button, field, h } from "./dom.js";
 import { named } from "./named.js";
@@ -31,10 +31,10 @@ export function inWords({ resources, actions }) {
   return resources.includes("*") ? what : `${what} on ${resources.map(asText).join(", ") || "nothing"}`;
 }
 
-/** Resources of programs may have names that are no text. */
+/** Custom resources may have names that are not strings. */
 const asText = (resource) => (typeof resource === "string" ? resource : JSON.stringify(resource));
 
-/** The fields of a statement. What they do not show is kept beside them. */
+/** Renders the inputs of a statement, and retains the fields that have none. */
 function statement(stored) {
   const area = (name, text) => h("textarea", { name, rows: 3, spellcheck: "false" }, text);
   const actions = area("actions", stored.actions === EVERYTHING ? EVERYTHING : stored.actions.join("\n"));

@@ -1,4 +1,4 @@
-// JSON as text. JavaScript rounds integers beyond 2^53, so documents are laid out and edited without becoming its values.
+// Lossless JSON parsing and formatting. JavaScript rounds integers beyond 2^53, so documents are edited as text.
 
 const TOKEN = /\s*("(?:[^"\\]+|\\.)*"|[-+.\w]+|[{}[\],:])/y;
 const TEXT_OR_NUMBER = /"(?:[^"\\]+|\\.)*"|-?\d[-+.\deE]*/g;
@@ -12,7 +12,7 @@ export function parse(text) {
   return JSON.parse(text.replace(TEXT_OR_NUMBER, (token) => (isRounded(token) ? `"${token}"` : token)));
 }
 
-/** Lays out JSON in lines. What is short stays in one. */
+/** Pretty-prints JSON. Short values stay on one line. */
 export function indent(text) {
   return layOut(read(text), "");
 }
@@ -29,7 +29,7 @@ function layOut(node, margin) {
   return `${open}\n${items.map((item) => `${margin}  ${item}`).join(",\n")}\n${margin}${close}`;
 }
 
-/** Where in `text` the value is that a server names by a path, such as `items[2].price`: `[start, end]`, if it is there. */
+/** Returns the span `[start, end]` of the value at a path such as `items[2].price`, if it exists. */
 export function placeOf(text, path) {
   try {
     let node = read(text);
@@ -43,7 +43,7 @@ export function placeOf(text, path) {
   }
 }
 
-/** Reads JSON to a tree that keeps the text of each value, and its place. */
+/** Parses JSON into a tree that keeps the text and span of each value. */
 function read(text) {
   TOKEN.lastIndex = 0;
   let token;

@@ -1,4 +1,4 @@
-// The page *Key-value*: keys with their values, and one of them to change.
+// The Key-value page: a list of entries and an editor.
 import { get, post, send, target } from "./api.js";
 import { button, dangerous, field, fill, form, h, heading, notify, table } from "./dom.js";
 import { duration } from "./format.js";

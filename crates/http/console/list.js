@@ -1,5 +1,5 @@
-// The documents of a collection: a page of them at a time, those with some ids, or those that a filter is true of. While it is
-// live, the server sends the page again when it changes.
+// The paginated document list, with id ranges and filters. In live mode,
+// the server sends the page again when it changes.
 import { get, target } from "./api.js";
 import { command, curl } from "./copy.js";
 import { choice, fill, form, h } from "./dom.js";
@@ -10,10 +10,10 @@ import { address, go } from "./router.js";
 import { documentTable } from "./rows.js";
 
 const LIMIT = 100;
-/** What of an address chooses the documents. The rest is about the one that is open. */
+/** The URL parameters that select documents. The others belong to the editor. */
 const CHOOSING = ["key", "prefix", "from", "to", "where", "desc", "after"];
 
-/** `changed` is called with the documents of a new answer. */
+/** `changed` is called with the documents of each new response. */
 export default function documentList(changed) {
   const list = listing();
   const live = liveSwitch(() => show(place, true));
@@ -21,14 +21,14 @@ export default function documentList(changed) {
   /** The parameters of the address that choose the documents. */
   let chosen;
   let items = [];
-  /** Where the next page begins. */
+  /** The cursor of the next page. */
   let after;
   let searching;
   let stop = () => {};
 
   const names = () => ["data", place.database, place.about.name];
   const hrefOf = (id) => address([...names(), keyText(id)], chosen);
-  /** Indexes over a field are called like this. */
+  /** Finds the index on a field by its conventional name. */
   const viewOf = (field) => {
     const view = `by-${field.replaceAll("_", "-")}`;
     return place.about.views?.some(({ name }) => name === view) && address(["views", place.database, place.about.name, view], "docs");
@@ -60,7 +60,7 @@ export default function documentList(changed) {
     mark();
   }
 
-  /** Where these documents are in the whole list. */
+  /** Renders the pagination. */
   function way() {
     const total = !chosen.replace(/(desc|after)=\w*&?/g, "") && place.about.documents;
     return paging({ names: names(), query: chosen, length: items.length, after, total, what: "document" });
@@ -80,7 +80,7 @@ export default function documentList(changed) {
     fill(example, command(curl("POST", target(["db", database, "docs", about.name]), fields)));
   }
 
-  /** A filter stops reading after a second. Goes on until the page is full, all is read, or it is told to stop. */
+  /** A filtered scan stops after a second. Continues it until the page is full, the scan ends, or it is aborted. */
   async function search(page, signal) {
     while (page.next && page.items.length < LIMIT) {
       const halt = h("button", { type: "button", class: "quiet", click: () => searching.abort("stop") }, "Stop");
@@ -113,7 +113,7 @@ export default function documentList(changed) {
         take(page);
         changed(items);
       };
-      // What took several answers is not followed.
+      // A page that took several requests is not live.
       if (page === first) stop = live.follow(to, hear);
     } catch (error) {
       if (!signal.aborted) list.fail(error);
@@ -121,7 +121,7 @@ export default function documentList(changed) {
     if (searching.signal === signal) list.element.removeAttribute("aria-busy");
   }
 
-  /** The first answer of a stream is the one that is there already. */
+  /** The first event of a stream repeats the current page. */
   const isShown = (page) => page.items.length === items.length && page.items.every(({ rev, id }, place) => rev === items[place].rev && keyText(id) === keyText(items[place].id));
 
   /** Marks the row of the document that is open. */
@@ -154,7 +154,7 @@ export default function documentList(changed) {
     /** The documents were counted. */
     counted: () => place && items.length && fill(list.status, way().text),
     refresh: () => show(place, true),
-    /** A document as the others are, for a new one. */
+    /** A sample document, as the template for a new one. */
     example: () => items.find((item) => item.doc)?.doc,
     leave() {
       stop();

@@ -1,10 +1,10 @@
-// What lists have in common: a range of keys, rows in pages, and whether they are live.
+// Shared list components: key range inputs, pagination and the live switch.
 import { follow } from "./api.js";
 import { choice, field, fill, h, problem } from "./dom.js";
 import { count, long } from "./format.js";
 import { address } from "./router.js";
 
-/** An empty list, with a bar above for what chooses its rows. */
+/** An empty list with a toolbar. */
 export function listing() {
   const [bar, rows] = ["bar", "rows"].map((name) => h("div", { class: name }));
   const status = h("p", { role: "status" });
@@ -20,15 +20,15 @@ export function listing() {
     bar,
     rows,
     status,
-    /** Shows rows, and the way to others. */
+    /** Shows rows and their pagination. */
     show,
-    /** Shows something else in their place. */
+    /** Shows a message instead of rows. */
     tell: (...content) => show(h("div", { class: "middle" }, content)),
     fail: (error) => show(h("div", { class: "middle", role: "alert" }, problem(error))),
   };
 }
 
-/** A field for what people look for. */
+/** A search input. */
 export const searchField = (label, name, value, placeholder, title) =>
   field(label, h("input", { name, value, placeholder, title, spellcheck: "false", autocapitalize: "none" }));
 
@@ -38,26 +38,26 @@ export function rangeField(label, query, of) {
   return searchField(label, "range", rangeText(query), example, `All that begin with this, or those from..to. Keys are ${of}.`);
 }
 
-/** The parameters for what was typed there. */
+/** Parses the range input into query parameters. */
 export function rangeParameters(text) {
   const [from, ...to] = text.trim().split("..");
   const range = to.length ? { from, to: to.join("..") } : { prefix: from };
   return Object.entries(range).filter(([, value]) => value);
 }
 
-/** What was typed for the parameters. */
+/** Formats query parameters for the range input. */
 export function rangeText(query) {
   if (query.has("from") || query.has("to")) return `${query.get("from") ?? ""}..${query.get("to") ?? ""}`;
   return query.get("prefix") ?? query.get("key") ?? "";
 }
 
-/** Where people came from, by the address of the next page: that address, and how many items are before. */
+/** The pagination history. Maps a page's URL to the previous URL and the number of preceding items. */
 const before = new Map();
 
-/** The place behind which the next page begins, as `next` of an answer has it. */
+/** Extracts the cursor from the `next` link of a response. */
 export const placeAfter = (next) => next && new URLSearchParams(next.split("?")[1]).get("after");
 
-/** Says which part of a list is shown, and links to the others. `total` is known of whole lists alone. */
+/** Renders the position and page links. `total` is known only for unfiltered lists. */
 export function paging({ names, query, length, after, total, what }) {
   const here = address(names, query);
   const rest = [...new URLSearchParams(query)].filter(([name]) => name !== "after");
@@ -77,7 +77,7 @@ export function paging({ names, query, length, after, total, what }) {
 const KEPT = "bonsaidb-live";
 const HINT = "Shows changes as they happen";
 
-/** The switch that has a list follow what changes. It stays as it was left; `turned` is called when it is turned on. */
+/** The live-mode switch, whose state is remembered. `turned` is called when it is turned on. */
 export function liveSwitch(turned) {
   let stop = () => {};
   const change = () => {
@@ -95,7 +95,7 @@ export function liveSwitch(turned) {
   tell("live");
   return {
     element,
-    /** Follows a request, if it is on. Returns what ends that. */
+    /** Subscribes to a live query if the switch is on. Returns a function that unsubscribes. */
     follow(to, take) {
       stop();
       stop = box.checked ? follow(to, take, tell) : () => {};

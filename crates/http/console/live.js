@@ -1,4 +1,4 @@
-// The page *Live*: changes of documents and messages as they happen.
+// The Live page: the change feed and pub/sub messages.
 import { follow, post, target } from "./api.js";
 import { choice, field, fill, form, h, notify } from "./dom.js";
 import { keyText } from "./format.js";
@@ -74,7 +74,7 @@ export default function livePage() {
       showChoices(collections);
       showPublish();
       if (!query.size) return fill(status, "Choose what to follow.");
-      // After a pause it goes on behind the last transaction that it has told of.
+      // After a pause, resume from the last transaction shown.
       const to = (last) => target(["db", database, "events"], [...query, ...(last ? [["after", last]] : [])]);
       stop = follow(to, take, (state, problem) => fill(status, problem?.message ?? STATES[state]));
     },

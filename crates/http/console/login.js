@@ -1,4 +1,4 @@
-// The login dialog, also for a session that has ended, and the first administrator.
+// Dialogs for login, password changes and first-run setup.
 import { get, onLoginNeeded, post, send } from "./api.js";
 import { button, field, fill, form, h, notify } from "./dom.js";
 
@@ -7,7 +7,7 @@ let asking;
 /** Returns `{user}`, `{role}` or nothing of these, and `first` as long as there are no users. */
 export const whoAmI = () => get("/login");
 
-/** Shows who has logged in, beside a way to end that. */
+/** Shows the current user and a logout button. */
 export async function showAccount() {
   const { user, role } = await whoAmI();
   const name = user ?? role;
@@ -21,7 +21,7 @@ export async function showAccount() {
   fill(document.querySelector("#account"), shown);
 }
 
-/** Asks for a name and a password, over what is shown, which stays as it is. Returns whether they were given. */
+/** Shows the login dialog over the current page. Returns whether the user logged in. */
 export function logIn() {
   asking ??= ask().finally(() => (asking = undefined));
   return asking;
@@ -54,7 +54,7 @@ export function makeFirst(secret) {
   );
 }
 
-/** Asks for another password of the one who works here, whose other sessions end. */
+/** Shows the dialog for changing the own password, which ends the user's other sessions. */
 function changePassword(user) {
   return dialog("Change the password", (done) =>
     form({}, async (values) => {
@@ -81,7 +81,7 @@ function password(autocomplete, label = "Password", name = "password") {
   return field(label, h("input", { name, type: "password", autocomplete, required: true }));
 }
 
-/** Shows what `content` makes of a function that ends it with a value. */
+/** Shows a modal dialog. `content` gets a function that closes it with a result. */
 function dialog(title, content) {
   return new Promise((resolve) => {
     const end = (value) => {

@@ -1,4 +1,4 @@
-// The frame: it finds out who works here, and shows the page that the address names.
+// The entry point of the console: login, navigation and page dispatch.
 import accessPage from "./access.js";
 import { get } from "./api.js";
 import dataPage from "./data.js";
@@ -28,7 +28,7 @@ const SECRET = /^#first=(.+)/;
 let database;
 let current;
 
-/** Shows the page of the address. One that is open already is told where to go on. */
+/** Shows the page of the current URL. An open page is updated in place. */
 async function turn() {
   if (SECRET.test(location.hash)) return begin();
   const { names, query } = route();
@@ -79,7 +79,7 @@ const noDatabases = () =>
 async function listDatabases() {
   const databases = await get("/db").catch((error) => {
     if (error.status === 401) throw error;
-    return []; // Who may not list them can name one in the address.
+    return []; // A user who may not list databases can still name one in the URL.
   });
   fill(select, databases.map(({ name }) => h("option", {}, name)));
   if (!databases.some(({ name }) => name === database)) database = databases.find(({ name }) => !name.startsWith("_"))?.name;

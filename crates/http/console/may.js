@@ -1,4 +1,4 @@
-// Who may do what, and which statements say so.
+// The permission checker: whether a user may do an action, and the statements that allow it.
 import { get, target } from "./api.js";
 import { field, fill, form, h } from "./dom.js";
 import { inWords } from "./groups.js";

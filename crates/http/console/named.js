@@ -1,9 +1,9 @@
-// Users, groups and roles alike: a list of names, and an editor for the one that is open.
+// The list and editor that users, groups and roles share.
 import { send, target } from "./api.js";
 import { dangerous, field, form, h, heading, notify, table } from "./dom.js";
 import { address, go } from "./router.js";
 
-/** What stands above a list, with a way to add to it. */
+/** The header of a list, with a link to add an entry. */
 export const above = (text, section, label) =>
   h("div", { class: "bar" }, h("p", { class: "faint" }, text), label && h("a", { class: "button primary", href: address(["access", section], [["new", ""]]) }, label));
 

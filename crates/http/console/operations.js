@@ -1,4 +1,4 @@
-// The page *Operations*: tasks with their progress, nodes, databases, disk, and what was slow.
+// The Operations page: background tasks, cluster nodes, databases, disk usage and slow requests.
 import { follow, get, post, send, target } from "./api.js";
 import { button, dangerous, field, fill, form, h, notify, problem, table } from "./dom.js";
 import { bytes, count, duration, line, long, time } from "./format.js";
@@ -107,7 +107,7 @@ export default function operationsPage() {
   };
 }
 
-/** The nodes of a cluster, as the one sees them that serves this page. */
+/** The nodes of a cluster, as the serving node sees them. */
 function nodesOf({ mode, epoch, problem, nodes }) {
   const row = ({ node, address, state, lag, version }) =>
     h("tr", {}, h("th", { scope: "row" }, node), h("td", {}, address), h("td", {}, state), h("td", {}, long(lag)), h("td", {}, version));
@@ -118,10 +118,10 @@ function nodesOf({ mode, epoch, problem, nodes }) {
 
 const where = ({ database, collection, view }) => `${[database, collection, view].filter(Boolean).join("/")}: `;
 
-/** Has the frame list the databases again, and show this page anew. */
+/** Reloads the database list and this page. */
 const changed = () => window.dispatchEvent(new Event("databases"));
 
-/** What the status says of one thing: a value, or several. */
+/** Renders one field of the status. */
 function fact([name, value]) {
   const isBad = name === "writing" && value !== "possible";
   const isList = value !== null && typeof value === "object";
@@ -129,7 +129,7 @@ function fact([name, value]) {
   return h("dl", { class: "fact" }, h("dt", {}, words(name)), h("dd", { class: isList ? "parts" : isBad && "problem" }, parts || asNamed(name, value)));
 }
 
-/** The end of a name says the unit. */
+/** Formats a value by the unit suffix of its name. */
 function asNamed(name, value) {
   if (value === null) return "none";
   if (name.endsWith("bytes")) return bytes(value);
@@ -141,7 +141,7 @@ function asNamed(name, value) {
 
 const words = (name) => name.replace(/_?(bytes|milliseconds|seconds)$/, (unit) => (unit === name ? "time" : "")).replaceAll("_", " ");
 
-/** A table of what there is. */
+/** Renders any list of objects as a table. */
 function generic(label, items) {
   const names = [...new Set(items.flatMap(Object.keys))];
   return table(label, names.map(words), items.map((item) => h("tr", {}, names.map((name) => h("td", {}, item[name] === undefined ? "" : asNamed(name, item[name]))))));

@@ -1,4 +1,4 @@
-// Users, and roles, which are groups under one name.
+// The editors for users and roles.
 import { get, post, target } from "./api.js";
 import { choice, field, h } from "./dom.js";
 import { named } from "./named.js";

@@ -1,4 +1,4 @@
-// The page *API*: what the server answers, from its own description, and a way to try it.
+// The API page: a reference generated from the OpenAPI description, with forms that send requests.
 import { get, send, target } from "./api.js";
 import { copyButton, curl } from "./copy.js";
 import { field, fill, form, h } from "./dom.js";
@@ -50,7 +50,7 @@ function tryOut(description, method, path, parameters, requestBody) {
   const example = content && JSON.stringify(content[1].example ?? sample(description, content[1].schema) ?? {});
   const body = content && h("textarea", { name: "body", class: "code short", spellcheck: "false" }, indent(example));
 
-  /** What the form stands for. */
+  /** Builds the request from the form. */
   const request = () => {
     const values = new FormData(element);
     const names = path.split("/").slice(1).map((name) => (name.startsWith("{") ? values.get(`path:${name.slice(1, -1)}`) ?? "" : name));

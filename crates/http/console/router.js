@@ -1,4 +1,4 @@
-// Addresses of what is shown: `#/data/shop/orders/42?where=..`. They can be kept as bookmarks, and sent to others.
+// The hash router: bookmarkable URLs such as `#/data/shop/orders/42?where=..`.
 
 /** The address of names and a query, for links. */
 export function address(names, query = "") {
@@ -27,7 +27,7 @@ export function go(names, query) {
   location.hash = address(names, query);
 }
 
-/** Goes on to an address that leaves no trace of the present one. */
+/** Navigates without adding a history entry. */
 export function replace(names, query) {
   location.replace(address(names, query));
 }

@@ -1,11 +1,11 @@
-// What a database has, beside a page.
+// The sidebar with the collections and views of a database.
 import { get, target } from "./api.js";
 import { fill, h } from "./dom.js";
 
 /** Describes the collections and views of a database, without how many documents there are: counting many takes a while. */
 export const describe = (database) => get(target(["db", database], "brief"));
 
-/** Does so with the numbers. */
+/** Describes them with document counts. */
 export const count = (database) => get(target(["db", database]));
 
 /** Shows links in groups: `{title, links: [{name, href, note, hint, isCurrent}]}`. */

@@ -1,4 +1,4 @@
-// Tokens, by which programs log in. The text of one is shown once.
+// The list of authentication tokens. A new token's secret is shown once.
 import { get, post, send, target } from "./api.js";
 import { command } from "./copy.js";
 import { dangerous, field, form, h, notify, table } from "./dom.js";

@@ -1,4 +1,4 @@
-// The page *Views*: what a view maps documents to, what all that is reduced to, or what the values of each key are.
+// The Views page: mappings, reductions and grouped reductions.
 import { get, target } from "./api.js";
 import { choice, fill, form, h, table } from "./dom.js";
 import { count, keyText, line, long, short } from "./format.js";
@@ -8,7 +8,7 @@ import { cell, documentTable } from "./rows.js";
 import { describe, showLinks } from "./sidebar.js";
 
 const MODES = { "": "Mappings", docs: "Documents", group: "By key", reduce: "All in one" };
-/** How many rows are asked for. Groups have no pages. */
+/** The row limit of each mode. Groups are not paginated. */
 const LIMITS = { "": 100, docs: 100, group: 1000 };
 
 export default function viewsPage() {
@@ -19,7 +19,7 @@ export default function viewsPage() {
   const content = h("div", { class: "content" });
   const element = h("div", { class: "page" }, sidebar, content);
   const live = liveSwitch(() => load());
-  /** What is to be shown, also while the database is described. */
+  /** The requested route, which may change during a load. */
   let wanted;
   let place;
   let stop = () => {};
@@ -32,7 +32,7 @@ export default function viewsPage() {
     };
     const modes = Object.entries(MODES).map(([value, label]) =>
       choice(label, { name: "mode", value, checked: value === mode, change: (event) => event.target.form.requestSubmit() }, "radio"));
-    // Those of indexes are made of what they index.
+    // The version of an index is derived from its definition.
     const isNumbered = version < 1e9;
     fill(head,
       h("h2", {}, `${names[2]}/${names[3]}`),

@@ -1,12 +1,12 @@
-//! Work that takes long and waits for nothing.
+//! CPU-bound work on a runtime thread, without stalling the thread's other tasks.
 
 use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::task::block_in_place;
 
-/// From how many bytes on a document keeps a thread long enough for others to notice.
+/// The input size from which work delays other tasks noticeably.
 const LONG: usize = 64 << 10;
 
-/// Works on this many bytes. Other tasks of the thread go on elsewhere if that takes long.
+/// Runs `work` on an input of `bytes`. For a large one, it first moves the thread's other tasks away.
 pub fn at_work<T>(bytes: usize, work: impl FnOnce() -> T) -> T {
     let has_others = || {
         let runtime = Handle::try_current();

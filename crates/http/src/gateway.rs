@@ -1,7 +1,7 @@
-//! A storage as HTTP and JSON see it: a function from a request to a response.
+//! The JSON API as a function from a request to a response, without any networking.
 //!
-//! It listens to nothing. A server has it answer what comes by HTTP or from a command line elsewhere; a command line on a folder
-//! calls it. It does what the handle of the storage may do, and nothing else: permissions are those of its session.
+//! The HTTP service, the wire-protocol tunnel and the command line all call it. A request has exactly the permissions
+//! of the given storage handle.
 //!
 //! ```
 //! use bonsaidb_core::schema::Collection;
@@ -55,12 +55,12 @@ pub use crate::routes::{ROUTES, Route, methods};
 pub use crate::tasks::Tasks;
 use crate::{live, routes};
 
-/// How long the target of a request may be, and its headers together.
+/// The size limit of a request target, and of all headers together.
 const HEAD_BYTES_MAX: usize = 64 << 10;
-/// How long the body of a request may be, unless it is a command on the server's machine.
+/// The size limit of a request body, in bytes. Commands on the server's machine are exempt.
 pub const BODY_BYTES_MAX: usize = 16 << 20;
 
-/// Fails for those who have not logged in, unless they may know which databases there are, and what is in them.
+/// Fails for anonymous clients that may not list databases.
 fn check_knowing(storage: &AsyncStorage) -> Result<(), Error> {
     let list = BonsaiAction::Server(ServerAction::ListDatabases);
     match storage.session() {
@@ -71,7 +71,7 @@ fn check_knowing(storage: &AsyncStorage) -> Result<(), Error> {
     }
 }
 
-/// Answers a request with what the handle may do.
+/// Handles a request with the permissions of `storage`. An error becomes a [`Problem`] response.
 #[boxed]
 pub async fn answer(storage: &AsyncStorage, access: Access<'_>, request: Request) -> Response {
     match carry_out(storage, access, &request).await {
@@ -85,12 +85,11 @@ pub async fn answer(storage: &AsyncStorage, access: Access<'_>, request: Request
     }
 }
 
-/// Checks what [`answer`] checks first: that there is such a route, and that the handle has the permission for it. A server calls
-/// it before it reads the body.
+/// Checks that the route exists and that `storage` has its permission. A server calls this before it reads the body.
 ///
 /// # Errors
 ///
-/// The problem that would be the answer.
+/// The problem that [`respond`] would return.
 pub fn authorize(
     storage: &AsyncStorage,
     access: Access<'_>,
@@ -152,14 +151,14 @@ fn check_sizes(route: &Route, request: &Request) -> Result<(), Problem> {
     Ok(())
 }
 
-/// Problems that tell what there is.
+/// Problems that reveal which databases, collections and views exist.
 const NAMES_OTHERS: [&str; 3] = [
     "urn:bonsaidb:database-not-found",
     "urn:bonsaidb:collection-not-found",
     "urn:bonsaidb:view-not-found",
 ];
 
-/// Where there are logins, those who have not logged in hear that they should, also instead of which databases there are.
+/// Hides existing names from anonymous clients, and turns 403 into 401 where they can log in.
 fn for_stranger(problem: Problem, storage: &AsyncStorage, access: Access<'_>) -> Problem {
     let problem = match check_knowing(storage) {
         Err(denied) if NAMES_OTHERS.contains(&&*problem.kind) => denied.into(),
@@ -198,7 +197,7 @@ async fn carry_out(
     match (query.take("name"), names.last_mut()) {
         (Some(name), Some(last)) if last == "-" => *last = name,
         (Some(_), _) => return Err(Problem::invalid("with `name`, the path ends in `/-`")),
-        // A client makes this of a path that ends in `/.`.
+        // Clients normalize a path that ends in `/.` to this.
         (None, Some(last)) if last.is_empty() => {
             return Err(Problem::new(
                 404,
@@ -219,7 +218,7 @@ async fn carry_out(
         return live::listen(access.live, storage, request, route.path, &asked.names).await;
     }
     let response = (route.carry_out)(asked, &mut query).await?;
-    // A name that nothing has taken is a mistake, and not to be passed over.
+    // An unused parameter is an error, and is never ignored.
     query.finish()?;
     Ok(response)
 }

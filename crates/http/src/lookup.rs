@@ -1,4 +1,4 @@
-//! Collections and views by the names that people write, and what is needed to show what they hold.
+//! Lookup of collections and views by name, and conversion of their ids and contents to and from JSON.
 
 use bonsaidb_core::connection::HasSchema;
 use bonsaidb_core::document::{DocumentId, Revision};
@@ -24,15 +24,15 @@ pub struct Collection {
     json: Option<JsonDocuments>,
 }
 
-/// Whether `text` is how people call something of this name: with its authority, or without if that is `private`.
+/// Returns whether `text` is this name. The authority `private` is optional.
 fn is_called(name: &CollectionName, text: &str) -> bool {
     name.to_string() == text || (*name == CollectionName::private(text.to_owned()))
 }
 
-/// How many names an error has at most.
+/// The maximum number of alternatives that a 404 lists.
 pub const OTHERS_MAX: u32 = 20;
 
-/// There is nothing of this name. `names` are those that there are.
+/// Returns a 404 that lists the existing `names`.
 pub fn there_are(what: &str, text: &str, names: impl Iterator<Item = String>) -> Problem {
     let mut names = names.map(|name| format!("`{name}`")).collect::<Vec<_>>();
     names.sort();
@@ -46,7 +46,7 @@ pub fn there_are(what: &str, text: &str, names: impl Iterator<Item = String>) ->
     Problem::new(404, &kind, format!("there is no {what} `{text}`: {others}"))
 }
 
-/// The name that people write.
+/// Returns a name without the authority `private`.
 pub fn short(name: &CollectionName) -> String {
     let text = name.to_string();
     let private = text.strip_prefix("private.").map(str::to_owned);
@@ -76,12 +76,12 @@ impl Collection {
         }
     }
 
-    /// The id that people write as `text`.
+    /// Parses an id from a path segment.
     pub fn id(&self, text: &str) -> Result<DocumentId, Problem> {
         Ok(DocumentId::try_from(&*self.layout.parse(text)?)?)
     }
 
-    /// The id that is `value` in JSON.
+    /// Parses an id from JSON.
     pub fn id_from_json(&self, value: Json<'_>) -> Result<DocumentId, Problem> {
         let value = serialization::Value::from_serialize(&value);
         let value = value.map_err(Error::invalid_request)?;
@@ -92,7 +92,7 @@ impl Collection {
         id_json(Some(&self.layout), id)
     }
 
-    /// Appends the JSON of a document: what its type makes of it, or what can be read without the type.
+    /// Appends a document as JSON, through its type if that is known.
     pub fn write(&self, contents: &[u8], json: &mut Vec<u8>) -> Result<(), Error> {
         at_work(contents.len(), || {
             if let Some(by_type) = self.json {
@@ -181,7 +181,7 @@ impl View {
     }
 }
 
-/// Whether people mean this revision by `text`: `3-9f0c…`, or what it begins with.
+/// Returns whether `text` is a revision's number, or a prefix of its full form `3-9f0c…`.
 pub fn is_revision(revision: Revision, text: &str) -> bool {
     let whole = revision.to_string();
     if text.contains('-') {

@@ -1,4 +1,4 @@
-//! Requests and responses.
+//! The request and response types of the JSON API, independent of any transport.
 
 use bonsaidb_core::Error;
 #[doc(inline)]
@@ -6,20 +6,20 @@ pub use bonsaidb_server::internal::{Body, Parts};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::{Deserialize, Deserializer, Serialize};
 
-/// The type of a body with a value of JSON in each line.
+/// The media type of newline-delimited JSON.
 pub const LINES: &str = "application/x-ndjson";
 
-/// The type of a body with events, as `EventSource` reads it.
+/// The media type of server-sent events.
 pub const EVENTS: &str = "text/event-stream";
 
-/// What stands for itself in a path.
+/// The characters to percent-encode: all but the unreserved ones of RFC 3986.
 const ENCODED: &AsciiSet = &NON_ALPHANUMERIC
     .remove(b'-')
     .remove(b'_')
     .remove(b'.')
     .remove(b'~');
 
-/// What a request does.
+/// An HTTP method.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)] // the methods of HTTP
 pub enum Method {
@@ -33,9 +33,9 @@ pub enum Method {
 /// A request.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Request {
-    /// What it does.
+    /// The method.
     pub method: Method,
-    /// The path, percent-encoded, and the query behind `?`.
+    /// The percent-encoded path and query string.
     pub target: String,
     /// The headers.
     pub headers: Vec<(String, String)>,
@@ -44,7 +44,7 @@ pub struct Request {
 }
 
 impl Request {
-    /// Returns a request for the path of these names.
+    /// Returns a request for the path with these segments, which it percent-encodes.
     #[must_use]
     pub fn new<'a>(method: Method, names: impl IntoIterator<Item = &'a str>) -> Self {
         let mut target = String::new();
@@ -88,7 +88,7 @@ impl Request {
         self
     }
 
-    /// Returns a header. Upper and lower case are the same in its name.
+    /// Returns a header by its case-insensitive name.
     #[must_use]
     pub fn header(&self, name: &str) -> Option<&str> {
         let mut headers = self.headers.iter();
@@ -96,18 +96,18 @@ impl Request {
         found.map(|(_, value)| &**value)
     }
 
-    /// Whether the body has a value in each line.
+    /// Whether the body is NDJSON.
     pub(crate) fn has_lines(&self) -> bool {
         self.header("content-type")
             .is_some_and(|kind| is_type(kind, LINES))
     }
 
-    /// Whether the client wants a value in each line, as many as there are.
+    /// Whether the client accepts NDJSON.
     pub(crate) fn wants_lines(&self) -> bool {
         self.accepts(LINES)
     }
 
-    /// Whether the client wants events.
+    /// Whether the client accepts server-sent events.
     pub(crate) fn wants_events(&self) -> bool {
         self.accepts(EVENTS)
     }
@@ -127,7 +127,7 @@ fn is_type(kind: &str, wanted: &str) -> bool {
 /// A response.
 #[derive(Debug)]
 pub struct Response {
-    /// The status of HTTP.
+    /// The HTTP status code.
     pub status: u16,
     /// The headers.
     pub headers: Vec<(String, String)>,
@@ -149,7 +149,7 @@ impl Response {
         Ok(Self::new(status, body))
     }
 
-    /// What was asked for is done, and there is nothing to say.
+    /// Returns 204 No Content.
     pub(crate) const fn done() -> Self {
         Self {
             status: 204,
@@ -158,7 +158,7 @@ impl Response {
         }
     }
 
-    /// The client has what it asks for.
+    /// Returns 304 Not Modified.
     pub(crate) fn unchanged() -> Self {
         Self {
             status: 304,
@@ -169,7 +169,7 @@ impl Response {
     pub(crate) fn in_lines(parts: impl Parts + 'static) -> Self {
         Self {
             status: 200,
-            // Otherwise nginx keeps lines until it has many.
+            // Disable response buffering in nginx.
             headers: [("content-type", LINES), ("x-accel-buffering", "no")]
                 .map(|(name, value)| (name.to_owned(), value.to_owned()))
                 .into(),
@@ -183,7 +183,7 @@ impl Response {
     }
 }
 
-/// Reads a field of a body that is there: `null` is no value, and would be passed over.
+/// Deserializes an optional field, but rejects `null`, which would be silently ignored.
 pub fn given<'de, T, D>(from: D) -> Result<Option<T>, D::Error>
 where
     T: Deserialize<'de>,

@@ -13,17 +13,17 @@ pub struct Problem {
     /// `unique-key-violation`. It never changes.
     #[serde(rename = "type")]
     pub kind: String,
-    /// The status of HTTP.
+    /// The HTTP status code.
     pub status: u16,
-    /// What people read.
+    /// A human-readable explanation.
     pub detail: String,
-    /// The revision that the document has now, where another one was expected.
+    /// The document's current revision, after a conflict.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub revision: Option<String>,
-    /// The line of the body that is at fault, where each has a document. The first one is 1.
+    /// The 1-based number of the offending line in an NDJSON body.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub line: Option<usize>,
-    /// The error of a custom API, as its type is in JSON.
+    /// The error value of a custom API.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<Box<serde_json::Value>>,
 }
@@ -42,7 +42,7 @@ impl Problem {
         }
     }
 
-    /// A custom API has answered with an error of its own, which is JSON.
+    /// Returns the problem for a custom API's own `error`, which is JSON.
     #[must_use]
     pub fn of_api(detail: impl Into<String>, error: &[u8]) -> Self {
         let error = serde_json::from_slice(error).ok().map(Box::new);
@@ -52,7 +52,7 @@ impl Problem {
         }
     }
 
-    /// The request makes no sense.
+    /// Returns 400 Bad Request.
     pub(crate) fn invalid(detail: impl Into<String>) -> Self {
         Self::new(400, "invalid-request", detail)
     }

@@ -22,7 +22,7 @@ impl Query {
         }
         let pairs = pairs.map(|pair| {
             let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
-            // Forms write a space like that, and so do the libraries of most languages.
+            // Form encoding writes a space as `+`.
             let decode = |text: &str| decode(&text.replace('+', " "));
             Ok((decode(name)?, decode(value)?))
         });
@@ -39,7 +39,7 @@ impl Query {
         self.take(name).ok_or_else(missing)
     }
 
-    /// Whether there is a parameter that needs no value, such as `desc`.
+    /// Takes a boolean parameter whose value is optional, such as `desc`.
     pub fn take_flag(&mut self, name: &str) -> Result<bool, Problem> {
         match self.take(name).as_deref() {
             None | Some("false") => Ok(false),
@@ -63,7 +63,7 @@ impl Query {
         std::iter::from_fn(|| self.take(name)).collect()
     }
 
-    /// Fails for a parameter that a route does not have, or has only once. It is checked before the route changes anything.
+    /// Rejects unknown and repeated parameters, before the handler has any effect.
     /// `known` has the name of each parameter, and whether it may be repeated.
     pub fn check<'a>(
         &self,
@@ -85,7 +85,7 @@ impl Query {
         Ok(())
     }
 
-    /// Fails if there is something that was not taken.
+    /// Fails if a parameter was not taken.
     pub fn finish(&self) -> Result<(), Problem> {
         match self.0.first() {
             Some((name, _)) => Err(Problem::invalid(format!(
@@ -96,7 +96,7 @@ impl Query {
     }
 }
 
-/// Decodes a name of a path or a parameter.
+/// Percent-decodes a path segment or a parameter.
 pub fn decode(text: &str) -> Result<String, Problem> {
     let decoded = percent_decode_str(text).decode_utf8();
     let decoded = decoded.map_err(|_| Problem::invalid(format!("`{text}` is no text")))?;

@@ -14,12 +14,12 @@ use crate::message::Request;
 use crate::problem::Problem;
 use crate::tasks::Tasks;
 
-/// A request on its way to the function of its route.
+/// The input of a route handler.
 pub struct Asked<'a> {
     pub storage: &'a AsyncStorage,
     pub access: Access<'a>,
     pub request: &'a Request,
-    /// What stands in the places of the path that have names.
+    /// The decoded path parameters, in order.
     pub names: Vec<String>,
 }
 
@@ -28,7 +28,7 @@ impl Asked<'_> {
         self.names.get(place).map_or("", String::as_str)
     }
 
-    /// Fails if the path is within a hidden database, whose name comes first.
+    /// Fails if the path is in a hidden database.
     pub fn check_database(&self) -> Result<(), Problem> {
         let name = self.name(0);
         if self.request.target.starts_with("/db/") && self.access.hidden.contains(&name) {
@@ -42,70 +42,70 @@ impl Asked<'_> {
         Ok(json::parse(&self.request.body)?)
     }
 
-    /// The database, whose name comes first.
+    /// Opens the database that the first path parameter names.
     pub async fn database(&self) -> Result<AsyncDatabase, Problem> {
         Ok(self.storage.database_by_name(self.name(0)).await?)
     }
 }
 
-/// What a client gets to see beside what its session may do.
+/// The facilities that are available to a request, in addition to its storage handle.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Access<'a> {
-    /// The names of databases that seem not to be there.
+    /// Databases that are reported as not found.
     pub hidden: &'a [&'a str],
-    /// Whether it is on this machine, so that it may name folders for backups.
+    /// Whether the client is on this machine, and so may name backup folders.
     pub names_folders: bool,
-    /// The custom APIs, if a server answers.
+    /// The server's custom APIs.
     pub apis: Option<&'a dyn Apis>,
-    /// The logins, if clients have no connection of their own.
+    /// HTTP login and logout.
     pub logins: Option<&'a dyn Logins>,
-    /// What makes live answers, if a server answers.
+    /// The server's live queries.
     pub live: Option<&'a Live>,
-    /// The server that answers.
+    /// The server's part of `/status`.
     pub watched: Option<&'a dyn Watched>,
-    /// What runs on when its request is answered, if a server answers.
+    /// The server's background tasks.
     pub tasks: Option<&'a Tasks>,
 }
 
-/// Custom APIs, for clients without their types.
+/// Custom APIs, called with JSON.
 #[async_trait]
 pub trait Apis: Debug + Sync {
-    /// Answers a request. It and the response are JSON.
+    /// Calls the API `name` with a JSON request, and returns its JSON response.
     ///
     /// # Errors
     ///
-    /// Those of the handler, and of a request that does not fit.
+    /// The handler's error, 404 for an unknown API, or 422 for an invalid request.
     async fn call(&self, name: &str, request: Vec<u8>) -> Result<Vec<u8>, Problem>;
 }
 
-/// A server that says how it is doing.
+/// A source of server statistics for `/status`.
 pub trait Watched: Debug + Sync {
-    /// Returns what there is to say beside what the storage has counted.
+    /// Returns the fields to add to the statistics of the storage.
     ///
     /// # Errors
     ///
-    /// None that a client is to blame for.
+    /// Only internal errors.
     fn status(&self) -> Result<Map<String, Value>, Problem>;
 }
 
-/// Logins, where a server keeps them for clients that have no connection of their own.
+/// Session management for stateless clients, which the HTTP service provides.
 #[async_trait]
 pub trait Logins: Debug + Sync {
-    /// Proves a user by its password.
+    /// Verifies a password, and creates a session.
     ///
     /// # Errors
     ///
-    /// The status 401 if they do not belong together.
+    /// 401 if the name or the password is wrong.
     async fn log_in(&self, username: &str, password: SensitiveString) -> Result<LoggedIn, Problem>;
 
-    /// Whether the first administrator is awaited, who has a secret for it.
+    /// Returns whether a secret for creating the first administrator is outstanding.
     async fn awaits_first(&self) -> bool;
 
     /// Creates the first administrator, who is logged in at once.
     ///
     /// # Errors
     ///
-    /// The status 403 if the secret is another one, too old, or was used.
+    /// 403 if the secret is wrong, expired or used.
     async fn log_in_first(
         &self,
         secret: &SensitiveString,
@@ -113,25 +113,25 @@ pub trait Logins: Debug + Sync {
         password: SensitiveString,
     ) -> Result<LoggedIn, Problem>;
 
-    /// Gives the user of the request another password, which ends all its sessions, and begins one.
+    /// Changes the caller's password, which ends all its sessions, and creates a new session.
     ///
     /// # Errors
     ///
-    /// The status 401 if the present password is another one, or the request came with no user's login.
+    /// 401 if the current password is wrong, or the caller is not a user.
     async fn change_password(
         &self,
         present: SensitiveString,
         new: SensitiveString,
     ) -> Result<LoggedIn, Problem>;
 
-    /// Ends the session that the request came with. Returns the header `Set-Cookie` that has a browser forget it.
+    /// Ends the request's session. Returns the `Set-Cookie` value that deletes its cookie.
     ///
     /// # Errors
     ///
-    /// Those of storing it.
+    /// Storage errors.
     async fn log_out(&self) -> Result<String, Problem>;
 
-    /// Returns a text that stands for the session in the address of one request.
+    /// Issues a ticket, which stands for the session in the URL of one request.
     ///
     /// # Errors
     ///
@@ -139,13 +139,13 @@ pub trait Logins: Debug + Sync {
     fn ticket(&self) -> Result<String, Problem>;
 }
 
-/// A session that has begun.
+/// The credentials of a new session.
 #[derive(Debug)]
 pub struct LoggedIn {
     /// The name of the user.
     pub username: String,
-    /// What proves it in the header `Authorization`.
+    /// The bearer token for the `Authorization` header.
     pub token: SensitiveString,
-    /// The header `Set-Cookie` by which a browser proves it.
+    /// The `Set-Cookie` value for browsers.
     pub cookie: String,
 }

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use crate::message::{Body, EVENTS, Parts, Response};
 
-/// After how long without an event there is a comment, so that nothing on the way takes the connection for dead.
+/// The idle time after which a heartbeat is sent, so that proxies keep the connection open.
 pub const QUIET: Duration = Duration::from_secs(15);
-/// What clients pass over.
+/// A comment, which clients ignore.
 pub const COMMENT: &[u8] = b":\n\n";
 
 /// Writes an event. The data is JSON.
@@ -23,7 +23,7 @@ pub fn event(id: Option<&str>, name: Option<&str>, data: &[u8]) -> Vec<u8> {
     if let Some(name) = name {
         line("event: ", name.as_bytes());
     }
-    // JSON has these between its values alone.
+    // In JSON, line breaks occur only between tokens.
     for part in data.split(|byte| matches!(byte, b'\n' | b'\r')) {
         line("data: ", part);
     }
@@ -32,12 +32,12 @@ pub fn event(id: Option<&str>, name: Option<&str>, data: &[u8]) -> Vec<u8> {
 }
 
 impl Response {
-    /// A response whose parts are events.
+    /// Returns a stream of server-sent events.
     pub(crate) fn in_events(parts: impl Parts + 'static) -> Self {
         let headers = [
             ("content-type", EVENTS),
             ("cache-control", "no-cache"),
-            // Otherwise nginx keeps events until it has many.
+            // Disable response buffering in nginx.
             ("x-accel-buffering", "no"),
         ];
         let headers = headers.map(|(name, value)| (name.to_owned(), value.to_owned()));

@@ -1,6 +1,6 @@
 //! Background tasks that outlive their request: compaction, verification, backups.
 //!
-//! Each runs in a thread of its own, with the permissions of the client that has begun it. All of it is for those who may compact everything.
+//! Each runs on its own thread, with the permissions of the client that started it.
 
 use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -23,33 +23,33 @@ use crate::lookup::short;
 use crate::message::given;
 use crate::problem::Problem;
 
-/// How many run at once.
+/// The maximum number of running tasks.
 const RUNNING_MAX: usize = 4;
-/// How many are kept that have ended.
+/// The number of finished tasks that are retained.
 const ENDED_MAX: usize = 50;
-/// How many problems one tells of.
+/// The maximum number of problems that a task reports.
 const PROBLEMS_MAX: usize = 100;
 
 /// The tasks of a server, for all clients. Dropping this cancels the running ones.
 #[derive(Debug, Default)]
 pub struct Tasks {
-    /// The folder of a series, for backups whose place the client does not name.
+    /// The location of incremental backups, for requests that name no path.
     pub(crate) backups: OnceLock<PathBuf>,
     kept: Mutex<Kept>,
 }
 
 #[derive(Debug, Default)]
 struct Kept {
-    /// The id of the last one.
+    /// The id of the newest task.
     last: u64,
-    /// From the oldest on.
+    /// Oldest first.
     tasks: VecDeque<Arc<Task>>,
 }
 
 impl Tasks {
-    /// Has backups added to the series in `folder` whose place the client does not name.
+    /// Sets the location of incremental backups, for requests that name no path.
     pub fn add_backups_to(&self, folder: PathBuf) {
-        // The first one stays.
+        // The first call wins.
         let _ = self.backups.set(folder);
     }
 
@@ -68,7 +68,7 @@ impl Tasks {
             Arc::clone(&task),
             self.backups.get().cloned().unwrap_or_default(),
         );
-        // Not one of the runtime's threads, which would keep the process until it is done.
+        // A blocking task of the runtime would delay the exit of the process.
         let thread = thread::Builder::new().name("task".to_owned());
         let begun = thread.spawn(move || running.run(&handle, &runtime, &backups));
         begun.map_err(Error::internal)?;
@@ -98,7 +98,7 @@ impl Tasks {
         Ok(())
     }
 
-    /// Takes in a task that is to run, if there is room.
+    /// Registers a task, unless too many are running.
     fn add(&self, order: Order) -> Result<Arc<Task>, Problem> {
         let mut kept = lock(&self.kept);
         let running = kept.tasks.iter().filter(|task| task.ended.get().is_none());
@@ -135,15 +135,15 @@ impl Drop for Tasks {
     }
 }
 
-/// What a client wants to have done.
+/// The request for a task.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Order {
     pub name: Kind,
-    /// The only database. Backups have all.
+    /// The database to process, or `None` for all. A backup always covers all.
     #[serde(default, deserialize_with = "given")]
     pub database: Option<String>,
-    /// Where a backup goes.
+    /// The destination of a backup.
     #[serde(default, deserialize_with = "given")]
     pub path: Option<PathBuf>,
 }
@@ -161,13 +161,13 @@ struct Task {
     id: u64,
     order: Order,
     began: Instant,
-    /// How many documents there are to be copied, once that is known.
+    /// The number of documents to copy, once it is counted.
     total: OnceLock<u64>,
     watch: Watch,
     ended: OnceLock<Ended>,
 }
 
-/// What has come of a task.
+/// The result of a finished task.
 #[derive(Debug)]
 struct Ended {
     seconds: u64,
@@ -180,7 +180,7 @@ impl Task {
             Kind::Backup => back_up(storage, self.order.path.as_deref(), backups),
             kind => self.care_for_databases(kind, storage, runtime),
         };
-        // Functions of views are run by it, which may panic.
+        // It runs view functions, which may panic.
         let outcome = catch_unwind(AssertUnwindSafe(|| self.watch.during(work)));
         let outcome = outcome.unwrap_or_else(|_| Err(Error::internal("the task panicked").into()));
         let seconds = self.began.elapsed().as_secs();
@@ -255,7 +255,7 @@ impl Task {
         json
     }
 
-    /// Where it is, for people.
+    /// Describes the current position.
     fn position(&self) -> Option<String> {
         let position = self.watch.position();
         let what = match self.order.name {
@@ -267,7 +267,7 @@ impl Task {
         (!database.is_empty()).then(|| format!("{database}: {count} {what}"))
     }
 
-    /// The part that is done, if it is known how much there is. Keys are not counted before.
+    /// Returns the completed fraction, if the total is known. The total excludes key-value entries.
     fn progress(&self) -> Option<f64> {
         let position = self.watch.position();
         let total = *self.total.get().filter(|total| **total > 0)?;
@@ -277,7 +277,7 @@ impl Task {
     }
 }
 
-/// Copies everything to `path`, or what has changed to the series in `backups`.
+/// Makes a full backup to `path`, or else an incremental one to `backups`.
 fn back_up(
     storage: &AsyncStorage,
     path: Option<&Path>,
@@ -304,7 +304,7 @@ async fn count_documents(storage: &AsyncStorage) -> Result<u64, Error> {
     Ok(count)
 }
 
-/// What is wrong with a database.
+/// Converts a finding of the verification to JSON.
 pub fn problem_json(problem: &local::Problem) -> Value {
     json!({
         "database": problem.database,

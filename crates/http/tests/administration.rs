@@ -1,4 +1,4 @@
-//! Users, groups, roles and tokens, and who may do what.
+//! The routes for users, groups, roles, tokens and permission checks.
 
 use bonsaidb_core::permissions::bonsai::{BonsaiAction, ServerAction};
 use bonsaidb_core::permissions::{Permissions, Statement};
@@ -240,7 +240,7 @@ async fn it_is_said_who_may_do_what_and_why() {
     }
 }
 
-/// Who may not read about users has a password all the same.
+/// Setting a password needs no permission to read users.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_password_takes_the_permission_to_set_it_alone() {
     let world = World::with_ada().await;

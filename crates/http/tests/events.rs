@@ -1,4 +1,4 @@
-//! Following messages and changes: what comes, and going on where a client was.
+//! The change feed and pub/sub stream, including resumption after a reconnect.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +15,7 @@ async fn changes_have_numbers_and_messages_have_none() {
     let world = World::new().await;
     let both = "/db/shop/events?changes=orders&changes=carts&topics=chat";
     let mut events = world.stream(both).await;
-    // Where it begins is told first, in case that the connection ends before anything changes.
+    // The position comes first, in case the connection ends before any change.
     let begin = events.next().await.unwrap();
     assert_eq!(
         (begin.id.parse::<u64>().is_ok(), begin.data),

@@ -1,4 +1,4 @@
-//! The effects and responses of requests.
+//! The document, view, key-value and maintenance routes of the JSON API.
 
 use bonsaidb_core::connection::AsyncStorageConnection;
 use bonsaidb_core::schema::{Collection, Schema};
@@ -317,7 +317,7 @@ async fn the_first_bad_line_is_named_and_nothing_is_stored() {
         .done(lines(&three).with_query("existing", "replace"))
         .await;
     assert_eq!(replaced, json!({"stored": 3, "skipped": 0}));
-    // What a list gives out can be added as it is.
+    // An export can be imported unchanged.
     let listed = world
         .done(get("/db/home/docs/notes").with_header("accept", LINES))
         .await;

@@ -1,4 +1,4 @@
-//! Live answers: when there is another one, who gets it, and what that costs.
+//! Live queries: invalidation, permissions and shared evaluation.
 
 use std::time::Duration;
 
@@ -139,7 +139,7 @@ async fn a_document_may_go_and_come_back() {
     assert_eq!(problem.name, "problem");
     assert_eq!(problem.data["type"], "urn:bonsaidb:document-not-found");
     world.write(Method::Put, target, &order).await;
-    // A listener that comes now is not told of what is over.
+    // A new listener does not get the stale error.
     assert_eq!(world.stream(target).await.data().await, order);
     assert_eq!(document.data().await, order);
 }

@@ -1,4 +1,4 @@
-//! Each documented metric moves.
+//! A check that every documented metric changes under load.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! The information that a server gives its operators.
+//! The operator endpoints: metrics, health checks and status.
 
 use std::sync::Arc;
 
@@ -85,7 +85,7 @@ async fn a_server_with_a_full_disk_lives_and_is_not_ready() {
     let ready = get(&server, "/readyz").await;
     assert!(ready.starts_with("HTTP/1.1 503"), "{ready}");
     assert!(ready.ends_with("\r\n\r\nstorage: ok\nlog: ok\ndisk: is full\n"));
-    // The question was answered.
+    // The check itself counts as a success.
     disk.set_faults(Faults::default());
     let metrics = get(&server, "/metrics").await;
     assert!(!metrics.contains(r#"operation="GET /readyz",result="failed"} 1"#));

@@ -1,4 +1,4 @@
-//! A client that may do nothing is refused on every route.
+//! Authorization of every route, for a client without permissions.
 
 use bonsaidb_core::connection::AsyncStorageConnection;
 use bonsaidb_core::permissions::Permissions;
@@ -17,7 +17,7 @@ struct Note {
     color: String,
 }
 
-/// What tells nothing of the storage, logins, and custom APIs, which decide themselves.
+/// The public routes: static descriptions, logins, and custom APIs, which do their own authorization.
 const PUBLIC: &[&str] = &[
     "/actions",
     "/call/{api}",

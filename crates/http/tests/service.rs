@@ -39,7 +39,7 @@ struct World {
     server: Server,
 }
 
-/// A request to be, and where it comes from.
+/// A request builder, with the client's address.
 struct Ask<'a> {
     http: &'a Http,
     from: SocketAddr,
@@ -106,7 +106,7 @@ impl Ask<'_> {
         }
     }
 
-    /// Returns the answer when it begins.
+    /// Returns the response as soon as its head arrives.
     async fn response(self) -> Response<Incoming> {
         let (ours, theirs) = tokio::io::duplex(64 << 10);
         let peer = Peer {
@@ -130,7 +130,7 @@ impl Ask<'_> {
 }
 
 impl World {
-    /// A server where strangers may log in, with a user who may do everything.
+    /// A server that allows anonymous clients to log in, and has an administrator.
     async fn new() -> Self {
         let folder = tempfile::tempdir().unwrap();
         let log_in = [

@@ -1,4 +1,4 @@
-//! What runs on when its request is answered.
+//! The routes for background tasks.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Tools that reach a server: what they may name, and how custom APIs answer them.
+//! The JSON API tunneled through the wire protocol: folder restrictions and custom APIs.
 
 use std::fmt::{self, Display};
 use std::net::SocketAddr;

@@ -1,4 +1,4 @@
-//! Values and ids keep their meaning in JSON, and no parameter or precondition is ignored.
+//! JSON round trips of values and ids, and the rejection of unused parameters and preconditions.
 
 use std::collections::BTreeMap;
 

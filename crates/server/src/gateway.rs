@@ -56,23 +56,23 @@ pub enum Admission {
 /// The body of a response.
 #[derive(Debug)]
 pub enum Body {
-    /// All of it.
+    /// A buffered body.
     Whole(Vec<u8>),
-    /// It comes bit by bit, perhaps without end.
+    /// A streaming body, which may be endless.
     Parts(Box<dyn Parts>),
 }
 
-/// A body that is made while it is read. Dropping it ends what makes it.
+/// A streaming body, produced on demand. Dropping it cancels its source.
 #[async_trait]
 pub trait Parts: Send {
-    /// Returns the next part: some whole lines, or a piece of a long event. There is nothing after the last one, nor after an error.
+    /// Returns the next chunk, or `None` at the end. A chunk has whole lines, or a piece of a large event.
     ///
     /// # Errors
     ///
-    /// What keeps the rest from being read.
+    /// An error of the source, which ends the stream.
     async fn next(&mut self) -> Result<Option<Vec<u8>>, Error>;
 
-    /// Returns whether the next part may take any time to come, as in a feed.
+    /// Returns whether the next chunk can take indefinitely long, as in a feed.
     fn is_endless(&self) -> bool {
         false
     }

@@ -1,5 +1,4 @@
-//! Certificates by ACME, from `pebble`, the authority for tests that belongs to Let's Encrypt. It asks for real: it connects to
-//! the server by TLS. `.ci/run` installs it.
+//! ACME against `pebble`, the test CA of Let's Encrypt, with real TLS-ALPN-01 validation. `.ci/run` installs it.
 
 #![cfg(feature = "acme")]
 
@@ -156,7 +155,7 @@ fn a_domain_is_all_that_serving_takes() {
     });
 }
 
-/// Has a test run in a process of its own, which trusts the authority: the list of authorities is read once by each process.
+/// Runs a test in a child process that trusts the CA, since each process loads its root certificates once.
 fn with_pebble<F: Future<Output = ()>>(lifetime_seconds: u32, test: impl FnOnce(Pebble, Log) -> F) {
     const FOLDER: &str = "BONSAIDB_TEST_ACME";
     if let Some(folder) = std::env::var_os(FOLDER) {
@@ -218,7 +217,7 @@ impl Pebble {
         process.arg("-config").arg(folder.join("pebble.json"));
         process.stdout(log.try_clone().unwrap()).stderr(log);
         process.stdin(Stdio::null());
-        // It asks at once, and with each order.
+        // It validates without delay, and for every order.
         process.envs([
             ("PEBBLE_VA_NOSLEEP", "1"),
             ("PEBBLE_AUTHZREUSE", "0"),
@@ -263,7 +262,7 @@ impl Drop for Pebble {
     }
 }
 
-/// Asks pebble for the certificate that vouches for those which it gives, when it has started.
+/// Fetches pebble's root certificate, once it has started.
 async fn root(management: SocketAddr, trusted: CertificateDer<'static>) -> String {
     let mut roots = rustls::RootCertStore::empty();
     roots.add(trusted).unwrap();

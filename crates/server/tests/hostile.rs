@@ -1,4 +1,4 @@
-//! Clients that do not keep to the protocol, or are slow: the server goes on, and others are served.
+//! Hostile and slow clients: the server survives them, and keeps serving others.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -26,7 +26,7 @@ const ANSWER: u8 = 3;
 const FAULT: u8 = 4;
 const BYE: u8 = 10;
 
-/// A client that sends what it likes.
+/// A client that sends raw frames.
 struct Raw(DuplexStream);
 
 fn frame(length: usize, kind: u8, id: u32, body: &[u8]) -> Vec<u8> {
@@ -173,7 +173,7 @@ async fn without_permission_to_connect_there_is_a_goodbye_that_says_why() {
     assert_eq!(raw.receive().await, None);
 }
 
-/// The clock is that of the test: nothing is waited for.
+/// The clock is paused, so the test does not wait.
 #[tokio::test]
 async fn who_is_silent_is_given_up() {
     let server = server(Permissions::allow_all()).await;
@@ -233,7 +233,7 @@ struct Note {
     text: String,
 }
 
-/// Of two hundred answers of two megabytes each, few are made before the client reads.
+/// Of 200 responses of 2 MB each, only a few are built before the client reads.
 #[test]
 fn answers_that_nobody_reads_do_not_fill_the_memory() {
     #[tokio::main(flavor = "current_thread")]

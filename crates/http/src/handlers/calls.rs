@@ -1,8 +1,8 @@
-//! Custom APIs.
+//! The route that calls custom APIs.
 
 use super::{Asked, Problem, Query, Response};
 
-/// Has a custom API answer a request.
+/// Calls a custom API.
 pub async fn call(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
     let Some(apis) = asked.access.apis else {
         let detail = "custom APIs are answered by a server: run `serve` before, and then this";

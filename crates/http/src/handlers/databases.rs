@@ -1,4 +1,4 @@
-//! Databases, and what is in them.
+//! Routes that list, create, describe and delete databases.
 
 use std::collections::HashMap;
 
@@ -59,10 +59,10 @@ pub async fn delete(asked: Asked<'_>, query: &mut Query) -> Result<Response, Pro
     Ok(Response::done())
 }
 
-/// What is known of the files of a database.
+/// The file and index statistics of a database.
 struct Stored {
     bytes: u64,
-    /// How many documents views do not have yet.
+    /// The number of documents that each view has not indexed yet.
     behind: HashMap<ViewName, u64>,
     index_bytes: HashMap<ViewName, u64>,
 }
@@ -121,7 +121,7 @@ pub async fn describe(asked: Asked<'_>, query: &mut Query) -> Result<Response, P
         let collection = Collection::of(schematic, name);
         let documents = match count(&database, name, is_brief).await {
             Ok(documents) => json!(documents),
-            // The others may be counted.
+            // The session may still count other collections.
             Err(Error::PermissionDenied(_)) => Value::Null,
             Err(error) => return Err(error.into()),
         };

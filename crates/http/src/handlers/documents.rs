@@ -1,4 +1,4 @@
-//! Single documents.
+//! Routes for single documents, with optimistic concurrency by `ETag` and `If-Match`.
 
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::AsyncLowLevelConnection;
@@ -10,9 +10,9 @@ use serde_json::{Value, json};
 use super::{Asked, Problem, Query, Request, Response, import};
 use crate::lookup::{Collection, is_revision};
 
-/// How often a change is tried again that other writers come before.
+/// The maximum number of attempts of an unconditional change that conflicts with other writers.
 const TRIES: usize = 64;
-/// How many ignored fields an answer names.
+/// The maximum number of ignored fields that a response lists.
 pub const IGNORED_MAX: usize = 20;
 
 /// Gets a document.
@@ -50,7 +50,7 @@ pub async fn add(asked: Asked<'_>, query: &mut Query) -> Result<Response, Proble
     changed(&database, &collection, insert, 201, &document.ignored).await
 }
 
-/// Stores a document: a new one (`If-None-Match: *`), one over a revision that is known (`If-Match`), or over any.
+/// Stores a document: an insert with `If-None-Match: *`, an update with `If-Match`, otherwise an overwrite.
 pub async fn put(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
     let found = Found::of(&asked).await?;
     let Found {
@@ -90,7 +90,7 @@ pub async fn put(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
         })
 }
 
-/// Changes fields, as RFC 7396 has it: `null` removes one.
+/// Applies a JSON merge patch (RFC 7396).
 pub async fn patch(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
     let found = Found::of(&asked).await?;
 
@@ -115,7 +115,7 @@ pub async fn delete(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem
     found.change(revision, delete).await
 }
 
-/// A precondition has failed also where another writer came between its check and the change.
+/// Reports a conflict between the check and the write as a failed precondition.
 fn lost_race(problem: Problem) -> Problem {
     let status = if problem.revision.is_some() || problem.kind == "urn:bonsaidb:document-not-found"
     {
@@ -133,7 +133,7 @@ fn expected(request: &Request) -> Option<&str> {
     Some(revision.trim_matches('"')).filter(|revision| *revision != "*")
 }
 
-/// A document that a path names. There may be none.
+/// The document that a path names, which may not exist.
 struct Found {
     database: AsyncDatabase,
     collection: Collection,
@@ -165,7 +165,7 @@ impl Found {
         Ok(header)
     }
 
-    /// Changes the stored document, again if another writer was first and no revision is expected.
+    /// Reads, modifies and writes the document. Retries after a conflict, unless a revision is expected.
     async fn change(
         &self,
         revision: Option<&str>,
@@ -199,7 +199,7 @@ impl Found {
         }
     }
 
-    /// Fails if the document is not as it was expected.
+    /// Fails with 412 unless the document has the expected revision.
     fn check(&self, expected: Option<&str>, header: &Header) -> Result<(), Problem> {
         match expected {
             Some(expected) if !is_revision(header.revision, expected) => {
@@ -218,7 +218,7 @@ impl Found {
     }
 }
 
-/// Applies one operation, and says what has come of it.
+/// Applies one operation, and builds its response.
 async fn changed(
     database: &AsyncDatabase,
     collection: &Collection,
@@ -234,7 +234,7 @@ async fn changed(
     Ok(response.with_header("etag", format!("\"{}\"", header.revision)))
 }
 
-/// What a client learns of a document that was written. `ignored` are the fields that its type does not have.
+/// Returns the JSON result of a write. `ignored` lists the fields that the document's type lacks.
 pub fn written(collection: &Collection, header: &Header, ignored: &[String]) -> Value {
     let mut written =
         json!({ "id": collection.id_json(&header.id), "rev": header.revision.to_string() });

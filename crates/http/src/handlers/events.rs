@@ -1,7 +1,6 @@
-//! Messages, and changes of documents as they are committed.
+//! Routes for pub/sub and the change feed, as server-sent events or NDJSON.
 //!
-//! A client that comes back says which transaction it saw last, and gets those after it: none is left out, and none comes
-//! twice. If they are not kept any more, it is told so.
+//! A reconnecting client names its last transaction, and gets each later one exactly once, or 410 if they were trimmed.
 
 use std::future::{Future, pending, ready};
 use std::pin::Pin;
@@ -25,10 +24,10 @@ use super::{Asked, Parts, Problem, Query, Request, Response};
 use crate::lookup::{Collection, short};
 use crate::server_sent::{COMMENT, QUIET, event};
 
-/// The route that answers with events itself.
+/// The route that produces its own events, instead of a live query.
 pub const PATH: &str = "/db/{database}/events";
 
-/// Publishes the body to those who have subscribed to the topic of the path.
+/// Publishes the body to the topic in the path.
 pub async fn publish(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
     let message = Json::parse(&asked.request.body)?;
     let topic = asked.name(1).to_owned();
@@ -36,8 +35,8 @@ pub async fn publish(asked: Asked<'_>, _: &mut Query) -> Result<Response, Proble
     Ok(Response::done())
 }
 
-/// Follows the messages of `topics` and the changes in the collections `changes`, of which each may be given several times.
-/// `after` is the transaction behind which changes begin; without it, it is the last one.
+/// Streams the messages of `topics` and the changes of the collections in `changes`. Both may be repeated. Changes
+/// start after the transaction `after`, by default the latest.
 pub async fn follow(asked: Asked<'_>, query: &mut Query) -> Result<Response, Problem> {
     let database = asked.database().await?;
     let topics = query.take_all("topics");
@@ -77,7 +76,7 @@ pub async fn follow(asked: Asked<'_>, query: &mut Query) -> Result<Response, Pro
     })
 }
 
-/// The last transaction that a client has seen which was connected before. Its target is still that of the first time.
+/// Returns the `Last-Event-ID` of a reconnecting client. It overrides `after`, since the URL is unchanged.
 fn last_seen(request: &Request) -> Result<Option<u64>, Problem> {
     let id = request.header("last-event-id");
     let id = id.filter(|id| !id.is_empty()).map(str::parse);
@@ -91,9 +90,9 @@ type Following = Pin<Box<dyn Future<Output = Result<TransactionsAfter, Error>> +
 struct Changes {
     database: AsyncDatabase,
     collections: Vec<Collection>,
-    /// The last transaction that was looked at.
+    /// The last transaction that was read.
     last: u64,
-    /// What comes after it. It goes on while messages come.
+    /// The pending read of later transactions. Messages do not cancel it.
     following: Following,
 }
 
@@ -116,7 +115,7 @@ impl Changes {
             let last = changes.database.last_transaction_id().await?;
             changes.last = last.unwrap_or_default();
         }
-        // Now, so that the answer can be a problem.
+        // Read now, so that an error can still set the status.
         let first = changes.after_last(false).await?;
         changes.check(&first)?;
         changes.following = Box::pin(ready(Ok(first)));
@@ -142,7 +141,7 @@ impl Changes {
         Err(Problem::new(410, "changes-trimmed", detail))
     }
 
-    /// Goes on behind these transactions. Returns what they have changed, each with its number.
+    /// Advances past these transactions, and returns their changes.
     fn take(&mut self, after: Result<TransactionsAfter, Error>) -> Result<Vec<Item>, Problem> {
         let after = after?;
         self.check(&after)?;
@@ -171,17 +170,17 @@ impl Changes {
     }
 }
 
-/// What a client gets: with its number, if it is a transaction.
+/// An event, with its transaction id unless it is a message.
 type Item = (Option<u64>, Value);
 
-/// What a client follows.
+/// The event stream of one client.
 struct Followed {
     subscriber: Subscriber,
     topics: Vec<String>,
     changes: Changes,
-    /// How many messages the client knows to be lost.
+    /// The number of lost messages that were reported to the client.
     lost: u64,
-    /// Whether it gets events, and not lines.
+    /// Whether the format is server-sent events rather than NDJSON.
     has_events: bool,
     is_new: bool,
     is_over: bool,
@@ -208,7 +207,7 @@ impl Parts for Followed {
                     Ok(items) => items,
                     Err(problem) => return self.end(&problem).map(Some),
                 },
-                // Proxies cut a connection that is silent. Readers of lines skip an empty one.
+                // A heartbeat, since proxies close idle connections. NDJSON readers skip empty lines.
                 () = sleep(QUIET) => return match self.check_permissions().await {
                     Ok(()) => Ok(Some(if self.has_events { self.place() } else { b"\n".to_vec() })),
                     Err(error) => self.end(&error.into()).map(Some),
@@ -223,7 +222,7 @@ impl Parts for Followed {
 }
 
 impl Followed {
-    /// Fails if a quiet feed may not be followed any more. A busy one is checked with each item.
+    /// Checks the permissions of an idle feed. A busy one is checked with each item.
     async fn check_permissions(&mut self) -> Result<(), Error> {
         for topic in &self.topics {
             AsyncSubscriber::subscribe_to(&self.subscriber, topic).await?;
@@ -239,7 +238,7 @@ impl Followed {
         Ok(())
     }
 
-    /// Tells a client where it is, so that it can go on from there if the connection ends before anything has changed.
+    /// Returns an event with only the position, from which the client can resume before any change has come.
     fn place(&self) -> Vec<u8> {
         if self.changes.collections.is_empty() {
             return COMMENT.to_vec();
@@ -277,7 +276,7 @@ impl Followed {
         part
     }
 
-    /// Tells of what keeps the rest from being followed.
+    /// Ends the stream with an error.
     fn end(&mut self, problem: &Problem) -> Result<Vec<u8>, Error> {
         self.is_over = true;
         if !self.has_events {

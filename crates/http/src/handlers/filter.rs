@@ -1,6 +1,7 @@
-//! Lists of the documents that match a [filter](bonsaidb_core::filter), such as `total > 10`.
+//! Scans that apply a [filter](bonsaidb_core::filter), such as `total > 10`, to a list of documents.
 //!
-//! Each document is read for it. So a page may have less than there is room for, after [`SCAN`], and goes on behind the last one that was read.
+//! A scan reads every document. After [`SCAN_TIMEOUT`] it returns a short page, whose cursor is the last document
+//! scanned.
 
 use std::time::{Duration, Instant};
 
@@ -14,9 +15,9 @@ use super::{Problem, Query};
 use crate::block_in_place::at_work;
 use crate::lookup::Collection;
 
-/// How long documents are read for one page.
+/// The time limit of the scan for one page.
 const SCAN: Duration = Duration::from_secs(1);
-/// How long documents are tested before the request can be cancelled, and other tasks run.
+/// The time slice after which a scan yields, and can be cancelled.
 const SLICE: Duration = Duration::from_millis(10);
 
 pub fn take_filter(query: &mut Query, collection: &Collection) -> Result<Option<Filter>, Problem> {
@@ -31,7 +32,7 @@ pub fn take_filter(query: &mut Query, collection: &Collection) -> Result<Option<
     Ok(Some(filter))
 }
 
-/// Whether the filter is true of the document of an item. One that cannot be read is listed, with its error.
+/// Returns whether an item's document matches. An unreadable one does, so that its error is listed.
 fn matches(filter: &Filter, item: &Item) -> Result<bool, Error> {
     let fields = Json::parse(&item.json)?.fields().unwrap_or_default();
     let Some((_, document)) = fields.into_iter().find(|(name, _)| name == "doc") else {
@@ -42,17 +43,17 @@ fn matches(filter: &Filter, item: &Item) -> Result<bool, Error> {
         .map_err(|error| Error::InvalidRequest(format!("filter: {error}")))
 }
 
-/// Those of `items` that match.
+/// A source of items with a filter.
 pub struct Matching<I> {
     items: I,
     filter: Filter,
-    /// Those that were read and are not tested yet.
+    /// Items that were read and not yet tested.
     untested: std::vec::IntoIter<Item>,
-    /// How many more are wanted.
+    /// The remaining limit.
     left: usize,
-    /// When to stop reading, for a page.
+    /// The deadline of a page.
     until: Option<Instant>,
-    /// The place of the last one that was tested, as long as there may be more.
+    /// The cursor of the last item tested, until the source is exhausted.
     tested_to: Option<Vec<u8>>,
 }
 
@@ -87,7 +88,7 @@ impl<I> Matching<I> {
 
 #[async_trait]
 impl<I: Items> Items for Matching<I> {
-    /// Returns after each slice, also without a match, so that a stream gives up its worker.
+    /// Returns after each slice, even without a match, so that a stream releases its worker.
     async fn next(&mut self) -> Result<Option<Vec<Item>>, Error> {
         let is_late = self.until.is_some_and(|until| Instant::now() >= until);
         if self.left == 0 || (is_late && self.tested_to.is_some()) {

@@ -1,4 +1,4 @@
-//! Groups, which say what their members may do, and roles, which are members for those that have them.
+//! Routes for permission groups and roles.
 
 use bonsaidb_core::admin::{PermissionGroup, Role};
 use bonsaidb_core::connection::AsyncStorageConnection;
@@ -28,7 +28,7 @@ struct Group {
     statements: Vec<Written>,
 }
 
-/// Creates a group, or replaces what it allows.
+/// Creates a group, or replaces its statements.
 pub async fn put(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
     let statements = asked.body::<Group>()?.statements.into_iter();
     named::check(asked.name(0))?;

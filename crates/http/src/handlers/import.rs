@@ -1,4 +1,4 @@
-//! Documents in lines: all of them are stored, or none. In a sharded database, that holds for those of each shard.
+//! Bulk import of NDJSON documents. It is atomic, in a sharded database per shard.
 
 use std::collections::{BTreeSet, HashSet};
 
@@ -14,10 +14,10 @@ use super::documents::IGNORED_MAX;
 use super::{Problem, Query, Request, Response, import_line};
 use crate::lookup::Collection;
 
-/// How often documents are looked for that other writers may store meanwhile.
+/// The maximum number of attempts while other writers insert the same ids.
 const TRIES: usize = 16;
 
-/// What happens to documents that are there.
+/// The policy for ids that already exist.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Existing {
     Fail,
@@ -54,7 +54,7 @@ pub async fn add(
     let mut documents =
         bonsaidb_local::run_blocking(move || read(&collection, &body, renumber)).await?;
     let count = documents.len();
-    // New ids are given out last, so that none is one that another line has.
+    // Assign new ids last, so that they cannot collide with those of other lines.
     documents.sort_by_key(|document| document.id.is_none());
     let (shards, mut stored) = (database.count_shards().await?, 0);
     'tries: for _ in 0..TRIES {
@@ -62,7 +62,7 @@ pub async fn add(
             Existing::Skip => ids_there(database, &name, &documents).await?,
             _ => HashSet::new(),
         };
-        // Of those with one id, the first is stored.
+        // The first line with an id wins.
         let is_new = |document: &&Document| match &document.id {
             Some(id) if existing == Existing::Skip => there.insert(id.clone()),
             _ => true,
@@ -79,7 +79,7 @@ pub async fn add(
         for part in transaction.split_by_shard(shards) {
             match database.apply_transaction(part).await {
                 Ok(results) => stored += results.len(),
-                // It was stored by another writer, just now.
+                // Another writer has just stored it.
                 Err(Error::DocumentConflict(..)) if existing == Existing::Skip => continue 'tries,
                 Err(error) => {
                     let mut problem = at_fault(&documents, error);

@@ -1,6 +1,7 @@
-//! One line of an import: an envelope `{"id": 42, "doc": {...}}`, as lists have it, or a document alone.
+//! Parsing of one import line: an envelope `{"id": 42, "doc": {...}}` from an export, or a bare document.
 //!
-//! The id of a document alone is its natural id, or else its field `id` or `_id`, so that references between imported rows hold.
+//! A bare document keeps its natural id, or else its field `id` or `_id`, so that references between imported rows stay
+//! valid.
 
 use std::borrow::Cow;
 

@@ -1,4 +1,4 @@
-//! The key-value store.
+//! Routes for the key-value store.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ use super::{Asked, Problem, Query, Response};
 use crate::block_in_place::at_work;
 
 const PAGE: u32 = 1_000;
-/// From this many bytes of values on, a page ends early.
+/// A page ends early at this many bytes of values.
 const PAGE_BYTES: usize = 4 << 20;
 
 fn to_json(value: &Value) -> serde_json::Value {
@@ -29,7 +29,7 @@ fn to_json(value: &Value) -> serde_json::Value {
     }
 }
 
-/// A number of JSON, as the store has it.
+/// Parses a JSON number.
 fn number(body: &[u8]) -> Option<Numeric> {
     let signed = json::parse(body).map(Numeric::Integer);
     let unsigned = |_| json::parse(body).map(Numeric::UnsignedInteger);
@@ -37,7 +37,8 @@ fn number(body: &[u8]) -> Option<Numeric> {
     signed.or_else(unsigned).or_else(float).ok()
 }
 
-/// The value that a body stands for. If that is the JSON of `stored`, it is that: JSON does not tell all types apart.
+/// Converts a body to a value. If it equals the JSON of `stored`, that value is kept, since JSON loses type
+/// information.
 fn from_json(body: &[u8], stored: Option<Value>) -> Result<Value, Problem> {
     let (parsed, plain) = (Json::parse(body)?, serde_json::from_slice(body).ok());
     if let Some(stored) = stored.filter(|stored| Some(to_json(stored)) == plain) {
@@ -50,7 +51,7 @@ fn from_json(body: &[u8], stored: Option<Value>) -> Result<Value, Problem> {
     })
 }
 
-/// Has the store do something with the key of the path.
+/// Executes a command on the key in the path.
 async fn execute(
     asked: &Asked<'_>,
     query: &mut Query,
@@ -81,7 +82,7 @@ fn missing(asked: &Asked<'_>) -> Problem {
     )
 }
 
-/// Lists keys: their names, or with `values` also what they have, and in how many seconds those expire that do.
+/// Lists keys. With `values`, it includes their values and TTLs in seconds.
 pub async fn list(asked: Asked<'_>, query: &mut Query) -> Result<Response, Problem> {
     let limit = query.take_number("limit")?.unwrap_or(PAGE);
     if limit > PAGE {
@@ -130,7 +131,7 @@ pub async fn list(asked: Asked<'_>, query: &mut Query) -> Result<Response, Probl
 /// A key, its value, and when it expires.
 type Entry = (String, Value, Option<Timestamp>);
 
-/// Reads those keys that are still there, up to [`PAGE_BYTES`]. Returns the last one, too, if others are left.
+/// Reads the keys that still exist, up to [`PAGE_BYTES`]. Also returns the last key read, if any remain.
 fn entries(
     database: &Database,
     namespace: Option<&str>,
@@ -206,7 +207,7 @@ pub async fn set(asked: Asked<'_>, query: &mut Query) -> Result<Response, Proble
     }
 }
 
-/// Adds the number of the body. What is stored keeps its type.
+/// Increments a key by the number in the body. The stored number keeps its type.
 pub async fn add(asked: Asked<'_>, query: &mut Query) -> Result<Response, Problem> {
     let amount = number(&asked.request.body);
     let amount = amount.ok_or_else(|| Problem::invalid("the body is the number to be added"))?;

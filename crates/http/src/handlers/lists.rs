@@ -1,4 +1,4 @@
-//! Lists: a page of JSON with a link to the next one, or everything in lines.
+//! Cursor pagination and NDJSON streaming of lists, and the route that lists documents.
 
 use std::cmp::Ordering;
 
@@ -16,38 +16,38 @@ use super::filter::{Matching, take_filter};
 use super::{Asked, Parts, Problem, Query, Request, Response};
 use crate::lookup::Collection;
 
-/// How many items a page has unless told.
+/// The default and maximum number of items per page.
 const PAGE: u32 = 100;
 const PAGE_MAX: u32 = 1_000;
-/// From this length on, a page ends early.
+/// A page ends early at this size.
 const PAGE_BYTES: usize = 16 << 20;
 
-/// What a list gives out.
+/// An item of a list.
 pub struct Item {
     pub json: Vec<u8>,
-    /// Where it is in the list: what comes behind it is asked for with that.
+    /// The cursor from which the list continues after this item.
     pub place: Vec<u8>,
 }
 
-/// Items as they are read.
+/// A source of items, in batches.
 #[async_trait]
 pub trait Items: Send {
     async fn next(&mut self) -> Result<Option<Vec<Item>>, Error>;
 
-    /// The place behind which there may be more, after the last ones.
+    /// Returns the cursor at which a scan stopped early, if it did.
     fn stopped_at(&self) -> Option<&[u8]> {
         None
     }
 }
 
-/// The part of a list that a request is for.
+/// The pagination parameters of a request.
 pub struct Part {
     pub order: Sort,
-    /// The place behind which it begins.
+    /// The exclusive start cursor.
     pub after: Option<Vec<u8>>,
-    /// The epoch of the database: that which `after` is from, and then that which is read.
+    /// The database epoch of the cursor, and after the first read the current one.
     epoch: Option<u64>,
-    /// How many items there are in the answer; without it all.
+    /// The maximum number of items, or `None` for all.
     limit: Option<u32>,
 }
 
@@ -77,7 +77,7 @@ impl Part {
         })
     }
 
-    /// How many items are to be read: in a page one more, to know whether another page follows.
+    /// Returns the number of items to read. A page reads one extra, to detect a next page.
     pub fn read_limit(&self, request: &Request) -> Option<u32> {
         if request.wants_lines() {
             self.limit
@@ -86,7 +86,7 @@ impl Part {
         }
     }
 
-    /// Begins to read a selection. Fails if `after` is of another history of the database.
+    /// Starts reading a selection. Fails if the cursor is from another epoch of the database.
     pub async fn read(
         &mut self,
         database: &AsyncDatabase,
@@ -106,7 +106,7 @@ impl Part {
         Ok(Pages { first, rest })
     }
 
-    /// Answers a request with items.
+    /// Builds the response from `items`.
     pub async fn respond(
         &self,
         request: &Request,
@@ -152,7 +152,7 @@ impl Part {
     }
 }
 
-/// The query of the page behind `after`, whose path is the same. It has no characters that JSON escapes.
+/// Returns the query string of the next page. It needs no escaping in JSON.
 fn link(target: &str, after: &str) -> String {
     let query = target.split_once('?').map_or("", |(_, query)| query);
     let others = query.split('&');
@@ -162,7 +162,7 @@ fn link(target: &str, after: &str) -> String {
     format!("?{}", pairs.join("&")).replace(['"', '\\'], "")
 }
 
-/// Parses `after`: the place and, after a dot, the epoch.
+/// Parses `after`: a hexadecimal cursor, a dot and the epoch.
 fn token(text: &str) -> Result<(Vec<u8>, Option<u64>), Problem> {
     let parse = || {
         let (place, epoch) = match text.split_once('.') {
@@ -214,7 +214,7 @@ pub fn take_order(query: &mut Query) -> Result<Sort, Problem> {
     })
 }
 
-/// The keys that a query is for: one, those with a beginning, or those between two. All without.
+/// Takes the key range from `key`, `prefix`, or `from` and `to`. The default is unbounded.
 pub fn take_range(query: &mut Query, layout: &KeyLayout) -> Result<Range<Vec<u8>>, Problem> {
     let names = ["key", "prefix", "from", "to"];
     let [key, prefix, from, to] = names.map(|name| query.take(name));
@@ -273,7 +273,7 @@ pub async fn list(asked: Asked<'_>, query: &mut Query) -> Result<Response, Probl
             Sort::Ascending => (&mut ids.start, Ordering::Greater),
             Sort::Descending => (&mut ids.end, Ordering::Less),
         };
-        // A place before the range does not widen it.
+        // A cursor before the range does not widen it.
         if !matches!(&*bound, Bound::Included(id) | Bound::Excluded(id) if id.cmp(&after) == beyond)
         {
             *bound = Bound::Excluded(after);
@@ -318,7 +318,7 @@ impl Items for Documents {
 }
 
 impl Documents {
-    /// What cannot be read has its place, with the reason.
+    /// Converts a page. An unreadable document appears in its position, with its error.
     fn items(&self, page: &Page) -> Vec<Item> {
         let mut damaged = page.damaged.iter().peekable();
         let mut items = Vec::with_capacity(page.documents.len() + page.damaged.len());

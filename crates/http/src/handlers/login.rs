@@ -1,4 +1,4 @@
-//! Logins: who asks, and how to be someone else.
+//! The `/login` routes: login, logout, password changes, tickets and first-run setup.
 
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::{HasSession, Identity, SensitiveString};
@@ -9,7 +9,7 @@ use super::{Asked, LoggedIn, Logins, Problem, Query, Response};
 
 fn logins<'a>(asked: &Asked<'a>) -> Result<&'a dyn Logins, Problem> {
     asked.access.logins.ok_or_else(|| {
-        let detail = "logins are kept by a server for those who ask by HTTP";
+        let detail = "these logins are only available over HTTP";
         Problem::new(404, "no-such-path", detail)
     })
 }
@@ -22,7 +22,7 @@ fn identity(identity: Option<&Identity>) -> Value {
     }
 }
 
-/// Says who asks.
+/// Returns the caller's identity.
 pub async fn who(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
     let session = asked.storage.session();
     let mut who = identity(session.and_then(|session| session.identity()));
@@ -41,7 +41,7 @@ struct Credentials {
     password: SensitiveString,
 }
 
-/// Begins a session, which is proven by a token, or by a cookie if the query says so.
+/// Creates a session, and returns a bearer token, or with `?cookie` sets a cookie.
 pub async fn log_in(asked: Asked<'_>, query: &mut Query) -> Result<Response, Problem> {
     let has_cookie = query.take_flag("cookie")?;
     let Credentials { username, password } = asked.body()?;
@@ -49,7 +49,7 @@ pub async fn log_in(asked: Asked<'_>, query: &mut Query) -> Result<Response, Pro
     tell(begun, has_cookie)
 }
 
-/// Answers with what proves a session: in the body, or where scripts of a page do not get to see it.
+/// Returns the credentials in the body, or in an `HttpOnly` cookie.
 fn tell(begun: LoggedIn, has_cookie: bool) -> Result<Response, Problem> {
     if has_cookie {
         let response = Response::json(200, &json!({ "user": begun.username }))?;
@@ -66,7 +66,7 @@ struct Passwords {
     new: SensitiveString,
 }
 
-/// Changes the password of the user who asks.
+/// Changes the caller's password.
 pub async fn change_password(asked: Asked<'_>, query: &mut Query) -> Result<Response, Problem> {
     let has_cookie = query.take_flag("cookie")?;
     let Passwords { password, new } = asked.body()?;
@@ -108,7 +108,7 @@ pub async fn log_out(asked: Asked<'_>, _: &mut Query) -> Result<Response, Proble
     Ok(Response::done().with_header("set-cookie", cookie))
 }
 
-/// Gives out a ticket.
+/// Issues a ticket.
 pub async fn ticket(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
     let ticket = logins(&asked)?.ticket()?;
     Ok(Response::json(200, &json!({ "ticket": ticket }))?)

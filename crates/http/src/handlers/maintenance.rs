@@ -11,13 +11,13 @@ use super::{Asked, Problem, Query, Response};
 use crate::lookup::short;
 use crate::tasks::problem_json;
 
-/// Gives space back.
+/// Compacts a database.
 pub async fn compact(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
     AsyncConnection::compact(&asked.database().await?).await?;
     Ok(Response::done())
 }
 
-/// Reads everything.
+/// Verifies all databases.
 pub async fn verify(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
     let problems = asked.storage.verify().await?;
     let problems = problems.iter().map(problem_json);
@@ -47,13 +47,13 @@ fn place(asked: &Asked<'_>) -> Result<local::BackupPlace, Problem> {
     )?)
 }
 
-/// Copies all databases.
+/// Backs up all databases.
 pub async fn back_up(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
     asked.storage.backup(place(&asked)?).await?;
     Ok(Response::done())
 }
 
-/// Brings them back.
+/// Restores a backup.
 pub async fn restore(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
     let restored = asked.storage.restore(place(&asked)?).await;
     restored.map_err(|error| match Error::from(error) {

@@ -1,4 +1,4 @@
-//! Users, groups and roles by the names that people write. Errors say which there are.
+//! Lookup and storage of users, groups and roles by name.
 
 use std::collections::HashMap;
 
@@ -10,7 +10,7 @@ use bonsaidb_local::{AsyncDatabase, delete_with_references_async};
 use super::{Problem, Response};
 use crate::lookup::{OTHERS_MAX, there_are};
 
-/// What has a name in the administration database.
+/// A named document of the admin database.
 pub trait Named:
     NamedCollection + SerializedCollection<PrimaryKey = u64, Contents = Self> + Clone + 'static
 {
@@ -37,7 +37,7 @@ named! {
     Role, "role", name;
 }
 
-/// Finds the one that has this name.
+/// Loads a document by name.
 pub async fn find<C: Named>(
     admin: &AsyncDatabase,
     name: &str,
@@ -48,10 +48,10 @@ pub async fn find<C: Named>(
     }
 }
 
-/// There is none of this name, but there may be others.
+/// Returns a 404 that lists the existing names.
 pub async fn missing<C: Named>(admin: &AsyncDatabase, name: &str) -> Problem {
     let others = C::all_async(admin).limit(OTHERS_MAX + 1).query().await;
-    // Perhaps they may not be listed.
+    // The session may lack the permission to list them.
     let others = others.unwrap_or_default().into_iter();
     there_are(
         C::KIND,
@@ -60,7 +60,7 @@ pub async fn missing<C: Named>(admin: &AsyncDatabase, name: &str) -> Problem {
     )
 }
 
-/// The ids of all that are named.
+/// Resolves names to sorted, distinct ids.
 pub async fn ids<C: Named>(admin: &AsyncDatabase, names: &[String]) -> Result<Vec<u64>, Problem> {
     let mut ids = Vec::new();
     for name in names {
@@ -71,7 +71,7 @@ pub async fn ids<C: Named>(admin: &AsyncDatabase, names: &[String]) -> Result<Ve
     Ok(ids)
 }
 
-/// The names of those that have one of these ids, and are not deleted.
+/// The names of existing documents, by id.
 pub struct Names(HashMap<u64, String>);
 
 impl Names {
@@ -92,7 +92,7 @@ impl Names {
     }
 }
 
-/// Stores `contents` under their name, in place of what has it.
+/// Inserts `contents`, or replaces the document with the same name.
 pub async fn put<C: Named>(admin: &AsyncDatabase, contents: C) -> Result<Response, Problem> {
     if let Some(mut stored) = C::load_async(contents.name(), admin).await? {
         stored.contents = contents;
@@ -104,16 +104,16 @@ pub async fn put<C: Named>(admin: &AsyncDatabase, contents: C) -> Result<Respons
     Ok(Response::done())
 }
 
-/// Deletes the one that has this name, and what refers to it.
+/// Deletes a document by name, and the references to it.
 pub async fn delete<C: Named>(admin: &AsyncDatabase, name: &str) -> Result<Response, Problem> {
     delete_with_references_async(&find::<C>(admin, name).await?, admin).await?;
     Ok(Response::done())
 }
 
-/// How long the name of a user, a group or a role may be, in bytes.
+/// The maximum length of a name, in bytes.
 const NAME_MAX: usize = 255;
 
-/// Fails if people could not read or write a new name.
+/// Validates a new name.
 pub fn check(name: &str) -> Result<(), Problem> {
     if !name.trim().is_empty() && name.len() <= NAME_MAX && !name.contains(char::is_control) {
         return Ok(());

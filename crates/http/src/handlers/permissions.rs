@@ -1,4 +1,4 @@
-//! Permission checks for a user, with the statements that grant them.
+//! The `/can` and `/actions` routes: a user's permissions, with the statements that grant them.
 
 use bonsaidb_core::admin::User;
 use bonsaidb_core::connection::{AsyncStorageConnection, HasSession};
@@ -8,7 +8,7 @@ use serde_json::json;
 
 use super::{Asked, Problem, Query, Response, named, statement};
 
-/// Says whether a user may do something, and which statements allow it.
+/// Returns whether a user may do an action, and which statements allow it.
 pub async fn can(asked: Asked<'_>, query: &mut Query) -> Result<Response, Problem> {
     let [user, action, resource] = [
         query.take_needed("user")?,
@@ -38,7 +38,7 @@ pub async fn can(asked: Asked<'_>, query: &mut Query) -> Result<Response, Proble
     Ok(Response::json(200, &answer)?)
 }
 
-/// Lists the names of all actions, and those that stand for several.
+/// Lists the names of all actions and their prefixes.
 #[allow(clippy::unused_async)] // as all routes are
 pub async fn actions(_: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
     let mut names = Vec::<String>::new();

@@ -1,6 +1,6 @@
-//! Statements of groups as JSON: `{"resources": ["bonsaidb.shop"], "actions": ["Database.Document.Get"]}`.
+//! Permission statements as JSON: `{"resources": ["bonsaidb.shop"], "actions": ["Database.Document.Get"]}`.
 //!
-//! Names are written as errors have them. A resource of a program that has no such name is in JSON as serde has it.
+//! Names have the same form as in error messages. A custom resource without a text form uses its serde representation.
 
 use std::collections::HashMap;
 
@@ -12,7 +12,7 @@ use bonsaidb_core::permissions::{ActionNameList, ResourceName, Statement};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-/// A statement of a client.
+/// A statement in a request.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Written {

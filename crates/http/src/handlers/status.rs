@@ -1,4 +1,4 @@
-//! How a storage and its server are doing, for those who look after them.
+//! The `/status` route: statistics of the storage and the server, for operators.
 
 use std::time::SystemTime;
 
@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use super::{Asked, Problem, Query, Response};
 
-/// Tells how the storage and its server are doing.
+/// Returns the status of the storage and its server.
 pub async fn show(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
     let statistics = asked.storage.statistics().await?;
     let hidden = asked.access.hidden;
@@ -65,11 +65,11 @@ fn describe(database: &DatabaseStatistics) -> Value {
     })
 }
 
-/// Returns a time as text.
+/// Formats a time as an RFC 3339 string.
 ///
 /// # Errors
 ///
-/// Fails if the time is too far away.
+/// Fails if the time is out of range.
 pub fn rfc3339(time: SystemTime) -> Result<Value, Problem> {
     let time = TimestampAsNanoseconds::try_from(time).map_err(Error::from)?;
     let bytes = time.as_ord_bytes();

@@ -7,7 +7,7 @@ use bonsaidb_core::permissions::bonsai::{BonsaiAction, DatabaseAction, bonsaidb_
 use super::{Asked, Problem, Query, Response, maintenance};
 use crate::tasks::{Kind, Order, Tasks};
 
-/// The tasks, if the client may see and change them.
+/// Returns the tasks, if the caller may compact all databases.
 fn allowed<'a>(asked: &Asked<'a>) -> Result<&'a Tasks, Problem> {
     let compact = BonsaiAction::Database(DatabaseAction::Compact);
     asked
@@ -51,7 +51,7 @@ pub async fn begin(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem>
     Ok(Response::json(202, &tasks.start(asked.storage, order)?)?)
 }
 
-/// Cancels a task that runs, and forgets one that has ended.
+/// Cancels a running task, or removes a finished one.
 #[allow(clippy::unused_async)] // as all routes are
 pub async fn cancel(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
     allowed(&asked)?.cancel(asked.name(0))?;

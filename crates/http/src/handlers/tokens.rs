@@ -1,4 +1,4 @@
-//! Tokens, by which programs log in.
+//! Routes for authentication tokens.
 
 use std::time::SystemTime;
 
@@ -54,7 +54,7 @@ pub async fn list(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> 
     Ok(Response::json(200, &tokens)?)
 }
 
-/// Whom a new token is for: one of both.
+/// The request for a token, with either a user or a role.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Owner {
@@ -93,10 +93,10 @@ pub async fn create(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem
     Ok(Response::json(201, &created)?)
 }
 
-/// Deletes a token, which nothing can log in with any more.
+/// Deletes a token, which revokes its sessions.
 pub async fn delete(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
     let admin = asked.storage.admin().await;
-    // The whole text of a token names it, too. Its secret is not repeated.
+    // The full token is accepted too. Errors must not echo its secret.
     let text = AuthenticationToken::from_text(asked.name(0))
         .map_or_else(|| asked.name(0).to_owned(), |(id, _)| id.to_string());
     let token = match text.parse::<u64>() {

@@ -1,4 +1,4 @@
-//! Several changes of documents: all of them, or none.
+//! The route for atomic multi-document transactions.
 
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::AsyncLowLevelConnection;
@@ -15,7 +15,7 @@ use crate::lookup::{Collection, is_revision};
 
 const STEPS_MAX: usize = 100_000;
 
-/// A change. One of the first five names its collection.
+/// An operation. Exactly one of the first five fields names its collection.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Step<'a> {
@@ -31,7 +31,7 @@ struct Step<'a> {
     doc: Option<&'a RawValue>,
 }
 
-/// Applies changes.
+/// Applies a transaction.
 pub async fn apply(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
     let database = asked.database().await?;
     // Counted first, which takes no memory: a step is a hundred times as large as the shortest JSON of one.

@@ -1,4 +1,4 @@
-//! Users, with their groups and roles.
+//! Routes for users and their group and role memberships.
 
 use bonsaidb_core::Error;
 use bonsaidb_core::admin::{PermissionGroup, Role, User};
@@ -34,7 +34,7 @@ pub async fn list(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> 
     Ok(Response::json(200, &users.collect::<Vec<_>>())?)
 }
 
-/// What a client says of a user.
+/// The user fields of a request.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Fields {
@@ -82,14 +82,14 @@ pub async fn create(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem
     let id = storage.create_user(&name).await;
     let id = id.map_err(|error| taken(error, &name))?;
     if let Err(problem) = changes.apply(storage, id, &User::default()).await {
-        // It is created as it was asked for, or not at all.
+        // Roll back, so that no partly configured user remains.
         let _ = storage.delete_user(id).await;
         return Err(problem);
     }
     Ok(Response::json(201, &json!({ "name": name }))?)
 }
 
-/// Changes what the body has of a user.
+/// Updates the fields that the body has.
 pub async fn change(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
     let mut fields = asked.body::<Fields>()?;
     fields.check()?;
@@ -101,7 +101,7 @@ pub async fn change(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem
         password: Some(password),
     } = fields
     {
-        // Users may do this who may not read about users.
+        // This must work without the permission to read users.
         let set = storage.set_user_password(asked.name(0), password).await;
         return match set {
             Err(Error::UserNotFound) => Err(named::missing::<User>(&admin, asked.name(0)).await),
@@ -142,7 +142,7 @@ fn taken(error: Error, name: &str) -> Problem {
     problem
 }
 
-/// What is to be changed of a user, with the ids of groups and roles.
+/// An update of a user, with group and role names resolved to ids.
 struct Changes {
     password: Option<SensitiveString>,
     groups: Option<Vec<u64>>,
@@ -190,7 +190,7 @@ impl Changes {
     }
 }
 
-/// Those of `ids` that `others` do not have.
+/// Returns the `ids` that are not in `others`.
 fn without(ids: &[u64], others: &[u64]) -> impl Iterator<Item = u64> {
     let ids = ids.iter().filter(|id| !others.contains(id));
     ids.copied().collect::<Vec<_>>().into_iter()

@@ -1,4 +1,4 @@
-//! Queries of views: their mappings, or what these are reduced to.
+//! The route for view queries: mappings, reductions and grouped reductions.
 
 use async_trait::async_trait;
 use bonsaidb_core::Error;
@@ -16,7 +16,7 @@ use super::lists::{Item, Items, Pages, Part, take_order, take_range};
 use super::{Asked, Problem, Query, Response};
 use crate::lookup::{Collection, View};
 
-/// How many groups are written before other tasks run, and how long all may be.
+/// The number of groups that are written between yields, and the size limit of the response.
 const GROUPS_AT_ONCE: usize = 1_000;
 const GROUPS_BYTES_MAX: usize = 64 << 20;
 
@@ -112,7 +112,7 @@ impl View {
     }
 }
 
-/// The place of a mapping: the length of its key, how many the document has emitted under it up to here, the key, and the id.
+/// Encodes a cursor: the key's length, the count of the document's mappings with this key so far, the key, and the id.
 fn place(Position { key, id, taken }: &Position) -> Vec<u8> {
     let length = u32::try_from(key.len()).unwrap_or(u32::MAX);
     [&length.to_le_bytes()[..], &taken.to_le_bytes(), key, id].concat()

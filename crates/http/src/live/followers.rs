@@ -1,4 +1,4 @@
-//! The transactions of databases, each read once for all answers that are made of what they change.
+//! Shared change feeds: one reader of each database's transactions, for all its live queries.
 
 use std::collections::HashMap;
 use std::pin::pin;
@@ -12,21 +12,21 @@ use bonsaidb_local::{AsyncDatabase, DatabaseNonBlocking};
 use tokio::sync::broadcast::{self, Receiver, Sender};
 use tokio::time::sleep;
 
-/// How long it takes at least until transactions are read again.
+/// The minimum interval between reads.
 const INTERVAL: Duration = Duration::from_millis(20);
-/// How many pages a receiver may fall behind.
+/// The number of pages by which a receiver may lag.
 const PAGES: usize = 16;
 
-/// Transactions that were read at once; nothing if some are not kept any more.
+/// A batch of transactions, or `None` if some were trimmed.
 pub type Page = Option<Arc<[Executed]>>;
 
-/// What follows the databases whose answers are listened to: a task for each.
+/// The feeds by database name. Each has a task.
 #[derive(Clone, Default)]
 pub struct Followers(Arc<Mutex<HashMap<String, Sender<Page>>>>);
 
 impl Followers {
-    /// Returns the transactions of a database from now on, and perhaps some from before. There are no more when the
-    /// database is gone.
+    /// Subscribes to all future transactions of a database, and possibly some past ones. The channel closes when the
+    /// database is deleted.
     pub async fn follow(&self, database: &AsyncDatabase) -> Result<Receiver<Page>, Error> {
         if let Some(pages) = self.lock().get(database.name()) {
             return Ok(pages.subscribe());
@@ -66,7 +66,7 @@ impl Follower {
     async fn run(mut self) {
         // It fails when the database is deleted, or the storage closed.
         while let Some(Ok(page)) = self.next().await {
-            let _ = self.pages.send(page); // All may have gone.
+            let _ = self.pages.send(page); // There may be no receivers.
             sleep(INTERVAL).await;
         }
     }

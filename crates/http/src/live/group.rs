@@ -1,8 +1,8 @@
-//! The group of those who listen to one answer: a task has it made for all of them, again after each change.
+//! The task that evaluates one live query for all its listeners, again after each change.
 //!
-//! 1. There is one group at most that a new listener can join, for each question.
-//! 2. What has changed after an answer was begun leads to another one.
-//! 3. The task ends when no listener is left, or when the storage is closed. Then the listeners hear that nothing more comes.
+//! 1. Each query has at most one group that new listeners can join.
+//! 2. A change after the start of an evaluation causes another evaluation.
+//! 3. The task ends when no listener is left or the storage closes. That ends the listeners' streams.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -21,13 +21,13 @@ use crate::message::{Body, Method, Request};
 use crate::problem::Problem;
 use crate::server_sent::event;
 
-/// How long the id of an answer is, in bytes of its hash.
+/// The number of hash bytes in an event id.
 const ID_BYTES: usize = 16;
 
-/// An answer, for all who listen.
+/// The result of an evaluation, shared by all listeners.
 #[derive(Debug)]
 pub struct Answer {
-    /// The same for the same answer, also after a restart.
+    /// A hash of the result, which is stable across restarts.
     pub id: String,
     /// The event that clients get.
     pub event: Vec<u8>,
@@ -53,10 +53,10 @@ impl Answer {
     }
 }
 
-/// The newest answer; nothing until there is one.
+/// The latest result, or `None` before the first.
 pub type Latest = Option<Arc<Answer>>;
 
-/// What makes the answers of a group.
+/// The state of a group's task.
 pub struct Group {
     pub live: Live,
     pub question: Question,
@@ -68,7 +68,7 @@ pub struct Group {
 impl Group {
     pub async fn run(self) {
         let live = &self.live.0;
-        // Before the answer is made, so that nothing is missed.
+        // Subscribe before evaluating, so that no change is missed.
         while let Ok(mark) = self.source.mark(&live.storage, &live.followers).await {
             let mut changed = pin!(async { tokio::join!(self.answer(), mark.passed()) });
             loop {
@@ -82,16 +82,16 @@ impl Group {
         }
     }
 
-    /// Makes an answer, and waits until it is time for the next one.
+    /// Evaluates the query, and waits out the minimum interval.
     async fn answer(&self) {
         let begun = Instant::now();
         self.publish(Answer::new(self.evaluate().await));
-        // One that takes long is made half of the time at most.
+        // Limit a slow query to a duty cycle of 50 %.
         let taken = begun.elapsed();
         sleep(taken.max(INTERVAL.saturating_sub(taken))).await;
     }
 
-    /// Answers the question for those who have its permissions.
+    /// Runs the query with the group's permissions.
     async fn evaluate(&self) -> Result<Vec<u8>, Problem> {
         let live = &self.live.0;
         let _turns = (self.share.turns.acquire().await, live.turns.acquire().await);
@@ -105,7 +105,7 @@ impl Group {
         request.target = self.question.target.to_string();
         let response = (live.answer)(storage, request).await;
         let Body::Whole(body) = response.body else {
-            return Err(Problem::invalid("this answer has no end"));
+            return Err(Problem::invalid("a stream cannot be a live query"));
         };
         if response.status < 400 {
             return Ok(body);
@@ -135,7 +135,7 @@ impl Group {
 }
 
 impl Drop for Group {
-    /// Also after a panic, so that no listener waits in vain.
+    /// Also runs after a panic, so that no listener waits forever.
     fn drop(&mut self) {
         self.live.remove(self);
         let latest = self.latest.borrow();

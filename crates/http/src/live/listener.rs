@@ -1,4 +1,4 @@
-//! A client that listens to an answer.
+//! One client's subscription to a live query, as a streaming body.
 
 use std::sync::Arc;
 
@@ -19,7 +19,7 @@ use crate::server_sent::{COMMENT, QUIET};
 
 const PIECE_BYTES: usize = 64 << 10;
 
-/// Answers a request now, and again whenever the answer changes. `pattern` is the path of its route.
+/// Starts a live query. `pattern` is the path pattern of its route.
 pub async fn listen(
     live: Option<&Live>,
     storage: &AsyncStorage,
@@ -29,9 +29,9 @@ pub async fn listen(
 ) -> Result<Response, Problem> {
     let missing = |detail| Problem::new(406, "not-live", detail);
     let source = Source::of(pattern, names);
-    let source = source.ok_or_else(|| missing("this answer cannot be listened to"))?;
+    let source = source.ok_or_else(|| missing("this route does not support live queries"))?;
 
-    let live = live.ok_or_else(|| missing("live answers are given by a server"))?;
+    let live = live.ok_or_else(|| missing("live queries need a server"))?;
     let mut listener = Listener {
         live: live.clone(),
         storage: storage.clone(),
@@ -47,7 +47,7 @@ pub async fn listen(
     };
     let (mut answer, is_new) = listener.join().await?;
     if answer.problem.is_some() && !is_new {
-        // It may be older than what was written before this request. The next one is not.
+        // The error may predate a write that came before this request. The next result cannot.
         answer = listener.join().await?.0;
     }
     match &answer.problem {
@@ -56,7 +56,7 @@ pub async fn listen(
     }
 }
 
-/// What a handle may do now.
+/// Returns the current permissions of a handle.
 fn permissions(storage: &AsyncStorage) -> Option<Permissions> {
     let session = storage.session();
     session.map(|session| session.permissions.clone())
@@ -64,20 +64,20 @@ fn permissions(storage: &AsyncStorage) -> Option<Permissions> {
 
 struct Listener {
     live: Live,
-    /// What it may do counts, at any time.
+    /// The client's handle, whose permissions are checked before each event.
     storage: AsyncStorage,
     source: Source,
     question: Question,
     latest: watch::Receiver<Latest>,
-    /// The answer that the client has.
+    /// The id of the client's last event.
     last_id: Option<String>,
     is_over: bool,
-    /// The answer that is being sent, and how much of it was. Listeners share it, so a slow one holds no copy.
+    /// The result being sent, and the offset reached. Listeners share it, so a slow one holds no copy.
     sending: Option<(Arc<Answer>, usize)>,
 }
 
 impl Listener {
-    /// Joins the group of its question, and waits for an answer. Returns it, and whether it was begun after this call.
+    /// Joins the query's group, and waits for a result. Also returns whether its evaluation started after this call.
     async fn join(&mut self) -> Result<(Arc<Answer>, bool), Problem> {
         let (latest, is_new) = self.live.join(
             &self.question,
@@ -91,14 +91,14 @@ impl Listener {
         Ok((answer.ok_or_else(closed)?, is_new))
     }
 
-    /// The answer to be passed on, if the client does not have it.
+    /// Starts sending the latest result, unless the client has it.
     fn take(&mut self) -> Option<Vec<u8>> {
         let answer = self.latest.borrow_and_update().clone()?;
         if self.last_id.as_ref() == Some(&answer.id) {
             return None;
         }
         self.last_id = Some(answer.id.clone());
-        // It does not come back by itself, unlike a document that was deleted.
+        // A denial ends the stream. A 404 does not, since the document may be created again.
         let is_refusal = |problem: &Problem| matches!(problem.status, 401 | 403);
         self.is_over = answer.problem.as_ref().is_some_and(is_refusal);
         self.sending = Some((answer, 0));

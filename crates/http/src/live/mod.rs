@@ -1,7 +1,7 @@
-//! Live answers: the one of now, and another one whenever it changes.
+//! Live queries: a GET response as server-sent events, sent again whenever it changes.
 //!
-//! Those who ask the same and may do the same are one [group], whose answer is made once, however many they are. A
-//! [listener] takes the newest one when its client has room for it, so a slow one keeps nothing and holds up nothing.
+//! Clients with the same target and permissions form a [group], which is evaluated once for all of them. A [listener]
+//! sends only the newest result when its client is ready, so a slow client queues nothing and blocks nobody.
 
 mod followers;
 mod group;
@@ -28,24 +28,24 @@ pub use self::source::is_live;
 use crate::message::{Request, Response};
 use crate::problem::Problem;
 
-/// How long it takes at least from one answer to the next.
+/// The minimum interval between evaluations of a group.
 const INTERVAL: Duration = Duration::from_millis(100);
-/// How many different questions there may be.
+/// The maximum number of groups.
 const GROUPS_MAX: usize = 10_000;
-/// How much memory answers may take when another question comes.
+/// New groups are refused while results take more memory than this.
 const BYTES_MAX: usize = 256 << 20;
-/// The share of one identity, and of all clients without a login, in the memory and in the answers made at once.
+/// The limits per identity on memory, concurrent evaluations and groups. All anonymous clients count as one identity.
 const SHARE_BYTES: usize = BYTES_MAX / 4;
 const SHARE_EVALUATIONS: usize = EVALUATIONS_MAX / 8;
 const SHARE_GROUPS: usize = GROUPS_MAX / 2;
-/// How many answers are made at once. Other requests need threads, too.
+/// The maximum number of concurrent evaluations, which leaves threads for other requests.
 const EVALUATIONS_MAX: usize = 32;
 
-/// Makes the answers that clients listen to. A server has one for all of them; clones are the same.
+/// The live queries of a server. Clones share them.
 #[derive(Clone)]
 pub struct Live(Arc<Shared>);
 
-/// An answer in the making.
+/// The future of one evaluation.
 pub type Answering = Pin<Box<dyn Future<Output = Response> + Send>>;
 
 type Task = Pin<Box<dyn Future<Output = ()> + Send>>;
@@ -53,14 +53,14 @@ type Spawner = dyn Fn(Option<&Identity>, Task) + Send + Sync;
 type Answerer = dyn Fn(AsyncStorage, Request) -> Answering + Send + Sync;
 
 struct Shared {
-    /// It may do everything.
+    /// The unrestricted storage handle.
     storage: AsyncStorage,
     answer: Box<Answerer>,
     spawn: Box<Spawner>,
     groups: Mutex<Groups>,
     shares: Mutex<HashMap<Owner, Weak<Share>>>,
     followers: Followers,
-    /// What the newest answers take.
+    /// The total size of the latest results.
     bytes: AtomicUsize,
     turns: Semaphore,
     evaluations: AtomicU64,
@@ -71,7 +71,7 @@ type Groups = HashMap<Question, Arc<watch::Sender<Latest>>>;
 /// The identity that has begun a group.
 type Owner = Option<Identity>;
 
-/// What the groups of one owner take. Each of them holds a reference.
+/// The resources of one owner's groups. Each group holds a reference.
 pub struct Share {
     bytes: AtomicUsize,
     turns: Semaphore,
@@ -81,23 +81,23 @@ fn too_many() -> Problem {
     Problem::new(
         503,
         "too-many-live-answers",
-        "too many different live answers are listened to: try again later",
+        "there are too many different live queries: try again later",
     )
 }
 
-/// What is asked, and what it is answered with.
+/// The key of a group: a request target and the permissions for evaluating it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Question {
     target: Arc<str>,
-    /// Everything is allowed without.
+    /// `None` means unrestricted.
     permissions: Option<Permissions>,
 }
 
 impl Live {
-    /// Has changes heard of by a `storage` that may do everything. `answer` is called with one that may do what the clients
-    /// may, and has [`answer`](crate::answer) do the rest, with what the server gives to all of them.
+    /// Creates the registry. `storage` must be unrestricted, and is used to watch for changes. `respond` evaluates a
+    /// request with a restricted handle, usually by [`respond`](crate::gateway::respond).
     ///
-    /// `spawn` runs the task that makes one answer again and again. It gets the identity that asked first, to charge the work to.
+    /// `spawn` runs the task of a group. It gets the identity of the first listener, which is charged for the work.
     #[must_use]
     pub fn new(
         storage: AsyncStorage,
@@ -117,13 +117,13 @@ impl Live {
         }))
     }
 
-    /// Returns how many answers were made until now, each for all who listen to it.
+    /// Returns the number of evaluations so far.
     #[must_use]
     pub fn evaluations(&self) -> u64 {
         self.0.evaluations.load(Ordering::Relaxed)
     }
 
-    /// Returns how many different answers are listened to.
+    /// Returns the number of groups.
     #[must_use]
     pub fn groups(&self) -> usize {
         self.lock().len()
@@ -134,7 +134,7 @@ impl Live {
         groups.unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Has a listener hear the answers to a question. Returns whether the first one is yet to be begun.
+    /// Subscribes to the results of a query. Also returns whether this created the group.
     fn join(
         &self,
         question: &Question,
@@ -144,7 +144,7 @@ impl Live {
         let mut groups = self.lock();
         if let Some(latest) = groups.get(question) {
             let listener = latest.subscribe();
-            // A problem may be over by now, and a client that is told of one does not come back.
+            // An error may be stale, and a client that receives one does not reconnect.
             let has_problem = listener
                 .borrow()
                 .as_ref()
@@ -191,7 +191,7 @@ impl Live {
         share
     }
 
-    /// Ends a group if no listener is left. None can join it meanwhile.
+    /// Removes a group without listeners. The lock keeps new ones from joining.
     fn remove_unused(&self, group: &Group) -> bool {
         let mut groups = self.lock();
         let is_unused = group.latest.receiver_count() == 0;
@@ -206,7 +206,7 @@ impl Live {
     }
 }
 
-/// Removes a group, unless another one has taken its place.
+/// Removes a group, unless another has replaced it.
 fn remove(groups: &mut Groups, group: &Group) {
     if let Some(latest) = groups.get(&group.question)
         && Arc::ptr_eq(latest, &group.latest)

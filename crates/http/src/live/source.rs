@@ -1,4 +1,4 @@
-//! What an answer is made of, and waiting until that changes.
+//! The data on which a live query depends, and the detection of its changes.
 
 use std::time::Duration;
 
@@ -16,10 +16,10 @@ use tokio::time::sleep;
 use super::followers::{Followers, Page};
 use crate::lookup::Collection;
 
-/// How often answers are made anew of which nothing tells that they have changed.
+/// The polling interval for sources without change notifications.
 const UNTOLD: Duration = Duration::from_secs(1);
 
-/// What an answer is made of.
+/// The data on which a live query depends.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Source {
     /// Documents of a database: all, those of a collection, or one.
@@ -30,12 +30,12 @@ pub enum Source {
     },
     /// The key-value store of a database.
     Keys { database: String },
-    /// Something that is looked at again now and then.
+    /// Data without change notifications.
     Untold,
 }
 
 impl Source {
-    /// What the answers of the route with this path are made of, if it has any to listen to.
+    /// Returns the source of the route with this path pattern, or `None` if it cannot be live.
     pub fn of(pattern: &str, names: &[String]) -> Option<Self> {
         let name = |place: usize| names.get(place).cloned();
         let documents = |database, collection, id| Self::Documents {
@@ -61,7 +61,7 @@ impl Source {
         }
     }
 
-    /// Takes note of the state of now. What changes after that is not missed.
+    /// Starts watching for changes after the current state.
     ///
     /// # Errors
     ///
@@ -72,7 +72,7 @@ impl Source {
             Self::Untold => return Ok(Mark::Untold),
         };
         let Ok(database) = storage.database_by_name(name).await else {
-            // It may be created.
+            // Watch for its creation.
             let list = storage.admin().await;
             let list = Mark::after_now(&list, followers, None, None).await?;
             let is_there = storage.database_by_name(name).await.is_ok();
@@ -82,9 +82,9 @@ impl Source {
             return Ok(Mark::Keys(database.next_key_change()));
         };
         if database.count_shards().await? > 1 {
-            return Ok(Mark::Untold); // It has no list of transactions to follow.
+            return Ok(Mark::Untold); // Shards have no common transaction log.
         }
-        // Without one of this name, the answer says so.
+        // The evaluation reports an unknown collection.
         let collection = collection.as_deref();
         let collection = collection.and_then(|name| Collection::find(&database, name).ok());
         let id = collection.as_ref().zip(id.as_ref());
@@ -94,25 +94,25 @@ impl Source {
     }
 }
 
-/// Whether the route with this path has answers to listen to.
+/// Returns whether the route with this path pattern supports live queries.
 pub fn is_live(pattern: &str) -> bool {
     let names = pattern.split('/').map(str::to_owned);
     Source::of(pattern, &names.collect::<Vec<_>>()).is_some()
 }
 
-/// A state of what an answer is made of.
+/// A watch for the next change of a source.
 #[derive(Debug)]
 pub enum Mark {
     Documents {
         transactions: broadcast::Receiver<Page>,
-        /// The last one of this state.
+        /// The last transaction before the watch started.
         last: u64,
         collection: Option<CollectionName>,
         id: Option<DocumentId>,
     },
     Keys(flume::Receiver<()>),
     Untold,
-    /// It is over already.
+    /// The source has already changed.
     Passed,
 }
 
@@ -123,7 +123,7 @@ impl Mark {
         collection: Option<CollectionName>,
         id: Option<DocumentId>,
     ) -> Result<Self, Error> {
-        // In this order, so that there is none in between.
+        // Subscribe first, so that no transaction falls in between.
         let transactions = followers.follow(database).await?;
         let last = database.last_transaction_id().await?.unwrap_or_default();
         Ok(Self::Documents {
@@ -149,7 +149,7 @@ impl Mark {
                 let is_other = |executed: &Executed| {
                     executed.id <= last || !touches(executed, collection.as_ref(), id.as_ref())
                 };
-                // Without a page, nothing is known.
+                // A gap in the feed counts as a change.
                 while let Ok(Some(page)) = transactions.recv().await
                     && page.iter().all(is_other)
                 {}

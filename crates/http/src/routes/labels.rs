@@ -2,19 +2,19 @@
 
 use crate::message::Method;
 
-/// What a request is about.
+/// The labels of a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct About {
     /// The method and the path of its route, such as `GET /db/{database}`.
     pub operation: &'static str,
     /// The database.
     pub database: Option<String>,
-    /// The collection, and the view behind it if there is one.
+    /// The collection, or `collection.view`.
     pub collection: Option<String>,
 }
 
 impl About {
-    /// Finds out what a request is about, or returns nothing if there is no such path.
+    /// Returns the labels of a request, or `None` if it has no route.
     #[must_use]
     pub fn request(method: Method, target: &str) -> Option<Self> {
         let path = target.split('?').next().unwrap_or_default();

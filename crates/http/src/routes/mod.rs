@@ -31,18 +31,18 @@ type CarryOut = for<'a> fn(Asked<'a>, &'a mut Query) -> Answering<'a>;
 pub struct Route {
     /// The method.
     pub method: Method,
-    /// The path. What is in braces stands for one name.
+    /// The path pattern. A name in braces matches one segment.
     pub path: &'static str,
-    /// Both in one, such as `GET /db`.
+    /// The method and the pattern, such as `GET /db`.
     pub operation: &'static str,
-    /// What it does.
+    /// A one-line description.
     pub summary: &'static str,
     pub(crate) needs: Needs,
     pub(crate) facts: Facts,
     pub(crate) carry_out: CarryOut,
 }
 
-/// The names in paths, with an example of each.
+/// The path parameters: name, example and description.
 pub const NAMES: &[(&str, &str, &str)] = &[
     ("database", "notes", "The name of the database"),
     (
@@ -64,7 +64,7 @@ pub const NAMES: &[(&str, &str, &str)] = &[
     ("role", "clerk", "The name of the role"),
 ];
 
-/// The name that a segment of a path stands for, if it does.
+/// Returns the parameter name of a pattern segment such as `{id}`.
 pub fn name_of(segment: &str) -> Option<&str> {
     segment.strip_prefix('{')?.strip_suffix('}')
 }
@@ -83,7 +83,7 @@ impl Route {
             .chain(has_free_name.then_some(&NAME))
     }
 
-    /// Returns what stands in a path for the segment `name`, such as `{database}`.
+    /// Returns the value of a path parameter, such as `{database}`.
     pub(crate) fn named<'a>(&self, names: &'a [String], name: &str) -> Option<&'a str> {
         let mut segments = self
             .path
@@ -97,7 +97,7 @@ impl Route {
     /// Fails if a request has a precondition that this route would not check.
     pub(crate) fn check_preconditions(&self, request: &Request) -> Result<(), Problem> {
         for name in [IF_MATCH.name, IF_NONE_MATCH.name] {
-            // Caches send it with any read, and a whole answer is always right.
+            // Caches send it with any read, and a full response is always correct.
             let is_optional = name == IF_NONE_MATCH.name && self.method == Method::Get;
             let is_checked = self.facts.headers.iter().any(|header| header.name == name);
             if request.header(name).is_some() && !is_checked && !is_optional {
@@ -110,7 +110,7 @@ impl Route {
         Ok(())
     }
 
-    /// Returns a request as it may look.
+    /// Returns an example request.
     pub fn example(&self) -> Request {
         let names = self.path.split('/').skip(1).map(|segment| {
             let name = name_of(segment);
@@ -169,7 +169,7 @@ macro_rules! routes {
 }
 
 routes! {
-    Get "/login" PUBLIC "Say who asks" => login::who {
+    Get "/login" PUBLIC "Get the caller's identity" => login::who {
         answer: r#"{"user?": "ada", "role?": "clerk", "first?": true}"#
     };
     Post "/login" PUBLIC "Log in" => login::log_in {
@@ -179,7 +179,7 @@ routes! {
     Post "/login/first" PUBLIC "Create the first administrator" => login::log_in_first {
         body: r#"{"secret": "secret", "username": "ada", "password": "correct horse"}"#, answer: LOGGED_IN
     };
-    Post "/login/password" PUBLIC "Change the own password" => login::change_password {
+    Post "/login/password" PUBLIC "Change the caller's password" => login::change_password {
         query: &[COOKIE], body: r#"{"password": "correct horse", "new": "battery staple"}"#, answer: LOGGED_IN, fails: &[429]
     };
     Post "/login/ticket" PUBLIC "Get a ticket for one request" => login::ticket {
@@ -218,7 +218,7 @@ routes! {
     Get "/db/{database}/views/{collection}/{view}" QUERY "Query a view" => views::query {
         query: &[RANGE, PAGE, OF_VIEW], answer: MAPPINGS, gives_lines: true
     };
-    Post "/db/{database}/transaction" CHANGE "Change documents: all, or none" => transactions::apply {
+    Post "/db/{database}/transaction" CHANGE "Apply a transaction" => transactions::apply {
         body: CHANGES, answer: r#"[{"|": [{"id": {"..": 42}, "rev": "0-9f0c", "ignored?": ["colour"]}, null]}]"#, fails: &[405, 409]
     };
     Get "/db/{database}/kv" USE_KEYS "List keys" => kv::list {
@@ -230,20 +230,20 @@ routes! {
     Put "/db/{database}/kv/{key}" USE_KEYS "Set the value of a key" => kv::set {
         query: &[NAMESPACE, TIME_TO_LIVE], headers: &[IF_NONE_MATCH], body: r#"{"..": "hello"}"#, fails: &[412]
     };
-    Post "/db/{database}/kv/{key}" USE_KEYS "Add to the number of a key" => kv::add {
+    Post "/db/{database}/kv/{key}" USE_KEYS "Increment a key" => kv::add {
         query: &[NAMESPACE], body: "1.5", answer: "1.5"
     };
     Delete "/db/{database}/kv/{key}" USE_KEYS "Delete a key" => kv::delete {
         query: &[NAMESPACE]
     };
-    Post "/db/{database}/compact" COMPACT "Give space back that is not used any more" => maintenance::compact;
+    Post "/db/{database}/compact" COMPACT "Compact a database" => maintenance::compact;
     Get "/db/{database}/events" FOLLOW "Follow messages and changes" => events::follow {
         query: &[FOLLOWED], headers: &[LAST_EVENT], fails: &[410], answer: r#"{"..": {"transaction": 7}}"#, gives_lines: true
     };
     Post "/db/{database}/topics/{topic}" PUBLISH "Publish a message" => events::publish {
         body: r#"{"..": {"text": "hello"}}"#
     };
-    Post "/call/{api}" PUBLIC "Have a custom API answer the request in the body" => calls::call {
+    Post "/call/{api}" PUBLIC "Call a custom API" => calls::call {
         body: r#"{"..": {"order": 1}}"#, answer: r#"{"..": true}"#
     };
     Get "/users" READ_ACCOUNTS "List users, with their groups and roles" => users::list {
@@ -256,58 +256,58 @@ routes! {
         body: r#"{"name?": "ada", "password?": "correct horse", "groups?": ["readers"], "roles?": ["clerk"]}"#, fails: &[409]
     };
     Delete "/users/{user}" DELETE_USER "Delete a user" => users::delete;
-    Get "/groups" READ_ACCOUNTS "List groups, with what their members may do" => groups::list {
+    Get "/groups" READ_ACCOUNTS "List groups, with their permission statements" => groups::list {
         answer: r#"[{"name": "readers", "statements": [{"resources": [{"..": "bonsaidb.notes"}], "actions": {"|": ["all", ["Database.Document.Get"]]}, "configuration?": {"..": {}}}]}]"#
     };
-    Put "/groups/{group}" CHANGE_ACCOUNTS "Create a group, or replace what its members may do" => groups::put {
+    Put "/groups/{group}" CHANGE_ACCOUNTS "Create a group, or replace its permission statements" => groups::put {
         body: r#"{"statements": [{"resources": [{"..": "bonsaidb.notes"}], "actions": {"|": ["all", ["Database.Document.Get"]]}, "configuration?": {"..": {}}}]}"#, fails: &[409]
     };
     Delete "/groups/{group}" CHANGE_ACCOUNTS "Delete a group" => groups::delete;
-    Get "/roles" READ_ACCOUNTS "List roles, with the groups that those are in who have them" => groups::list_roles {
+    Get "/roles" READ_ACCOUNTS "List roles, with their groups" => groups::list_roles {
         answer: r#"[{"name": "clerk", "groups": ["readers"]}]"#
     };
     Put "/roles/{role}" CHANGE_ACCOUNTS "Create a role, or replace its groups" => groups::put_role {
         body: r#"{"groups": ["readers"]}"#, fails: &[409]
     };
     Delete "/roles/{role}" CHANGE_ACCOUNTS "Delete a role" => groups::delete_role;
-    Get "/tokens" READ_ACCOUNTS "List tokens, by which programs log in" => tokens::list {
+    Get "/tokens" READ_ACCOUNTS "List authentication tokens" => tokens::list {
         answer: r#"[{"id": "7", "created": "2031-03-20T04:31:47Z", "expires?": "2031-03-21T04:31:48Z", "user?": {"..": "ada"}, "role?": {"..": null}}]"#
     };
     Post "/tokens" CHANGE_ACCOUNTS "Create a token for a user or a role. It is not shown again" => tokens::create {
         body: r#"{"|": [{"user": "ada", "expires_in?": 86400}, {"role": "clerk", "expires_in?": 86400}]}"#, status: 201, answer: r#"{"id": "7", "token": "bdb_7_secret"}"#, fails: &[404]
     };
     Delete "/tokens/{id}" CHANGE_ACCOUNTS "Delete a token" => tokens::delete;
-    Get "/can" READ_ACCOUNTS "Say whether a user may do something, and what allows it" => permissions::can {
+    Get "/can" READ_ACCOUNTS "Check a user's permission, and list the statements that grant it" => permissions::can {
         query: &[MAY], answer: r#"{"allowed": true, "by": [{"group": "readers", "role?": "clerk", "statement": {"..": {}}}]}"#, fails: &[404]
     };
     Get "/actions" PUBLIC "List the names of actions" => permissions::actions {
         answer: r#"["Database.Document.Get"]"#
     };
-    Get "/tasks" MAINTAIN "List what runs on when its request is answered, and what came of it" => tasks::list {
+    Get "/tasks" MAINTAIN "List background tasks and their results" => tasks::list {
         answer: TASKS, fails: &[404]
     };
-    Post "/tasks" MAINTAIN "Compact or verify databases, or make a backup, without waiting for it" => tasks::begin {
+    Post "/tasks" MAINTAIN "Start a compaction, verification or backup in the background" => tasks::begin {
         body: ORDER, status: 202, answer: TASK, fails: &[404, 429]
     };
-    Delete "/tasks/{id}" MAINTAIN "Cancel a task, or forget one that has ended" => tasks::cancel;
-    Get "/openapi.json" PUBLIC "Describe all of this for tools, as `OpenAPI` 3.1 has it" => openapi::describe {
+    Delete "/tasks/{id}" MAINTAIN "Cancel a task, or remove a finished one" => tasks::cancel;
+    Get "/openapi.json" PUBLIC "Get the `OpenAPI` 3.1 description" => openapi::describe {
         answer: r#"{"..": {}}"#
     };
-    Get "/status" LIST_DATABASES "Tell how the server is doing: its databases, its disk and the slowest requests" => status::show {
+    Get "/status" LIST_DATABASES "Get the server's status: databases, disk and slow requests" => status::show {
         answer: STATUS
     };
-    Get "/problems" MAINTAIN "Read everything, and list what is damaged" => maintenance::verify {
+    Get "/problems" MAINTAIN "Verify all databases, and list the damage" => maintenance::verify {
         answer: r#"[{"database": "notes", "collection": {"..": "notes"}, "view": {"..": null}, "detail": "document 42 is damaged"}]"#
     };
     Post "/backup" LIST_DATABASES "Copy all databases to a folder of the server's machine" => maintenance::back_up {
         body: r#"{"path": "/backups/notes"}"#
     };
-    Post "/restore" CREATE_DATABASE "Bring back the databases of a backup" => maintenance::restore {
+    Post "/restore" CREATE_DATABASE "Restore the databases of a backup" => maintenance::restore {
         body: r#"{"path": "/backups/notes"}"#, fails: &[404, 409]
     };
 }
 
-/// Finds the route of a request, and the names in its path.
+/// Returns the route of a request, and its path parameters.
 pub fn find(method: Method, path: &str) -> Result<(&'static Route, Vec<String>), Problem> {
     for route in ROUTES.iter().filter(|route| route.method == method) {
         if let Some(names) = names(route.path, path)? {
@@ -323,7 +323,7 @@ pub fn find(method: Method, path: &str) -> Result<(&'static Route, Vec<String>),
     Err(Problem::new(405, "method-not-allowed", detail))
 }
 
-/// Returns the methods that a path takes, as the header `Allow` has them. There are none if there is nothing.
+/// Returns the `Allow` header for a path. It is empty for an unknown path.
 pub fn methods(path: &str) -> String {
     let routes = ROUTES.iter();
     let routes = routes.filter(|route| matches!(names(route.path, path), Ok(Some(_))));
@@ -331,7 +331,7 @@ pub fn methods(path: &str) -> String {
     methods.collect::<Vec<_>>().join(", ")
 }
 
-/// What `path` has where `pattern` has names, if it is of this form.
+/// Returns the path parameters, if `path` matches `pattern`.
 fn names(pattern: &str, path: &str) -> Result<Option<Vec<String>>, Problem> {
     let (mut expected, mut found) = (pattern.split('/'), path.split('/'));
     let mut names = Vec::new();

@@ -18,12 +18,12 @@ use bonsaidb_core::permissions::bonsai::{
     bonsaidb_resource_name, database_resource_name,
 };
 
-/// What a route needs.
+/// The permission that a route needs.
 #[derive(Clone, Copy, Debug)]
 pub enum Needs {
     /// No permission: logins, the description of the API, and custom APIs, which decide themselves.
     Nothing,
-    /// One of these, within what the path names.
+    /// One of these actions, on any resource below the one in the path.
     OneOf(&'static [BonsaiAction]),
     /// One of these, on the documents of users, groups, roles and tokens.
     InAdmin(&'static [BonsaiAction]),

@@ -1,4 +1,4 @@
-//! The description of all routes, as `OpenAPI` 3.1 has it: made of their table, so that it cannot say anything else.
+//! The `OpenAPI` 3.1 description, generated from the routing table.
 
 use serde_json::{Map, Value, json};
 
@@ -12,21 +12,21 @@ use crate::problem::Problem;
 use crate::query::Query;
 use crate::request_context::Asked;
 
-/// What a problem looks like.
+/// The shape of a problem.
 const PROBLEM: &str = r#"{"type": "urn:bonsaidb:document-not-found", "status": 404, "detail": "there is no such document", "revision?": "3-9f0c", "line?": 7, "error?": {"..": {}}}"#;
 
-/// What went wrong, by status.
+/// The description of each error status.
 const PROBLEMS: &[(u16, &str)] = &[
-    (400, "The request makes no sense"),
+    (400, "The request is invalid"),
     (401, "The login is wrong, or is needed"),
     (403, "The client may not do this"),
-    (404, "Something that is named is not there"),
-    (405, "This cannot be done with it"),
-    (409, "It contradicts what is stored"),
-    (410, "It was there, and is not kept any more"),
-    (412, "What is stored is not as it was expected"),
+    (404, "The resource does not exist"),
+    (405, "The resource does not support this method"),
+    (409, "The request conflicts with stored data"),
+    (410, "The cursor or feed position has expired"),
+    (412, "A precondition failed"),
     (422, "The body does not fit; the detail names the field"),
-    (429, "There are too many of these at once"),
+    (429, "Too many requests"),
     (507, "The disk is full"),
 ];
 
@@ -57,7 +57,7 @@ fn description() -> Value {
             "version": env!("CARGO_PKG_VERSION"),
             "description": "Documents, views, keys, messages and administration of the databases of a server.",
         },
-        // From where this is, wherever that is mounted.
+        // Relative, so that it works under any mount point.
         "servers": [{ "url": "../api" }],
         "security": [{}, { "token": [] }, { "cookie": [] }],
         "paths": paths,
@@ -123,12 +123,12 @@ fn parameter(parameter: &Parameter, place: &str) -> Value {
     })
 }
 
-/// The types that a body can have.
+/// Returns the media types of a body.
 fn content(shape: &Value, closed: bool, may_have_lines: bool) -> Value {
     let json = json!({ "schema": schema(shape, closed), "example": example(shape) });
     let mut content = json!({ "application/json": json });
     if may_have_lines {
-        let about = "A value in each line, as many as there are";
+        let about = "One JSON value per line, without pagination";
         content[LINES] = json!({ "schema": { "type": "string", "description": about } });
     }
     content
@@ -147,7 +147,7 @@ fn responses(route: &Route) -> Value {
     if let Some(answer) = answer {
         done["content"] = content(&answer, false, facts.gives_lines);
         if route.method == Method::Get && (is_live(route.path) || route.path == events::PATH) {
-            let about = "The answer of now, and another one whenever it changes";
+            let about = "The current result, and a new one after each change";
             done["content"][EVENTS] =
                 json!({ "schema": { "type": "string", "description": about } });
         }

@@ -1,16 +1,16 @@
-//! Shapes of JSON, written as an example of each: `{"name": "ada", "password?": "secret"}`.
+//! JSON shapes: a notation by example, such as `{"name": "ada", "password?": "secret"}`, that yields JSON Schemas.
 //!
-//! A field whose name ends in `?` may be missing. `{"|": [..]}` has one of several forms, among which a text stands for itself. `{"..": ..}` is an
-//! example of what can be anything.
+//! A field whose name ends in `?` is optional. `{"|": [..]}` is a union, in which strings are literals. `{"..": ..}` is
+//! any value, with an example.
 
 use serde_json::{Map, Value, json};
 
-/// Reads a shape of the table of routes. An empty one is none.
+/// Parses a shape of the routing table. An empty string means none.
 pub fn parse(shape: &str) -> Option<Value> {
     (!shape.is_empty()).then(|| serde_json::from_str(shape).expect("a test reads them all"))
 }
 
-/// What a shape stands for.
+/// The kind of a shape.
 enum Part<'a> {
     Anything(&'a Value),
     OneOf(&'a [Value]),
@@ -36,7 +36,7 @@ impl<'a> From<&'a Value> for Part<'a> {
     }
 }
 
-/// Returns the example: with all fields, and the first form of what has several.
+/// Returns an example, with all optional fields and the first variant of each union.
 pub fn example(shape: &Value) -> Value {
     match Part::from(shape) {
         Part::Anything(value) | Part::Single(value) => value.clone(),
@@ -50,7 +50,7 @@ pub fn example(shape: &Value) -> Value {
     }
 }
 
-/// Returns the JSON Schema. What is `closed` has no other fields.
+/// Returns the JSON Schema. `closed` forbids additional properties.
 pub fn schema(shape: &Value, closed: bool) -> Value {
     match Part::from(shape) {
         Part::Anything(_) => json!({}),

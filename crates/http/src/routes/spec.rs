@@ -1,29 +1,29 @@
-//! The parameters and response shapes of routes, for [`openapi`](crate::openapi).
+//! The parameters and response shapes of routes, for validation and [`openapi`](super::openapi).
 
 use serde_json::Value;
 
 use super::shape;
 
-/// What a route takes and gives, beside the names in its path. Everything in JSON is a [shape](super::shape).
+/// The inputs and outputs of a route, except its path parameters. JSON is described by [shapes](shape).
 #[derive(Clone, Copy, Debug)]
 pub struct Facts {
-    /// The parameters behind `?`.
+    /// The query parameters.
     pub query: &'static [&'static [Parameter]],
-    /// The headers that change what it does.
+    /// The request headers that it evaluates.
     pub headers: &'static [Parameter],
-    /// The body that it takes.
+    /// The shape of the request body.
     pub body: &'static str,
-    /// Whether the body may have a value in each line instead.
+    /// Whether the request body may be NDJSON.
     pub takes_lines: bool,
-    /// The status if all went well: unless set, 200, or 204 without an answer.
+    /// The success status. 0 means 200, or 204 without a response body.
     pub status: u16,
-    /// What it answers.
+    /// The shape of the response body.
     pub answer: &'static str,
-    /// Whether the answer may have a value in each line instead.
+    /// Whether the response may be NDJSON.
     pub gives_lines: bool,
-    /// Whether the answer has the revision of a document in `ETag`.
+    /// Whether the response has a document's revision as its `ETag`.
     pub gives_revision: bool,
-    /// The statuses of problems that are its own.
+    /// Error statuses beyond the usual ones.
     pub fails: &'static [u16],
 }
 
@@ -31,17 +31,17 @@ pub struct Facts {
 #[derive(Clone, Copy, Debug)]
 pub struct Parameter {
     pub name: &'static str,
-    /// The [shape](super::shape) of its value.
+    /// The [shape] of its value.
     pub value: &'static str,
     pub about: &'static str,
     pub use_: Use,
 }
 
-/// When a parameter is given.
+/// The degree to which a parameter is required.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Use {
     Always,
-    /// In examples, which would be wrong without.
+    /// Optional, but needed for a valid example.
     Usually,
     Sometimes,
 }
@@ -70,7 +70,7 @@ impl Parameter {
     }
 }
 
-/// What a route has that says nothing else.
+/// The defaults.
 pub const NOTHING: Facts = Facts {
     query: &[],
     headers: &[],
@@ -102,25 +102,25 @@ pub static NAME: Parameter = parameter(
     "The last name of the path, where `-` stands in its place. Clients and proxies change names such as `..` or `a/b` in a path",
 );
 
-/// Which keys or ids.
+/// A range of keys or ids.
 pub const RANGE: &[Parameter] = &[
     parameter("key", r#""42""#, "The only key"),
     parameter(
         "prefix",
         r#""4""#,
-        "What keys begin with: text, or whole fields",
+        "The key prefix: text, or whole fields",
     ),
     parameter("from", r#""10""#, "The first key"),
     parameter("to", r#""99""#, "The last key, which is included"),
 ];
 
-/// Which page of a list.
+/// Pagination.
 pub const PAGE: &[Parameter] = &[
-    parameter("desc", "true", "From the last one on"),
+    parameter("desc", "true", "In descending order"),
     parameter(
         "limit",
         "100",
-        "How many at most: 100 unless set, up to 1000 in a page",
+        "The maximum number of items: 100 unless set, up to 1000 in a page",
     ),
     parameter(
         "after",
@@ -135,31 +135,31 @@ pub const FILTER: &[Parameter] = &[
         r#""color == 'green'""#,
         "A filter that documents have to match",
     ),
-    parameter("count", "true", "Answer how many there are"),
+    parameter("count", "true", "Return only the count"),
 ];
 
 pub const OF_VIEW: &[Parameter] = &[
     parameter("docs", "true", "With the documents"),
-    parameter("reduce", "true", "Answer the value of all mappings"),
-    parameter("group", "true", "Answer the value of each key"),
+    parameter("reduce", "true", "Return the reduced value of all mappings"),
+    parameter("group", "true", "Return the reduced value of each key"),
     parameter(
         "skip_unreadable",
         "true",
-        "Answer although the view lacks documents that could not be read",
+        "Succeed although the view lacks documents that could not be read",
     ),
     parameter(
         "stale",
         "true",
-        "Answer from the view as it is, although it may lack the latest changes",
+        "Read the view as it is, although it may lack the latest changes",
     ),
 ];
 
-/// How a body with lines is imported.
+/// The options of an NDJSON import.
 pub const IMPORT: &[Parameter] = &[
     parameter(
         "existing",
         r#"{"|": ["fail", "skip", "replace"]}"#,
-        "What happens to documents that are there already, if the body has lines",
+        "The policy for existing ids in an NDJSON import",
     ),
     parameter(
         "renumber",
@@ -182,12 +182,12 @@ pub const KEYS: &[Parameter] = &[
         "true",
         "With values, and the seconds until they expire",
     ),
-    parameter("prefix", r#""gr""#, "What keys begin with"),
-    parameter("limit", "1000", "How many at most"),
+    parameter("prefix", r#""gr""#, "The key prefix"),
+    parameter("limit", "1000", "The maximum number of items"),
     parameter(
         "after",
         r#""greeting""#,
-        "The key that the list begins behind",
+        "The exclusive start key",
     ),
 ];
 
@@ -195,24 +195,24 @@ pub const FOLLOWED: &[Parameter] = &[
     parameter(
         "changes",
         r#"["notes"]"#,
-        "A collection whose changes are told",
+        "A collection whose changes are streamed",
     )
     .used(Use::Usually),
-    parameter("topics", r#"["chat"]"#, "A topic whose messages are told"),
+    parameter("topics", r#"["chat"]"#, "A topic to subscribe to"),
     parameter(
         "after",
         "7",
-        "The transaction behind which changes begin: the last one unless set",
+        "The transaction after which changes begin: the last one unless set",
     ),
 ];
 
 pub const MAY: &[Parameter] = &[
     parameter("user", r#""ada""#, "The name of the user").used(Use::Always),
-    parameter("action", r#""Database.Document.Get""#, "What is to be done").used(Use::Always),
+    parameter("action", r#""Database.Document.Get""#, "The action").used(Use::Always),
     parameter(
         "resource",
         r#""bonsaidb.notes.notes""#,
-        "What it is to be done to",
+        "The resource",
     )
     .used(Use::Always),
 ];
@@ -220,7 +220,7 @@ pub const MAY: &[Parameter] = &[
 pub const COOKIE: &[Parameter] = &[parameter(
     "cookie",
     "true",
-    "Prove the login by a cookie, for browsers, and not by a token",
+    "Set a session cookie instead of returning a token",
 )];
 
 pub const LAST_EVENT: Parameter = parameter(
@@ -236,7 +236,7 @@ pub const IF_MATCH: Parameter = parameter(
 pub const IF_CHANGED: Parameter = parameter(
     "If-None-Match",
     r#""\"3-9f0c\"""#,
-    "Answer 304 if the document still has this revision",
+    "Return 304 if the document still has this revision",
 );
 pub const IF_NONE_MATCH: Parameter = parameter(
     "If-None-Match",
@@ -251,7 +251,7 @@ pub const DATABASE: &str = r#"{
         "views": [{"name": "by-color", "behind": {"|": [12, null]}, "bytes": {"|": [16384, null]}, "key": "text", "policy": "lazy", "version": 0}]
     }]
 }"#;
-/// Several changes of documents.
+/// The operations of a transaction.
 pub const CHANGES: &str = r#"[{"|": [
     {"insert": "notes", "id?": {"..": 42}, "doc": {"..": {"text": "Water the tree", "color": "green"}}},
     {"update": "notes", "id": {"..": 42}, "rev?": "3-9f0c", "doc": {"..": {}}},
@@ -259,12 +259,12 @@ pub const CHANGES: &str = r#"[{"|": [
     {"delete": "notes", "id": {"..": 42}, "rev?": "3-9f0c"},
     {"check": "notes", "id": {"..": 42}, "rev?": "3-9f0c"}
 ]}]"#;
-/// What is to be done without waiting for it.
+/// The request for a background task.
 pub const ORDER: &str = r#"{"|": [
     {"name": {"|": ["compact", "verify"]}, "database?": "notes"},
     {"name": {"|": ["backup"]}, "path?": "/backups/notes"}
 ]}"#;
-/// How the storage is doing, and its server, if one answers.
+/// The status of the storage and its server.
 pub const STATUS: &str = r#"{
     "version": "0.6.0", "writing": {"|": ["possible", "read-only", "disk-full", "failed"]},
     "disk": {"free_bytes": {"|": [65536, null]}, "file_bytes": 65536, "log_bytes": 65536}, "memtable_bytes": 65536,
@@ -296,7 +296,7 @@ pub const MAPPINGS: &str = r#"{"|": [
     {"..": 5741}
 ]}"#;
 pub const DOCUMENT: &str = r#"{"..": {"text": "Water the tree", "color": "green"}}"#;
-/// What is answered when a document was written.
+/// The result of a document write.
 pub const WRITTEN: &str = r#"{"id": {"..": 42}, "rev": "0-9f0c", "ignored?": ["colour"]}"#;
 
 macro_rules! task {

@@ -1,4 +1,4 @@
-//! The API with JSON: from a request to the gateway and back.
+//! The `/api` endpoint: admission, authentication and quotas around the gateway.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -19,7 +19,7 @@ use super::{Http, problem_response};
 use crate::custom_apis::find_api;
 use crate::gateway::{self, Access, Method, Problem, answer};
 
-/// How long an answer may take until it begins.
+/// The timeout until a response starts.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 
 impl Http {
@@ -67,9 +67,9 @@ impl Http {
     ) -> Result<Response<HttpBody>, Problem> {
         visitor.admit(&self.server).await?;
         let method = method(request.method())?;
-        // A form of another site could act for the one who looks at it, or for strangers on this machine.
+        // CSRF protection: a form on another site could act as its visitor, or as an anonymous local client.
         if method != Method::Get && *site == Site::Foreign {
-            let detail = "pages of this origin may not ask: `--allow-origin` lets them";
+            let detail = "this origin is not allowed: add it with `--allow-origin`";
             return Err(Problem::new(403, "origin-not-allowed", detail));
         }
         let (target, ticket) = target(request.uri());
@@ -110,7 +110,7 @@ impl Http {
                 body,
             };
             let answered = async {
-                // Logins wait for each other already.
+                // Logins have their own limiter.
                 let _permit = match quota {
                     Some(quota) if !request.target.starts_with("/login") => {
                         Some(quota.acquire_worker().await)
@@ -120,7 +120,7 @@ impl Http {
                 answer(asking.storage(), access, request).await
             };
             timeout(RESPONSE_TIMEOUT, answered).await.map_err(|_| {
-                let detail = "the answer takes too long. What was asked for may still be done";
+                let detail = "the request timed out, and may still take effect";
                 Problem::new(504, "request-timeout", detail)
             })
         };
@@ -145,7 +145,7 @@ impl Http {
     }
 }
 
-/// Whether a target calls a custom API of this server, which decides itself who may.
+/// Returns whether the target is a registered custom API, which does its own authorization.
 fn names_api(target: &str, server: &ServerHandle) -> bool {
     let name = target
         .strip_prefix("/call/")
@@ -159,7 +159,7 @@ fn names_api(target: &str, server: &ServerHandle) -> bool {
     })
 }
 
-/// Says how to log in where that is missing.
+/// Adds `WWW-Authenticate` to a 401 response.
 pub(super) fn ask_for_login(response: &mut Response<HttpBody>) {
     if response.status() == StatusCode::UNAUTHORIZED {
         let scheme = HeaderValue::from_static("Bearer");
@@ -187,7 +187,7 @@ fn path(uri: &hyper::Uri) -> &str {
     uri.path().strip_prefix("/api").unwrap_or_default()
 }
 
-/// The target without `/api`, and the ticket, which is no parameter of any route.
+/// Returns the target without `/api`, and separately the `ticket` parameter, which no route accepts.
 fn target(uri: &hyper::Uri) -> (String, Option<String>) {
     let path = path(uri);
     let mut ticket = None;

@@ -20,20 +20,20 @@ use super::origin::Site;
 use crate::gateway::{LoggedIn, Logins, Problem};
 use crate::tickets::random_secret;
 
-/// What a request was proven with, and what it can be answered with.
+/// The authentication state of a request.
 pub(super) struct Asking<'a> {
     pub http: &'a Http,
     pub visitor: &'a Visitor,
-    /// The address of the client, as far as it is known.
+    /// The client's address, if known.
     pub address: Option<IpAddr>,
     cookie: Cookie,
     is_by_ticket: bool,
-    /// None for strangers.
+    /// `None` for an anonymous client.
     pub session: Option<BearerSession>,
 }
 
 impl<'a> Asking<'a> {
-    /// Finds out who asks: by the header `Authorization`, a ticket, or the cookie, which counts for pages of this server alone.
+    /// Authenticates a request by its `Authorization` header, its ticket, or, if it is same-origin, its cookie.
     pub async fn find(
         http: &'a Http,
         visitor: &'a Visitor,
@@ -67,7 +67,7 @@ impl<'a> Asking<'a> {
                 _ => return Err(refused("the ticket was used, or is too old")),
             }
         } else if let Some(secret) = of_cookie {
-            // A session that is over leaves a stranger, who can log in.
+            // With an ended session the client is anonymous, and can log in again.
             sessions.find_bearer(anonymous, secret).await?
         } else {
             None
@@ -82,7 +82,7 @@ impl<'a> Asking<'a> {
         })
     }
 
-    /// What the request may do.
+    /// Returns the handle with the request's permissions.
     pub fn storage(&self) -> &AsyncStorage {
         let session = self.session.as_ref().map(|session| &session.storage);
         session.unwrap_or_else(|| self.visitor.client.anonymous())
@@ -114,7 +114,7 @@ impl<'a> Asking<'a> {
         })
     }
 
-    /// Begins a session of a user who has just proven to be that.
+    /// Creates a session for a user whose password this request has just set.
     async fn log_in_again(&self, username: &str, id: u64) -> Result<LoggedIn, Problem> {
         let login = User::assume_identity_async(id, &self.http.server.state.storage).await?;
         self.create_session(username, login).await
@@ -147,7 +147,7 @@ fn refused(detail: &str) -> Problem {
 }
 
 impl Http {
-    /// Fails where others could read what proves a session.
+    /// Refuses credentials on a connection that others can read.
     fn check_privacy(&self, visitor: &Visitor) -> Result<(), Problem> {
         if self.is_private(visitor) {
             return Ok(());
@@ -217,7 +217,7 @@ impl Logins for Asking<'_> {
     }
 
     fn ticket(&self) -> Result<String, Problem> {
-        // A chain of tickets would turn one that has leaked from an address into a login.
+        // Chained tickets would turn one leaked URL into a lasting login.
         let session = self.session.clone().filter(|_| !self.is_by_ticket);
         let session =
             session.ok_or_else(|| refused("log in before: a ticket does not get another one"))?;

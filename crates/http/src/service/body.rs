@@ -1,4 +1,4 @@
-//! Bodies, as they come and as they are sent.
+//! Request and response bodies, with size limits and memory accounting.
 
 use std::error::Error as StdError;
 use std::fmt::{self, Debug};
@@ -18,10 +18,10 @@ use tokio::time::timeout;
 
 use crate::gateway::{self, BODY_BYTES_MAX, Parts, Problem};
 
-/// How long the body of a request may take to come.
+/// The timeout for receiving a request body.
 const READ_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// What a request may have as its body.
+/// The bounds on a request body.
 pub trait Incoming:
     Body<Data: Send, Error: Into<Box<dyn StdError + Send + Sync>> + Send> + Send + 'static
 {
@@ -46,11 +46,11 @@ pub(super) fn erase(body: impl Incoming) -> RequestBody {
     RequestBody { body, size }
 }
 
-/// How much of a body needs no room of its own, so that short ones never wait for long ones.
+/// Bodies up to this size need no memory permit, so they never wait for large ones.
 const SHORT: usize = 64 << 10;
 
-/// Reads the body of a request. One that is long takes room in memory. Returns that as well.
-/// Without a quota, the client may do nothing but log in, and the body has to be short.
+/// Reads a request body, and returns it with its memory permit. A client without a quota may only log in, so its body
+/// must be small.
 pub(super) async fn read(
     request: Request<RequestBody>,
     quota: Option<&Quota>,
@@ -71,7 +71,7 @@ pub(super) async fn read(
     let read = async {
         let mut read = Vec::new();
         let mut room = None;
-        // All at once: bodies that each hold a part of what they need could wait for each other.
+        // Reserve everything at once: partial reservations could deadlock.
         let announced = size.exact().and_then(|length| usize::try_from(length).ok());
         while let Some(frame) = body.frame().await {
             let frame = frame.map_err(|error| {
@@ -97,7 +97,7 @@ pub(super) async fn read(
         Ok((read, room.unwrap_or_default()))
     };
     timeout(READ_TIMEOUT, read).await.unwrap_or_else(|_| {
-        let detail = "the body takes too long to come";
+        let detail = "receiving the body timed out";
         Err(Problem::new(408, "request-timeout", detail))
     })
 }
@@ -108,12 +108,12 @@ type BoxError = Box<dyn StdError + Send + Sync>;
 #[derive(Default)]
 pub struct HttpBody {
     body: UnsyncBoxBody<Bytes, BoxError>,
-    /// Says that its connection has nothing to do any more when this was sent.
-    #[allow(dead_code)] // It is there to be dropped.
+    /// Marks the connection as idle when the body has been sent.
+    #[allow(dead_code)] // a drop guard
     serving: Option<Serving>,
 }
 
-/// A request under way.
+/// A guard for a request in flight.
 pub(super) struct Serving(Progress);
 
 impl Serving {
@@ -134,7 +134,7 @@ impl HttpBody {
         Self::with_room(body.into(), None)
     }
 
-    /// A body that keeps its room in memory until it was taken.
+    /// Returns a body that is charged to a quota until it is sent.
     fn with_room(left: Bytes, room: Option<Unsent>) -> Self {
         UnsyncBoxBody::new(Whole { left, _room: room }).into()
     }
@@ -178,7 +178,7 @@ impl Debug for HttpBody {
     }
 }
 
-/// A body that is there as a whole, and is handed out bit by bit: what is left is still ours when a client is slow.
+/// A buffered body that is sent in chunks, so that it stays charged while a slow client reads.
 struct Whole {
     left: Bytes,
     _room: Option<Unsent>,
@@ -206,7 +206,7 @@ impl Body for Whole {
     }
 }
 
-/// A response of the gateway for HTTP. One in parts ends with the server.
+/// Converts a gateway response to HTTP. A streaming body ends at shutdown.
 pub(super) fn response(
     response: gateway::Response,
     quota: Option<&Arc<Quota>>,
@@ -251,7 +251,7 @@ fn in_parts(parts: Box<dyn Parts>, shutdown: Option<Arc<Shutdown>>) -> HttpBody 
             match next {
                 Ok(Some(part)) => Some((Ok(Frame::data(part.into())), Some(parts))),
                 Ok(None) => None,
-                // The client notices that there should be more.
+                // An error aborts the response, so the client sees that it is truncated.
                 Err(error) => Some((Err(error.into()), None)),
             }
         }

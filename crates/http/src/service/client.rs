@@ -1,4 +1,4 @@
-//! The other side of a connection by HTTP.
+//! The client of an HTTP connection: its address and its admission by the backend.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
@@ -10,15 +10,15 @@ use tokio::sync::OnceCell;
 
 use crate::gateway::Problem;
 
-/// The other side of a connection.
+/// The client of a connection, or of one request from a router.
 pub(super) struct Visitor {
     pub address: SocketAddr,
     /// Whether the connection is encrypted.
     pub is_secure: bool,
-    /// Whether a router of the program has taken the request, and answers for how it came.
+    /// Whether the request came through the application's router, which is responsible for TLS and the host.
     pub is_of_router: bool,
     pub client: Arc<Client>,
-    /// Whether the client is wanted, once there was a request that is for the API.
+    /// The admission decision, made at the first API request.
     admitted: OnceCell<Result<(), String>>,
 }
 
@@ -33,7 +33,7 @@ impl Visitor {
         }
     }
 
-    /// The router tells the peer by an extension of the request: axum's `ConnectInfo<SocketAddr>`, or a `SocketAddr`.
+    /// Takes the address from a request extension: axum's `ConnectInfo<SocketAddr>`, or a `SocketAddr`.
     pub fn of_router(server: &ServerHandle, extensions: &hyper::http::Extensions) -> Self {
         let peer = extensions
             .get::<ConnectInfo<SocketAddr>>()
@@ -48,11 +48,11 @@ impl Visitor {
         }
     }
 
-    /// Fails if the server does not want the client.
+    /// Fails if the client may not connect, or the backend rejects it.
     pub async fn admit(&self, server: &ServerHandle) -> Result<(), Problem> {
         let refused = |detail: &String| Problem::new(403, "not-admitted", detail.clone());
         if self.is_of_router {
-            // There is no connection that the backend could be asked about.
+            // A router exposes no connection for the backend to decide on.
             return self
                 .client
                 .check_connect_permission()
@@ -62,7 +62,7 @@ impl Visitor {
         admitted.await.as_ref().copied().map_err(refused)
     }
 
-    /// Tells the backend that a client is gone that it was told of.
+    /// Notifies the backend of the disconnect, if it admitted the client.
     pub async fn end(&self, server: &ServerHandle) {
         if let Some(Ok(())) = self.admitted.get() {
             server.notify_disconnected(&self.client).await;

@@ -1,4 +1,4 @@
-//! Connections by HTTP.
+//! HTTP/1.1 connections: timeouts, eviction of idle ones, and graceful shutdown.
 
 use std::convert::Infallible;
 use std::net::SocketAddr;
@@ -17,13 +17,13 @@ use super::body::{Serving, erase};
 use super::client::Visitor;
 use super::write_timeout::WriteTimeout;
 
-/// How long the head of a request may take to come, how long a connection lasts without one, and how long a client may take nothing.
+/// The timeout for request headers, idle connections and blocked writes.
 const IDLE: Duration = Duration::from_secs(60);
-/// How much of an answer without an end is kept for a client that does not read it. A head has no more, either.
+/// The size of hyper's buffers, which limits unsent stream data and request headers.
 const UNREAD_BYTES: usize = 64 << 10;
 
 impl Http {
-    /// Serves a connection until it ends. When there are too many that ask nothing, the oldest is closed.
+    /// Serves a connection until it ends. With too many idle connections, the oldest is closed.
     #[doc(hidden)]
     #[boxed]
     pub async fn serve(&self, stream: BoxedStream, address: SocketAddr, is_secure: bool) {
@@ -33,7 +33,7 @@ impl Http {
             http.carry(stream, address, is_secure, progress).await;
             drop(ended);
         });
-        let _ = end.await; // Nothing is sent: it is dropped at the end, however that comes.
+        let _ = end.await; // The sender is dropped when the task ends or is aborted.
     }
 
     async fn carry(

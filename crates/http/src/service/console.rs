@@ -1,4 +1,4 @@
-//! The files of the console: pages for people, which ask the API.
+//! The static files of the admin console, embedded in the binary.
 
 use hyper::header::{self, HeaderValue};
 use hyper::{Request, Response, StatusCode};
@@ -6,7 +6,7 @@ use hyper::{Request, Response, StatusCode};
 use super::body::{HttpBody, RequestBody};
 use super::empty;
 
-/// A page may load what this server has, and nothing else; and no other page may show it.
+/// The content security policy: only same-origin resources, and no framing.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
     base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
@@ -60,7 +60,7 @@ fn kind(name: &str) -> &'static str {
     }
 }
 
-/// Sends browsers to another path, which is relative to that of the request.
+/// Redirects to a path relative to that of the request.
 pub(super) fn lead_there(path: &'static str) -> Response<HttpBody> {
     let mut response = empty(StatusCode::TEMPORARY_REDIRECT);
     let path = HeaderValue::from_static(path);
@@ -68,7 +68,7 @@ pub(super) fn lead_there(path: &'static str) -> Response<HttpBody> {
     response
 }
 
-/// Answers with a file.
+/// Responds with a file.
 pub(super) fn answer(path: &str, request: &Request<RequestBody>) -> Response<HttpBody> {
     if !matches!(*request.method(), hyper::Method::GET | hyper::Method::HEAD) {
         return empty(StatusCode::METHOD_NOT_ALLOWED);
@@ -88,7 +88,7 @@ pub(super) fn answer(path: &str, request: &Request<RequestBody>) -> Response<Htt
     set(header::CONTENT_TYPE, kind(name));
     set(header::CONTENT_SECURITY_POLICY, POLICY);
     set(header::REFERRER_POLICY, "no-referrer");
-    // The next version of the program has others.
+    // The files change with each version of the program.
     set(header::CACHE_CONTROL, "no-cache");
     response
 }

@@ -1,4 +1,4 @@
-//! The cookie by which a browser proves a session.
+//! The session cookie.
 
 use bonsaidb_server::internal::WEB_SESSION_LIFETIME;
 use hyper::header::{self, HeaderMap};
@@ -13,8 +13,8 @@ pub(super) struct Cookie {
 }
 
 impl Cookie {
-    /// On this machine, a server without TLS has a cookie that browsers keep there, with a name for each port, since they tell
-    /// hosts apart, but not their ports.
+    /// Returns the cookie for `host`. On localhost without TLS it is not `Secure`, and its name includes the port,
+    /// since browsers share cookies between ports.
     pub fn of(host: &str, is_encrypted: bool) -> Self {
         let is_secure = is_encrypted || !is_local(host);
         let name = if is_secure {
@@ -37,12 +37,12 @@ impl Cookie {
         pairs.find_map(|pair| pair.trim().strip_prefix(&*self.name)?.strip_prefix('='))
     }
 
-    /// The header that has a browser keep a value.
+    /// Returns the `Set-Cookie` value that stores `value`.
     pub fn set(&self, value: &str) -> String {
         self.header(value, WEB_SESSION_LIFETIME.as_secs())
     }
 
-    /// The header that has a browser forget it.
+    /// Returns the `Set-Cookie` value that deletes the cookie.
     pub fn clear(&self) -> String {
         self.header("", 0)
     }

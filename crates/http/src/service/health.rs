@@ -1,6 +1,6 @@
 //! Health checks: `/livez` and `/readyz`.
 //!
-//! Everyone may ask, by any name of the host, as orchestrators do. So the answers say nothing but that.
+//! They need no login and accept any `Host`, as orchestrators require, so they reveal nothing but the health.
 
 use std::time::Duration;
 
@@ -11,15 +11,15 @@ use hyper::{Response, StatusCode};
 use super::body::HttpBody;
 use crate::readiness::Checks;
 
-/// How long the check waits for its turn among the requests.
+/// The time that the readiness check waits for a worker.
 const WORKER_WAIT: Duration = Duration::from_secs(2);
 
-/// Says that the process answers.
+/// Reports that the process is responsive.
 pub(super) fn live() -> Response<HttpBody> {
     text("ok\n".to_owned())
 }
 
-/// Says whether requests can be carried out, and if not, why.
+/// Reports whether the server can serve requests, and the reasons if not.
 pub(super) async fn ready(server: &ServerHandle) -> Response<HttpBody> {
     let checks = Checks::from(server.state.storage.health().await);
     let (lines, is_ready) = (checks.text(), checks.are_passed());
@@ -41,7 +41,7 @@ pub(super) async fn ready(server: &ServerHandle) -> Response<HttpBody> {
             false,
         ),
     };
-    // All workers may be stuck while the storage is well.
+    // All workers can be stuck although the storage is healthy.
     let (lines, is_ready) = if server.state.quotas.is_making_progress(WORKER_WAIT).await {
         (lines, is_ready)
     } else {

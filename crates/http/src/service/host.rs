@@ -1,4 +1,4 @@
-//! Validation of the host of a request.
+//! Validation of the `Host` header, against DNS rebinding.
 
 use std::net::IpAddr;
 
@@ -10,8 +10,8 @@ use super::client::Visitor;
 use crate::gateway::Problem;
 
 impl Http {
-    /// Returns the host that a request is for, with its port. It has to be one that this server is known as: a page whose name
-    /// leads here for a moment could read answers otherwise (DNS rebinding).
+    /// Returns the request's host and port, if the server is known by that name. Otherwise a page could point its own
+    /// name at this server and read responses.
     pub(super) fn check_host(
         &self,
         visitor: &Visitor,
@@ -37,7 +37,7 @@ impl Http {
     fn is_ours(&self, host: &str) -> bool {
         let name = name(host);
         let is_allowed = |origin: &String| origin.split("//").nth(1) == Some(host);
-        // No page has a number for its name that another server has.
+        // An IP address cannot be rebound.
         is_local(host)
             || name.parse::<IpAddr>().is_ok()
             || name == self.server.state.certificates.host()
@@ -53,7 +53,7 @@ fn name(host: &str) -> &str {
     host.split(':').next().unwrap_or_default()
 }
 
-/// Whether it is this machine whatever the network says.
+/// Returns whether the host is this machine, regardless of DNS.
 pub(super) fn is_local(host: &str) -> bool {
     let name = name(host);
     let is_loopback = |address: IpAddr| address.is_loopback();

@@ -1,4 +1,4 @@
-//! Counting requests by HTTP, and the metrics of the server, at `/metrics`.
+//! Accounting of HTTP requests, and the `/metrics` endpoint.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -20,11 +20,11 @@ use crate::gateway::Problem;
 use crate::metrics::{CONTENT_TYPE, render};
 use crate::routes::About;
 
-/// Custom APIs take as long as their programs want.
+/// Custom APIs may be long polls, so they are left out of the slow-request log.
 const CALL: &str = "POST /call/{api}";
 
 impl Http {
-    /// Answers a request, and counts it.
+    /// Responds to a request, and records its metrics and CPU time.
     pub(super) async fn respond(
         &self,
         visitor: &Visitor,
@@ -42,7 +42,7 @@ impl Http {
             .run(pin!(self.find_answer(visitor, &meter, request)))
             .await;
         running.end(response.status().as_u16() < 400 && !is_about_login);
-        // What a check finds does not say how it went.
+        // A health check that reports a problem has itself succeeded.
         let outcome = match response.status().as_u16() {
             503 if is_check => Outcome::Ok,
             status => Outcome::of_status(status),
@@ -64,7 +64,7 @@ impl Http {
                 time,
             });
         }
-        // The request has got no quota if its client may do nothing. The next one of its connection comes after this answer.
+        // A client without permissions has no quota. Delaying this response throttles its connection.
         if meter.quota().is_none() && !self.settings.is_for_metrics {
             let quota = self.server.state.quotas.of(Principal::Address(address));
             quota.charge_without_rights(&meter);
@@ -85,7 +85,7 @@ impl Http {
         response
     }
 
-    /// Answers with the metrics of the server, for those who may list databases.
+    /// Responds with the metrics, if the caller may list databases.
     pub(super) async fn answer_metrics(
         &self,
         visitor: &Visitor,
@@ -114,7 +114,7 @@ impl Http {
         response
     }
 
-    /// Answers with all metrics, if `storage` may list databases.
+    /// Renders all metrics, if `storage` may list databases.
     pub(super) async fn render_metrics(
         &self,
         storage: &AsyncStorage,
@@ -135,7 +135,7 @@ impl Http {
     }
 }
 
-/// What a request is about. There are few operations, whatever clients ask for.
+/// Returns the labels of a request. The set of operations is bounded, whatever the path is.
 fn about(request: &Request<RequestBody>) -> About {
     let path = request.uri().path();
     let asked = path.strip_prefix("/api").and_then(|target| {

@@ -41,23 +41,23 @@ pub use self::settings::parse_origin;
 use crate::gateway::Problem;
 use crate::state::HttpState;
 
-/// Answers by HTTP for a server. It takes the connections of [`listen_for_tcp_on`](CustomServer::listen_for_tcp_on), and is a
-/// service for routers such as axum's:
+/// The HTTP service of a server. Pass it to [`listen_for_tcp_on`](CustomServer::listen_for_tcp_on), or mount it in a
+/// Tower router such as axum's:
 ///
 /// ```ignore
 /// let router = Router::new().route("/", get(home)).nest_service("/db", server.http().with_console());
 /// ```
 ///
-/// There, the API is at `/db/api`. The router decides who may reach it, and has to speak TLS or stand behind something that does.
-/// Serve it with `into_make_service_with_connect_info::<SocketAddr>()`, or put the peer's `SocketAddr` into the extensions of each
-/// request. Otherwise the limits on logins cannot tell clients apart.
+/// The API is then at `/db/api`. The application must provide TLS and validate the host. Serve the router with
+/// `into_make_service_with_connect_info::<SocketAddr>()`, or put the peer's `SocketAddr` into the extensions of each
+/// request. Otherwise the login limits cannot distinguish clients.
 #[derive(Clone, Debug)]
 #[must_use]
 pub struct Http {
     server: ServerHandle,
     state: Arc<HttpState>,
     settings: Arc<Settings>,
-    /// Connections that have no request under way.
+    /// Connections without a request in flight.
     idle: HalfOpen,
 }
 
@@ -158,14 +158,14 @@ impl Http {
         response
     }
 
-    /// Gives a WebSocket to programs and to pages that may ask. What it may do is up to the logins within.
+    /// Upgrades to a WebSocket, for non-browser clients and allowed origins. Logins happen inside the WebSocket.
     fn answer_upgrade(
         &self,
         visitor: &Visitor,
         request: Request<RequestBody>,
     ) -> Response<HttpBody> {
         let headers = request.headers();
-        // Browsers let any page connect, and say which one it is.
+        // Browsers do not apply CORS to WebSockets, but they send `Origin`.
         if headers.contains_key(header::ORIGIN) {
             let host = self.check_host(visitor, &request).ok();
             let name = host.as_deref().unwrap_or_default();

@@ -1,4 +1,4 @@
-//! Which page a request comes from, as browsers say.
+//! Origin checks and CORS, from the `Origin` and `Sec-Fetch-Site` headers.
 
 use hyper::header::{self, HeaderMap, HeaderValue};
 use hyper::{Response, StatusCode};
@@ -6,20 +6,20 @@ use hyper::{Response, StatusCode};
 use super::body::HttpBody;
 use super::empty;
 
-/// What the API takes from pages of other sites.
+/// The methods and headers that cross-origin requests may use.
 const METHODS: &str = "GET, POST, PUT, PATCH, DELETE";
 const HEADERS: &str = "accept, authorization, content-type, if-match, if-none-match, last-event-id";
 
-/// The page that a request comes from.
+/// The origin of a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Site {
-    /// One of this server.
+    /// The same origin.
     Own,
-    /// One that the program allows.
+    /// An origin on the allow list.
     Allowed(HeaderValue),
-    /// Another one.
+    /// Any other origin.
     Foreign,
-    /// None: a program, or an address that was typed.
+    /// No origin: a non-browser client, or a URL that the user typed.
     None,
 }
 
@@ -47,7 +47,7 @@ impl Site {
         }
     }
 
-    /// Answers the question of a browser whether a page may ask.
+    /// Responds to a CORS preflight request.
     pub fn answer_preflight(&self) -> Response<HttpBody> {
         if !matches!(self, Self::Allowed(_)) {
             return empty(StatusCode::FORBIDDEN);
@@ -61,7 +61,7 @@ impl Site {
         response
     }
 
-    /// Lets the page read a response, if it may. Never with cookies.
+    /// Adds the CORS headers for an allowed origin. They never allow credentials.
     pub fn allow(&self, response: &mut Response<HttpBody>) {
         if let Self::Allowed(origin) = self {
             let headers = response.headers_mut();

@@ -10,9 +10,9 @@ use ipnet::IpNet;
 use super::Http;
 use super::client::Visitor;
 
-/// The reverse proxies whose headers a server believes, and which it trusts to terminate TLS.
+/// The reverse proxies that a server trusts to terminate TLS and to set forwarding headers.
 ///
-/// It is read from a list of addresses and networks, in which `loopback` stands for this machine:
+/// It is parsed from a list of addresses and CIDR networks, in which `loopback` means this machine:
 ///
 /// ```
 /// let proxies = "10.0.0.0/8, 192.168.1.5, loopback".parse::<bonsaidb_http::TrustedProxies>();
@@ -35,7 +35,8 @@ impl TrustedProxies {
         self.has_hop(address) || (self.has_loopback && address.to_canonical().is_loopback())
     }
 
-    /// Whether an entry of `X-Forwarded-For` is one. Other loopback addresses than the usual two are those of local clients.
+    /// Whether an entry of `X-Forwarded-For` is a proxy. Loopback addresses other than 127.0.0.1 and `::1` are local
+    /// clients.
     fn has_hop(&self, address: IpAddr) -> bool {
         let address = address.to_canonical();
         (self.has_loopback && (address == Ipv4Addr::LOCALHOST || address == Ipv6Addr::LOCALHOST))
@@ -45,7 +46,7 @@ impl TrustedProxies {
                 .any(|network| network.contains(&address))
     }
 
-    /// Returns the rightmost entry of `X-Forwarded-For` that is no proxy. The client can forge all to the left of it.
+    /// Returns the rightmost entry of `X-Forwarded-For` that is not a proxy. The client can forge those to its left.
     fn client(&self, headers: &HeaderMap) -> Option<IpAddr> {
         let lines = headers.get_all("x-forwarded-for").into_iter().rev();
         let entries = lines.flat_map(|line| line.as_bytes().rsplit(|byte| *byte == b','));
@@ -76,7 +77,7 @@ impl FromStr for TrustedProxies {
         let mut proxies = Self::default();
         for entry in text.split(',').map(str::trim) {
             match entry {
-                // An environment variable says "yes" and "no" in these ways.
+                // Boolean values are accepted for environment variables.
                 "loopback" | "true" | "1" => proxies.has_loopback = true,
                 "" | "false" | "0" => {}
                 _ => {
@@ -98,7 +99,7 @@ impl FromStr for TrustedProxies {
 }
 
 impl Http {
-    /// Whether the peer is a trusted proxy. A router that does not tell its peer is believed if there are any.
+    /// Whether the peer is a trusted proxy. An unknown peer behind a router is trusted if any proxies are configured.
     pub(super) fn is_by_proxy(&self, visitor: &Visitor) -> bool {
         let (proxies, peer) = (&self.settings.proxies, visitor.address.ip());
         proxies.has_peer(peer) || (peer.is_unspecified() && *proxies != TrustedProxies::default())
@@ -112,7 +113,7 @@ impl Http {
             || self.is_by_proxy(visitor)
     }
 
-    /// The address of the client: what trusted proxies say, or else that of the peer.
+    /// Returns the client's address: from `X-Forwarded-For` behind a trusted proxy, otherwise the peer's.
     pub(super) fn address(&self, visitor: &Visitor, headers: &HeaderMap) -> SocketAddr {
         static UNTRUSTED: Once = Once::new();
         static MISSING: Once = Once::new();
@@ -127,7 +128,7 @@ impl Http {
             MISSING.call_once(|| tracing::warn!(%peer, "a trusted proxy sends no X-Forwarded-For, so all its clients share the limits of one address"));
             return peer;
         };
-        // Port 0 stands for a local socket.
+        // Port 0 is reserved for Unix sockets.
         SocketAddr::new(client, peer.port().max(1))
     }
 }

@@ -4,17 +4,17 @@ use std::sync::Arc;
 
 use super::{Http, TrustedProxies};
 
-/// What a program decides.
+/// The settings of one service.
 #[derive(Clone, Debug, Default)]
 
 pub(super) struct Settings {
     pub has_console: bool,
-    /// Whether there are metrics, for everyone, and nothing else.
+    /// Whether to serve only metrics and health checks, without authentication.
     pub is_for_metrics: bool,
     pub proxies: TrustedProxies,
-    /// Whether browsers are to come by HTTPS alone from now on.
+    /// Whether to send `Strict-Transport-Security`.
     pub has_domain: bool,
-    /// Those of other sites whose pages may ask, such as `https://example.com`.
+    /// The allowed origins, such as `https://example.com`.
     pub origins: Vec<String>,
 }
 
@@ -24,7 +24,7 @@ impl Http {
         self
     }
 
-    /// Adds the console, for people, at `/admin/`.
+    /// Adds the admin console at `/admin/`.
     pub fn with_console(self) -> Self {
         self.with(|settings| settings.has_console = true)
     }
@@ -40,8 +40,8 @@ impl Http {
         self.with(|settings| settings.proxies = proxies)
     }
 
-    /// Lets pages of another site ask, such as `https://example.com`. They need a token or a ticket; cookies are for the console.
-    /// There is no text for all sites, and one that is no origin allows none.
+    /// Allows cross-origin requests from `origin`, such as `https://example.com`. They need a token or a ticket, since
+    /// cookies are only for the console. There is no wildcard. An invalid origin is logged and ignored.
     pub fn allow_origin(self, origin: impl AsRef<str>) -> Self {
         match parse_origin(origin.as_ref()) {
             Ok(origin) => self.with(|settings| settings.origins.push(origin)),
@@ -52,7 +52,7 @@ impl Http {
         }
     }
 
-    /// Answers with metrics, for everyone, and with nothing else.
+    /// Serves only metrics and health checks, without authentication.
     #[doc(hidden)]
     pub fn for_metrics(self) -> Self {
         self.with(|settings| settings.is_for_metrics = true)
@@ -64,7 +64,7 @@ impl Http {
     }
 }
 
-/// Reads an origin, as browsers write it: a scheme, a host, and its port if it is not the usual one.
+/// Parses an origin (RFC 6454): a scheme, a host and an optional port.
 pub fn parse_origin(text: &str) -> Result<String, String> {
     let origin = text.trim_end_matches('/').to_ascii_lowercase();
     let parsed = origin.parse::<hyper::Uri>().ok();

@@ -1,4 +1,4 @@
-//! Answers in parts: they end with the session that asked, and count for its quota.
+//! Wrappers for streaming response bodies: they end with their session, and are charged to its quota.
 
 use std::sync::Arc;
 
@@ -8,7 +8,7 @@ use bonsaidb_server::internal::{BearerSession, ConnectionPermit, Meter, ServerSt
 
 use crate::gateway::{Body, Parts, Response};
 
-/// A body whose parts are sent as long as the session goes on.
+/// A body that checks its session before each chunk.
 struct SessionBoundBody {
     state: Arc<ServerState>,
     session: BearerSession,
@@ -19,7 +19,7 @@ struct SessionBoundBody {
 impl Parts for SessionBoundBody {
     async fn next(&mut self) -> Result<Option<Vec<u8>>, Error> {
         let part = self.parts.next().await?;
-        // It may have taken hours to come.
+        // Check after the wait, which can take hours.
         let is_valid = self.state.sessions.is_valid(&self.session).await?;
         // A list that ends early must not look complete.
         if part.is_some() && !is_valid && !self.parts.is_endless() {
@@ -33,7 +33,7 @@ impl Parts for SessionBoundBody {
     }
 }
 
-/// Has a response end when the session does.
+/// Binds a streaming response to its session.
 pub(super) fn with_session(
     response: Response,
     session: Option<&BearerSession>,
@@ -52,11 +52,11 @@ pub(super) fn with_session(
     Response { body, ..response }
 }
 
-/// A body whose parts are made within the quota of its request.
+/// A body whose chunks are produced within the quota of its request.
 struct Limited {
     meter: Arc<Meter>,
     permit: ConnectionPermit,
-    /// The last part. The next one is asked for when that is sent.
+    /// The charge for the last chunk, which has been sent when the next one is requested.
     unsent: Option<Unsent>,
     parts: Box<dyn Parts>,
 }

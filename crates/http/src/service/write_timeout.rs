@@ -1,4 +1,4 @@
-//! A stream that fails when the other side takes nothing for a while, so that clients that are gone, or do not read, keep nothing for ever.
+//! A stream wrapper with a write timeout, which frees the resources of clients that stop reading.
 
 use std::future::Future;
 use std::io;
@@ -12,7 +12,7 @@ use tokio::time::{Instant, Sleep, sleep};
 pub(super) struct WriteTimeout<S> {
     stream: S,
     timeout: Duration,
-    /// Runs while the other side takes nothing.
+    /// Runs while writes are blocked.
     waiting: Option<Pin<Box<Sleep>>>,
 }
 
@@ -25,7 +25,7 @@ impl<S> WriteTimeout<S> {
         }
     }
 
-    /// Looks at the time when a write has to wait.
+    /// Applies the timeout to the result of a write.
     fn wait<T>(
         &mut self,
         context: &mut Context<'_>,
@@ -39,7 +39,7 @@ impl<S> WriteTimeout<S> {
         let waiting = self.waiting.get_or_insert_with(|| Box::pin(sleep(timeout)));
         ready!(waiting.as_mut().poll(context));
         waiting.as_mut().reset(Instant::now() + timeout);
-        let text = "the client takes nothing";
+        let text = "the client has stopped reading";
         Poll::Ready(Err(io::Error::new(io::ErrorKind::TimedOut, text)))
     }
 }

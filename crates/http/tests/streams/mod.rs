@@ -1,4 +1,4 @@
-//! A shop, and clients that are sent events about it.
+//! Fixtures for the streaming tests: a shop database and a reader of server-sent events.
 
 use std::collections::VecDeque;
 use std::future::Future;
@@ -47,7 +47,7 @@ pub struct World {
     _folder: TempDir,
 }
 
-/// What a client is sent.
+/// The event stream of a client.
 pub struct Stream {
     parts: Box<dyn Parts>,
     ready: VecDeque<Event>,

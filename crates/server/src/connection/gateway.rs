@@ -1,4 +1,4 @@
-//! Requests of tools, as HTTP has them.
+//! The tunnel for JSON API requests over the wire protocol, which the command line uses.
 
 use std::time::Duration;
 
@@ -10,9 +10,9 @@ use tokio::time::sleep;
 use super::Connection;
 use crate::gateway::{Admission, Body, Caller, Parts};
 
-/// How long a part of a body is that there is at once.
+/// The chunk size for a buffered body.
 const PART_BYTES: usize = 64 << 10;
-/// How long the next part may take of a server that is to end.
+/// The time that a stream gets for its next chunk during shutdown.
 const LAST_PART: Duration = Duration::from_secs(1);
 
 impl Connection {
@@ -87,7 +87,7 @@ impl Connection {
         Ok(())
     }
 
-    /// Returns the next part of a body. One that has no end keeps no server that is to end.
+    /// Returns the next chunk of a body. An endless stream does not delay a shutdown.
     async fn next_part(&self, id: u32, parts: &mut dyn Parts) -> Result<Option<Vec<u8>>, Error> {
         self.await_credit(id, super::replies::STALL_TIMEOUT).await?;
         let _permit = if parts.is_endless() {

@@ -9,7 +9,7 @@ use super::{Connection, limits};
 use crate::login_limiter::{counted_address, for_address};
 
 impl Connection {
-    /// What the session of a request may do. One that has ended may do what a client may without a login.
+    /// Returns the handle of a session. An unknown or ended session gets the anonymous handle.
     pub(super) fn storage_for(&self, session: u64) -> AsyncStorage {
         let anonymous = self.client.anonymous();
         if session == 0 {
@@ -28,7 +28,7 @@ impl Connection {
         ))
     }
 
-    /// Returns the session that a secret has on this connection already.
+    /// Returns the session of a secret, if it is already on this connection.
     pub(super) fn resumed_before(&self, secret: &Secret) -> Option<NewSession> {
         let number = *self
             .lock()
@@ -49,13 +49,13 @@ impl Connection {
         })
     }
 
-    /// Returns what acts for the session of a secret, unless its token or its password does not count any more.
+    /// Returns a handle for the session of a secret, unless it is revoked or expired.
     pub(super) async fn resume(&self, secret: &Secret) -> Result<AsyncStorage, Error> {
         let (sessions, node) = (&self.server.state.sessions, self.server.state.node_id());
         sessions.resume(node, self.number, secret).await
     }
 
-    /// Gives requests a session that acts as `storage` does. One that goes on has its secret already.
+    /// Registers the session of `storage` on this connection. A resumed session keeps its `secret`.
     pub(super) async fn begin_session(
         &self,
         storage: AsyncStorage,
