@@ -1,8 +1,8 @@
 // The Access page: users, groups, roles, tokens and permission checks.
 import { fill, h } from "./dom.js";
 import groups from "./groups.js";
-import may from "./may.js";
-import { roles, users } from "./people.js";
+import may from "./permissions.js";
+import { roles, users } from "./users.js";
 import { address } from "./router.js";
 import tokens from "./tokens.js";
 

@@ -27,8 +27,8 @@ export function target(names, query = "") {
 let logIn;
 
 /** Registers the callback for a request that needs a login. The callback returns whether the user logged in. */
-export function onLoginNeeded(ask) {
-  logIn = ask;
+export function onLoginNeeded(callback) {
+  logIn = callback;
 }
 
 /** Sends a request. Returns the response text, and the revision of a document. */
@@ -73,27 +73,27 @@ export async function post(to, value, method = "POST") {
  *
  * A hidden tab closes its stream, since browsers limit the connections per host.
  */
-export function follow(to, take, tell = () => {}) {
+export function follow(to, take, report = () => {}) {
   let stream;
   let last = "";
   const open = () => {
     stream = new EventSource(API + (typeof to === "function" ? to(last) : to));
-    stream.onopen = () => tell("live");
-    stream.onerror = () => tell(stream.readyState === EventSource.CLOSED ? "off" : "lost");
+    stream.onopen = () => report("live");
+    stream.onerror = () => report(stream.readyState === EventSource.CLOSED ? "off" : "lost");
     stream.onmessage = (event) => {
       last = event.lastEventId;
       take(parse(event.data));
     };
-    stream.addEventListener("problem", (event) => tell("off", new Problem(0, asProblem(event.data))));
+    stream.addEventListener("problem", (event) => report("off", new Problem(0, asProblem(event.data))));
   };
-  const turn = () => {
+  const onVisibilityChange = () => {
     stream?.close();
     if (!document.hidden) open();
   };
-  document.addEventListener("visibilitychange", turn);
-  turn();
+  document.addEventListener("visibilitychange", onVisibilityChange);
+  onVisibilityChange();
   return () => {
-    document.removeEventListener("visibilitychange", turn);
+    document.removeEventListener("visibilitychange", onVisibilityChange);
     stream?.close();
   };
 }

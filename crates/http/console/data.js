@@ -34,7 +34,7 @@ export default function dataPage() {
   };
   const list = documentList((items) => {
     changed();
-    editor.hear(items);
+    editor.onUpdate(items);
   });
   const editor = documentEditor(() => {
     changed();

@@ -1,10 +1,10 @@
 // The JSON document editor. Unsaved drafts survive navigation.
 import { send, target } from "./api.js";
-import { compare } from "./compare.js";
+import { compare } from "./diff.js";
 import { commandLine, copyButton, curl } from "./copy.js";
 import { button, dangerous, field, fill, h, heading, notify, problem } from "./dom.js";
 import { keyText, revision } from "./format.js";
-import { indent, parse, placeOf } from "./json.js";
+import { indent, parse, spanOf } from "./json.js";
 import { address, go } from "./router.js";
 
 /** Unsaved drafts by URL: the text and its base revision. */
@@ -43,8 +43,8 @@ export default function documentEditor(saved) {
   }
 
   async function read() {
-    const answer = await send("GET", to());
-    return { text: indent(answer.text), revision: answer.revision };
+    const response = await send("GET", to());
+    return { text: indent(response.text), revision: response.revision };
   }
 
   function head() {
@@ -129,20 +129,20 @@ export default function documentEditor(saved) {
 
   async function create(id, body) {
     const all = ["db", place.database, "docs", place.about.name];
-    const answer = id
+    const response = id
       ? await send("PUT", target([...all, id]), { body, headers: { "content-type": "application/json", "if-none-match": "*" } })
       : await send("POST", target(all), { body, headers: { "content-type": "application/json" } });
     drafts.delete(key());
     notify("Added.");
     const [names, query] = list();
-    go([...names, keyText(parse(answer.text).id)], query);
+    go([...names, keyText(parse(response.text).id)], query);
   }
 
   /** Shows an error, and selects the offending value. */
   function refuse(error, at) {
     fill(trouble, problem(error));
     const [path] = error.message.split(": ");
-    const [start, end] = at ? [Number(at), Number(at) + 1] : (error.message !== path && placeOf(text.value, path)) || [];
+    const [start, end] = at ? [Number(at), Number(at) + 1] : (error.message !== path && spanOf(text.value, path)) || [];
     if (start === undefined) return;
     const line = text.value.slice(0, start).split("\n").length;
     trouble.firstChild.append(` (line ${line})`);
@@ -192,7 +192,7 @@ export default function documentEditor(saved) {
     element,
     show,
     /** Handles a live update of the list, which may include the open document. */
-    async hear(items) {
+    async onUpdate(items) {
       const item = items.find(({ id }) => keyText(id) === place?.id);
       if (!item?.rev || !stored?.revision || item.rev === stored.revision || drafts.has(key())) return;
       const opened = place;

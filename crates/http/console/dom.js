@@ -39,10 +39,10 @@ export function button(label, action, properties = {}) {
 /** A button that needs confirmation, for irreversible actions. */
 export function dangerous(label, question, action) {
   const sure = () => {
-    const no = button("Cancel", () => ask.replaceWith(first));
+    const no = button("Cancel", () => confirmation.replaceWith(first));
     const yes = button(label, action, { class: "danger" });
-    const ask = h("span", { class: "row sure", role: "group", "aria-label": question }, h("span", {}, question), yes, no);
-    first.replaceWith(ask);
+    const confirmation = h("span", { class: "row sure", role: "group", "aria-label": question }, h("span", {}, question), yes, no);
+    first.replaceWith(confirmation);
     no.focus();
   };
   const first = h("button", { type: "button", class: "danger quiet", click: sure }, label);

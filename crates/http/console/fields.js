@@ -10,24 +10,24 @@ const known = new Map();
  */
 export function neededFields(database, collection) {
   const key = target([database, collection]);
-  if (!known.has(key)) known.set(key, ask(database, collection));
+  if (!known.has(key)) known.set(key, discover(database, collection));
   return known.get(key);
 }
 
-async function ask(database, collection) {
+async function discover(database, collection) {
   let found = {};
   for (let tries = 0; tries < TRIES; tries++) {
     const changes = [{ insert: collection, doc: found }, {}];
-    const answer = await post(target(["db", database, "transaction"]), changes).catch((error) => error.message);
-    const mended = mend(found, /^change 1: (.*)/s.exec(answer)?.[1] ?? "");
-    if (mended === undefined) break;
-    found = mended;
+    const response = await post(target(["db", database, "transaction"]), changes).catch((error) => error.message);
+    const fixed = fixField(found, /^change 1: (.*)/s.exec(response)?.[1] ?? "");
+    if (fixed === undefined) break;
+    found = fixed;
   }
   return found;
 }
 
 /** Adds the field that is missing, or gives one a value of the type that is expected. */
-function mend(found, detail) {
+function fixField(found, detail) {
   const [, missingIn, missing] = /^(?:(\S+): )?missing field `(.+)`/.exec(detail) ?? [];
   if (missing) return put(found, [...steps(missingIn), missing], "");
   const [, wrong, expected] = /^(?:(\S+): )?(?:invalid|unknown) .*expected (.*)/s.exec(detail) ?? [];

@@ -30,7 +30,7 @@ function layOut(node, margin) {
 }
 
 /** Returns the span `[start, end]` of the value at a path such as `items[2].price`, if it exists. */
-export function placeOf(text, path) {
+export function spanOf(text, path) {
   try {
     let node = read(text);
     for (const [, name, place] of path.matchAll(/([^.[\]]+)|\[(\d+)\]/g)) {

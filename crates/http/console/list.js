@@ -5,7 +5,7 @@ import { command, curl } from "./copy.js";
 import { choice, fill, form, h } from "./dom.js";
 import { neededFields } from "./fields.js";
 import { keyText, long } from "./format.js";
-import { listing, liveSwitch, paging, placeAfter, rangeField, rangeParameters, searchField } from "./listing.js";
+import { listing, liveSwitch, paging, cursorOf, rangeField, rangeParameters, searchField } from "./listing.js";
 import { address, go } from "./router.js";
 import { documentTable } from "./rows.js";
 
@@ -55,22 +55,22 @@ export default function documentList(changed) {
     items = page.items;
     if (!items.length) return showNothing();
     documentTable(list.rows, items, { hrefOf, viewOf });
-    after = placeAfter(page.next);
-    list.show(list.rows, way());
+    after = cursorOf(page.next);
+    list.show(list.rows, pagination());
     mark();
   }
 
   /** Renders the pagination. */
-  function way() {
+  function pagination() {
     const total = !chosen.replace(/(desc|after)=\w*&?/g, "") && place.about.documents;
     return paging({ names: names(), query: chosen, length: items.length, after, total, what: "document" });
   }
 
   async function showNothing() {
     const { database, about } = place;
-    if (chosen) return list.tell(h("p", {}, "No document is like that."), h("a", { href: address(names()) }, "Show all"));
+    if (chosen) return list.showMessage(h("p", {}, "No document is like that."), h("a", { href: address(names()) }, "Show all"));
     const example = h("div");
-    list.tell(
+    list.showMessage(
       h("h2", {}, `Nothing in ${about.name} yet`),
       newDocument("New document"),
       h("p", {}, "Or from a terminal:"),
@@ -108,13 +108,13 @@ export default function documentList(changed) {
       const first = await get(to, signal);
       const page = chosen.includes("where=") ? await search(first, signal) : first;
       take(page);
-      const hear = (page) => {
+      const onUpdate = (page) => {
         if (isShown(page)) return;
         take(page);
         changed(items);
       };
       // A page that took several requests is not live.
-      if (page === first) stop = live.follow(to, hear);
+      if (page === first) stop = live.follow(to, onUpdate);
     } catch (error) {
       if (!signal.aborted) list.fail(error);
     }
@@ -152,7 +152,7 @@ export default function documentList(changed) {
     element: list.element,
     show,
     /** The documents were counted. */
-    counted: () => place && items.length && fill(list.status, way().text),
+    counted: () => place && items.length && fill(list.status, pagination().text),
     refresh: () => show(place, true),
     /** A sample document, as the template for a new one. */
     example: () => items.find((item) => item.doc)?.doc,

@@ -10,10 +10,10 @@ export function listing() {
   const status = h("p", { role: "status" });
   const pages = h("nav", { class: "row", "aria-label": "Pages of the list" });
   const element = h("section", { class: "list" }, bar, rows, h("div", { class: "foot" }, status, pages));
-  const show = (content, way = {}) => {
+  const show = (content, pagination = {}) => {
     if (content !== rows) fill(rows, content);
-    fill(status, way.text);
-    fill(pages, way.links);
+    fill(status, pagination.text);
+    fill(pages, pagination.links);
   };
   return {
     element,
@@ -23,7 +23,7 @@ export function listing() {
     /** Shows rows and their pagination. */
     show,
     /** Shows a message instead of rows. */
-    tell: (...content) => show(h("div", { class: "middle" }, content)),
+    showMessage: (...content) => show(h("div", { class: "middle" }, content)),
     fail: (error) => show(h("div", { class: "middle", role: "alert" }, problem(error))),
   };
 }
@@ -55,7 +55,7 @@ export function rangeText(query) {
 const before = new Map();
 
 /** Extracts the cursor from the `next` link of a response. */
-export const placeAfter = (next) => next && new URLSearchParams(next.split("?")[1]).get("after");
+export const cursorOf = (next) => next && new URLSearchParams(next.split("?")[1]).get("after");
 
 /** Renders the position and page links. `total` is known only for unfiltered lists. */
 export function paging({ names, query, length, after, total, what }) {
@@ -74,31 +74,31 @@ export function paging({ names, query, length, after, total, what }) {
   };
 }
 
-const KEPT = "bonsaidb-live";
+const STORAGE_KEY = "bonsaidb-live";
 const HINT = "Shows changes as they happen";
 
 /** The live-mode switch, whose state is remembered. `turned` is called when it is turned on. */
 export function liveSwitch(turned) {
   let stop = () => {};
   const change = () => {
-    localStorage.setItem(KEPT, box.checked ? "on" : "off");
+    localStorage.setItem(STORAGE_KEY, box.checked ? "on" : "off");
     stop();
-    tell("live");
+    report("live");
     if (box.checked) turned();
   };
-  const element = choice("Live", { role: "switch", checked: localStorage.getItem(KEPT) !== "off", change });
+  const element = choice("Live", { role: "switch", checked: localStorage.getItem(STORAGE_KEY) !== "off", change });
   const [box, label] = element.children;
-  const tell = (state, problem) => {
+  const report = (state, problem) => {
     label.textContent = { live: "Live", lost: "Connecting…", off: "Not live" }[state];
     element.title = problem?.message ?? HINT;
   };
-  tell("live");
+  report("live");
   return {
     element,
     /** Subscribes to a live query if the switch is on. Returns a function that unsubscribes. */
     follow(to, take) {
       stop();
-      stop = box.checked ? follow(to, take, tell) : () => {};
+      stop = box.checked ? follow(to, take, report) : () => {};
       return () => stop();
     },
   };

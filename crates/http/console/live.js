@@ -5,7 +5,7 @@ import { keyText } from "./format.js";
 import { address, go } from "./router.js";
 import { describe } from "./sidebar.js";
 
-const KEPT = 500;
+const EVENTS_MAX = 500;
 const STATES = { live: "Listening. What happens shows up here.", lost: "Connecting…", off: "The connection has ended." };
 
 export default function livePage() {
@@ -55,7 +55,7 @@ export default function livePage() {
     };
     const content = event.changes ? event.changes.map(change) : event.topic !== undefined ? [h("span", { class: "tag" }, keyText(event.topic)), " ", h("code", {}, JSON.stringify(event.message))] : h("span", { class: "problem" }, `${event.lost} messages were lost: they came faster than they were taken.`);
     events.prepend(h("li", {}, time, h("span", {}, content)));
-    while (events.children.length > KEPT) events.lastChild.remove();
+    while (events.children.length > EVENTS_MAX) events.lastChild.remove();
   }
 
   return {

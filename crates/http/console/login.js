@@ -2,7 +2,7 @@
 import { get, onLoginNeeded, post, send } from "./api.js";
 import { button, field, fill, form, h, notify } from "./dom.js";
 
-let asking;
+let pendingLogin;
 
 /** Returns `{user}`, `{role}` or nothing of these, and `first` as long as there are no users. */
 export const whoAmI = () => get("/login");
@@ -23,13 +23,13 @@ export async function showAccount() {
 
 /** Shows the login dialog over the current page. Returns whether the user logged in. */
 export function logIn() {
-  asking ??= ask().finally(() => (asking = undefined));
-  return asking;
+  pendingLogin ??= showLoginDialog().finally(() => (pendingLogin = undefined));
+  return pendingLogin;
 }
 
 onLoginNeeded(logIn);
 
-async function ask() {
+async function showLoginDialog() {
   const { first } = await whoAmI();
   if (first) return dialog("No users yet", explainFirst());
   return dialog("Log in", (done) =>

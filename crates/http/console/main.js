@@ -3,7 +3,7 @@ import accessPage from "./access.js";
 import { get } from "./api.js";
 import dataPage from "./data.js";
 import { button, fill, h, notify, problem } from "./dom.js";
-import keysPage from "./keys.js";
+import keysPage from "./kv.js";
 import livePage from "./live.js";
 import { logIn, makeFirst, showAccount, whoAmI } from "./login.js";
 import operationsPage from "./operations.js";
@@ -29,7 +29,7 @@ let database;
 let current;
 
 /** Shows the page of the current URL. An open page is updated in place. */
-async function turn() {
+async function navigate() {
   if (SECRET.test(location.hash)) return begin();
   const { names, query } = route();
   const name = Object.hasOwn(PAGES, names[0]) ? names[0] : "data";
@@ -49,7 +49,7 @@ async function turn() {
   try {
     await page.show({ names: names.slice(1), query });
   } catch (error) {
-    if (current?.page === page) leave(heading, h("div", { class: "middle", role: "alert" }, problem(error), button("Try again", turn)));
+    if (current?.page === page) leave(heading, h("div", { class: "middle", role: "alert" }, problem(error), button("Try again", navigate)));
   }
 }
 
@@ -93,7 +93,7 @@ async function start() {
   else if (secret) notify("There is an administrator already: log in.");
   await listDatabases();
   await showAccount();
-  await turn();
+  await navigate();
 }
 
 function begin() {
@@ -111,8 +111,8 @@ select.addEventListener("change", () => {
   const page = PAGES[names[0]]?.ofDatabase ? names[0] : "data";
   go([page, select.value]);
 });
-window.addEventListener("hashchange", turn);
-window.addEventListener("databases", () => listDatabases().then(turn));
+window.addEventListener("hashchange", navigate);
+window.addEventListener("databases", () => listDatabases().then(navigate));
 document.querySelector("#skip").addEventListener("click", () => main.focus());
 window.addEventListener("unhandledrejection", (event) => notify(event.reason.message, "problem"));
 begin();

@@ -16,8 +16,8 @@ export default function operationsPage() {
 
   async function showStatus() {
     // Not all who may see databases may see this.
-    const told = get("/status").catch((error) => ({ status: error.message }));
-    const [status, all] = await Promise.all([told, get("/db")]);
+    const statusRequest = get("/status").catch((error) => ({ status: error.message }));
+    const [status, all] = await Promise.all([statusRequest, get("/db")]);
     const { databases: sizes = [], slowest: slow = [], cluster, ...rest } = status;
     fill(nodes, cluster && nodesOf(cluster));
     fill(facts, Object.entries(rest).map(fact));

@@ -39,7 +39,7 @@ function operation(description, method, path, { summary, parameters, requestBody
 
 function tryOut(description, method, path, parameters, requestBody) {
   const resolved = parameters.map((one) => resolve(description, one));
-  const answer = h("div", { role: "status" });
+  const output = h("div", { role: "status" });
   const database = document.querySelector("#database select").value;
   const input = ({ name, in: where, description: about, required, schema, example }) => {
     const isFlag = [resolve(description, schema)?.type].flat().includes("boolean");
@@ -61,7 +61,7 @@ function tryOut(description, method, path, parameters, requestBody) {
   const run = async () => {
     const { to, headers, body } = request();
     const { text } = await send(method, to, { body, headers: { ...Object.fromEntries(headers), ...(content && { "content-type": content[0] }) } });
-    fill(answer, h("pre", { tabindex: 0, "aria-label": "Answer" }, shown(text)));
+    fill(output, h("pre", { tabindex: 0, "aria-label": "Answer" }, shown(text)));
   };
   const copy = () => {
     const { to, headers, body } = request();
@@ -71,7 +71,7 @@ function tryOut(description, method, path, parameters, requestBody) {
     resolved.length > 0 && h("div", { class: "row top" }, resolved.map(input)),
     body && field("Body", body),
     h("div", { class: "row" }, h("button", { class: "primary" }, method === "GET" ? "Try" : "Send"), copyButton("Copy curl", copy)),
-    answer);
+    output);
   return element;
 }
 

@@ -2,7 +2,7 @@
 import { get, target } from "./api.js";
 import { choice, fill, form, h, table } from "./dom.js";
 import { count, keyText, line, long, short } from "./format.js";
-import { listing, liveSwitch, paging, placeAfter, rangeField, rangeParameters, rangeText } from "./listing.js";
+import { listing, liveSwitch, paging, cursorOf, rangeField, rangeParameters, rangeText } from "./listing.js";
 import { address, go, replace } from "./router.js";
 import { cell, documentTable } from "./rows.js";
 import { describe, showLinks } from "./sidebar.js";
@@ -44,26 +44,26 @@ export default function viewsPage() {
       live.element);
   }
 
-  function take(answer) {
+  function take(response) {
     const { names, query, mode } = place;
     if (mode === "reduce") {
       const range = rangeText(query);
-      return list.tell(h("p", { class: "total" }, typeof answer === "number" ? long(answer) : line(answer, 2000)), h("p", { class: "faint" }, range ? `of the keys ${range}` : "of all keys"));
+      return list.showMessage(h("p", { class: "total" }, typeof response === "number" ? long(response) : line(response, 2000)), h("p", { class: "faint" }, range ? `of the keys ${range}` : "of all keys"));
     }
-    const items = answer.items ?? answer;
-    if (!items.length) return list.tell("There is nothing here.");
+    const items = response.items ?? response;
+    if (!items.length) return list.showMessage("There is nothing here.");
     if (mode === "group") {
       const isAll = items.length < LIMITS.group;
       return list.show(groups(items), { text: isAll ? count(items.length, "key") : `The first ${long(items.length)} keys. Choose a range to see others.` });
     }
-    const way = paging({ names, query: query.toString(), length: items.length, after: placeAfter(answer.next), what: "mapping" });
+    const pagination = paging({ names, query: query.toString(), length: items.length, after: cursorOf(response.next), what: "mapping" });
     const hrefOf = (id) => address(["data", names[1], names[2], keyText(id)]);
     if (mode === "docs") {
       documentTable(list.rows, items, { hrefOf });
-      return list.show(list.rows, way);
+      return list.show(list.rows, pagination);
     }
     const mapping = ({ key, value, id }) => h("tr", {}, cell(keyText(key)), cell(value), h("td", {}, h("a", { href: hrefOf(id) }, keyText(id))));
-    list.show(table("Mappings", ["key", "value", "document"], items.map(mapping)), way);
+    list.show(table("Mappings", ["key", "value", "document"], items.map(mapping)), pagination);
   }
 
   /** Numbers have bars beside them. */
@@ -86,11 +86,11 @@ export default function viewsPage() {
     const limit = LIMITS[mode];
     const to = target(["db", names[1], "views", names[2], names[3]], [...query, ...(limit ? [["limit", limit]] : [])]);
     list.element.setAttribute("aria-busy", "true");
-    const waiting = setTimeout(() => place === now && list.tell("The view takes in what is new…"), 500);
+    const waiting = setTimeout(() => place === now && list.showMessage("Updating the view…"), 500);
     try {
-      const answer = await get(to).finally(() => clearTimeout(waiting));
+      const response = await get(to).finally(() => clearTimeout(waiting));
       if (place !== now) return;
-      take(answer);
+      take(response);
       stop = live.follow(to, take);
     } catch (error) {
       if (place === now) list.fail(error);

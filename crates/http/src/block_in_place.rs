@@ -7,7 +7,7 @@ use tokio::task::block_in_place;
 const LONG: usize = 64 << 10;
 
 /// Runs `work` on an input of `bytes`. For a large one, it first moves the thread's other tasks away.
-pub fn at_work<T>(bytes: usize, work: impl FnOnce() -> T) -> T {
+pub fn run_cpu_bound<T>(bytes: usize, work: impl FnOnce() -> T) -> T {
     let has_others = || {
         let runtime = Handle::try_current();
         runtime.is_ok_and(|runtime| runtime.runtime_flavor() == RuntimeFlavor::MultiThread)

@@ -5,7 +5,7 @@
 //!
 //! ```
 //! use bonsaidb_core::schema::Collection;
-//! use bonsaidb_http::gateway::{Access, Body, Method, Request, answer};
+//! use bonsaidb_http::gateway::{Access, Body, Method, Request, respond};
 //! use bonsaidb_local::AsyncStorage;
 //! use bonsaidb_local::config::{Builder, StorageConfiguration};
 //! # use bonsaidb_core::connection::AsyncStorageConnection;
@@ -25,11 +25,11 @@
 //! storage.create_database::<Note>("home", false).await?;
 //!
 //! let post = Request::new(Method::Post, ["db", "home", "docs", "notes"]);
-//! let response = answer(&storage, Access::default(), post.with_body(r#"{"text": "Water the tree"}"#)).await;
+//! let response = respond(&storage, Access::default(), post.with_body(r#"{"text": "Water the tree"}"#)).await;
 //! assert_eq!(response.status, 201);
 //!
 //! let get = Request::new(Method::Get, ["db", "home", "docs", "notes", "1"]);
-//! let Body::Whole(note) = answer(&storage, Access::default(), get).await.body else { panic!("it is short") };
+//! let Body::Whole(note) = respond(&storage, Access::default(), get).await.body else { panic!("it is short") };
 //! assert_eq!(note, br#"{"text":"Water the tree"}"#);
 //! # Ok(())
 //! # }
@@ -45,12 +45,12 @@ use bonsaidb_core::{Error, boxed};
 use bonsaidb_local::AsyncStorage;
 
 use crate::handlers::events;
-pub use crate::live::{Answering, Live};
-pub use crate::message::{Body, EVENTS, LINES, Method, Parts, Request, Response};
+pub use crate::live::{Live, ResponseFuture};
+pub use crate::message::{Body, BodyStream, EVENT_STREAM, Method, NDJSON, Request, Response};
 pub use crate::problem::Problem;
 use crate::query::Query;
-use crate::request_context::Asked;
-pub use crate::request_context::{Access, Apis, LoggedIn, Logins, Watched};
+use crate::request_context::RequestContext;
+pub use crate::request_context::{Access, Apis, LoggedIn, Logins, ServerStatus};
 pub use crate::routes::{ROUTES, Route, methods};
 pub use crate::tasks::Tasks;
 use crate::{live, routes};
@@ -61,7 +61,7 @@ const HEAD_BYTES_MAX: usize = 64 << 10;
 pub const BODY_BYTES_MAX: usize = 16 << 20;
 
 /// Fails for anonymous clients that may not list databases.
-fn check_knowing(storage: &AsyncStorage) -> Result<(), Error> {
+fn check_may_list(storage: &AsyncStorage) -> Result<(), Error> {
     let list = BonsaiAction::Server(ServerAction::ListDatabases);
     match storage.session() {
         Some(session) if session.identity().is_none() => {
@@ -73,14 +73,14 @@ fn check_knowing(storage: &AsyncStorage) -> Result<(), Error> {
 
 /// Handles a request with the permissions of `storage`. An error becomes a [`Problem`] response.
 #[boxed]
-pub async fn answer(storage: &AsyncStorage, access: Access<'_>, request: Request) -> Response {
-    match carry_out(storage, access, &request).await {
+pub async fn respond(storage: &AsyncStorage, access: Access<'_>, request: Request) -> Response {
+    match handle(storage, access, &request).await {
         Ok(response) => response,
         Err(problem) => {
             if problem.status == 500 {
                 tracing::error!(problem = %problem.detail, "a request has failed");
             }
-            for_stranger(problem, storage, access).into()
+            for_anonymous(problem, storage, access).into()
         }
     }
 }
@@ -99,7 +99,7 @@ pub fn authorize(
     let authorized = authorized_route(storage, method, target);
     authorized
         .map(drop)
-        .map_err(|problem| for_stranger(problem, storage, access))
+        .map_err(|problem| for_anonymous(problem, storage, access))
 }
 
 fn authorized_route(
@@ -152,21 +152,22 @@ fn check_sizes(route: &Route, request: &Request) -> Result<(), Problem> {
 }
 
 /// Problems that reveal which databases, collections and views exist.
-const NAMES_OTHERS: [&str; 3] = [
+const REVEALING_KINDS: [&str; 3] = [
     "urn:bonsaidb:database-not-found",
     "urn:bonsaidb:collection-not-found",
     "urn:bonsaidb:view-not-found",
 ];
 
 /// Hides existing names from anonymous clients, and turns 403 into 401 where they can log in.
-fn for_stranger(problem: Problem, storage: &AsyncStorage, access: Access<'_>) -> Problem {
-    let problem = match check_knowing(storage) {
-        Err(denied) if NAMES_OTHERS.contains(&&*problem.kind) => denied.into(),
+fn for_anonymous(problem: Problem, storage: &AsyncStorage, access: Access<'_>) -> Problem {
+    let problem = match check_may_list(storage) {
+        Err(denied) if REVEALING_KINDS.contains(&&*problem.kind) => denied.into(),
         _ => problem,
     };
     let session = storage.session();
-    let is_stranger = session.is_some_and(|session| session.identity().is_none());
-    if !is_stranger || access.logins.is_none() || problem.kind != "urn:bonsaidb:permission-denied" {
+    let is_anonymous = session.is_some_and(|session| session.identity().is_none());
+    if !is_anonymous || access.logins.is_none() || problem.kind != "urn:bonsaidb:permission-denied"
+    {
         return problem;
     }
     let detail = format!("log in: {}", problem.detail);
@@ -177,13 +178,13 @@ fn for_stranger(problem: Problem, storage: &AsyncStorage, access: Access<'_>) ->
     }
 }
 
-async fn carry_out(
+async fn handle(
     storage: &AsyncStorage,
     access: Access<'_>,
     request: &Request,
 ) -> Result<Response, Problem> {
     let (route, mut names) = authorized_route(storage, request.method, &request.target)?;
-    if !access.names_folders {
+    if !access.is_local {
         check_sizes(route, request)?;
     }
     let mut query = Query::parse(
@@ -207,17 +208,17 @@ async fn carry_out(
         }
         (None, _) => {}
     }
-    let asked = Asked {
+    let context = RequestContext {
         storage,
         access,
         request,
         names,
     };
-    asked.check_database()?;
-    if request.wants_events() && request.method == Method::Get && route.path != events::PATH {
-        return live::listen(access.live, storage, request, route.path, &asked.names).await;
+    context.check_database()?;
+    if request.accepts_events() && request.method == Method::Get && route.path != events::PATH {
+        return live::listen(access.live, storage, request, route.path, &context.names).await;
     }
-    let response = (route.carry_out)(asked, &mut query).await?;
+    let response = (route.handle)(context, &mut query).await?;
     // An unused parameter is an error, and is never ignored.
     query.finish()?;
     Ok(response)

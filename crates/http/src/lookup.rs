@@ -13,7 +13,7 @@ use bonsaidb_local::AsyncDatabase;
 use bonsaidb_local::inspect::{Contents, id_json};
 use serde_json::Value;
 
-use crate::block_in_place::at_work;
+use crate::block_in_place::run_cpu_bound;
 use crate::problem::Problem;
 
 /// A collection.
@@ -33,7 +33,7 @@ fn is_called(name: &CollectionName, text: &str) -> bool {
 pub const OTHERS_MAX: u32 = 20;
 
 /// Returns a 404 that lists the existing `names`.
-pub fn there_are(what: &str, text: &str, names: impl Iterator<Item = String>) -> Problem {
+pub fn not_found(what: &str, text: &str, names: impl Iterator<Item = String>) -> Problem {
     let mut names = names.map(|name| format!("`{name}`")).collect::<Vec<_>>();
     names.sort();
     let shown = names.len().min(OTHERS_MAX as usize);
@@ -59,7 +59,7 @@ impl Collection {
         let name = schematic.collections().find(|name| is_called(name, text));
         match name {
             Some(name) => Ok(Self::of(schematic, name)),
-            None => Err(there_are(
+            None => Err(not_found(
                 "collection",
                 text,
                 schematic.collections().map(short),
@@ -94,7 +94,7 @@ impl Collection {
 
     /// Appends a document as JSON, through its type if that is known.
     pub fn write(&self, contents: &[u8], json: &mut Vec<u8>) -> Result<(), Error> {
-        at_work(contents.len(), || {
+        run_cpu_bound(contents.len(), || {
             if let Some(by_type) = self.json {
                 return by_type.write(contents, json);
             }
@@ -106,7 +106,7 @@ impl Collection {
 
     pub fn read(&self, json: &[u8]) -> Result<FromJson, Problem> {
         let by_type = self.by_type()?;
-        at_work(json.len(), || by_type.read(json)).map_err(|error| {
+        run_cpu_bound(json.len(), || by_type.read(json)).map_err(|error| {
     let mut problem = Problem::from(error);
     if json.trim_ascii_start().starts_with(b"[") {
         problem.detail += "; several documents are sent in lines, with the content type `application/x-ndjson`";
@@ -118,7 +118,7 @@ impl Collection {
     /// Returns stored contents after a merge patch.
     pub fn patch(&self, contents: &[u8], patch: &[u8]) -> Result<Vec<u8>, Problem> {
         let by_type = self.by_type()?;
-        Ok(at_work(contents.len() + patch.len(), || {
+        Ok(run_cpu_bound(contents.len() + patch.len(), || {
             by_type.patch(contents, patch)
         })?)
     }
@@ -171,7 +171,7 @@ impl View {
         let found = views().find(|view| view.view_name().name.to_string() == text);
         let Some(view) = found else {
             let names = views().map(|view| view.view_name().name.to_string());
-            return Err(there_are("view", text, names));
+            return Err(not_found("view", text, names));
         };
         Ok(Self {
             name: view.view_name(),

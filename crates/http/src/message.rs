@@ -2,15 +2,15 @@
 
 use bonsaidb_core::Error;
 #[doc(inline)]
-pub use bonsaidb_server::internal::{Body, Parts};
+pub use bonsaidb_server::internal::{Body, BodyStream};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::{Deserialize, Deserializer, Serialize};
 
 /// The media type of newline-delimited JSON.
-pub const LINES: &str = "application/x-ndjson";
+pub const NDJSON: &str = "application/x-ndjson";
 
 /// The media type of server-sent events.
-pub const EVENTS: &str = "text/event-stream";
+pub const EVENT_STREAM: &str = "text/event-stream";
 
 /// The characters to percent-encode: all but the unreserved ones of RFC 3986.
 const ENCODED: &AsciiSet = &NON_ALPHANUMERIC
@@ -97,19 +97,19 @@ impl Request {
     }
 
     /// Whether the body is NDJSON.
-    pub(crate) fn has_lines(&self) -> bool {
+    pub(crate) fn is_ndjson(&self) -> bool {
         self.header("content-type")
-            .is_some_and(|kind| is_type(kind, LINES))
+            .is_some_and(|kind| is_type(kind, NDJSON))
     }
 
     /// Whether the client accepts NDJSON.
-    pub(crate) fn wants_lines(&self) -> bool {
-        self.accepts(LINES)
+    pub(crate) fn accepts_ndjson(&self) -> bool {
+        self.accepts(NDJSON)
     }
 
     /// Whether the client accepts server-sent events.
-    pub(crate) fn wants_events(&self) -> bool {
-        self.accepts(EVENTS)
+    pub(crate) fn accepts_events(&self) -> bool {
+        self.accepts(EVENT_STREAM)
     }
 
     fn accepts(&self, wanted: &str) -> bool {
@@ -166,14 +166,14 @@ impl Response {
         }
     }
 
-    pub(crate) fn in_lines(parts: impl Parts + 'static) -> Self {
+    pub(crate) fn ndjson(parts: impl BodyStream + 'static) -> Self {
         Self {
             status: 200,
             // Disable response buffering in nginx.
-            headers: [("content-type", LINES), ("x-accel-buffering", "no")]
+            headers: [("content-type", NDJSON), ("x-accel-buffering", "no")]
                 .map(|(name, value)| (name.to_owned(), value.to_owned()))
                 .into(),
-            body: Body::Parts(Box::new(parts)),
+            body: Body::Stream(Box::new(parts)),
         }
     }
 
@@ -184,7 +184,7 @@ impl Response {
 }
 
 /// Deserializes an optional field, but rejects `null`, which would be silently ignored.
-pub fn given<'de, T, D>(from: D) -> Result<Option<T>, D::Error>
+pub fn non_null<'de, T, D>(from: D) -> Result<Option<T>, D::Error>
 where
     T: Deserialize<'de>,
     D: Deserializer<'de>,

@@ -30,11 +30,11 @@ impl Query {
     }
 
     pub fn take(&mut self, name: &str) -> Option<String> {
-        let place = self.0.iter().position(|(other, _)| other == name)?;
-        Some(self.0.remove(place).1)
+        let index = self.0.iter().position(|(other, _)| other == name)?;
+        Some(self.0.remove(index).1)
     }
 
-    pub fn take_needed(&mut self, name: &str) -> Result<String, Problem> {
+    pub fn take_required(&mut self, name: &str) -> Result<String, Problem> {
         let missing = || Problem::invalid(format!("the parameter `{name}` is missing"));
         self.take(name).ok_or_else(missing)
     }
@@ -69,7 +69,7 @@ impl Query {
         &self,
         known: &(impl Iterator<Item = (&'a str, bool)> + Clone),
     ) -> Result<(), Problem> {
-        for (place, (name, _)) in self.0.iter().enumerate() {
+        for (index, (name, _)) in self.0.iter().enumerate() {
             let Some((_, is_list)) = known.clone().find(|(other, _)| other == name) else {
                 let names = known.clone().map(|(name, _)| format!("`{name}`"));
                 let names = names.collect::<Vec<_>>().join(", ");
@@ -78,7 +78,7 @@ impl Query {
                     "`{name}` is no parameter of this request, which has {names}"
                 )));
             };
-            if !is_list && self.0[..place].iter().any(|(other, _)| other == name) {
+            if !is_list && self.0[..index].iter().any(|(other, _)| other == name) {
                 return Err(Problem::invalid(format!("`{name}` is given twice")));
             }
         }

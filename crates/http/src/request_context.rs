@@ -15,7 +15,7 @@ use crate::problem::Problem;
 use crate::tasks::Tasks;
 
 /// The input of a route handler.
-pub struct Asked<'a> {
+pub struct RequestContext<'a> {
     pub storage: &'a AsyncStorage,
     pub access: Access<'a>,
     pub request: &'a Request,
@@ -23,9 +23,9 @@ pub struct Asked<'a> {
     pub names: Vec<String>,
 }
 
-impl Asked<'_> {
-    pub fn name(&self, place: usize) -> &str {
-        self.names.get(place).map_or("", String::as_str)
+impl RequestContext<'_> {
+    pub fn name(&self, index: usize) -> &str {
+        self.names.get(index).map_or("", String::as_str)
     }
 
     /// Fails if the path is in a hidden database.
@@ -54,7 +54,7 @@ pub struct Access<'a> {
     /// Databases that are reported as not found.
     pub hidden: &'a [&'a str],
     /// Whether the client is on this machine, and so may name backup folders.
-    pub names_folders: bool,
+    pub is_local: bool,
     /// The server's custom APIs.
     pub apis: Option<&'a dyn Apis>,
     /// HTTP login and logout.
@@ -62,7 +62,7 @@ pub struct Access<'a> {
     /// The server's live queries.
     pub live: Option<&'a Live>,
     /// The server's part of `/status`.
-    pub watched: Option<&'a dyn Watched>,
+    pub status: Option<&'a dyn ServerStatus>,
     /// The server's background tasks.
     pub tasks: Option<&'a Tasks>,
 }
@@ -79,7 +79,7 @@ pub trait Apis: Debug + Sync {
 }
 
 /// A source of server statistics for `/status`.
-pub trait Watched: Debug + Sync {
+pub trait ServerStatus: Debug + Sync {
     /// Returns the fields to add to the statistics of the storage.
     ///
     /// # Errors
@@ -99,14 +99,14 @@ pub trait Logins: Debug + Sync {
     async fn log_in(&self, username: &str, password: SensitiveString) -> Result<LoggedIn, Problem>;
 
     /// Returns whether a secret for creating the first administrator is outstanding.
-    async fn awaits_first(&self) -> bool;
+    async fn is_setup_pending(&self) -> bool;
 
     /// Creates the first administrator, who is logged in at once.
     ///
     /// # Errors
     ///
     /// 403 if the secret is wrong, expired or used.
-    async fn log_in_first(
+    async fn complete_setup(
         &self,
         secret: &SensitiveString,
         username: &str,

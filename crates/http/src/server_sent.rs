@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use crate::message::{Body, EVENTS, Parts, Response};
+use crate::message::{Body, BodyStream, EVENT_STREAM, Response};
 
 /// The idle time after which a heartbeat is sent, so that proxies keep the connection open.
-pub const QUIET: Duration = Duration::from_secs(15);
+pub const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(15);
 /// A comment, which clients ignore.
 pub const COMMENT: &[u8] = b":\n\n";
 
@@ -33,9 +33,9 @@ pub fn event(id: Option<&str>, name: Option<&str>, data: &[u8]) -> Vec<u8> {
 
 impl Response {
     /// Returns a stream of server-sent events.
-    pub(crate) fn in_events(parts: impl Parts + 'static) -> Self {
+    pub(crate) fn event_stream(parts: impl BodyStream + 'static) -> Self {
         let headers = [
-            ("content-type", EVENTS),
+            ("content-type", EVENT_STREAM),
             ("cache-control", "no-cache"),
             // Disable response buffering in nginx.
             ("x-accel-buffering", "no"),
@@ -44,7 +44,7 @@ impl Response {
         Self {
             status: 200,
             headers: headers.to_vec(),
-            body: Body::Parts(Box::new(parts)),
+            body: Body::Stream(Box::new(parts)),
         }
     }
 }

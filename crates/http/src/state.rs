@@ -12,7 +12,7 @@ use bonsaidb_server::internal::{
 use bonsaidb_wire::HttpResponse;
 use bonsaidb_wire::{decode, decode_prefix};
 
-use crate::gateway::{Access, Body, Live, Method, Problem, Response, Tasks, answer, authorize};
+use crate::gateway::{Access, Body, Live, Method, Problem, Response, Tasks, authorize, respond};
 use crate::metrics::Labels;
 use crate::setup::Setup;
 use crate::tickets::Tickets;
@@ -52,7 +52,7 @@ impl HttpState {
             hidden: &[HOSTED],
             live: Some(&self.live),
             tasks: Some(&self.tasks),
-            watched: Some(server),
+            status: Some(server),
             ..Access::default()
         }
     }
@@ -67,7 +67,7 @@ fn live_queries(server: &Arc<ServerState>, http: Weak<HttpState>) -> Live {
             let states = http.upgrade().zip(for_requests.upgrade());
             Box::pin(async move {
                 match states {
-                    Some((http, server)) => answer(&storage, http.access(&server), request).await,
+                    Some((http, server)) => respond(&storage, http.access(&server), request).await,
                     None => Problem::new(503, "closed", "the storage is closed").into(),
                 }
             })
@@ -120,11 +120,11 @@ impl Gateway for HttpState {
         // Only a Unix socket proves that a client is local: the application supplies the addresses of WebSockets.
         let protocol = Protocol::of(*caller.client.transport(), caller.client.address());
         let access = Access {
-            names_folders: protocol == Protocol::Socket,
+            is_local: protocol == Protocol::Socket,
             apis: Some(&caller),
             ..self.access(&caller.server.state)
         };
-        let response = answer(caller.storage, access, decode(request)?).await;
+        let response = respond(caller.storage, access, decode(request)?).await;
         Ok(split(response))
     }
 }

@@ -20,7 +20,7 @@ use serde_json::{Value, json};
 use tokio::runtime::Handle;
 
 use crate::lookup::short;
-use crate::message::given;
+use crate::message::non_null;
 use crate::problem::Problem;
 
 /// The maximum number of running tasks.
@@ -35,11 +35,11 @@ const PROBLEMS_MAX: usize = 100;
 pub struct Tasks {
     /// The location of incremental backups, for requests that name no path.
     pub(crate) backups: OnceLock<PathBuf>,
-    kept: Mutex<Kept>,
+    list: Mutex<TaskList>,
 }
 
 #[derive(Debug, Default)]
-struct Kept {
+struct TaskList {
     /// The id of the newest task.
     last: u64,
     /// Oldest first.
@@ -55,14 +55,18 @@ impl Tasks {
 
     /// Describes the tasks, newest first.
     pub(crate) fn list(&self) -> Vec<Value> {
-        let tasks = lock(&self.kept).tasks.clone();
+        let tasks = lock(&self.list).tasks.clone();
         tasks.iter().rev().map(|task| task.json()).collect()
     }
 
     /// Starts a task with the permissions of `storage`, and describes it.
-    pub(crate) fn start(&self, storage: &AsyncStorage, order: Order) -> Result<Value, Problem> {
-        let copies_all = order.path.is_some();
-        let task = self.add(order)?;
+    pub(crate) fn start(
+        &self,
+        storage: &AsyncStorage,
+        request: TaskRequest,
+    ) -> Result<Value, Problem> {
+        let copies_all = request.path.is_some();
+        let task = self.add(request)?;
         let (handle, runtime) = (storage.clone(), Handle::current());
         let (running, backups) = (
             Arc::clone(&task),
@@ -84,52 +88,52 @@ impl Tasks {
     }
 
     pub(crate) fn cancel(&self, id: &str) -> Result<(), Problem> {
-        let mut kept = lock(&self.kept);
-        let place = kept.tasks.iter().position(|task| task.id.to_string() == id);
-        let Some(place) = place else {
+        let mut list = lock(&self.list);
+        let index = list.tasks.iter().position(|task| task.id.to_string() == id);
+        let Some(index) = index else {
             let detail = format!("there is no task `{id}`");
             return Err(Problem::new(404, "task-not-found", detail));
         };
-        if kept.tasks[place].ended.get().is_some() {
-            kept.tasks.remove(place);
+        if list.tasks[index].ended.get().is_some() {
+            list.tasks.remove(index);
         } else {
-            kept.tasks[place].watch.cancel();
+            list.tasks[index].watch.cancel();
         }
         Ok(())
     }
 
     /// Registers a task, unless too many are running.
-    fn add(&self, order: Order) -> Result<Arc<Task>, Problem> {
-        let mut kept = lock(&self.kept);
-        let running = kept.tasks.iter().filter(|task| task.ended.get().is_none());
+    fn add(&self, request: TaskRequest) -> Result<Arc<Task>, Problem> {
+        let mut list = lock(&self.list);
+        let running = list.tasks.iter().filter(|task| task.ended.get().is_none());
         if running.count() >= RUNNING_MAX {
             let detail = format!("{RUNNING_MAX} tasks are running: wait for one, or cancel it");
             return Err(Problem::new(429, "too-many-tasks", detail));
         }
-        if kept.tasks.len() >= RUNNING_MAX + ENDED_MAX {
-            let oldest = kept
+        if list.tasks.len() >= RUNNING_MAX + ENDED_MAX {
+            let oldest = list
                 .tasks
                 .iter()
                 .position(|task| task.ended.get().is_some());
-            oldest.and_then(|oldest| kept.tasks.remove(oldest));
+            oldest.and_then(|oldest| list.tasks.remove(oldest));
         }
-        kept.last += 1;
+        list.last += 1;
         let task = Arc::new(Task {
-            id: kept.last,
-            order,
+            id: list.last,
+            request,
             began: Instant::now(),
             total: OnceLock::new(),
             watch: Watch::default(),
             ended: OnceLock::new(),
         });
-        kept.tasks.push_back(Arc::clone(&task));
+        list.tasks.push_back(Arc::clone(&task));
         Ok(task)
     }
 }
 
 impl Drop for Tasks {
     fn drop(&mut self) {
-        for task in &lock(&self.kept).tasks {
+        for task in &lock(&self.list).tasks {
             task.watch.cancel();
         }
     }
@@ -138,13 +142,13 @@ impl Drop for Tasks {
 /// The request for a task.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Order {
+pub struct TaskRequest {
     pub name: Kind,
     /// The database to process, or `None` for all. A backup always covers all.
-    #[serde(default, deserialize_with = "given")]
+    #[serde(default, deserialize_with = "non_null")]
     pub database: Option<String>,
     /// The destination of a backup.
-    #[serde(default, deserialize_with = "given")]
+    #[serde(default, deserialize_with = "non_null")]
     pub path: Option<PathBuf>,
 }
 
@@ -159,26 +163,26 @@ pub enum Kind {
 #[derive(Debug)]
 struct Task {
     id: u64,
-    order: Order,
+    request: TaskRequest,
     began: Instant,
     /// The number of documents to copy, once it is counted.
     total: OnceLock<u64>,
     watch: Watch,
-    ended: OnceLock<Ended>,
+    ended: OnceLock<TaskResult>,
 }
 
 /// The result of a finished task.
 #[derive(Debug)]
-struct Ended {
+struct TaskResult {
     seconds: u64,
     outcome: Result<Vec<local::Problem>, local::Error>,
 }
 
 impl Task {
     fn run(&self, storage: &AsyncStorage, runtime: &Handle, backups: &Path) {
-        let work = || match self.order.name {
-            Kind::Backup => back_up(storage, self.order.path.as_deref(), backups),
-            kind => self.care_for_databases(kind, storage, runtime),
+        let work = || match self.request.name {
+            Kind::Backup => back_up(storage, self.request.path.as_deref(), backups),
+            kind => self.maintain_databases(kind, storage, runtime),
         };
         // It runs view functions, which may panic.
         let outcome = catch_unwind(AssertUnwindSafe(|| self.watch.during(work)));
@@ -187,19 +191,19 @@ impl Task {
         if let Err(error) = &outcome
             && !self.watch.is_cancelled()
         {
-            tracing::error!(task = ?self.order.name, %error, "a task has failed");
+            tracing::error!(task = ?self.request.name, %error, "a task has failed");
         }
         // This is the only place where it is set.
-        let _ = self.ended.set(Ended { seconds, outcome });
+        let _ = self.ended.set(TaskResult { seconds, outcome });
     }
 
-    fn care_for_databases(
+    fn maintain_databases(
         &self,
         kind: Kind,
         storage: &AsyncStorage,
         runtime: &Handle,
     ) -> Result<Vec<local::Problem>, local::Error> {
-        let names = match &self.order.database {
+        let names = match &self.request.database {
             Some(name) => vec![name.clone()],
             None if kind == Kind::Verify => return storage.as_blocking().verify(),
             None => {
@@ -237,18 +241,18 @@ impl Task {
         let seconds = ended.map_or_else(|| self.began.elapsed().as_secs(), |ended| ended.seconds);
         let mut json = json!({
             "id": self.id.to_string(),
-            "name": self.order.name,
+            "name": self.request.name,
             "state": state,
             "progress": progress,
             "seconds": seconds,
         });
-        if let Some(database) = &self.order.database {
+        if let Some(database) = &self.request.database {
             json["database"] = json!(database);
         }
         if let Some(detail) = detail {
             json["detail"] = json!(detail);
         }
-        if let (Kind::Verify, Some(Ok(problems))) = (self.order.name, ended.map(|e| &e.outcome)) {
+        if let (Kind::Verify, Some(Ok(problems))) = (self.request.name, ended.map(|e| &e.outcome)) {
             let listed = problems.iter().take(PROBLEMS_MAX).map(problem_json);
             json["problems"] = listed.collect();
         }
@@ -258,7 +262,7 @@ impl Task {
     /// Describes the current position.
     fn position(&self) -> Option<String> {
         let position = self.watch.position();
-        let what = match self.order.name {
+        let what = match self.request.name {
             Kind::Backup => "documents and keys copied",
             Kind::Compact => "rows copied",
             Kind::Verify => "rows read",

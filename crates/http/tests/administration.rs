@@ -2,7 +2,7 @@
 
 use bonsaidb_core::permissions::bonsai::{BonsaiAction, ServerAction};
 use bonsaidb_core::permissions::{Permissions, Statement};
-use bonsaidb_http::gateway::{Access, Body, Method, Request, answer};
+use bonsaidb_http::gateway::{Access, Body, Method, Request, respond};
 use bonsaidb_local::AsyncStorage;
 use bonsaidb_local::argon2::ParamsBuilder;
 use bonsaidb_local::config::{ArgonParams, Builder, StorageConfiguration};
@@ -18,7 +18,7 @@ async fn ask(storage: &AsyncStorage, method: Method, target: &str, body: Value) 
     let mut request = Request::new(method, []);
     target.clone_into(&mut request.target);
     let request = request.with_body(body.to_string());
-    let response = answer(storage, Access::default(), request).await;
+    let response = respond(storage, Access::default(), request).await;
     let Body::Whole(body) = response.body else {
         panic!("{target} is answered in one piece");
     };
@@ -103,7 +103,7 @@ async fn users_have_what_was_set_last() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_not_there_is_named_with_what_is() {
+async fn a_404_lists_the_existing_names() {
     let world = World::with_ada().await;
     let ben = json!({"name": "ben", "groups": ["writers"]});
     let missing = world.fails(Method::Post, "/users", ben).await;
@@ -214,7 +214,7 @@ async fn tokens_are_for_users_and_roles() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn it_is_said_who_may_do_what_and_why() {
+async fn a_permission_check_lists_its_grants() {
     let world = World::with_ada().await;
     let can = |action: &str| format!("/can?user=ada&action={action}&resource=bonsaidb.shop.orders");
     let readers = world.get("/groups").await[0]["statements"][0].clone();

@@ -75,7 +75,7 @@ async fn a_client_that_comes_back_misses_nothing_and_gets_nothing_twice() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn who_comes_back_too_late_is_told_so() {
+async fn resuming_after_trimmed_changes_fails() {
     let world = World::keeping(3).await;
     for _ in 0..10 {
         world.add_order(1).await;

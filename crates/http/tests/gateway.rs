@@ -2,7 +2,7 @@
 
 use bonsaidb_core::connection::AsyncStorageConnection;
 use bonsaidb_core::schema::{Collection, Schema};
-use bonsaidb_http::gateway::{Access, Body, LINES, Method, Request, answer};
+use bonsaidb_http::gateway::{Access, Body, Method, NDJSON, Request, respond};
 use bonsaidb_local::AsyncStorage;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use serde::{Deserialize, Serialize};
@@ -22,7 +22,7 @@ struct Note {
 
 #[derive(Debug, Serialize, Deserialize, Collection)]
 #[collection(name = "places", primary_key = (String, u32))]
-struct Place {
+struct Location {
     #[natural_id]
     at: (String, u32),
 }
@@ -32,16 +32,16 @@ struct Place {
 struct Page;
 
 #[derive(Debug, Schema)]
-#[schema(name = "home", collections = [Note, Place, Page])]
+#[schema(name = "home", collections = [Note, Location, Page])]
 struct Home;
 
 const ACCESS: Access<'_> = Access {
     hidden: &["hidden"],
-    names_folders: false,
+    is_local: false,
     apis: None,
     logins: None,
     live: None,
-    watched: None,
+    status: None,
     tasks: None,
 };
 
@@ -76,11 +76,11 @@ impl World {
 }
 
 async fn ask(storage: &AsyncStorage, request: Request) -> (u16, Value) {
-    let response = answer(storage, ACCESS, request).await;
+    let response = respond(storage, ACCESS, request).await;
     let body = match response.body {
         Body::Whole(body) if body.is_empty() => Value::Null,
         Body::Whole(body) => serde_json::from_slice(&body).unwrap(),
-        Body::Parts(mut parts) => {
+        Body::Stream(mut parts) => {
             let mut lines = Vec::new();
             while let Some(part) = parts.next().await.unwrap() {
                 let part = part
@@ -106,7 +106,7 @@ fn get(target: &str) -> Request {
 
 fn lines(text: &str) -> Request {
     docs(Method::Post, ["notes"])
-        .with_header("Content-Type", LINES)
+        .with_header("Content-Type", NDJSON)
         .with_body(text)
 }
 
@@ -243,7 +243,7 @@ async fn lists_and_views_are_read_in_pages_and_in_lines() {
                 format!("{start}{rest}")
             });
         let all = world
-            .done(get(&all.unwrap()).with_header("Accept", LINES))
+            .done(get(&all.unwrap()).with_header("Accept", NDJSON))
             .await;
         let all = all.as_array().unwrap().iter();
         assert_eq!(
@@ -319,7 +319,7 @@ async fn the_first_bad_line_is_named_and_nothing_is_stored() {
     assert_eq!(replaced, json!({"stored": 3, "skipped": 0}));
     // An export can be imported unchanged.
     let listed = world
-        .done(get("/db/home/docs/notes").with_header("accept", LINES))
+        .done(get("/db/home/docs/notes").with_header("accept", NDJSON))
         .await;
     let listed = listed
         .as_array()
@@ -425,7 +425,7 @@ async fn keys_have_values_of_json() {
 async fn messages_and_changes_are_followed() {
     let world = World::new().await;
     let follow = get("/db/home/events?topics=weather&changes=notes");
-    let Body::Parts(mut events) = answer(&world.storage, ACCESS, follow).await.body else {
+    let Body::Stream(mut events) = respond(&world.storage, ACCESS, follow).await.body else {
         panic!("events have no end");
     };
     let publish = Request::new(Method::Post, ["db", "home", "topics", "weather"]);
@@ -498,7 +498,7 @@ async fn a_storage_is_read_without_its_types() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_storage_is_kept_in_order() {
+async fn maintenance_routes_work() {
     let world = World::new().await;
     world
         .done(docs(Method::Post, ["notes"]).with_body(r#"{"text": "a"}"#))
@@ -513,14 +513,14 @@ async fn a_storage_is_kept_in_order() {
         .map(|name| Request::new(Method::Post, [name]).with_body(place.clone()));
     assert_eq!(world.ask(backup.clone()).await.0, 403);
     let access = Access {
-        names_folders: true,
+        is_local: true,
         ..ACCESS
     };
-    assert_eq!(answer(&world.storage, access, backup).await.status, 204);
+    assert_eq!(respond(&world.storage, access, backup).await.status, 204);
     world
         .done(Request::new(Method::Delete, ["db", "home"]).with_query("confirm", "home"))
         .await;
-    assert_eq!(answer(&world.storage, access, restore).await.status, 204);
+    assert_eq!(respond(&world.storage, access, restore).await.status, 204);
     assert_eq!(world.done(get("/db/home/docs/notes?count")).await, 1);
 }
 

@@ -9,16 +9,16 @@ use bonsaidb_core::permissions::bonsai::{
 };
 use bonsaidb_core::permissions::{Permissions, Statement};
 use bonsaidb_core::schema::SerializedCollection;
-use bonsaidb_http::gateway::{Access, Method, answer};
+use bonsaidb_http::gateway::{Access, Method, respond};
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
-use crate::streams::{CARTS, ORDERS, PATIENCE, World, stream};
+use crate::streams::{CARTS, ORDERS, TIMEOUT, World, stream};
 
 const TOTAL: &str = "/db/shop/views/orders/by-status?reduce";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn there_is_another_answer_when_a_reduction_changes_and_not_when_something_else_does() {
+async fn only_a_changed_result_causes_an_event() {
     let world = World::new().await;
     let mut total = world.stream(TOTAL).await;
     assert_eq!(total.data().await, 0);
@@ -34,7 +34,7 @@ async fn there_is_another_answer_when_a_reduction_changes_and_not_when_something
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_answer_is_made_once_for_all_who_listen() {
+async fn listeners_share_one_evaluation() {
     let world = World::new().await;
     let mut streams = Vec::new();
     for _ in 0..1_000 {
@@ -56,11 +56,11 @@ async fn an_answer_is_made_once_for_all_who_listen() {
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
     };
-    timeout(PATIENCE, ended).await.unwrap();
+    timeout(TIMEOUT, ended).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nothing_is_missed_while_an_answer_is_made() {
+async fn changes_during_an_evaluation_are_not_missed() {
     let world = World::new().await;
     let mut total = world.stream(TOTAL).await;
     let writing = async {
@@ -73,7 +73,7 @@ async fn nothing_is_missed_while_an_answer_is_made() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn who_may_not_read_any_more_gets_no_further_answer() {
+async fn a_revoked_permission_ends_the_stream() {
     let world = World::new().await;
     let admin = world.storage.admin().await;
     let reads = BonsaiAction::Database(DatabaseAction::Document(DocumentAction::List));
@@ -109,7 +109,7 @@ async fn who_may_not_read_any_more_gets_no_further_answer() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn those_who_may_do_less_get_their_own_answer() {
+async fn different_permissions_are_evaluated_separately() {
     let world = World::new().await;
     let nothing = world
         .storage
@@ -193,7 +193,7 @@ async fn keys_are_live() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn who_has_the_answer_gets_the_next_one() {
+async fn last_event_id_skips_an_unchanged_result() {
     let world = World::new().await;
     let first = world.stream(TOTAL).await.next().await.unwrap();
     let again = || stream(TOTAL).with_header("Last-Event-ID", &*first.id);
@@ -207,7 +207,7 @@ async fn who_has_the_answer_gets_the_next_one() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_listener_that_does_not_read_gets_the_newest_answer_alone() {
+async fn a_slow_listener_gets_only_the_latest_result() {
     let world = World::new().await;
     let mut slow = world.stream(TOTAL).await;
     let mut fast = world.stream(TOTAL).await;
@@ -230,6 +230,6 @@ async fn what_is_not_live_says_so() {
             .status,
         406
     );
-    let without = answer(&world.storage, Access::default(), stream(TOTAL)).await;
+    let without = respond(&world.storage, Access::default(), stream(TOTAL)).await;
     assert_eq!(without.status, 406);
 }

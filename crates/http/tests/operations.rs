@@ -56,7 +56,7 @@ async fn requests_are_counted_and_printed_for_those_who_may_list_databases() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn strangers_learn_only_whether_the_server_can_be_used() {
+async fn anonymous_clients_get_only_health_checks() {
     let (folder, disk) = (tempfile::tempdir().unwrap(), FaultyFolder::new(0));
     let connect = BonsaiAction::Server(ServerAction::Connect);
     let permissions = Permissions::from(Statement::for_any().allowing(&connect));

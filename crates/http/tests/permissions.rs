@@ -3,7 +3,7 @@
 use bonsaidb_core::connection::AsyncStorageConnection;
 use bonsaidb_core::permissions::Permissions;
 use bonsaidb_core::schema::{Collection, SerializedCollection};
-use bonsaidb_http::gateway::{Access, Body, ROUTES, Tasks, answer};
+use bonsaidb_http::gateway::{Access, Body, ROUTES, Tasks, respond};
 use bonsaidb_local::AsyncStorage;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use serde::{Deserialize, Serialize};
@@ -47,7 +47,7 @@ async fn without_permissions_every_route_is_forbidden() {
     let nothing = nothing.unwrap();
     let tasks = Tasks::default();
     let access = Access {
-        names_folders: true,
+        is_local: true,
         tasks: Some(&tasks),
         ..Access::default()
     };
@@ -59,7 +59,7 @@ async fn without_permissions_every_route_is_forbidden() {
         let body = String::from_utf8(request.body).unwrap();
         let backup = backup.to_str().unwrap();
         request.body = body.replace("/backups/notes", backup).into_bytes();
-        let response = answer(&nothing, access, request.clone()).await;
+        let response = respond(&nothing, access, request.clone()).await;
         let Body::Whole(body) = response.body else {
             panic!("{request:?} is answered");
         };
@@ -74,7 +74,7 @@ async fn without_permissions_every_route_is_forbidden() {
         };
         request.target += "where=((&limit=x&%ff";
         request.body = b"{\xff".to_vec();
-        let response = answer(&nothing, access, request.clone()).await;
+        let response = respond(&nothing, access, request.clone()).await;
         assert_eq!(response.status, 403, "{request:?}");
     }
 }

@@ -40,7 +40,7 @@ struct World {
 }
 
 /// A request builder, with the client's address.
-struct Ask<'a> {
+struct TestRequest<'a> {
     http: &'a Http,
     from: SocketAddr,
     is_secure: bool,
@@ -49,13 +49,13 @@ struct Ask<'a> {
 }
 
 #[derive(Debug)]
-struct Answer {
+struct TestResponse {
     status: u16,
     headers: HeaderMap,
     body: Vec<u8>,
 }
 
-impl Answer {
+impl TestResponse {
     fn header(&self, name: &str) -> &str {
         self.headers
             .get(name)
@@ -72,8 +72,8 @@ impl Answer {
     }
 }
 
-fn ask<'a>(http: &'a Http, method: &Method, target: &str) -> Ask<'a> {
-    Ask {
+fn ask<'a>(http: &'a Http, method: &Method, target: &str) -> TestRequest<'a> {
+    TestRequest {
         http,
         from: HERE.parse().unwrap(),
         is_secure: false,
@@ -82,7 +82,7 @@ fn ask<'a>(http: &'a Http, method: &Method, target: &str) -> Ask<'a> {
     }
 }
 
-impl Ask<'_> {
+impl TestRequest<'_> {
     fn with(self, name: &str, value: &str) -> Self {
         let request = self.request.header(name, value);
         Self { request, ..self }
@@ -97,9 +97,9 @@ impl Ask<'_> {
         Self { body, ..self }
     }
 
-    async fn answer(self) -> Answer {
+    async fn answer(self) -> TestResponse {
         let (head, body) = self.response().await.into_parts();
-        Answer {
+        TestResponse {
             status: head.status.as_u16(),
             headers: head.headers,
             body: body.collect().await.unwrap().to_bytes().into(),
@@ -180,12 +180,12 @@ impl World {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn who_has_logged_in_reads_and_writes_documents() {
+async fn an_authenticated_client_reads_and_writes_documents() {
     let world = World::new().await;
     let http = world.server.http();
-    let stranger = ask(&http, &Method::GET, NOTES).answer().await;
+    let anonymous = ask(&http, &Method::GET, NOTES).answer().await;
     assert_eq!(
-        (stranger.status, stranger.header("www-authenticate")),
+        (anonymous.status, anonymous.header("www-authenticate")),
         (401, "Bearer")
     );
 
@@ -225,7 +225,7 @@ async fn who_has_logged_in_reads_and_writes_documents() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_wrong_method_is_answered_with_the_right_ones() {
+async fn a_405_lists_the_allowed_methods() {
     let world = World::new().await;
     let http = world.server.http();
     for method in [Method::TRACE, Method::PUT] {
@@ -297,8 +297,8 @@ async fn users_change_their_own_password_by_the_present_one() {
     let empty = json!({"password": "old", "new": ""});
     assert_eq!(change(first, empty).await.status, 422);
     let right = json!({"password": "old", "new": "new"});
-    let stranger = ask(&http, &Method::POST, "/api/login/password").body(&right);
-    assert_eq!(stranger.answer().await.status, 401);
+    let anonymous = ask(&http, &Method::POST, "/api/login/password").body(&right);
+    assert_eq!(anonymous.answer().await.status, 401);
     let changed = change(first, right).await;
     assert_eq!(
         (changed.status, &changed.json()["user"]),
@@ -316,7 +316,7 @@ async fn users_change_their_own_password_by_the_present_one() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn live_answers_end_with_the_login() {
+async fn live_queries_end_with_their_session() {
     let world = World::new().await;
     let http = world.server.http();
     let (first, second) = (world.log_in(&http).await, world.log_in(&http).await);
@@ -347,7 +347,7 @@ async fn live_answers_end_with_the_login() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cookie_counts_for_pages_of_this_server_alone() {
+async fn cookies_are_accepted_only_from_the_same_origin() {
     let world = World::new().await;
     let http = world.server.http();
     let cookie = world.cookie(&http).await;
@@ -372,7 +372,7 @@ async fn a_cookie_counts_for_pages_of_this_server_alone() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn pages_of_other_sites_ask_with_a_token_if_they_are_allowed() {
+async fn allowed_origins_authenticate_with_a_token() {
     let world = World::new().await;
     let site = "https://notes.example.org";
     let http = world.server.http().allow_origin(format!("{site}/"));
@@ -406,7 +406,7 @@ async fn pages_of_other_sites_ask_with_a_token_if_they_are_allowed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_name_that_leads_here_for_a_moment_gets_no_answer() {
+async fn dns_rebinding_is_refused() {
     let world = World::new().await;
     let http = world.server.http();
     let rebound = ask(&http, &Method::GET, "/api/login").with("host", "evil.example:5645");
@@ -419,11 +419,11 @@ async fn a_name_that_leads_here_for_a_moment_gets_no_answer() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nothing_secret_is_taken_where_others_could_read_it() {
+async fn credentials_need_a_private_connection() {
     let world = World::new().await;
     let http = world.server.http();
     let token = world.log_in(&http).await;
-    let from = |http, address: &str, is_secure| Ask {
+    let from = |http, address: &str, is_secure| TestRequest {
         from: address.parse().unwrap(),
         is_secure,
         ..ask(http, &Method::GET, NOTES)
@@ -485,14 +485,14 @@ async fn a_ticket_stands_for_a_login_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_address_that_guesses_has_to_wait() {
+async fn failed_logins_are_rate_limited_by_address() {
     let world = World::new().await;
     let http = world.server.http();
     let guess = |from: &str, name: &str| {
         let credentials = json!({"username": name, "password": "guessed"});
         let request = ask(&http, &Method::POST, "/api/login").body(&credentials);
         let (from, is_secure) = (from.parse().unwrap(), true);
-        Ask {
+        TestRequest {
             from,
             is_secure,
             ..request
@@ -595,7 +595,7 @@ async fn long_bodies_that_do_not_come_hold_up_no_login() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn strangers_do_not_learn_which_databases_there_are() {
+async fn anonymous_clients_cannot_enumerate_databases() {
     let world = World::new().await;
     let http = world.server.http();
     for path in [
@@ -720,7 +720,7 @@ async fn without_a_login_every_route_answers_401_before_it_reads_anything() {
                 "/api{}?where=((&limit=x&%ff",
                 segments.collect::<Vec<_>>().join("/")
             );
-            let answer = Ask {
+            let answer = TestRequest {
                 body: "{".repeat(1_000),
                 ..ask(&http, &method, &target)
             }
@@ -991,7 +991,7 @@ async fn a_shortened_path_deletes_no_database() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn one_listener_does_not_use_up_the_live_answers_of_others() {
+async fn one_identity_cannot_exhaust_live_queries() {
     let world = World::new().await;
     let http = world.server.http();
     let admin = world.log_in(&http).await;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bonsaidb_core::connection::AsyncStorageConnection;
 use bonsaidb_core::schema::{Collection, SerializedCollection};
-use bonsaidb_http::gateway::{Access, Body, Method, Request, Tasks, answer};
+use bonsaidb_http::gateway::{Access, Body, Method, Request, Tasks, respond};
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use bonsaidb_local::{AsyncStorage, BackupSeries};
 use serde::{Deserialize, Serialize};
@@ -46,11 +46,11 @@ impl World {
         let mut request = Request::new(method, []);
         target.clone_into(&mut request.target);
         let access = Access {
-            names_folders: true,
+            is_local: true,
             tasks: Some(&self.tasks),
             ..Access::default()
         };
-        let response = answer(&self.storage, access, request.with_body(body.to_string())).await;
+        let response = respond(&self.storage, access, request.with_body(body.to_string())).await;
         let Body::Whole(body) = response.body else {
             panic!("{target} is answered in one piece");
         };
@@ -81,7 +81,7 @@ impl World {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn databases_are_cared_for_without_waiting() {
+async fn compaction_and_verification_run_in_the_background() {
     let world = World::new(10).await;
     for order in [
         json!({"name": "compact"}),
@@ -111,7 +111,7 @@ async fn databases_are_cared_for_without_waiting() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn backups_go_to_a_folder_or_to_the_series_of_the_server() {
+async fn backups_are_full_with_a_path_and_incremental_without() {
     let world = World::new(10).await;
     let path = world.folder.path().join("copy");
     let copied = world.run(json!({"name": "backup", "path": path})).await;

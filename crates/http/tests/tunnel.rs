@@ -86,7 +86,7 @@ async fn ask(client: &AsyncClient, path: [&str; 2], body: &str) -> (u16, Vec<u8>
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn clients_elsewhere_name_no_folders_of_the_server() {
+async fn remote_clients_cannot_name_folders() {
     // A program may not know the port.
     let (folder, client) = serve(true, ([203, 0, 113, 1], 0).into()).await;
     let place = folder.path().join("copy");
@@ -96,7 +96,7 @@ async fn clients_elsewhere_name_no_folders_of_the_server() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn custom_apis_take_and_answer_json() {
+async fn custom_apis_accept_and_return_json() {
     let (_folder, client) = serve(true, ([127, 0, 0, 1], 1).into()).await;
     let half = async |body| ask(&client, ["call", "half"], body).await;
     assert_eq!(half("42").await, (200, b"21".to_vec()));

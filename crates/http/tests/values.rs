@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use bonsaidb_core::connection::AsyncStorageConnection;
 use bonsaidb_core::keyvalue::AsyncKeyValue;
 use bonsaidb_core::schema::{Collection, Schema, SerializedCollection};
-use bonsaidb_http::gateway::{Access, Body, LINES, Method, ROUTES, Request, answer};
+use bonsaidb_http::gateway::{Access, Body, Method, NDJSON, ROUTES, Request, respond};
 use bonsaidb_local::config::{Builder, StorageConfiguration};
 use bonsaidb_local::{AsyncDatabase, AsyncStorage};
 use serde::{Deserialize, Serialize};
@@ -60,10 +60,10 @@ impl World {
     }
 
     async fn ask(&self, request: Request) -> (u16, String) {
-        let response = answer(&self.0, Access::default(), request).await;
+        let response = respond(&self.0, Access::default(), request).await;
         let body = match response.body {
             Body::Whole(body) => body,
-            Body::Parts(mut parts) => parts.next().await.unwrap().unwrap_or_default(),
+            Body::Stream(mut parts) => parts.next().await.unwrap().unwrap_or_default(),
         };
         (response.status, String::from_utf8(body).unwrap())
     }
@@ -97,7 +97,7 @@ fn get(path: &str) -> Request {
 
 fn import(path: &str, lines: &str) -> Request {
     request(Method::Post, path, lines)
-        .with_header("content-type", format!("{LINES}; charset=utf-8"))
+        .with_header("content-type", format!("{NDJSON}; charset=utf-8"))
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -147,7 +147,7 @@ async fn export_and_import_get_and_put_and_patch_keep_every_value() {
         .await;
 
     let exported = world
-        .text(get("docs/odd").with_header("accept", LINES))
+        .text(get("docs/odd").with_header("accept", NDJSON))
         .await;
     other.text(import("docs/odd", &exported)).await;
     assert_eq!(
@@ -223,7 +223,7 @@ async fn an_import_keeps_ids_or_refuses() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn no_entrance_changes_a_natural_id() {
+async fn no_route_changes_a_natural_id() {
     let world = World::new().await;
     world
         .text(request(Method::Post, "docs/users", r#"{"email": "a"}"#))
@@ -290,7 +290,7 @@ async fn every_route_refuses_what_it_would_ignore_before_it_does_anything() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_link_to_a_page_is_for_one_history() {
+async fn a_cursor_is_valid_for_one_epoch() {
     let (world, other) = (World::new().await, World::new().await);
     for world in [&world, &other] {
         world.text(import("docs/things", "1\n2\n3")).await;

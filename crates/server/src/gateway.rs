@@ -59,12 +59,12 @@ pub enum Body {
     /// A buffered body.
     Whole(Vec<u8>),
     /// A streaming body, which may be endless.
-    Parts(Box<dyn Parts>),
+    Stream(Box<dyn BodyStream>),
 }
 
 /// A streaming body, produced on demand. Dropping it cancels its source.
 #[async_trait]
-pub trait Parts: Send {
+pub trait BodyStream: Send {
     /// Returns the next chunk, or `None` at the end. A chunk has whole lines, or a piece of a large event.
     ///
     /// # Errors
@@ -78,7 +78,7 @@ pub trait Parts: Send {
     }
 }
 
-impl Debug for dyn Parts {
+impl Debug for dyn BodyStream {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("..")
     }

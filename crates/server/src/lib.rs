@@ -83,7 +83,7 @@ pub mod internal {
     pub use crate::certificates::Origin;
     pub use crate::client::Client;
     pub use crate::format::Format;
-    pub use crate::gateway::{Admission, Body, Caller, Gateway, Parts};
+    pub use crate::gateway::{Admission, Body, BodyStream, Caller, Gateway};
     pub use crate::handle::{ApiCall, ServerHandle};
     pub use crate::hosted::HOSTED;
     pub use crate::listen::half_open::{HalfOpen, Progress};

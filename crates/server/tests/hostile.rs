@@ -105,7 +105,7 @@ async fn answers(server: &Server) {
 }
 
 #[tokio::test]
-async fn who_breaks_the_rules_is_cut_off_and_others_are_served() {
+async fn a_protocol_violation_closes_only_its_connection() {
     let server = server(Permissions::allow_all()).await;
     let long = (65_537, REQUEST, 1);
     let unknown_kind = (0, 11, 1);
@@ -128,7 +128,7 @@ async fn who_breaks_the_rules_is_cut_off_and_others_are_served() {
 }
 
 #[tokio::test]
-async fn what_is_no_request_is_a_fault_and_not_the_end() {
+async fn a_malformed_request_fails_without_closing_the_connection() {
     let server = server(Permissions::allow_all()).await;
     let mut raw = Raw::greeted(&server).await;
     for body in [&b""[..], &[0xff; 30], &[0; 30], b"nonsense"] {
@@ -143,7 +143,7 @@ async fn what_is_no_request_is_a_fault_and_not_the_end() {
 }
 
 #[tokio::test]
-async fn sessions_of_others_mean_nothing() {
+async fn session_numbers_are_local_to_a_connection() {
     let connect = Statement::for_any().allowing(&BonsaiAction::Server(ServerAction::Connect));
     let server = server(Permissions::from(connect)).await;
     let mut raw = Raw::greeted(&server).await;
@@ -175,7 +175,7 @@ async fn without_permission_to_connect_there_is_a_goodbye_that_says_why() {
 
 /// The clock is paused, so the test does not wait.
 #[tokio::test]
-async fn who_is_silent_is_given_up() {
+async fn an_idle_client_times_out() {
     let server = server(Permissions::allow_all()).await;
     tokio::time::pause();
     let count = || server.connected_clients().len();
@@ -193,7 +193,7 @@ async fn who_is_silent_is_given_up() {
 }
 
 #[tokio::test]
-async fn of_clients_without_hello_the_oldest_go_when_there_are_too_many() {
+async fn the_oldest_connections_without_a_hello_are_evicted() {
     let server = server(Permissions::allow_all()).await;
     let greeted = Raw::greeted(&server).await;
     let mut silent = Vec::new();
@@ -208,7 +208,7 @@ async fn of_clients_without_hello_the_oldest_go_when_there_are_too_many() {
 }
 
 #[tokio::test]
-async fn a_client_that_never_reads_is_cut_off_when_it_asks_too_much() {
+async fn a_client_that_floods_and_never_reads_is_disconnected() {
     let server = server(Permissions::allow_all()).await;
     let mut deaf = Raw::greeted(&server).await;
     let body = request(0, &Control::Storage(StorageRequest::ListDatabases));
@@ -235,7 +235,7 @@ struct Note {
 
 /// Of 200 responses of 2 MB each, only a few are built before the client reads.
 #[test]
-fn answers_that_nobody_reads_do_not_fill_the_memory() {
+fn unread_responses_cause_back_pressure() {
     #[tokio::main(flavor = "current_thread")]
     async fn test() {
         let server = server(Permissions::allow_all()).await;

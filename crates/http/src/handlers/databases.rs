@@ -11,33 +11,33 @@ use bonsaidb_local::{self as local, AsyncDatabase, Storage};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::{Asked, Problem, Query, Response};
+use super::{Problem, Query, RequestContext, Response};
 use crate::lookup::{Collection, short};
 
 /// Lists the databases.
-pub async fn list(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
-    let databases = asked.storage.list_databases().await?;
+pub async fn list(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+    let databases = context.storage.list_databases().await?;
     let databases = databases
         .iter()
-        .filter(|database| !asked.access.hidden.contains(&&*database.name))
+        .filter(|database| !context.access.hidden.contains(&&*database.name))
         .map(|database| json!({ "name": database.name, "schema": database.schema.to_string() }));
     Ok(Response::json(200, &databases.collect::<Vec<_>>())?)
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct New {
+struct NewDatabase {
     name: String,
     schema: String,
     shards: Option<u16>,
 }
 
 /// Creates a database.
-pub async fn create(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
-    let new = serde_json::from_slice::<New>(&asked.request.body);
+pub async fn create(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+    let new = serde_json::from_slice::<NewDatabase>(&context.request.body);
     let new = new.map_err(Error::invalid_json)?;
     let schema = new.schema.parse::<SchemaName>().map_err(Error::from)?;
-    let created = asked.storage.create_sharded_database_with_schema(
+    let created = context.storage.create_sharded_database_with_schema(
         &new.name,
         schema,
         new.shards.unwrap_or(1),
@@ -48,26 +48,26 @@ pub async fn create(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem
 }
 
 /// Deletes a database.
-pub async fn delete(asked: Asked<'_>, query: &mut Query) -> Result<Response, Problem> {
-    if query.take("confirm").as_deref() != Some(asked.name(0)) {
+pub async fn delete(context: RequestContext<'_>, query: &mut Query) -> Result<Response, Problem> {
+    if query.take("confirm").as_deref() != Some(context.name(0)) {
         return Err(Problem::invalid(format!(
             "to delete this database, repeat its name: `?confirm={}`",
-            asked.name(0)
+            context.name(0)
         )));
     }
-    asked.storage.delete_database(asked.name(0)).await?;
+    context.storage.delete_database(context.name(0)).await?;
     Ok(Response::done())
 }
 
 /// The file and index statistics of a database.
-struct Stored {
+struct FileStatistics {
     bytes: u64,
     /// The number of documents that each view has not indexed yet.
     behind: HashMap<ViewName, u64>,
     index_bytes: HashMap<ViewName, u64>,
 }
 
-impl Stored {
+impl FileStatistics {
     fn read(storage: &Storage, database: &str, views: Vec<ViewName>) -> Result<Self, local::Error> {
         let inspection = storage.inspect(database)?;
         // A damaged index has no size, and the rest is still described.
@@ -100,8 +100,8 @@ async fn count(
 }
 
 /// Describes the collections and views of a database. With `brief`, documents are not counted, which takes a while if there are many.
-pub async fn describe(asked: Asked<'_>, query: &mut Query) -> Result<Response, Problem> {
-    let database = asked.database().await?;
+pub async fn describe(context: RequestContext<'_>, query: &mut Query) -> Result<Response, Problem> {
+    let database = context.database().await?;
     let is_brief = query.take_flag("brief")?;
     let schematic = database.schematic();
     let mut names = schematic.collections().collect::<Vec<_>>();
@@ -111,8 +111,8 @@ pub async fn describe(asked: Asked<'_>, query: &mut Query) -> Result<Response, P
         .iter()
         .flat_map(|name| schematic.views_in_collection(name));
     let views = views.map(view::Serialized::view_name).collect::<Vec<_>>();
-    let (storage, database_name) = (asked.storage.to_blocking(), asked.name(0).to_owned());
-    let read = move || Stored::read(&storage, &database_name, views);
+    let (storage, database_name) = (context.storage.to_blocking(), context.name(0).to_owned());
+    let read = move || FileStatistics::read(&storage, &database_name, views);
     let stored = match local::run_blocking(read).await {
         Err(local::Error::Core(Error::PermissionDenied(_)) | local::Error::Elsewhere(_)) => None,
         stored => Some(stored?),
@@ -148,7 +148,7 @@ pub async fn describe(asked: Asked<'_>, query: &mut Query) -> Result<Response, P
         }));
     }
     let mut description = json!({
-        "name": asked.name(0),
+        "name": context.name(0),
         "schema": schematic.name.to_string(),
         "bytes": stored.as_ref().map(|stored| stored.bytes),
         "collections": collections,

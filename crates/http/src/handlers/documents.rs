@@ -7,21 +7,21 @@ use bonsaidb_core::transaction::{Operation, OperationResult, Transaction};
 use bonsaidb_local::AsyncDatabase;
 use serde_json::{Value, json};
 
-use super::{Asked, Problem, Query, Request, Response, import};
+use super::{Problem, Query, Request, RequestContext, Response, import};
 use crate::lookup::{Collection, is_revision};
 
 /// The maximum number of attempts of an unconditional change that conflicts with other writers.
-const TRIES: usize = 64;
+const ATTEMPTS_MAX: usize = 64;
 /// The maximum number of ignored fields that a response lists.
 pub const IGNORED_MAX: usize = 20;
 
 /// Gets a document.
-pub async fn get(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
-    let found = Found::of(&asked).await?;
-    let document = found.stored().await?;
+pub async fn get(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+    let target = DocumentRef::of(&context).await?;
+    let document = target.stored().await?;
     let revision = format!("\"{}\"", document.header.revision);
     // A proxy that compresses makes the tag weak.
-    let known = asked
+    let known = context
         .request
         .header("if-none-match")
         .unwrap_or_default()
@@ -33,42 +33,42 @@ pub async fn get(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
         return Ok(Response::unchanged().with_header("etag", revision));
     }
     let mut body = Vec::new();
-    found.collection.write(&document.contents, &mut body)?;
+    target.collection.write(&document.contents, &mut body)?;
     Ok(Response::new(200, body).with_header("etag", revision))
 }
 
 /// Adds one or several documents.
-pub async fn add(asked: Asked<'_>, query: &mut Query) -> Result<Response, Problem> {
-    let database = asked.database().await?;
-    let collection = Collection::find(&database, asked.name(1))?;
-    if asked.request.has_lines() {
-        return import::add(&database, collection, asked.request, query).await;
+pub async fn add(context: RequestContext<'_>, query: &mut Query) -> Result<Response, Problem> {
+    let database = context.database().await?;
+    let collection = Collection::find(&database, context.name(1))?;
+    if context.request.is_ndjson() {
+        return import::add(&database, collection, context.request, query).await;
     }
     query.finish()?;
-    let document = collection.read(&asked.request.body)?;
+    let document = collection.read(&context.request.body)?;
     let insert = Operation::insert(collection.name.clone(), document.id, document.contents);
-    changed(&database, &collection, insert, 201, &document.ignored).await
+    apply(&database, &collection, insert, 201, &document.ignored).await
 }
 
 /// Stores a document: an insert with `If-None-Match: *`, an update with `If-Match`, otherwise an overwrite.
-pub async fn put(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
-    let found = Found::of(&asked).await?;
-    let Found {
+pub async fn put(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+    let target = DocumentRef::of(&context).await?;
+    let DocumentRef {
         database,
         collection,
         id,
-    } = &found;
-    let document = collection.read(&asked.request.body)?;
+    } = &target;
+    let document = collection.read(&context.request.body)?;
 
     let (name, contents) = (collection.name.clone(), document.contents);
-    let conditions = ["if-match", "if-none-match"].map(|name| asked.request.header(name));
+    let conditions = ["if-match", "if-none-match"].map(|name| context.request.header(name));
     let operation = match conditions {
         [Some(_), None] => Operation::update(
             name,
-            found
-                .header(expected(asked.request))
+            target
+                .header(expected(context.request))
                 .await
-                .map_err(lost_race)?,
+                .map_err(precondition_failed)?,
             contents,
         ),
         [None, Some("*")] => Operation::insert(name, Some(id.clone()), contents),
@@ -79,11 +79,11 @@ pub async fn put(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
             ));
         }
     };
-    changed(database, collection, operation, 200, &document.ignored)
+    apply(database, collection, operation, 200, &document.ignored)
         .await
         .map_err(|problem| {
             if conditions[0].is_some() {
-                lost_race(problem)
+                precondition_failed(problem)
             } else {
                 problem
             }
@@ -91,32 +91,32 @@ pub async fn put(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
 }
 
 /// Applies a JSON merge patch (RFC 7396).
-pub async fn patch(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
-    let found = Found::of(&asked).await?;
+pub async fn patch(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+    let target = DocumentRef::of(&context).await?;
 
-    let revision = expected(asked.request);
-    found
+    let revision = expected(context.request);
+    target
         .change(revision, |document| {
-            let contents = found
+            let contents = target
                 .collection
-                .patch(&document.contents, &asked.request.body)?;
-            let (name, header) = (found.collection.name.clone(), document.header);
+                .patch(&document.contents, &context.request.body)?;
+            let (name, header) = (target.collection.name.clone(), document.header);
             Ok(Operation::update(name, header, contents))
         })
         .await
 }
 
 /// Deletes a document.
-pub async fn delete(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
-    let found = Found::of(&asked).await?;
-    let revision = expected(asked.request);
-    let name = &found.collection.name;
+pub async fn delete(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+    let target = DocumentRef::of(&context).await?;
+    let revision = expected(context.request);
+    let name = &target.collection.name;
     let delete = |document: OwnedDocument| Ok(Operation::delete(name.clone(), document.header));
-    found.change(revision, delete).await
+    target.change(revision, delete).await
 }
 
 /// Reports a conflict between the check and the write as a failed precondition.
-fn lost_race(problem: Problem) -> Problem {
+fn precondition_failed(problem: Problem) -> Problem {
     let status = if problem.revision.is_some() || problem.kind == "urn:bonsaidb:document-not-found"
     {
         412
@@ -134,17 +134,17 @@ fn expected(request: &Request) -> Option<&str> {
 }
 
 /// The document that a path names, which may not exist.
-struct Found {
+struct DocumentRef {
     database: AsyncDatabase,
     collection: Collection,
     id: DocumentId,
 }
 
-impl Found {
-    async fn of(asked: &Asked<'_>) -> Result<Self, Problem> {
-        let database = asked.database().await?;
-        let collection = Collection::find(&database, asked.name(1))?;
-        let id = collection.id(asked.name(2))?;
+impl DocumentRef {
+    async fn of(context: &RequestContext<'_>) -> Result<Self, Problem> {
+        let database = context.database().await?;
+        let collection = Collection::find(&database, context.name(1))?;
+        let id = collection.id(context.name(2))?;
         Ok(Self {
             database,
             collection,
@@ -176,7 +176,7 @@ impl Found {
             tries += 1;
             let if_expected = |problem| {
                 if revision.is_some() {
-                    lost_race(problem)
+                    precondition_failed(problem)
                 } else {
                     problem
                 }
@@ -184,13 +184,13 @@ impl Found {
             let document = self.stored().await.map_err(if_expected)?;
             self.check(revision, &document.header)?;
             let operation = change(document)?;
-            let outcome = changed(&self.database, &self.collection, operation, 200, &[]).await;
+            let outcome = apply(&self.database, &self.collection, operation, 200, &[]).await;
             match outcome {
                 Err(problem) if problem.status == 409 && problem.revision.is_some() => {
                     if revision.is_some() {
-                        return Err(lost_race(problem));
+                        return Err(precondition_failed(problem));
                     }
-                    if tries == TRIES {
+                    if tries == ATTEMPTS_MAX {
                         return Err(problem);
                     }
                 }
@@ -219,7 +219,7 @@ impl Found {
 }
 
 /// Applies one operation, and builds its response.
-async fn changed(
+async fn apply(
     database: &AsyncDatabase,
     collection: &Collection,
     operation: Operation,

@@ -20,25 +20,25 @@ use bonsaidb_local::{AsyncDatabase, DatabaseNonBlocking, Subscriber};
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
-use super::{Asked, Parts, Problem, Query, Request, Response};
+use super::{BodyStream, Problem, Query, Request, RequestContext, Response};
 use crate::lookup::{Collection, short};
-use crate::server_sent::{COMMENT, QUIET, event};
+use crate::server_sent::{COMMENT, HEARTBEAT_INTERVAL, event};
 
 /// The route that produces its own events, instead of a live query.
 pub const PATH: &str = "/db/{database}/events";
 
 /// Publishes the body to the topic in the path.
-pub async fn publish(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
-    let message = Json::parse(&asked.request.body)?;
-    let topic = asked.name(1).to_owned();
-    asked.database().await?.publish(&topic, &message).await?;
+pub async fn publish(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+    let message = Json::parse(&context.request.body)?;
+    let topic = context.name(1).to_owned();
+    context.database().await?.publish(&topic, &message).await?;
     Ok(Response::done())
 }
 
 /// Streams the messages of `topics` and the changes of the collections in `changes`. Both may be repeated. Changes
 /// start after the transaction `after`, by default the latest.
-pub async fn follow(asked: Asked<'_>, query: &mut Query) -> Result<Response, Problem> {
-    let database = asked.database().await?;
+pub async fn follow(context: RequestContext<'_>, query: &mut Query) -> Result<Response, Problem> {
+    let database = context.database().await?;
     let topics = query.take_all("topics");
     let collections = query.take_all("changes").into_iter();
     let collections = collections.map(|name| Collection::find(&database, &name));
@@ -57,10 +57,10 @@ pub async fn follow(asked: Asked<'_>, query: &mut Query) -> Result<Response, Pro
             "`after` is for `changes`: messages are not kept",
         ));
     }
-    let after = last_seen(asked.request)?.or(after);
+    let after = last_seen(context.request)?.or(after);
     let changes = Changes::begin(database, collections, after).await?;
-    let has_events = asked.request.wants_events();
-    let followed = Followed {
+    let has_events = context.request.accepts_events();
+    let stream = EventStream {
         subscriber,
         topics,
         changes,
@@ -70,9 +70,9 @@ pub async fn follow(asked: Asked<'_>, query: &mut Query) -> Result<Response, Pro
         is_over: false,
     };
     Ok(if has_events {
-        Response::in_events(followed)
+        Response::event_stream(stream)
     } else {
-        Response::in_lines(followed)
+        Response::ndjson(stream)
     })
 }
 
@@ -84,7 +84,7 @@ fn last_seen(request: &Request) -> Result<Option<u64>, Problem> {
     id.transpose().map_err(invalid)
 }
 
-type Following = Pin<Box<dyn Future<Output = Result<TransactionsAfter, Error>> + Send>>;
+type PendingRead = Pin<Box<dyn Future<Output = Result<TransactionsAfter, Error>> + Send>>;
 
 /// The changes of some collections.
 struct Changes {
@@ -93,7 +93,7 @@ struct Changes {
     /// The last transaction that was read.
     last: u64,
     /// The pending read of later transactions. Messages do not cancel it.
-    following: Following,
+    pending_read: PendingRead,
 }
 
 impl Changes {
@@ -106,7 +106,7 @@ impl Changes {
             database,
             collections,
             last: after.unwrap_or_default(),
-            following: Box::pin(pending()),
+            pending_read: Box::pin(pending()),
         };
         if changes.collections.is_empty() {
             return Ok(changes);
@@ -118,11 +118,11 @@ impl Changes {
         // Read now, so that an error can still set the status.
         let first = changes.after_last(false).await?;
         changes.check(&first)?;
-        changes.following = Box::pin(ready(Ok(first)));
+        changes.pending_read = Box::pin(ready(Ok(first)));
         Ok(changes)
     }
 
-    fn after_last(&self, wait: bool) -> Following {
+    fn after_last(&self, wait: bool) -> PendingRead {
         let (database, last) = (self.database.clone(), self.last);
         let only = match self.collections.as_slice() {
             [only] => Some(only.name.clone()),
@@ -146,7 +146,7 @@ impl Changes {
         let after = after?;
         self.check(&after)?;
         self.last = after.last_id;
-        self.following = self.after_last(true);
+        self.pending_read = self.after_last(true);
         let executed = after.executed.iter();
         Ok(executed.filter_map(|one| self.item(one)).collect())
     }
@@ -174,7 +174,7 @@ impl Changes {
 type Item = (Option<u64>, Value);
 
 /// The event stream of one client.
-struct Followed {
+struct EventStream {
     subscriber: Subscriber,
     topics: Vec<String>,
     changes: Changes,
@@ -187,14 +187,14 @@ struct Followed {
 }
 
 #[async_trait]
-impl Parts for Followed {
+impl BodyStream for EventStream {
     fn is_endless(&self) -> bool {
         true
     }
 
     async fn next(&mut self) -> Result<Option<Vec<u8>>, Error> {
         if self.has_events && std::mem::take(&mut self.is_new) {
-            return Ok(Some(self.place()));
+            return Ok(Some(self.position_event()));
         }
         while !self.is_over {
             let receiver = AsyncSubscriber::receiver(&self.subscriber);
@@ -203,13 +203,13 @@ impl Parts for Followed {
                     Ok(message) => self.message(&message),
                     Err(_) => return Ok(None),
                 },
-                after = &mut self.changes.following => match self.changes.take(after) {
+                after = &mut self.changes.pending_read => match self.changes.take(after) {
                     Ok(items) => items,
                     Err(problem) => return self.end(&problem).map(Some),
                 },
                 // A heartbeat, since proxies close idle connections. NDJSON readers skip empty lines.
-                () = sleep(QUIET) => return match self.check_permissions().await {
-                    Ok(()) => Ok(Some(if self.has_events { self.place() } else { b"\n".to_vec() })),
+                () = sleep(HEARTBEAT_INTERVAL) => return match self.check_permissions().await {
+                    Ok(()) => Ok(Some(if self.has_events { self.position_event() } else { b"\n".to_vec() })),
                     Err(error) => self.end(&error.into()).map(Some),
                 },
             };
@@ -221,7 +221,7 @@ impl Parts for Followed {
     }
 }
 
-impl Followed {
+impl EventStream {
     /// Checks the permissions of an idle feed. A busy one is checked with each item.
     async fn check_permissions(&mut self) -> Result<(), Error> {
         for topic in &self.topics {
@@ -239,7 +239,7 @@ impl Followed {
     }
 
     /// Returns an event with only the position, from which the client can resume before any change has come.
-    fn place(&self) -> Vec<u8> {
+    fn position_event(&self) -> Vec<u8> {
         if self.changes.collections.is_empty() {
             return COMMENT.to_vec();
         }

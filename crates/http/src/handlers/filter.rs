@@ -12,11 +12,11 @@ use bonsaidb_core::json::Json;
 
 use super::lists::{Item, Items};
 use super::{Problem, Query};
-use crate::block_in_place::at_work;
+use crate::block_in_place::run_cpu_bound;
 use crate::lookup::Collection;
 
 /// The time limit of the scan for one page.
-const SCAN: Duration = Duration::from_secs(1);
+const SCAN_TIMEOUT: Duration = Duration::from_secs(1);
 /// The time slice after which a scan yields, and can be cancelled.
 const SLICE: Duration = Duration::from_millis(10);
 
@@ -27,7 +27,7 @@ pub fn take_filter(query: &mut Query, collection: &Collection) -> Result<Option<
     let filter = text
         .parse::<Filter>()
         .map_err(|error| Problem::invalid(error.to_string()))?;
-    at_work(text.len() * 64, || collection.check_filter(&filter))
+    run_cpu_bound(text.len() * 64, || collection.check_filter(&filter))
         .map_err(|error| Problem::invalid(Problem::from(error).detail))?;
     Ok(Some(filter))
 }
@@ -44,7 +44,7 @@ fn matches(filter: &Filter, item: &Item) -> Result<bool, Error> {
 }
 
 /// A source of items with a filter.
-pub struct Matching<I> {
+pub struct FilteredItems<I> {
     items: I,
     filter: Filter,
     /// Items that were read and not yet tested.
@@ -57,14 +57,14 @@ pub struct Matching<I> {
     tested_to: Option<Vec<u8>>,
 }
 
-impl<I> Matching<I> {
+impl<I> FilteredItems<I> {
     pub fn new(items: I, filter: Filter, limit: Option<u32>, is_page: bool) -> Self {
         Self {
             items,
             filter,
             untested: Vec::new().into_iter(),
             left: limit.map_or(usize::MAX, |limit| limit as usize),
-            until: is_page.then(|| Instant::now() + SCAN),
+            until: is_page.then(|| Instant::now() + SCAN_TIMEOUT),
             tested_to: None,
         }
     }
@@ -73,7 +73,7 @@ impl<I> Matching<I> {
     fn test_some(&mut self) -> Result<Vec<Item>, Error> {
         let (begun, mut found) = (Instant::now(), Vec::new());
         for item in self.untested.by_ref() {
-            self.tested_to = Some(item.place.clone());
+            self.tested_to = Some(item.cursor.clone());
             if matches(&self.filter, &item)? {
                 found.push(item);
                 self.left -= 1;
@@ -87,7 +87,7 @@ impl<I> Matching<I> {
 }
 
 #[async_trait]
-impl<I: Items> Items for Matching<I> {
+impl<I: Items> Items for FilteredItems<I> {
     /// Returns after each slice, even without a match, so that a stream releases its worker.
     async fn next(&mut self) -> Result<Option<Vec<Item>>, Error> {
         let is_late = self.until.is_some_and(|until| Instant::now() >= until);
@@ -101,7 +101,7 @@ impl<I: Items> Items for Matching<I> {
             };
             self.untested = items.into_iter();
         }
-        let found = at_work(usize::MAX, || self.test_some())?;
+        let found = run_cpu_bound(usize::MAX, || self.test_some())?;
         tokio::task::yield_now().await;
         Ok(Some(found))
     }

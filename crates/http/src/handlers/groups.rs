@@ -8,12 +8,12 @@ use serde::Deserialize;
 use serde_json::json;
 
 use super::named::{self, Names};
-use super::statement::{self, Written};
-use super::{Asked, Problem, Query, Response};
+use super::statement::{self, StatementJson};
+use super::{Problem, Query, RequestContext, Response};
 
 /// Lists the groups.
-pub async fn list(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
-    let admin = asked.storage.admin().await;
+pub async fn list(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+    let admin = context.storage.admin().await;
     let groups = PermissionGroup::all_async(&admin).query().await?;
     let groups = groups.iter().map(|group| {
         let statements = group.contents.statements.iter().map(statement::to_json);
@@ -25,33 +25,33 @@ pub async fn list(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Group {
-    statements: Vec<Written>,
+    statements: Vec<StatementJson>,
 }
 
 /// Creates a group, or replaces its statements.
-pub async fn put(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
-    let statements = asked.body::<Group>()?.statements.into_iter();
-    named::check(asked.name(0))?;
-    let group = PermissionGroup::named(asked.name(0));
+pub async fn put(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+    let statements = context.body::<Group>()?.statements.into_iter();
+    named::check(context.name(0))?;
+    let group = PermissionGroup::named(context.name(0));
     let mut group = group.with_group_ids(statements.map(Statement::from));
     for resource in group
         .statements
         .iter_mut()
         .flat_map(|statement| &mut statement.resources)
     {
-        *resource = resource.clone().with_typed_id_async(asked.storage).await;
+        *resource = resource.clone().with_typed_id_async(context.storage).await;
     }
-    named::put(&asked.storage.admin().await, group).await
+    named::put(&context.storage.admin().await, group).await
 }
 
 /// Deletes a group.
-pub async fn delete(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
-    named::delete::<PermissionGroup>(&asked.storage.admin().await, asked.name(0)).await
+pub async fn delete(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+    named::delete::<PermissionGroup>(&context.storage.admin().await, context.name(0)).await
 }
 
 /// Lists the roles.
-pub async fn list_roles(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
-    let admin = asked.storage.admin().await;
+pub async fn list_roles(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+    let admin = context.storage.admin().await;
     let roles = Role::all_async(&admin).query().await?;
     let groups = roles.iter().flat_map(|role| role.contents.groups.clone());
     let groups = Names::of::<PermissionGroup>(&admin, groups.collect()).await?;
@@ -69,16 +69,16 @@ struct Membership {
 }
 
 /// Creates a role, or replaces its groups.
-pub async fn put_role(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
-    let admin = asked.storage.admin().await;
-    let groups = asked.body::<Membership>()?.groups;
+pub async fn put_role(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+    let admin = context.storage.admin().await;
+    let groups = context.body::<Membership>()?.groups;
     let groups = named::ids::<PermissionGroup>(&admin, &groups).await?;
-    named::check(asked.name(0))?;
-    let role = Role::named(asked.name(0)).with_group_ids(groups);
+    named::check(context.name(0))?;
+    let role = Role::named(context.name(0)).with_group_ids(groups);
     named::put(&admin, role).await
 }
 
 /// Deletes a role.
-pub async fn delete_role(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
-    named::delete::<Role>(&asked.storage.admin().await, asked.name(0)).await
+pub async fn delete_role(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+    named::delete::<Role>(&context.storage.admin().await, context.name(0)).await
 }

@@ -15,7 +15,7 @@ use super::{Problem, Query, Request, Response, import_line};
 use crate::lookup::Collection;
 
 /// The maximum number of attempts while other writers insert the same ids.
-const TRIES: usize = 16;
+const ATTEMPTS_MAX: usize = 16;
 
 /// The policy for ids that already exist.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,14 +57,14 @@ pub async fn add(
     // Assign new ids last, so that they cannot collide with those of other lines.
     documents.sort_by_key(|document| document.id.is_none());
     let (shards, mut stored) = (database.count_shards().await?, 0);
-    'tries: for _ in 0..TRIES {
-        let mut there = match existing {
-            Existing::Skip => ids_there(database, &name, &documents).await?,
+    'tries: for _ in 0..ATTEMPTS_MAX {
+        let mut existing_ids = match existing {
+            Existing::Skip => find_existing(database, &name, &documents).await?,
             _ => HashSet::new(),
         };
         // The first line with an id wins.
         let is_new = |document: &&Document| match &document.id {
-            Some(id) if existing == Existing::Skip => there.insert(id.clone()),
+            Some(id) if existing == Existing::Skip => existing_ids.insert(id.clone()),
             _ => true,
         };
         let mut transaction = Transaction::new();
@@ -82,7 +82,7 @@ pub async fn add(
                 // Another writer has just stored it.
                 Err(Error::DocumentConflict(..)) if existing == Existing::Skip => continue 'tries,
                 Err(error) => {
-                    let mut problem = at_fault(&documents, error);
+                    let mut problem = with_line_number(&documents, error);
                     if stored > 0 {
                         problem.detail += "; other shards have stored their lines: repeat with `existing` set to `skip`";
                     }
@@ -90,23 +90,23 @@ pub async fn add(
                 }
             }
         }
-        let mut answer = json!({ "stored": stored, "skipped": count.saturating_sub(stored) });
+        let mut response = json!({ "stored": stored, "skipped": count.saturating_sub(stored) });
         // A later request must not skip or replace these because it has a line with the same id.
         let numbered = documents
             .iter()
             .filter(|document| document.id.is_none())
             .count();
         if numbered > 0 && existing != Existing::Fail {
-            answer["numbered"] = numbered.into();
+            response["numbered"] = numbered.into();
         }
         let ignored = documents
             .iter()
             .flat_map(|document| &document.ignored)
             .collect::<BTreeSet<_>>();
         if !ignored.is_empty() {
-            answer["ignored"] = ignored.into_iter().take(IGNORED_MAX).cloned().collect();
+            response["ignored"] = ignored.into_iter().take(IGNORED_MAX).cloned().collect();
         }
-        return Ok(Response::json(200, &answer)?);
+        return Ok(Response::json(200, &response)?);
     }
     let detail = "other writers keep storing documents with the same ids";
     Err(Problem::new(409, "document-conflict", detail))
@@ -115,8 +115,8 @@ pub async fn add(
 fn read(collection: &Collection, body: &[u8], renumber: bool) -> Result<Vec<Document>, Problem> {
     let lines = body.split(|byte| *byte == b'\n').enumerate();
     let lines = lines.filter(|(_, line)| !line.trim_ascii().is_empty());
-    let documents = lines.map(|(place, line)| {
-        let line_number = place + 1;
+    let documents = lines.map(|(index, line)| {
+        let line_number = index + 1;
         let document = import_line::read(collection, line, renumber);
         let FromJson {
             id,
@@ -133,22 +133,22 @@ fn read(collection: &Collection, body: &[u8], renumber: bool) -> Result<Vec<Docu
     documents.collect()
 }
 
-async fn ids_there(
+async fn find_existing(
     database: &AsyncDatabase,
     name: &bonsaidb_core::schema::CollectionName,
     documents: &[Document],
 ) -> Result<HashSet<DocumentId>, Error> {
     let ids = documents.iter().filter_map(|document| document.id.clone());
     let ids = ids.collect::<Vec<_>>();
-    let there = database.get_multiple_from_collection(&ids, name).await?;
-    Ok(there
+    let existing_ids = database.get_multiple_from_collection(&ids, name).await?;
+    Ok(existing_ids
         .into_iter()
         .map(|document| document.header.id)
         .collect())
 }
 
 /// Names the line whose document could not be stored.
-fn at_fault(documents: &[Document], error: Error) -> Problem {
+fn with_line_number(documents: &[Document], error: Error) -> Problem {
     let id = match &error {
         Error::DocumentConflict(_, header) => Some(header.id.clone()),
         Error::UniqueKeyViolation {

@@ -12,8 +12,8 @@ use bonsaidb_local::Database;
 use bonsaidb_local::inspect::Contents;
 use serde_json::json;
 
-use super::{Asked, Problem, Query, Response};
-use crate::block_in_place::at_work;
+use super::{Problem, Query, RequestContext, Response};
+use crate::block_in_place::run_cpu_bound;
 
 const PAGE: u32 = 1_000;
 /// A page ends early at this many bytes of values.
@@ -53,37 +53,37 @@ fn from_json(body: &[u8], stored: Option<Value>) -> Result<Value, Problem> {
 
 /// Executes a command on the key in the path.
 async fn execute(
-    asked: &Asked<'_>,
+    context: &RequestContext<'_>,
     query: &mut Query,
     command: Command,
 ) -> Result<Output, Problem> {
-    execute_in(asked, query.take("ns"), command).await
+    execute_in(context, query.take("ns"), command).await
 }
 
 async fn execute_in(
-    asked: &Asked<'_>,
+    context: &RequestContext<'_>,
     namespace: Option<String>,
     command: Command,
 ) -> Result<Output, Problem> {
     let operation = KeyOperation {
         namespace,
-        key: asked.name(1).to_owned(),
+        key: context.name(1).to_owned(),
         command,
     };
-    let database = asked.database().await?;
+    let database = context.database().await?;
     Ok(database.execute_key_operation(operation).await?)
 }
 
-fn missing(asked: &Asked<'_>) -> Problem {
+fn missing(context: &RequestContext<'_>) -> Problem {
     Problem::new(
         404,
         "key-not-found",
-        format!("there is no key `{}`", asked.name(1)),
+        format!("there is no key `{}`", context.name(1)),
     )
 }
 
 /// Lists keys. With `values`, it includes their values and TTLs in seconds.
-pub async fn list(asked: Asked<'_>, query: &mut Query) -> Result<Response, Problem> {
+pub async fn list(context: RequestContext<'_>, query: &mut Query) -> Result<Response, Problem> {
     let limit = query.take_number("limit")?.unwrap_or(PAGE);
     if limit > PAGE {
         return Err(Problem::invalid(format!("a page has up to {PAGE} keys")));
@@ -95,7 +95,7 @@ pub async fn list(asked: Asked<'_>, query: &mut Query) -> Result<Response, Probl
         after: query.take("after"),
         limit: Some(limit.saturating_add(1)),
     };
-    let (database, namespace) = (asked.database().await?, range.namespace.clone());
+    let (database, namespace) = (context.database().await?, range.namespace.clone());
     let mut keys = database.list_keys_in(range).await?;
     let has_more = keys.len() > limit as usize;
     keys.truncate(limit as usize);
@@ -107,7 +107,7 @@ pub async fn list(asked: Asked<'_>, query: &mut Query) -> Result<Response, Probl
         let mut body = br#"{"items":["#.to_vec();
         for (key, value, expiration) in entries {
             // One at a time: a tree of JSON takes many times the bytes of its value.
-            at_work(length(&value), || {
+            run_cpu_bound(length(&value), || {
                 let mut entry = json!({ "key": key, "value": to_json(&value) });
                 if let Some(expiration) = expiration {
                     entry["ttl"] =
@@ -165,23 +165,24 @@ fn length(value: &Value) -> usize {
 }
 
 /// Gets the value of a key.
-pub async fn get(asked: Asked<'_>, query: &mut Query) -> Result<Response, Problem> {
-    match execute(&asked, query, Command::Get { delete: false }).await? {
+pub async fn get(context: RequestContext<'_>, query: &mut Query) -> Result<Response, Problem> {
+    match execute(&context, query, Command::Get { delete: false }).await? {
         Output::Value(Some(value)) => Ok(Response::json(200, &to_json(&value))?),
-        _ => Err(missing(&asked)),
+        _ => Err(missing(&context)),
     }
 }
 
 /// Sets the value of a key: always, or if it has none (`If-None-Match: *`). `ttl` is in seconds.
-pub async fn set(asked: Asked<'_>, query: &mut Query) -> Result<Response, Problem> {
+pub async fn set(context: RequestContext<'_>, query: &mut Query) -> Result<Response, Problem> {
     let namespace = query.take("ns");
-    let stored = match execute_in(&asked, namespace.clone(), Command::Get { delete: false }).await {
+    let stored = match execute_in(&context, namespace.clone(), Command::Get { delete: false }).await
+    {
         Ok(Output::Value(stored)) => stored,
         _ => None, // The session may be allowed to set keys alone.
     };
-    let value = from_json(&asked.request.body, stored)?;
+    let value = from_json(&context.request.body, stored)?;
     let ttl = query.take_number::<u64>("ttl")?;
-    let check = match asked.request.header("if-none-match") {
+    let check = match context.request.header("if-none-match") {
         None => None,
         Some("*") => Some(KeyCheck::OnlyIfVacant),
         Some(_) => {
@@ -198,9 +199,9 @@ pub async fn set(asked: Asked<'_>, query: &mut Query) -> Result<Response, Proble
         return_previous_value: false,
     };
     let command = set.expiring_in(ttl.map(Duration::from_secs));
-    match execute_in(&asked, namespace, command).await? {
+    match execute_in(&context, namespace, command).await? {
         Output::Status(KeyStatus::NotChanged) => {
-            let detail = format!("there is a key `{}` already", asked.name(1));
+            let detail = format!("there is a key `{}` already", context.name(1));
             Err(Problem::new(412, "key-exists", detail))
         }
         _ => Ok(Response::done()),
@@ -208,11 +209,11 @@ pub async fn set(asked: Asked<'_>, query: &mut Query) -> Result<Response, Proble
 }
 
 /// Increments a key by the number in the body. The stored number keeps its type.
-pub async fn add(asked: Asked<'_>, query: &mut Query) -> Result<Response, Problem> {
-    let amount = number(&asked.request.body);
+pub async fn add(context: RequestContext<'_>, query: &mut Query) -> Result<Response, Problem> {
+    let amount = number(&context.request.body);
     let amount = amount.ok_or_else(|| Problem::invalid("the body is the number to be added"))?;
     let namespace = query.take("ns");
-    let execute = |command| execute_in(&asked, namespace.clone(), command);
+    let execute = |command| execute_in(&context, namespace.clone(), command);
     let stored = execute(Command::Get { delete: false }).await?;
     let stored = match &stored {
         Output::Value(Some(Value::Numeric(stored))) => Some(stored),
@@ -247,9 +248,9 @@ fn change(stored: Option<&Numeric>, amount: Numeric) -> Command {
 }
 
 /// Deletes a key.
-pub async fn delete(asked: Asked<'_>, query: &mut Query) -> Result<Response, Problem> {
-    match execute(&asked, query, Command::Delete).await? {
-        Output::Status(KeyStatus::NotChanged) => Err(missing(&asked)),
+pub async fn delete(context: RequestContext<'_>, query: &mut Query) -> Result<Response, Problem> {
+    match execute(&context, query, Command::Delete).await? {
+        Output::Status(KeyStatus::NotChanged) => Err(missing(&context)),
         _ => Ok(Response::done()),
     }
 }

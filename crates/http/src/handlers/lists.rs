@@ -12,8 +12,8 @@ use bonsaidb_core::key::KeyLayout;
 use bonsaidb_local::AsyncDatabase;
 use data_encoding::HEXLOWER;
 
-use super::filter::{Matching, take_filter};
-use super::{Asked, Parts, Problem, Query, Request, Response};
+use super::filter::{FilteredItems, take_filter};
+use super::{BodyStream, Problem, Query, Request, RequestContext, Response};
 use crate::lookup::Collection;
 
 /// The default and maximum number of items per page.
@@ -26,7 +26,7 @@ const PAGE_BYTES: usize = 16 << 20;
 pub struct Item {
     pub json: Vec<u8>,
     /// The cursor from which the list continues after this item.
-    pub place: Vec<u8>,
+    pub cursor: Vec<u8>,
 }
 
 /// A source of items, in batches.
@@ -41,7 +41,7 @@ pub trait Items: Send {
 }
 
 /// The pagination parameters of a request.
-pub struct Part {
+pub struct Pagination {
     pub order: Sort,
     /// The exclusive start cursor.
     pub after: Option<Vec<u8>>,
@@ -51,7 +51,7 @@ pub struct Part {
     limit: Option<u32>,
 }
 
-impl Part {
+impl Pagination {
     pub fn take(request: &Request, query: &mut Query) -> Result<Self, Problem> {
         let order = take_order(query)?;
         let (after, epoch) = query
@@ -61,7 +61,7 @@ impl Part {
             .transpose()?
             .unzip();
         let limit = query.take_number("limit")?;
-        let limit = match request.wants_lines() {
+        let limit = match request.accepts_ndjson() {
             true => limit,
             false if limit > Some(PAGE_MAX) => {
                 let detail = format!("a page has up to {PAGE_MAX} items; lines have no limit");
@@ -79,7 +79,7 @@ impl Part {
 
     /// Returns the number of items to read. A page reads one extra, to detect a next page.
     pub fn read_limit(&self, request: &Request) -> Option<u32> {
-        if request.wants_lines() {
+        if request.accepts_ndjson() {
             self.limit
         } else {
             self.limit.map(|limit| limit + 1)
@@ -112,8 +112,8 @@ impl Part {
         request: &Request,
         mut items: impl Items + 'static,
     ) -> Result<Response, Problem> {
-        if request.wants_lines() {
-            return Ok(Response::in_lines(InLines(items)));
+        if request.accepts_ndjson() {
+            return Ok(Response::ndjson(NdjsonBody(items)));
         }
         let limit = self.limit.unwrap_or(PAGE) as usize;
         let mut read = Vec::new();
@@ -127,21 +127,21 @@ impl Part {
         let has_more = read.len() > limit || bytes >= PAGE_BYTES;
         read.truncate(limit);
         let next = match read.last() {
-            Some(last) if has_more => Some(&*last.place),
+            Some(last) if has_more => Some(&*last.cursor),
             _ => items.stopped_at(),
         };
         let mut body = br#"{"items":["#.to_vec();
-        for (place, item) in read.iter().enumerate() {
-            if place > 0 {
+        for (index, item) in read.iter().enumerate() {
+            if index > 0 {
                 body.push(b',');
             }
             body.extend_from_slice(&item.json);
         }
         body.push(b']');
-        if let Some(place) = next {
+        if let Some(cursor) = next {
             let after = format!(
                 "{}.{:x}",
-                HEXLOWER.encode(place),
+                HEXLOWER.encode(cursor),
                 self.epoch.unwrap_or_default()
             );
             let next = link(&request.target, &after);
@@ -165,11 +165,11 @@ fn link(target: &str, after: &str) -> String {
 /// Parses `after`: a hexadecimal cursor, a dot and the epoch.
 fn token(text: &str) -> Result<(Vec<u8>, Option<u64>), Problem> {
     let parse = || {
-        let (place, epoch) = match text.split_once('.') {
-            Some((place, epoch)) => (place, Some(u64::from_str_radix(epoch, 16).ok()?)),
+        let (cursor, epoch) = match text.split_once('.') {
+            Some((cursor, epoch)) => (cursor, Some(u64::from_str_radix(epoch, 16).ok()?)),
             None => (text, None),
         };
-        Some((HEXLOWER.decode(place.as_bytes()).ok()?, epoch))
+        Some((HEXLOWER.decode(cursor.as_bytes()).ok()?, epoch))
     };
     parse().ok_or_else(|| Problem::invalid("`after` is the field `after` of the last page"))
 }
@@ -189,10 +189,10 @@ impl Pages {
     }
 }
 
-struct InLines<I>(I);
+struct NdjsonBody<I>(I);
 
 #[async_trait]
-impl<I: Items> Parts for InLines<I> {
+impl<I: Items> BodyStream for NdjsonBody<I> {
     async fn next(&mut self) -> Result<Option<Vec<u8>>, Error> {
         let items = self.0.next().await?;
         Ok(items.map(|items| {
@@ -244,9 +244,9 @@ pub fn take_range(query: &mut Query, layout: &KeyLayout) -> Result<Range<Vec<u8>
 }
 
 /// Lists documents.
-pub async fn list(asked: Asked<'_>, query: &mut Query) -> Result<Response, Problem> {
-    let database = asked.database().await?;
-    let collection = Collection::find(&database, asked.name(1))?;
+pub async fn list(context: RequestContext<'_>, query: &mut Query) -> Result<Response, Problem> {
+    let database = context.database().await?;
+    let collection = Collection::find(&database, context.name(1))?;
     let range = take_range(query, &collection.layout)?;
     let id = |bound: Bound<Vec<u8>>| -> Result<_, Error> {
         Ok(match bound {
@@ -266,10 +266,10 @@ pub async fn list(asked: Asked<'_>, query: &mut Query) -> Result<Response, Probl
             .await?;
         return Ok(Response::new(200, count.to_string()));
     }
-    let mut part = Part::take(asked.request, query)?;
-    if let Some(after) = &part.after {
+    let mut pagination = Pagination::take(context.request, query)?;
+    if let Some(after) = &pagination.after {
         let after = document_id(after)?;
-        let (bound, beyond) = match part.order {
+        let (bound, beyond) = match pagination.order {
             Sort::Ascending => (&mut ids.start, Ordering::Greater),
             Sort::Descending => (&mut ids.end, Ordering::Less),
         };
@@ -281,23 +281,23 @@ pub async fn list(asked: Asked<'_>, query: &mut Query) -> Result<Response, Probl
     }
     let (filter, limit) = (
         take_filter(query, &collection)?,
-        part.read_limit(asked.request),
+        pagination.read_limit(context.request),
     );
     let selection = Selection::Documents {
         collection: collection.name.clone(),
         ids,
-        order: part.order,
+        order: pagination.order,
         limit: limit.filter(|_| filter.is_none()),
         with_contents: true,
     };
-    let pages = part.read(&database, selection).await?;
+    let pages = pagination.read(&database, selection).await?;
     let documents = Documents { collection, pages };
     let Some(filter) = filter else {
-        return part.respond(asked.request, documents).await;
+        return pagination.respond(context.request, documents).await;
     };
-    let is_page = !asked.request.wants_lines();
-    let matching = Matching::new(documents, filter, limit, is_page);
-    part.respond(asked.request, matching).await
+    let is_page = !context.request.accepts_ndjson();
+    let matching = FilteredItems::new(documents, filter, limit, is_page);
+    pagination.respond(context.request, matching).await
 }
 
 fn document_id(bytes: &[u8]) -> Result<DocumentId, Error> {
@@ -322,11 +322,11 @@ impl Documents {
     fn items(&self, page: &Page) -> Vec<Item> {
         let mut damaged = page.damaged.iter().peekable();
         let mut items = Vec::with_capacity(page.documents.len() + page.damaged.len());
-        for place in 0..=page.documents.len() {
-            while let Some(one) = damaged.next_if(|damaged| damaged.after <= place) {
+        for index in 0..=page.documents.len() {
+            while let Some(one) = damaged.next_if(|damaged| damaged.after <= index) {
                 items.push(self.unreadable(&one.id, &one.error));
             }
-            let Some(document) = page.documents.get(place) else {
+            let Some(document) = page.documents.get(index) else {
                 continue;
             };
             let header = &document.header;
@@ -339,7 +339,7 @@ impl Documents {
             items.push(match written {
                 Ok(()) => Item {
                     json,
-                    place: id.to_vec(),
+                    cursor: id.to_vec(),
                 },
                 Err(error) => self.unreadable(id, &error),
             });
@@ -354,7 +354,7 @@ impl Documents {
         });
         Item {
             json: json.to_string().into_bytes(),
-            place: id.to_vec(),
+            cursor: id.to_vec(),
         }
     }
 }

@@ -5,10 +5,10 @@ use bonsaidb_core::connection::{HasSession, Identity, SensitiveString};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::{Asked, LoggedIn, Logins, Problem, Query, Response};
+use super::{LoggedIn, Logins, Problem, Query, RequestContext, Response};
 
-fn logins<'a>(asked: &Asked<'a>) -> Result<&'a dyn Logins, Problem> {
-    asked.access.logins.ok_or_else(|| {
+fn logins<'a>(context: &RequestContext<'a>) -> Result<&'a dyn Logins, Problem> {
+    context.access.logins.ok_or_else(|| {
         let detail = "these logins are only available over HTTP";
         Problem::new(404, "no-such-path", detail)
     })
@@ -23,15 +23,15 @@ fn identity(identity: Option<&Identity>) -> Value {
 }
 
 /// Returns the caller's identity.
-pub async fn who(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
-    let session = asked.storage.session();
-    let mut who = identity(session.and_then(|session| session.identity()));
-    if let Some(logins) = asked.access.logins
-        && logins.awaits_first().await
+pub async fn whoami(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+    let session = context.storage.session();
+    let mut whoami = identity(session.and_then(|session| session.identity()));
+    if let Some(logins) = context.access.logins
+        && logins.is_setup_pending().await
     {
-        who["first"] = json!(true);
+        whoami["first"] = json!(true);
     }
-    Ok(Response::json(200, &who)?)
+    Ok(Response::json(200, &whoami)?)
 }
 
 #[derive(Deserialize)]
@@ -42,21 +42,21 @@ struct Credentials {
 }
 
 /// Creates a session, and returns a bearer token, or with `?cookie` sets a cookie.
-pub async fn log_in(asked: Asked<'_>, query: &mut Query) -> Result<Response, Problem> {
+pub async fn log_in(context: RequestContext<'_>, query: &mut Query) -> Result<Response, Problem> {
     let has_cookie = query.take_flag("cookie")?;
-    let Credentials { username, password } = asked.body()?;
-    let begun = logins(&asked)?.log_in(&username, password).await?;
-    tell(begun, has_cookie)
+    let Credentials { username, password } = context.body()?;
+    let login = logins(&context)?.log_in(&username, password).await?;
+    credentials_response(login, has_cookie)
 }
 
 /// Returns the credentials in the body, or in an `HttpOnly` cookie.
-fn tell(begun: LoggedIn, has_cookie: bool) -> Result<Response, Problem> {
+fn credentials_response(login: LoggedIn, has_cookie: bool) -> Result<Response, Problem> {
     if has_cookie {
-        let response = Response::json(200, &json!({ "user": begun.username }))?;
-        return Ok(response.with_header("set-cookie", begun.cookie));
+        let response = Response::json(200, &json!({ "user": login.username }))?;
+        return Ok(response.with_header("set-cookie", login.cookie));
     }
-    let answer = json!({ "user": begun.username, "token": begun.token.as_str() });
-    Ok(Response::json(200, &answer)?)
+    let response = json!({ "user": login.username, "token": login.token.as_str() });
+    Ok(Response::json(200, &response)?)
 }
 
 #[derive(Deserialize)]
@@ -67,49 +67,55 @@ struct Passwords {
 }
 
 /// Changes the caller's password.
-pub async fn change_password(asked: Asked<'_>, query: &mut Query) -> Result<Response, Problem> {
+pub async fn change_password(
+    context: RequestContext<'_>,
+    query: &mut Query,
+) -> Result<Response, Problem> {
     let has_cookie = query.take_flag("cookie")?;
-    let Passwords { password, new } = asked.body()?;
+    let Passwords { password, new } = context.body()?;
     if new.as_str().is_empty() {
         return Err(Error::invalid_json("new: a password is not empty").into());
     }
     super::users::check_length(&new)?;
-    let begun = logins(&asked)?.change_password(password, new);
-    tell(begun.await?, has_cookie)
+    let login = logins(&context)?.change_password(password, new);
+    credentials_response(login.await?, has_cookie)
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct First {
+struct SetupRequest {
     secret: SensitiveString,
     username: String,
     password: SensitiveString,
 }
 
 /// Creates the first administrator.
-pub async fn log_in_first(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
-    let First {
+pub async fn complete_setup(
+    context: RequestContext<'_>,
+    _: &mut Query,
+) -> Result<Response, Problem> {
+    let SetupRequest {
         secret,
         username,
         password,
-    } = asked.body()?;
+    } = context.body()?;
     if username.trim().is_empty() || password.as_str().is_empty() {
         let error = Error::invalid_json("an administrator has a name and a password");
         return Err(error.into());
     }
     super::users::check_length(&password)?;
-    let begun = logins(&asked)?.log_in_first(&secret, &username, password);
-    tell(begun.await?, true)
+    let login = logins(&context)?.complete_setup(&secret, &username, password);
+    credentials_response(login.await?, true)
 }
 
 /// Ends the session.
-pub async fn log_out(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
-    let cookie = logins(&asked)?.log_out().await?;
+pub async fn log_out(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+    let cookie = logins(&context)?.log_out().await?;
     Ok(Response::done().with_header("set-cookie", cookie))
 }
 
 /// Issues a ticket.
-pub async fn ticket(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
-    let ticket = logins(&asked)?.ticket()?;
+pub async fn ticket(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+    let ticket = logins(&context)?.ticket()?;
     Ok(Response::json(200, &json!({ "ticket": ticket }))?)
 }

@@ -7,55 +7,55 @@ use bonsaidb_core::connection::AsyncConnection;
 use bonsaidb_local as local;
 use serde::Deserialize;
 
-use super::{Asked, Problem, Query, Response};
+use super::{Problem, Query, RequestContext, Response};
 use crate::lookup::short;
 use crate::tasks::problem_json;
 
 /// Compacts a database.
-pub async fn compact(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
-    AsyncConnection::compact(&asked.database().await?).await?;
+pub async fn compact(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+    AsyncConnection::compact(&context.database().await?).await?;
     Ok(Response::done())
 }
 
 /// Verifies all databases.
-pub async fn verify(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
-    let problems = asked.storage.verify().await?;
+pub async fn verify(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+    let problems = context.storage.verify().await?;
     let problems = problems.iter().map(problem_json);
     Ok(Response::json(200, &problems.collect::<Vec<_>>())?)
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Place {
+struct BackupRequest {
     path: PathBuf,
 }
 
 /// Fails if the client may not name folders.
-pub fn check_folders(asked: &Asked<'_>) -> Result<(), Problem> {
-    if asked.access.names_folders {
+pub fn check_folders(context: &RequestContext<'_>) -> Result<(), Problem> {
+    if context.access.is_local {
         return Ok(());
     }
     let detail = "folders are named on the machine of the server alone: run this there";
     Err(Problem::new(403, "not-on-this-machine", detail))
 }
 
-fn place(asked: &Asked<'_>) -> Result<local::BackupPlace, Problem> {
-    check_folders(asked)?;
-    let place = serde_json::from_slice::<Place>(&asked.request.body);
+fn location(context: &RequestContext<'_>) -> Result<local::BackupPlace, Problem> {
+    check_folders(context)?;
+    let location = serde_json::from_slice::<BackupRequest>(&context.request.body);
     Ok(local::BackupPlace::open(
-        &place.map_err(Error::invalid_json)?.path,
+        &location.map_err(Error::invalid_json)?.path,
     )?)
 }
 
 /// Backs up all databases.
-pub async fn back_up(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
-    asked.storage.backup(place(&asked)?).await?;
+pub async fn back_up(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+    context.storage.backup(location(&context)?).await?;
     Ok(Response::done())
 }
 
 /// Restores a backup.
-pub async fn restore(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
-    let restored = asked.storage.restore(place(&asked)?).await;
+pub async fn restore(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+    let restored = context.storage.restore(location(&context)?).await;
     restored.map_err(|error| match Error::from(error) {
         Error::DocumentConflict(collection, header) => {
             let (collection, id) = (short(&collection), &header.id);

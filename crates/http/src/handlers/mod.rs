@@ -22,7 +22,7 @@ pub mod transactions;
 pub mod users;
 pub mod views;
 
-use crate::message::{Parts, Request, Response, given};
+use crate::message::{BodyStream, Request, Response, non_null};
 use crate::problem::Problem;
 use crate::query::Query;
-use crate::request_context::{Asked, LoggedIn, Logins};
+use crate::request_context::{LoggedIn, Logins, RequestContext};

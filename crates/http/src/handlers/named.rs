@@ -8,7 +8,7 @@ use bonsaidb_core::schema::{NamedCollection, SerializedCollection};
 use bonsaidb_local::{AsyncDatabase, delete_with_references_async};
 
 use super::{Problem, Response};
-use crate::lookup::{OTHERS_MAX, there_are};
+use crate::lookup::{OTHERS_MAX, not_found};
 
 /// A named document of the admin database.
 pub trait Named:
@@ -53,7 +53,7 @@ pub async fn missing<C: Named>(admin: &AsyncDatabase, name: &str) -> Problem {
     let others = C::all_async(admin).limit(OTHERS_MAX + 1).query().await;
     // The session may lack the permission to list them.
     let others = others.unwrap_or_default().into_iter();
-    there_are(
+    not_found(
         C::KIND,
         name,
         others.map(|one| one.contents.name().to_owned()),

@@ -6,22 +6,22 @@ use bonsaidb_core::permissions::bonsai::{BonsaiAction, parse_action_name, parse_
 use bonsaidb_core::permissions::{Action, ActionName};
 use serde_json::json;
 
-use super::{Asked, Problem, Query, Response, named, statement};
+use super::{Problem, Query, RequestContext, Response, named, statement};
 
 /// Returns whether a user may do an action, and which statements allow it.
-pub async fn can(asked: Asked<'_>, query: &mut Query) -> Result<Response, Problem> {
+pub async fn can(context: RequestContext<'_>, query: &mut Query) -> Result<Response, Problem> {
     let [user, action, resource] = [
-        query.take_needed("user")?,
-        query.take_needed("action")?,
-        query.take_needed("resource")?,
+        query.take_required("user")?,
+        query.take_required("action")?,
+        query.take_required("resource")?,
     ];
     let wrong = |name: &str, error: String| Problem::invalid(format!("`{name}`: {error}"));
     let action = parse_action_name(&action).map_err(|error| wrong(&action, error))?;
     let resource = parse_resource_name(&resource).map_err(|error| wrong(&resource, error))?;
-    let resource = resource.with_typed_id_async(asked.storage).await;
-    let admin = asked.storage.admin().await;
+    let resource = resource.with_typed_id_async(context.storage).await;
+    let admin = context.storage.admin().await;
     let user = named::find::<User>(&admin, &user).await?;
-    let session = User::assume_identity_async(user.header.id, asked.storage).await?;
+    let session = User::assume_identity_async(user.header.id, context.storage).await?;
     let grants = user.contents.grants_async(&resource, &action, &admin);
     let grants = grants.await?.into_iter().map(|grant| {
         let statement = statement::to_json(&grant.statement);
@@ -31,16 +31,16 @@ pub async fn can(asked: Asked<'_>, query: &mut Query) -> Result<Response, Proble
         }
         json
     });
-    let answer = json!({
+    let response = json!({
         "allowed": session.allowed_to(&resource, &action),
         "by": grants.collect::<Vec<_>>(),
     });
-    Ok(Response::json(200, &answer)?)
+    Ok(Response::json(200, &response)?)
 }
 
 /// Lists the names of all actions and their prefixes.
 #[allow(clippy::unused_async)] // as all routes are
-pub async fn actions(_: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
+pub async fn actions(_: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
     let mut names = Vec::<String>::new();
     for action in BonsaiAction::EVERY {
         let segments = action.name().0;

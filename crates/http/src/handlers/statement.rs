@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 /// A statement in a request.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Written {
+pub struct StatementJson {
     resources: Vec<Resource>,
     actions: Actions,
     configuration: Option<HashMap<String, Configuration>>,
@@ -66,8 +66,8 @@ impl TryFrom<Value> for Actions {
     }
 }
 
-impl From<Written> for Statement {
-    fn from(written: Written) -> Self {
+impl From<StatementJson> for Statement {
+    fn from(written: StatementJson) -> Self {
         let resources = written.resources.into_iter().map(|resource| resource.0);
         Self {
             resources: resources.collect(),
@@ -77,7 +77,7 @@ impl From<Written> for Statement {
     }
 }
 
-/// The JSON of a statement, which [`Written`] reads.
+/// The JSON of a statement, which [`StatementJson`] reads.
 pub fn to_json(statement: &Statement) -> Value {
     let resources = statement.resources.iter().map(|name| {
         let text = resource_name_text(name);
@@ -114,7 +114,7 @@ mod tests {
                 .with("quota", 5_u64),
         ] {
             let json = to_json(&statement).to_string();
-            let written = serde_json::from_str::<Written>(&json).unwrap();
+            let written = serde_json::from_str::<StatementJson>(&json).unwrap();
             assert_eq!(Statement::from(written), statement, "{json}");
         }
     }

@@ -9,12 +9,12 @@ use bonsaidb_local::inspect::key_json;
 use bonsaidb_local::statistics::{DatabaseStatistics, Writing};
 use serde_json::{Value, json};
 
-use super::{Asked, Problem, Query, Response};
+use super::{Problem, Query, RequestContext, Response};
 
 /// Returns the status of the storage and its server.
-pub async fn show(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
-    let statistics = asked.storage.statistics().await?;
-    let hidden = asked.access.hidden;
+pub async fn show(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+    let statistics = context.storage.statistics().await?;
+    let hidden = context.access.hidden;
     let databases = statistics.databases.iter();
     let databases = databases.filter(|database| !hidden.contains(&&*database.name));
     let file_bytes = statistics.databases.iter().map(|one| one.file_bytes);
@@ -41,7 +41,7 @@ pub async fn show(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> 
         "last_backup": statistics.last_backup.map(rfc3339).transpose()?,
         "databases": databases.map(describe).collect::<Vec<_>>(),
     });
-    if let (Some(server), Value::Object(status)) = (asked.access.watched, &mut status) {
+    if let (Some(server), Value::Object(status)) = (context.access.status, &mut status) {
         status.extend(server.status()?);
     }
     Ok(Response::json(200, &status)?)

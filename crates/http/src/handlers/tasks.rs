@@ -4,16 +4,16 @@ use bonsaidb_core::Error;
 use bonsaidb_core::connection::HasSession;
 use bonsaidb_core::permissions::bonsai::{BonsaiAction, DatabaseAction, bonsaidb_resource_name};
 
-use super::{Asked, Problem, Query, Response, maintenance};
-use crate::tasks::{Kind, Order, Tasks};
+use super::{Problem, Query, RequestContext, Response, maintenance};
+use crate::tasks::{Kind, TaskRequest, Tasks};
 
 /// Returns the tasks, if the caller may compact all databases.
-fn allowed<'a>(asked: &Asked<'a>) -> Result<&'a Tasks, Problem> {
+fn allowed<'a>(context: &RequestContext<'a>) -> Result<&'a Tasks, Problem> {
     let compact = BonsaiAction::Database(DatabaseAction::Compact);
-    asked
+    context
         .storage
         .check_permission(bonsaidb_resource_name(), &compact)?;
-    asked.access.tasks.ok_or_else(|| {
+    context.access.tasks.ok_or_else(|| {
         let detail = "tasks are run by a server: run `serve` before, and then this";
         Problem::new(404, "no-tasks", detail)
     })
@@ -21,17 +21,17 @@ fn allowed<'a>(asked: &Asked<'a>) -> Result<&'a Tasks, Problem> {
 
 /// Lists the tasks.
 #[allow(clippy::unused_async)] // as all routes are
-pub async fn list(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
-    Ok(Response::json(200, &allowed(&asked)?.list())?)
+pub async fn list(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+    Ok(Response::json(200, &allowed(&context)?.list())?)
 }
 
 /// Begins a task.
-pub async fn begin(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
-    let tasks = allowed(&asked)?;
-    let order = asked.body::<Order>()?;
+pub async fn begin(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+    let tasks = allowed(&context)?;
+    let request = context.body::<TaskRequest>()?;
     let backups = tasks.backups.get();
-    match (order.name, &order.path) {
-        (Kind::Backup, Some(_)) => maintenance::check_folders(&asked)?,
+    match (request.name, &request.path) {
+        (Kind::Backup, Some(_)) => maintenance::check_folders(&context)?,
         (Kind::Backup, None) if backups.is_none() => {
             let detail = "this server has no folder for backups: name a `path`, or serve with `--backups FOLDER`";
             return Err(Problem::invalid(detail));
@@ -39,21 +39,24 @@ pub async fn begin(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem>
         (_, None) => {}
         (_, Some(_)) => return Err(Problem::invalid("`path` is the place of a backup")),
     }
-    if let Some(name) = &order.database {
-        if order.name == Kind::Backup {
+    if let Some(name) = &request.database {
+        if request.name == Kind::Backup {
             return Err(Problem::invalid("a backup has all databases"));
         }
-        if asked.access.hidden.contains(&&**name) {
+        if context.access.hidden.contains(&&**name) {
             return Err(Error::DatabaseNotFound(name.clone()).into());
         }
-        asked.storage.database_by_name(name).await?;
+        context.storage.database_by_name(name).await?;
     }
-    Ok(Response::json(202, &tasks.start(asked.storage, order)?)?)
+    Ok(Response::json(
+        202,
+        &tasks.start(context.storage, request)?,
+    )?)
 }
 
 /// Cancels a running task, or removes a finished one.
 #[allow(clippy::unused_async)] // as all routes are
-pub async fn cancel(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
-    allowed(&asked)?.cancel(asked.name(0))?;
+pub async fn cancel(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+    allowed(&context)?.cancel(context.name(0))?;
     Ok(Response::done())
 }

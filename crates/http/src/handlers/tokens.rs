@@ -11,11 +11,11 @@ use serde_json::json;
 
 use super::named::{self, Names};
 use super::status::rfc3339;
-use super::{Asked, Problem, Query, Response, given};
+use super::{Problem, Query, RequestContext, Response, non_null};
 
 /// Lists the tokens, without their secrets.
-pub async fn list(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
-    let admin = asked.storage.admin().await;
+pub async fn list(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+    let admin = context.storage.admin().await;
     let tokens = AuthenticationToken::all_async(&admin).query().await?;
     let (mut users, mut roles) = (Vec::new(), Vec::new());
     for token in &tokens {
@@ -58,19 +58,19 @@ pub async fn list(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Owner {
-    #[serde(default, deserialize_with = "given")]
+    #[serde(default, deserialize_with = "non_null")]
     user: Option<String>,
-    #[serde(default, deserialize_with = "given")]
+    #[serde(default, deserialize_with = "non_null")]
     role: Option<String>,
     /// In seconds.
-    #[serde(default, deserialize_with = "given")]
+    #[serde(default, deserialize_with = "non_null")]
     expires_in: Option<std::num::NonZeroU32>,
 }
 
 /// Creates a token. Its text is not shown again.
-pub async fn create(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
-    let admin = asked.storage.admin().await;
-    let owner = asked.body::<Owner>()?;
+pub async fn create(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+    let admin = context.storage.admin().await;
+    let owner = context.body::<Owner>()?;
     let identity = match (&owner.user, &owner.role) {
         (Some(user), None) => {
             IdentityReference::user(named::find::<User>(&admin, user).await?.header.id)
@@ -94,11 +94,11 @@ pub async fn create(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem
 }
 
 /// Deletes a token, which revokes its sessions.
-pub async fn delete(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
-    let admin = asked.storage.admin().await;
+pub async fn delete(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+    let admin = context.storage.admin().await;
     // The full token is accepted too. Errors must not echo its secret.
-    let text = AuthenticationToken::from_text(asked.name(0))
-        .map_or_else(|| asked.name(0).to_owned(), |(id, _)| id.to_string());
+    let text = AuthenticationToken::from_text(context.name(0))
+        .map_or_else(|| context.name(0).to_owned(), |(id, _)| id.to_string());
     let token = match text.parse::<u64>() {
         Ok(id) => AuthenticationToken::get_async(&id, &admin).await?,
         Err(_) => None,

@@ -10,7 +10,7 @@ use serde_json::Value;
 use serde_json::value::RawValue;
 
 use super::documents::written;
-use super::{Asked, Problem, Query, Response};
+use super::{Problem, Query, RequestContext, Response};
 use crate::lookup::{Collection, is_revision};
 
 const STEPS_MAX: usize = 100_000;
@@ -32,10 +32,10 @@ struct Step<'a> {
 }
 
 /// Applies a transaction.
-pub async fn apply(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
-    let database = asked.database().await?;
+pub async fn apply(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+    let database = context.database().await?;
     // Counted first, which takes no memory: a step is a hundred times as large as the shortest JSON of one.
-    if serde_json::from_slice::<Vec<serde::de::IgnoredAny>>(&asked.request.body)
+    if serde_json::from_slice::<Vec<serde::de::IgnoredAny>>(&context.request.body)
         .is_ok_and(|steps| steps.len() > STEPS_MAX)
     {
         return Err(Problem::new(
@@ -44,13 +44,13 @@ pub async fn apply(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem>
             format!("a transaction has up to {STEPS_MAX} changes"),
         ));
     }
-    let steps = serde_json::from_slice::<Vec<Step<'_>>>(&asked.request.body);
+    let steps = serde_json::from_slice::<Vec<Step<'_>>>(&context.request.body);
     let steps = steps.map_err(Error::invalid_json)?;
     let (mut transaction, mut ignored) = (Transaction::new(), vec![Vec::new(); steps.len()]);
-    for (place, step) in steps.iter().enumerate() {
-        let operation = operation(&database, step, &mut ignored[place]).await;
+    for (index, step) in steps.iter().enumerate() {
+        let operation = operation(&database, step, &mut ignored[index]).await;
         transaction.push(operation.map_err(|problem| Problem {
-            detail: format!("change {}: {}", place + 1, problem.detail),
+            detail: format!("change {}: {}", index + 1, problem.detail),
             ..problem
         })?);
     }

@@ -9,11 +9,11 @@ use serde::Deserialize;
 use serde_json::json;
 
 use super::named::{self, Names};
-use super::{Asked, Problem, Query, Response, given};
+use super::{Problem, Query, RequestContext, Response, non_null};
 
 /// Lists the users.
-pub async fn list(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
-    let admin = asked.storage.admin().await;
+pub async fn list(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+    let admin = context.storage.admin().await;
     let users = User::all_async(&admin).query().await?;
     let ids = |of: fn(&User) -> &Vec<u64>| {
         let lists = users.iter().map(|user| of(&user.contents));
@@ -38,13 +38,13 @@ pub async fn list(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Fields {
-    #[serde(default, deserialize_with = "given")]
+    #[serde(default, deserialize_with = "non_null")]
     name: Option<String>,
-    #[serde(default, deserialize_with = "given")]
+    #[serde(default, deserialize_with = "non_null")]
     password: Option<SensitiveString>,
-    #[serde(default, deserialize_with = "given")]
+    #[serde(default, deserialize_with = "non_null")]
     groups: Option<Vec<String>>,
-    #[serde(default, deserialize_with = "given")]
+    #[serde(default, deserialize_with = "non_null")]
     roles: Option<Vec<String>>,
 }
 
@@ -72,12 +72,12 @@ pub fn check_length(password: &SensitiveString) -> Result<(), Problem> {
 }
 
 /// Creates a user.
-pub async fn create(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
-    let mut fields = asked.body::<Fields>()?;
+pub async fn create(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+    let mut fields = context.body::<Fields>()?;
     fields.check()?;
     let name = fields.name.take();
     let name = name.ok_or_else(|| Error::invalid_json("`name` is missing"))?;
-    let storage = asked.storage;
+    let storage = context.storage;
     let changes = Changes::find(&storage.admin().await, fields).await?;
     let id = storage.create_user(&name).await;
     let id = id.map_err(|error| taken(error, &name))?;
@@ -90,10 +90,10 @@ pub async fn create(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem
 }
 
 /// Updates the fields that the body has.
-pub async fn change(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
-    let mut fields = asked.body::<Fields>()?;
+pub async fn change(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+    let mut fields = context.body::<Fields>()?;
     fields.check()?;
-    let (storage, admin) = (asked.storage, asked.storage.admin().await);
+    let (storage, admin) = (context.storage, context.storage.admin().await);
     if let Fields {
         name: None,
         groups: None,
@@ -102,15 +102,15 @@ pub async fn change(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem
     } = fields
     {
         // This must work without the permission to read users.
-        let set = storage.set_user_password(asked.name(0), password).await;
+        let set = storage.set_user_password(context.name(0), password).await;
         return match set {
-            Err(Error::UserNotFound) => Err(named::missing::<User>(&admin, asked.name(0)).await),
+            Err(Error::UserNotFound) => Err(named::missing::<User>(&admin, context.name(0)).await),
             set => Ok(set.map(|()| Response::done())?),
         };
     }
     let new_name = fields.name.take();
     let changes = Changes::find(&admin, fields).await?;
-    let mut user = named::find::<User>(&admin, asked.name(0)).await?;
+    let mut user = named::find::<User>(&admin, context.name(0)).await?;
     if let Some(name) = new_name.filter(|name| *name != user.contents.username) {
         user.contents.username.clone_from(&name);
         let renamed = user.update_async(&admin).await;
@@ -123,11 +123,11 @@ pub async fn change(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem
 }
 
 /// Deletes a user.
-pub async fn delete(asked: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
-    match asked.storage.delete_user(asked.name(0)).await {
+pub async fn delete(context: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
+    match context.storage.delete_user(context.name(0)).await {
         Err(Error::UserNotFound) => {
-            let admin = asked.storage.admin().await;
-            Err(named::missing::<User>(&admin, asked.name(0)).await)
+            let admin = context.storage.admin().await;
+            Err(named::missing::<User>(&admin, context.name(0)).await)
         }
         deleted => Ok(deleted.map(|()| Response::done())?),
     }

@@ -12,8 +12,8 @@ use bonsaidb_core::schema::view::map::Serialized;
 use bonsaidb_local::inspect::{Contents, key_json};
 use serde_json::{Value, json};
 
-use super::lists::{Item, Items, Pages, Part, take_order, take_range};
-use super::{Asked, Problem, Query, Response};
+use super::lists::{Item, Items, Pages, Pagination, take_order, take_range};
+use super::{Problem, Query, RequestContext, Response};
 use crate::lookup::{Collection, View};
 
 /// The number of groups that are written between yields, and the size limit of the response.
@@ -21,10 +21,10 @@ const GROUPS_AT_ONCE: usize = 1_000;
 const GROUPS_BYTES_MAX: usize = 64 << 20;
 
 /// Queries a view.
-pub async fn query(asked: Asked<'_>, query: &mut Query) -> Result<Response, Problem> {
-    let database = asked.database().await?;
-    let collection = Collection::find(&database, asked.name(1))?;
-    let view = View::find(&database, &collection, asked.name(2))?;
+pub async fn query(context: RequestContext<'_>, query: &mut Query) -> Result<Response, Problem> {
+    let database = context.database().await?;
+    let collection = Collection::find(&database, context.name(1))?;
+    let view = View::find(&database, &collection, context.name(2))?;
     let bytes = |bound| match bound {
         Bound::Unbounded => Bound::Unbounded,
         Bound::Included(key) => Bound::Included(Bytes::from(key)),
@@ -75,15 +75,15 @@ pub async fn query(asked: Asked<'_>, query: &mut Query) -> Result<Response, Prob
         return Ok(Response::new(200, body));
     }
     let with_documents = query.take_flag("docs")?;
-    let mut part = Part::take(asked.request, query)?;
-    let after = part.after.as_deref().map(position).transpose()?;
+    let mut pagination = Pagination::take(context.request, query)?;
+    let after = pagination.after.as_deref().map(position).transpose()?;
     let query = ViewQuery {
         after: after.clone(),
-        order: part.order,
-        limit: part.read_limit(asked.request),
+        order: pagination.order,
+        limit: pagination.read_limit(context.request),
         ..selected
     };
-    let pages = part
+    let pages = pagination
         .read(
             &database,
             Selection::Mappings {
@@ -99,7 +99,7 @@ pub async fn query(asked: Asked<'_>, query: &mut Query) -> Result<Response, Prob
         with_documents,
         last: after,
     };
-    part.respond(asked.request, mappings).await
+    pagination.respond(context.request, mappings).await
 }
 
 impl View {
@@ -113,14 +113,14 @@ impl View {
 }
 
 /// Encodes a cursor: the key's length, the count of the document's mappings with this key so far, the key, and the id.
-fn place(Position { key, id, taken }: &Position) -> Vec<u8> {
+fn cursor(Position { key, id, taken }: &Position) -> Vec<u8> {
     let length = u32::try_from(key.len()).unwrap_or(u32::MAX);
     [&length.to_le_bytes()[..], &taken.to_le_bytes(), key, id].concat()
 }
 
-fn position(place: &[u8]) -> Result<Position, Problem> {
+fn position(cursor: &[u8]) -> Result<Position, Problem> {
     let parts = || {
-        let (length, rest) = place.split_first_chunk()?;
+        let (length, rest) = cursor.split_first_chunk()?;
         let (taken, rest) = rest.split_first_chunk()?;
         Some((
             *taken,
@@ -169,8 +169,8 @@ impl Mappings {
         if self.with_documents {
             let documents = &page.documents;
             let found = documents.binary_search_by(|document| document.header.id.cmp(&source.id));
-            if let Ok(place) = found {
-                let document = &documents[place];
+            if let Ok(index) = found {
+                let document = &documents[index];
                 let revision = document.header.revision;
                 json.extend_from_slice(format!(r#","rev":"{revision}","doc":"#).as_bytes());
                 self.collection.write(&document.contents, &mut json)?;
@@ -189,7 +189,7 @@ impl Mappings {
         if let Some(last) = &self.last {
             position.count_after(last);
         }
-        let place = place(self.last.insert(position));
-        Ok(Item { json, place })
+        let cursor = cursor(self.last.insert(position));
+        Ok(Item { json, cursor })
     }
 }

@@ -16,7 +16,7 @@ use tokio::sync::watch;
 use tokio::time::sleep;
 
 use super::source::Source;
-use super::{INTERVAL, Live, Question, SHARE_BYTES, Share, too_many};
+use super::{INTERVAL, Live, OwnerQuota, QueryKey, SHARE_BYTES, too_many};
 use crate::message::{Body, Method, Request};
 use crate::problem::Problem;
 use crate::server_sent::event;
@@ -26,7 +26,7 @@ const ID_BYTES: usize = 16;
 
 /// The result of an evaluation, shared by all listeners.
 #[derive(Debug)]
-pub struct Answer {
+pub struct Evaluation {
     /// A hash of the result, which is stable across restarts.
     pub id: String,
     /// The event that clients get.
@@ -34,9 +34,9 @@ pub struct Answer {
     pub problem: Option<Problem>,
 }
 
-impl Answer {
-    fn new(answer: Result<Vec<u8>, Problem>) -> Self {
-        let (body, problem) = match answer {
+impl Evaluation {
+    fn new(result: Result<Vec<u8>, Problem>) -> Self {
+        let (body, problem) = match result {
             Ok(body) => (body, None),
             Err(problem) => (
                 serde_json::to_vec(&problem).unwrap_or_default(),
@@ -54,14 +54,14 @@ impl Answer {
 }
 
 /// The latest result, or `None` before the first.
-pub type Latest = Option<Arc<Answer>>;
+pub type Latest = Option<Arc<Evaluation>>;
 
 /// The state of a group's task.
 pub struct Group {
     pub live: Live,
-    pub question: Question,
+    pub key: QueryKey,
     pub source: Source,
-    pub share: Arc<Share>,
+    pub share: Arc<OwnerQuota>,
     pub latest: Arc<watch::Sender<Latest>>,
 }
 
@@ -69,8 +69,8 @@ impl Group {
     pub async fn run(self) {
         let live = &self.live.0;
         // Subscribe before evaluating, so that no change is missed.
-        while let Ok(mark) = self.source.mark(&live.storage, &live.followers).await {
-            let mut changed = pin!(async { tokio::join!(self.answer(), mark.passed()) });
+        while let Ok(watch) = self.source.watch_changes(&live.storage, &live.feeds).await {
+            let mut changed = pin!(async { tokio::join!(self.refresh(), watch.changed()) });
             loop {
                 tokio::select! {
                     _ = &mut changed => break,
@@ -83,9 +83,9 @@ impl Group {
     }
 
     /// Evaluates the query, and waits out the minimum interval.
-    async fn answer(&self) {
+    async fn refresh(&self) {
         let begun = Instant::now();
-        self.publish(Answer::new(self.evaluate().await));
+        self.publish(Evaluation::new(self.evaluate().await));
         // Limit a slow query to a duty cycle of 50 %.
         let taken = begun.elapsed();
         sleep(taken.max(INTERVAL.saturating_sub(taken))).await;
@@ -94,16 +94,19 @@ impl Group {
     /// Runs the query with the group's permissions.
     async fn evaluate(&self) -> Result<Vec<u8>, Problem> {
         let live = &self.live.0;
-        let _turns = (self.share.turns.acquire().await, live.turns.acquire().await);
+        let _permits = (
+            self.share.permits.acquire().await,
+            live.permits.acquire().await,
+        );
         live.evaluations.fetch_add(1, Ordering::Relaxed);
-        let storage = match self.question.permissions.clone() {
+        let storage = match self.key.permissions.clone() {
             None => Some(live.storage.clone()),
             Some(permissions) => live.storage.with_effective_permissions(permissions),
         };
         let storage = storage.ok_or(Error::InvalidCredentials)?;
         let mut request = Request::new(Method::Get, []);
-        request.target = self.question.target.to_string();
-        let response = (live.answer)(storage, request).await;
+        request.target = self.key.target.to_string();
+        let response = (live.respond)(storage, request).await;
         let Body::Whole(body) = response.body else {
             return Err(Problem::invalid("a stream cannot be a live query"));
         };
@@ -114,20 +117,20 @@ impl Group {
         Err(problem.map_err(Error::internal)?)
     }
 
-    fn publish(&self, mut answer: Answer) {
+    fn publish(&self, mut result: Evaluation) {
         self.latest.send_if_modified(|latest| {
             let former = latest.as_ref().map_or(0, |former| former.event.len());
             let of_others = self.share.bytes.load(Ordering::Relaxed) - former;
-            if of_others + answer.event.len() > SHARE_BYTES && answer.event.len() > former {
-                answer = Answer::new(Err(too_many()));
+            if of_others + result.event.len() > SHARE_BYTES && result.event.len() > former {
+                result = Evaluation::new(Err(too_many()));
             }
-            let is_new = latest.as_ref().is_none_or(|latest| latest.id != answer.id);
+            let is_new = latest.as_ref().is_none_or(|latest| latest.id != result.id);
             if is_new {
                 for bytes in [&self.live.0.bytes, &self.share.bytes] {
-                    bytes.fetch_add(answer.event.len(), Ordering::Relaxed);
+                    bytes.fetch_add(result.event.len(), Ordering::Relaxed);
                     bytes.fetch_sub(former, Ordering::Relaxed);
                 }
-                *latest = Some(Arc::new(answer));
+                *latest = Some(Arc::new(result));
             }
             is_new
         });

@@ -10,12 +10,12 @@ use bonsaidb_local::AsyncStorage;
 use tokio::sync::watch;
 use tokio::time::sleep;
 
-use super::group::{Answer, Latest};
+use super::group::{Evaluation, Latest};
 use super::source::Source;
-use super::{Live, Question};
-use crate::message::{Parts, Request, Response};
+use super::{Live, QueryKey};
+use crate::message::{BodyStream, Request, Response};
 use crate::problem::Problem;
-use crate::server_sent::{COMMENT, QUIET};
+use crate::server_sent::{COMMENT, HEARTBEAT_INTERVAL};
 
 const PIECE_BYTES: usize = 64 << 10;
 
@@ -36,7 +36,7 @@ pub async fn listen(
         live: live.clone(),
         storage: storage.clone(),
         source,
-        question: Question {
+        key: QueryKey {
             target: request.target.as_str().into(),
             permissions: permissions(storage),
         },
@@ -45,14 +45,14 @@ pub async fn listen(
         is_over: false,
         sending: None,
     };
-    let (mut answer, is_new) = listener.join().await?;
-    if answer.problem.is_some() && !is_new {
+    let (mut result, is_new) = listener.join().await?;
+    if result.problem.is_some() && !is_new {
         // The error may predate a write that came before this request. The next result cannot.
-        answer = listener.join().await?.0;
+        result = listener.join().await?.0;
     }
-    match &answer.problem {
+    match &result.problem {
         Some(problem) => Err(problem.clone()),
-        None => Ok(Response::in_events(listener)),
+        None => Ok(Response::event_stream(listener)),
     }
 }
 
@@ -67,55 +67,55 @@ struct Listener {
     /// The client's handle, whose permissions are checked before each event.
     storage: AsyncStorage,
     source: Source,
-    question: Question,
+    key: QueryKey,
     latest: watch::Receiver<Latest>,
     /// The id of the client's last event.
     last_id: Option<String>,
     is_over: bool,
     /// The result being sent, and the offset reached. Listeners share it, so a slow one holds no copy.
-    sending: Option<(Arc<Answer>, usize)>,
+    sending: Option<(Arc<Evaluation>, usize)>,
 }
 
 impl Listener {
     /// Joins the query's group, and waits for a result. Also returns whether its evaluation started after this call.
-    async fn join(&mut self) -> Result<(Arc<Answer>, bool), Problem> {
+    async fn join(&mut self) -> Result<(Arc<Evaluation>, bool), Problem> {
         let (latest, is_new) = self.live.join(
-            &self.question,
+            &self.key,
             &self.source,
             self.storage.session().and_then(Session::identity),
         )?;
         self.latest = latest;
         let closed = || Problem::new(503, "closed", "the storage is closed");
-        let answer = self.latest.wait_for(Option::is_some).await;
-        let answer = answer.ok().and_then(|answer| answer.clone());
-        Ok((answer.ok_or_else(closed)?, is_new))
+        let result = self.latest.wait_for(Option::is_some).await;
+        let result = result.ok().and_then(|result| result.clone());
+        Ok((result.ok_or_else(closed)?, is_new))
     }
 
     /// Starts sending the latest result, unless the client has it.
     fn take(&mut self) -> Option<Vec<u8>> {
-        let answer = self.latest.borrow_and_update().clone()?;
-        if self.last_id.as_ref() == Some(&answer.id) {
+        let result = self.latest.borrow_and_update().clone()?;
+        if self.last_id.as_ref() == Some(&result.id) {
             return None;
         }
-        self.last_id = Some(answer.id.clone());
+        self.last_id = Some(result.id.clone());
         // A denial ends the stream. A 404 does not, since the document may be created again.
         let is_refusal = |problem: &Problem| matches!(problem.status, 401 | 403);
-        self.is_over = answer.problem.as_ref().is_some_and(is_refusal);
-        self.sending = Some((answer, 0));
+        self.is_over = result.problem.as_ref().is_some_and(is_refusal);
+        self.sending = Some((result, 0));
         self.next_piece()
     }
 
     fn next_piece(&mut self) -> Option<Vec<u8>> {
-        let (answer, sent) = self.sending.take()?;
-        let end = answer.event.len().min(sent + PIECE_BYTES);
-        let piece = answer.event[sent..end].to_vec();
-        self.sending = (end < answer.event.len()).then_some((answer, end));
+        let (result, sent) = self.sending.take()?;
+        let end = result.event.len().min(sent + PIECE_BYTES);
+        let piece = result.event[sent..end].to_vec();
+        self.sending = (end < result.event.len()).then_some((result, end));
         Some(piece)
     }
 }
 
 #[async_trait]
-impl Parts for Listener {
+impl BodyStream for Listener {
     fn is_endless(&self) -> bool {
         true
     }
@@ -126,8 +126,8 @@ impl Parts for Listener {
         }
         while !self.is_over {
             let permissions = permissions(&self.storage);
-            if permissions != self.question.permissions {
-                self.question.permissions = permissions;
+            if permissions != self.key.permissions {
+                self.key.permissions = permissions;
                 if let Err(problem) = self.join().await {
                     return Err(Error::internal(problem.detail));
                 }
@@ -140,7 +140,7 @@ impl Parts for Listener {
                 changed = self.latest.changed() => if changed.is_err() {
                     return Ok(None);
                 },
-                () = sleep(QUIET) => return Ok(Some(COMMENT.to_vec())),
+                () = sleep(HEARTBEAT_INTERVAL) => return Ok(Some(COMMENT.to_vec())),
             }
         }
         Ok(None)

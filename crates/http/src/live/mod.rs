@@ -3,7 +3,7 @@
 //! Clients with the same target and permissions form a [group], which is evaluated once for all of them. A [listener]
 //! sends only the newest result when its client is ready, so a slow client queues nothing and blocks nobody.
 
-mod followers;
+mod feeds;
 mod group;
 mod listener;
 mod source;
@@ -20,7 +20,7 @@ use bonsaidb_core::permissions::Permissions;
 use bonsaidb_local::AsyncStorage;
 use tokio::sync::{Semaphore, watch};
 
-use self::followers::Followers;
+use self::feeds::Feeds;
 use self::group::{Group, Latest};
 pub use self::listener::listen;
 use self::source::Source;
@@ -43,38 +43,38 @@ const EVALUATIONS_MAX: usize = 32;
 
 /// The live queries of a server. Clones share them.
 #[derive(Clone)]
-pub struct Live(Arc<Shared>);
+pub struct Live(Arc<Registry>);
 
 /// The future of one evaluation.
-pub type Answering = Pin<Box<dyn Future<Output = Response> + Send>>;
+pub type ResponseFuture = Pin<Box<dyn Future<Output = Response> + Send>>;
 
 type Task = Pin<Box<dyn Future<Output = ()> + Send>>;
 type Spawner = dyn Fn(Option<&Identity>, Task) + Send + Sync;
-type Answerer = dyn Fn(AsyncStorage, Request) -> Answering + Send + Sync;
+type Responder = dyn Fn(AsyncStorage, Request) -> ResponseFuture + Send + Sync;
 
-struct Shared {
+struct Registry {
     /// The unrestricted storage handle.
     storage: AsyncStorage,
-    answer: Box<Answerer>,
+    respond: Box<Responder>,
     spawn: Box<Spawner>,
     groups: Mutex<Groups>,
-    shares: Mutex<HashMap<Owner, Weak<Share>>>,
-    followers: Followers,
+    shares: Mutex<HashMap<Owner, Weak<OwnerQuota>>>,
+    feeds: Feeds,
     /// The total size of the latest results.
     bytes: AtomicUsize,
-    turns: Semaphore,
+    permits: Semaphore,
     evaluations: AtomicU64,
 }
 
-type Groups = HashMap<Question, Arc<watch::Sender<Latest>>>;
+type Groups = HashMap<QueryKey, Arc<watch::Sender<Latest>>>;
 
 /// The identity that has begun a group.
 type Owner = Option<Identity>;
 
 /// The resources of one owner's groups. Each group holds a reference.
-pub struct Share {
+pub struct OwnerQuota {
     bytes: AtomicUsize,
-    turns: Semaphore,
+    permits: Semaphore,
 }
 
 fn too_many() -> Problem {
@@ -87,7 +87,7 @@ fn too_many() -> Problem {
 
 /// The key of a group: a request target and the permissions for evaluating it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Question {
+struct QueryKey {
     target: Arc<str>,
     /// `None` means unrestricted.
     permissions: Option<Permissions>,
@@ -101,18 +101,18 @@ impl Live {
     #[must_use]
     pub fn new(
         storage: AsyncStorage,
-        answer: impl Fn(AsyncStorage, Request) -> Answering + Send + Sync + 'static,
+        respond: impl Fn(AsyncStorage, Request) -> ResponseFuture + Send + Sync + 'static,
         spawn: impl Fn(Option<&Identity>, Task) + Send + Sync + 'static,
     ) -> Self {
-        Self(Arc::new(Shared {
+        Self(Arc::new(Registry {
             storage,
-            answer: Box::new(answer),
+            respond: Box::new(respond),
             spawn: Box::new(spawn),
             groups: Mutex::default(),
             shares: Mutex::default(),
-            followers: Followers::default(),
+            feeds: Feeds::default(),
             bytes: AtomicUsize::new(0),
-            turns: Semaphore::new(EVALUATIONS_MAX),
+            permits: Semaphore::new(EVALUATIONS_MAX),
             evaluations: AtomicU64::new(0),
         }))
     }
@@ -137,12 +137,12 @@ impl Live {
     /// Subscribes to the results of a query. Also returns whether this created the group.
     fn join(
         &self,
-        question: &Question,
+        key: &QueryKey,
         source: &Source,
         owner: Option<&Identity>,
     ) -> Result<(watch::Receiver<Latest>, bool), Problem> {
         let mut groups = self.lock();
-        if let Some(latest) = groups.get(question) {
+        if let Some(latest) = groups.get(key) {
             let listener = latest.subscribe();
             // An error may be stale, and a client that receives one does not reconnect.
             let has_problem = listener
@@ -162,11 +162,11 @@ impl Live {
         }
         let (latest, listener) = watch::channel(None);
         let latest = Arc::new(latest);
-        groups.insert(question.clone(), Arc::clone(&latest));
+        groups.insert(key.clone(), Arc::clone(&latest));
         drop(groups);
         let group = Group {
             live: self.clone(),
-            question: question.clone(),
+            key: key.clone(),
             source: source.clone(),
             share,
             latest,
@@ -175,7 +175,7 @@ impl Live {
         Ok((listener, true))
     }
 
-    fn share(&self, owner: Owner) -> Arc<Share> {
+    fn share(&self, owner: Owner) -> Arc<OwnerQuota> {
         let mut shares = self.0.shares.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(share) = shares.get(&owner).and_then(Weak::upgrade) {
             return share;
@@ -183,9 +183,9 @@ impl Live {
         if shares.len().is_power_of_two() {
             shares.retain(|_, share| share.strong_count() > 0);
         }
-        let share = Arc::new(Share {
+        let share = Arc::new(OwnerQuota {
             bytes: AtomicUsize::new(0),
-            turns: Semaphore::new(SHARE_EVALUATIONS),
+            permits: Semaphore::new(SHARE_EVALUATIONS),
         });
         shares.insert(owner, Arc::downgrade(&share));
         share
@@ -208,10 +208,10 @@ impl Live {
 
 /// Removes a group, unless another has replaced it.
 fn remove(groups: &mut Groups, group: &Group) {
-    if let Some(latest) = groups.get(&group.question)
+    if let Some(latest) = groups.get(&group.key)
         && Arc::ptr_eq(latest, &group.latest)
     {
-        groups.remove(&group.question);
+        groups.remove(&group.key);
     }
 }
 

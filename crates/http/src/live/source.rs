@@ -13,11 +13,11 @@ use bonsaidb_local::{AsyncDatabase, AsyncStorage};
 use tokio::sync::broadcast;
 use tokio::time::sleep;
 
-use super::followers::{Followers, Page};
+use super::feeds::{Feeds, Page};
 use crate::lookup::Collection;
 
 /// The polling interval for sources without change notifications.
-const UNTOLD: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The data on which a live query depends.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -29,15 +29,15 @@ pub enum Source {
         id: Option<String>,
     },
     /// The key-value store of a database.
-    Keys { database: String },
+    KeyValue { database: String },
     /// Data without change notifications.
-    Untold,
+    Polled,
 }
 
 impl Source {
     /// Returns the source of the route with this path pattern, or `None` if it cannot be live.
     pub fn of(pattern: &str, names: &[String]) -> Option<Self> {
-        let name = |place: usize| names.get(place).cloned();
+        let name = |index: usize| names.get(index).cloned();
         let documents = |database, collection, id| Self::Documents {
             database,
             collection,
@@ -54,9 +54,9 @@ impl Source {
             }
             "/db/{database}/docs/{collection}/{id}" => Some(documents(name(0)?, name(1), name(2))),
             "/db/{database}/kv" | "/db/{database}/kv/{key}" => {
-                Some(Self::Keys { database: name(0)? })
+                Some(Self::KeyValue { database: name(0)? })
             }
-            "/tasks" | "/status" => Some(Self::Untold),
+            "/tasks" | "/status" => Some(Self::Polled),
             _ => None,
         }
     }
@@ -66,23 +66,27 @@ impl Source {
     /// # Errors
     ///
     /// The storage is closed.
-    pub async fn mark(&self, storage: &AsyncStorage, followers: &Followers) -> Result<Mark, Error> {
+    pub async fn watch_changes(
+        &self,
+        storage: &AsyncStorage,
+        feeds: &Feeds,
+    ) -> Result<ChangeWatch, Error> {
         let name = match self {
-            Self::Documents { database, .. } | Self::Keys { database } => database,
-            Self::Untold => return Ok(Mark::Untold),
+            Self::Documents { database, .. } | Self::KeyValue { database } => database,
+            Self::Polled => return Ok(ChangeWatch::Polled),
         };
         let Ok(database) = storage.database_by_name(name).await else {
             // Watch for its creation.
             let list = storage.admin().await;
-            let list = Mark::after_now(&list, followers, None, None).await?;
+            let list = ChangeWatch::after_now(&list, feeds, None, None).await?;
             let is_there = storage.database_by_name(name).await.is_ok();
-            return Ok(if is_there { Mark::Passed } else { list });
+            return Ok(if is_there { ChangeWatch::Changed } else { list });
         };
         let Self::Documents { collection, id, .. } = self else {
-            return Ok(Mark::Keys(database.next_key_change()));
+            return Ok(ChangeWatch::KeyValue(database.next_key_change()));
         };
         if database.count_shards().await? > 1 {
-            return Ok(Mark::Untold); // Shards have no common transaction log.
+            return Ok(ChangeWatch::Polled); // Shards have no common transaction log.
         }
         // The evaluation reports an unknown collection.
         let collection = collection.as_deref();
@@ -90,7 +94,7 @@ impl Source {
         let id = collection.as_ref().zip(id.as_ref());
         let id = id.and_then(|(collection, id)| collection.id(id).ok());
         let collection = collection.map(|found| found.name);
-        Mark::after_now(&database, followers, collection, id).await
+        ChangeWatch::after_now(&database, feeds, collection, id).await
     }
 }
 
@@ -102,7 +106,7 @@ pub fn is_live(pattern: &str) -> bool {
 
 /// A watch for the next change of a source.
 #[derive(Debug)]
-pub enum Mark {
+pub enum ChangeWatch {
     Documents {
         transactions: broadcast::Receiver<Page>,
         /// The last transaction before the watch started.
@@ -110,21 +114,21 @@ pub enum Mark {
         collection: Option<CollectionName>,
         id: Option<DocumentId>,
     },
-    Keys(flume::Receiver<()>),
-    Untold,
+    KeyValue(flume::Receiver<()>),
+    Polled,
     /// The source has already changed.
-    Passed,
+    Changed,
 }
 
-impl Mark {
+impl ChangeWatch {
     async fn after_now(
         database: &AsyncDatabase,
-        followers: &Followers,
+        feeds: &Feeds,
         collection: Option<CollectionName>,
         id: Option<DocumentId>,
     ) -> Result<Self, Error> {
         // Subscribe first, so that no transaction falls in between.
-        let transactions = followers.follow(database).await?;
+        let transactions = feeds.follow(database).await?;
         let last = database.last_transaction_id().await?.unwrap_or_default();
         Ok(Self::Documents {
             transactions,
@@ -135,11 +139,11 @@ impl Mark {
     }
 
     /// Waits until something has changed since, or the database is gone.
-    pub async fn passed(self) {
+    pub async fn changed(self) {
         match self {
-            Self::Passed => {}
-            Self::Untold => sleep(UNTOLD).await,
-            Self::Keys(change) => drop(change.recv_async().await),
+            Self::Changed => {}
+            Self::Polled => sleep(POLL_INTERVAL).await,
+            Self::KeyValue(change) => drop(change.recv_async().await),
             Self::Documents {
                 mut transactions,
                 last,
@@ -184,7 +188,7 @@ mod tests {
     use crate::routes::find;
 
     #[test]
-    fn answers_are_made_of_what_their_paths_name() {
+    fn the_path_determines_the_source() {
         let source = |path| {
             let (route, names) = find(Method::Get, path).unwrap();
             Source::of(route.path, &names)
@@ -204,7 +208,7 @@ mod tests {
             documents("a", Some("b"), Some("1"))
         );
         assert_eq!(source("/db/a/views/b/c"), documents("a", Some("b"), None));
-        let keys = Some(Source::Keys {
+        let keys = Some(Source::KeyValue {
             database: "a".to_owned(),
         });
         assert_eq!(source("/db/a/kv"), keys);
@@ -213,7 +217,7 @@ mod tests {
 
     /// A new route is either added to those above, or here.
     #[test]
-    fn routes_without_live_answers_are_known() {
+    fn routes_without_live_queries_are_listed() {
         let names = ["a", "b", "c"].map(str::to_owned);
         let known = [
             "/db/{database}/events",

@@ -3,10 +3,10 @@
 use bonsaidb_server::internal::{ServerState, SlowRequest};
 use serde_json::{Map, Value, json};
 
-use crate::gateway::{Problem, Watched};
+use crate::gateway::{Problem, ServerStatus};
 use crate::handlers::status::rfc3339;
 
-impl Watched for ServerState {
+impl ServerStatus for ServerState {
     fn status(&self) -> Result<Map<String, Value>, Problem> {
         let metrics = &self.metrics;
         let expiry = self.certificates.expires_at();

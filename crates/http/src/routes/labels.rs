@@ -4,7 +4,7 @@ use crate::message::Method;
 
 /// The labels of a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct About {
+pub struct RequestLabels {
     /// The method and the path of its route, such as `GET /db/{database}`.
     pub operation: &'static str,
     /// The database.
@@ -13,7 +13,7 @@ pub struct About {
     pub collection: Option<String>,
 }
 
-impl About {
+impl RequestLabels {
     /// Returns the labels of a request, or `None` if it has no route.
     #[must_use]
     pub fn request(method: Method, target: &str) -> Option<Self> {
@@ -46,7 +46,7 @@ mod tests {
 
     #[test]
     fn requests_are_about_collections_and_not_about_ids() {
-        let about = |target| About::request(Method::Get, target).unwrap();
+        let about = |target| RequestLabels::request(Method::Get, target).unwrap();
         let document = about("/db/home/docs/notes/secret?x=y");
         assert_eq!(
             document.operation,
@@ -57,6 +57,6 @@ mod tests {
         let view = about("/db/home/views/notes/by-color");
         assert_eq!(view.collection.as_deref(), Some("notes.by-color"));
         assert_eq!(about("/db/home/kv/secret").collection, None);
-        assert_eq!(About::request(Method::Get, "/nothing"), None);
+        assert_eq!(RequestLabels::request(Method::Get, "/nothing"), None);
     }
 }

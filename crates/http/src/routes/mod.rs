@@ -10,7 +10,7 @@ use std::pin::Pin;
 
 use serde_json::Value;
 
-pub use self::labels::About;
+pub use self::labels::RequestLabels;
 use self::needs::Needs;
 #[allow(clippy::wildcard_imports)] // they are for the table
 use self::spec::*;
@@ -21,10 +21,10 @@ use crate::handlers::{
 use crate::message::{Method, Request, Response};
 use crate::problem::Problem;
 use crate::query::{Query, decode};
-use crate::request_context::Asked;
+use crate::request_context::RequestContext;
 
-type Answering<'a> = Pin<Box<dyn Future<Output = Result<Response, Problem>> + Send + 'a>>;
-type CarryOut = for<'a> fn(Asked<'a>, &'a mut Query) -> Answering<'a>;
+type ResponseFuture<'a> = Pin<Box<dyn Future<Output = Result<Response, Problem>> + Send + 'a>>;
+type Handler = for<'a> fn(RequestContext<'a>, &'a mut Query) -> ResponseFuture<'a>;
 
 /// A route.
 #[derive(Clone, Copy, Debug)]
@@ -38,12 +38,12 @@ pub struct Route {
     /// A one-line description.
     pub summary: &'static str,
     pub(crate) needs: Needs,
-    pub(crate) facts: Facts,
-    pub(crate) carry_out: CarryOut,
+    pub(crate) spec: RouteSpec,
+    pub(crate) handle: Handler,
 }
 
 /// The path parameters: name, example and description.
-pub const NAMES: &[(&str, &str, &str)] = &[
+pub const PATH_PARAMETERS: &[(&str, &str, &str)] = &[
     ("database", "notes", "The name of the database"),
     (
         "collection",
@@ -75,7 +75,7 @@ impl Route {
         let has_free_name = ["{id}", "{key}", "{topic}", "{user}", "{group}", "{role}"]
             .iter()
             .any(|name| self.path.ends_with(name));
-        self.facts
+        self.spec
             .query
             .iter()
             .copied()
@@ -99,7 +99,7 @@ impl Route {
         for name in [IF_MATCH.name, IF_NONE_MATCH.name] {
             // Caches send it with any read, and a full response is always correct.
             let is_optional = name == IF_NONE_MATCH.name && self.method == Method::Get;
-            let is_checked = self.facts.headers.iter().any(|header| header.name == name);
+            let is_checked = self.spec.headers.iter().any(|header| header.name == name);
             if request.header(name).is_some() && !is_checked && !is_optional {
                 return Err(Problem::invalid(format!(
                     "`{}` does not check `{name}`",
@@ -114,12 +114,14 @@ impl Route {
     pub fn example(&self) -> Request {
         let names = self.path.split('/').skip(1).map(|segment| {
             let name = name_of(segment);
-            let example = NAMES.iter().find(|(other, ..)| Some(*other) == name);
+            let example = PATH_PARAMETERS
+                .iter()
+                .find(|(other, ..)| Some(*other) == name);
             example.map_or(segment, |(_, example, _)| *example)
         });
         let mut request = Request::new(self.method, names);
-        let parameters = self.facts.query.iter().copied().flatten();
-        for parameter in parameters.filter(|parameter| parameter.use_ != Use::Sometimes) {
+        let parameters = self.spec.query.iter().copied().flatten();
+        for parameter in parameters.filter(|parameter| parameter.presence != Presence::Optional) {
             // One of several is enough.
             let text = match parameter.example() {
                 Value::String(text) => text,
@@ -128,7 +130,7 @@ impl Route {
             };
             request = request.with_query(parameter.name, &text);
         }
-        match shape::parse(self.facts.body) {
+        match shape::parse(self.spec.body) {
             Some(body) => request.with_body(shape::example(&body).to_string()),
             None => request,
         }
@@ -162,148 +164,148 @@ macro_rules! routes {
             operation: concat!(verb!($method), " ", $path),
             summary: $summary,
             needs: needs::$needs,
-            facts: Facts { $($($fact: $value,)*)? ..NOTHING },
-            carry_out: |asked, query| Box::pin($function(asked, query)),
+            spec: RouteSpec { $($($fact: $value,)*)? ..DEFAULT_SPEC },
+            handle: |context, query| Box::pin($function(context, query)),
         }),*];
     };
 }
 
 routes! {
-    Get "/login" PUBLIC "Get the caller's identity" => login::who {
-        answer: r#"{"user?": "ada", "role?": "clerk", "first?": true}"#
+    Get "/login" PUBLIC "Get the caller's identity" => login::whoami {
+        response: r#"{"user?": "ada", "role?": "clerk", "first?": true}"#
     };
     Post "/login" PUBLIC "Log in" => login::log_in {
-        query: &[COOKIE], body: r#"{"username": "ada", "password": "correct horse"}"#, answer: LOGGED_IN, fails: &[429]
+        query: &[COOKIE], body: r#"{"username": "ada", "password": "correct horse"}"#, response: LOGGED_IN, errors: &[429]
     };
     Delete "/login" PUBLIC "Log out" => login::log_out;
-    Post "/login/first" PUBLIC "Create the first administrator" => login::log_in_first {
-        body: r#"{"secret": "secret", "username": "ada", "password": "correct horse"}"#, answer: LOGGED_IN
+    Post "/login/first" PUBLIC "Create the first administrator" => login::complete_setup {
+        body: r#"{"secret": "secret", "username": "ada", "password": "correct horse"}"#, response: LOGGED_IN
     };
     Post "/login/password" PUBLIC "Change the caller's password" => login::change_password {
-        query: &[COOKIE], body: r#"{"password": "correct horse", "new": "battery staple"}"#, answer: LOGGED_IN, fails: &[429]
+        query: &[COOKIE], body: r#"{"password": "correct horse", "new": "battery staple"}"#, response: LOGGED_IN, errors: &[429]
     };
     Post "/login/ticket" PUBLIC "Get a ticket for one request" => login::ticket {
-        answer: r#"{"ticket": "secret"}"#
+        response: r#"{"ticket": "secret"}"#
     };
     Get "/db" LIST_DATABASES "List the databases" => databases::list {
-        answer: r#"[{"name": "notes", "schema": "private.notes"}]"#
+        response: r#"[{"name": "notes", "schema": "private.notes"}]"#
     };
     Post "/db" CREATE_DATABASE "Create a database; with `shards`, over so many shards" => databases::create {
-        body: r#"{"name": "notes", "schema": "private.notes"}"#, fails: &[404, 409]
+        body: r#"{"name": "notes", "schema": "private.notes"}"#, errors: &[404, 409]
     };
     Get "/db/{database}" DESCRIBE "Describe a database: its collections and views" => databases::describe {
-        query: &[BRIEF], answer: DATABASE
+        query: &[BRIEF], response: DATABASE
     };
     Delete "/db/{database}" DELETE_DATABASE "Delete a database" => databases::delete {
         query: &[CONFIRM]
     };
     Get "/db/{database}/docs/{collection}" LIST "List documents" => lists::list {
-        query: &[RANGE, PAGE, FILTER], answer: DOCUMENTS, gives_lines: true
+        query: &[RANGE, PAGE, FILTER], response: DOCUMENTS, returns_ndjson: true
     };
     Post "/db/{database}/docs/{collection}" ADD "Add a document, or one for each line" => documents::add {
-        query: &[IMPORT], body: DOCUMENT, takes_lines: true, status: 201, answer: WRITTEN, gives_revision: true, fails: &[405, 409]
+        query: &[IMPORT], body: DOCUMENT, accepts_ndjson: true, status: 201, response: WRITTEN, returns_etag: true, errors: &[405, 409]
     };
     Get "/db/{database}/docs/{collection}/{id}" GET "Get a document" => documents::get {
-        headers: &[IF_CHANGED], answer: DOCUMENT, gives_revision: true
+        headers: &[IF_CHANGED], response: DOCUMENT, returns_etag: true
     };
     Put "/db/{database}/docs/{collection}/{id}" PUT "Store a document" => documents::put {
-        headers: &[IF_MATCH, IF_NONE_MATCH], body: DOCUMENT, answer: WRITTEN, gives_revision: true, fails: &[405, 409, 412]
+        headers: &[IF_MATCH, IF_NONE_MATCH], body: DOCUMENT, response: WRITTEN, returns_etag: true, errors: &[405, 409, 412]
     };
     Patch "/db/{database}/docs/{collection}/{id}" UPDATE "Change fields of a document" => documents::patch {
-        headers: &[IF_MATCH], body: r#"{"..": {"color": "red"}}"#, answer: WRITTEN, gives_revision: true, fails: &[405, 409, 412]
+        headers: &[IF_MATCH], body: r#"{"..": {"color": "red"}}"#, response: WRITTEN, returns_etag: true, errors: &[405, 409, 412]
     };
     Delete "/db/{database}/docs/{collection}/{id}" DELETE "Delete a document" => documents::delete {
-        headers: &[IF_MATCH], fails: &[409, 412]
+        headers: &[IF_MATCH], errors: &[409, 412]
     };
     Get "/db/{database}/views/{collection}/{view}" QUERY "Query a view" => views::query {
-        query: &[RANGE, PAGE, OF_VIEW], answer: MAPPINGS, gives_lines: true
+        query: &[RANGE, PAGE, OF_VIEW], response: MAPPINGS, returns_ndjson: true
     };
     Post "/db/{database}/transaction" CHANGE "Apply a transaction" => transactions::apply {
-        body: CHANGES, answer: r#"[{"|": [{"id": {"..": 42}, "rev": "0-9f0c", "ignored?": ["colour"]}, null]}]"#, fails: &[405, 409]
+        body: CHANGES, response: r#"[{"|": [{"id": {"..": 42}, "rev": "0-9f0c", "ignored?": ["colour"]}, null]}]"#, errors: &[405, 409]
     };
-    Get "/db/{database}/kv" USE_KEYS "List keys" => kv::list {
-        query: &[KEYS, NAMESPACE], answer: r#"{"items": [{"..": "greeting"}], "after": {"..": "greeting"}}"#
+    Get "/db/{database}/kv" USE_KV "List keys" => kv::list {
+        query: &[KEYS, NAMESPACE], response: r#"{"items": [{"..": "greeting"}], "after": {"..": "greeting"}}"#
     };
-    Get "/db/{database}/kv/{key}" USE_KEYS "Get the value of a key" => kv::get {
-        query: &[NAMESPACE], answer: r#"{"..": "hello"}"#
+    Get "/db/{database}/kv/{key}" USE_KV "Get the value of a key" => kv::get {
+        query: &[NAMESPACE], response: r#"{"..": "hello"}"#
     };
-    Put "/db/{database}/kv/{key}" USE_KEYS "Set the value of a key" => kv::set {
-        query: &[NAMESPACE, TIME_TO_LIVE], headers: &[IF_NONE_MATCH], body: r#"{"..": "hello"}"#, fails: &[412]
+    Put "/db/{database}/kv/{key}" USE_KV "Set the value of a key" => kv::set {
+        query: &[NAMESPACE, TIME_TO_LIVE], headers: &[IF_NONE_MATCH], body: r#"{"..": "hello"}"#, errors: &[412]
     };
-    Post "/db/{database}/kv/{key}" USE_KEYS "Increment a key" => kv::add {
-        query: &[NAMESPACE], body: "1.5", answer: "1.5"
+    Post "/db/{database}/kv/{key}" USE_KV "Increment a key" => kv::add {
+        query: &[NAMESPACE], body: "1.5", response: "1.5"
     };
-    Delete "/db/{database}/kv/{key}" USE_KEYS "Delete a key" => kv::delete {
+    Delete "/db/{database}/kv/{key}" USE_KV "Delete a key" => kv::delete {
         query: &[NAMESPACE]
     };
     Post "/db/{database}/compact" COMPACT "Compact a database" => maintenance::compact;
     Get "/db/{database}/events" FOLLOW "Follow messages and changes" => events::follow {
-        query: &[FOLLOWED], headers: &[LAST_EVENT], fails: &[410], answer: r#"{"..": {"transaction": 7}}"#, gives_lines: true
+        query: &[FEED], headers: &[LAST_EVENT], errors: &[410], response: r#"{"..": {"transaction": 7}}"#, returns_ndjson: true
     };
     Post "/db/{database}/topics/{topic}" PUBLISH "Publish a message" => events::publish {
         body: r#"{"..": {"text": "hello"}}"#
     };
     Post "/call/{api}" PUBLIC "Call a custom API" => calls::call {
-        body: r#"{"..": {"order": 1}}"#, answer: r#"{"..": true}"#
+        body: r#"{"..": {"order": 1}}"#, response: r#"{"..": true}"#
     };
     Get "/users" READ_ACCOUNTS "List users, with their groups and roles" => users::list {
-        answer: r#"[{"name": "ada", "groups": ["readers"], "roles": ["clerk"], "password": true}]"#
+        response: r#"[{"name": "ada", "groups": ["readers"], "roles": ["clerk"], "password": true}]"#
     };
     Post "/users" CREATE_USER "Create a user" => users::create {
-        body: r#"{"name": "ada", "password?": "correct horse", "groups?": ["readers"], "roles?": ["clerk"]}"#, status: 201, answer: r#"{"name": "ada"}"#, fails: &[404, 409]
+        body: r#"{"name": "ada", "password?": "correct horse", "groups?": ["readers"], "roles?": ["clerk"]}"#, status: 201, response: r#"{"name": "ada"}"#, errors: &[404, 409]
     };
     Patch "/users/{user}" CHANGE_USER "Change a user: each field replaces what the user has" => users::change {
-        body: r#"{"name?": "ada", "password?": "correct horse", "groups?": ["readers"], "roles?": ["clerk"]}"#, fails: &[409]
+        body: r#"{"name?": "ada", "password?": "correct horse", "groups?": ["readers"], "roles?": ["clerk"]}"#, errors: &[409]
     };
     Delete "/users/{user}" DELETE_USER "Delete a user" => users::delete;
     Get "/groups" READ_ACCOUNTS "List groups, with their permission statements" => groups::list {
-        answer: r#"[{"name": "readers", "statements": [{"resources": [{"..": "bonsaidb.notes"}], "actions": {"|": ["all", ["Database.Document.Get"]]}, "configuration?": {"..": {}}}]}]"#
+        response: r#"[{"name": "readers", "statements": [{"resources": [{"..": "bonsaidb.notes"}], "actions": {"|": ["all", ["Database.Document.Get"]]}, "configuration?": {"..": {}}}]}]"#
     };
     Put "/groups/{group}" CHANGE_ACCOUNTS "Create a group, or replace its permission statements" => groups::put {
-        body: r#"{"statements": [{"resources": [{"..": "bonsaidb.notes"}], "actions": {"|": ["all", ["Database.Document.Get"]]}, "configuration?": {"..": {}}}]}"#, fails: &[409]
+        body: r#"{"statements": [{"resources": [{"..": "bonsaidb.notes"}], "actions": {"|": ["all", ["Database.Document.Get"]]}, "configuration?": {"..": {}}}]}"#, errors: &[409]
     };
     Delete "/groups/{group}" CHANGE_ACCOUNTS "Delete a group" => groups::delete;
     Get "/roles" READ_ACCOUNTS "List roles, with their groups" => groups::list_roles {
-        answer: r#"[{"name": "clerk", "groups": ["readers"]}]"#
+        response: r#"[{"name": "clerk", "groups": ["readers"]}]"#
     };
     Put "/roles/{role}" CHANGE_ACCOUNTS "Create a role, or replace its groups" => groups::put_role {
-        body: r#"{"groups": ["readers"]}"#, fails: &[409]
+        body: r#"{"groups": ["readers"]}"#, errors: &[409]
     };
     Delete "/roles/{role}" CHANGE_ACCOUNTS "Delete a role" => groups::delete_role;
     Get "/tokens" READ_ACCOUNTS "List authentication tokens" => tokens::list {
-        answer: r#"[{"id": "7", "created": "2031-03-20T04:31:47Z", "expires?": "2031-03-21T04:31:48Z", "user?": {"..": "ada"}, "role?": {"..": null}}]"#
+        response: r#"[{"id": "7", "created": "2031-03-20T04:31:47Z", "expires?": "2031-03-21T04:31:48Z", "user?": {"..": "ada"}, "role?": {"..": null}}]"#
     };
     Post "/tokens" CHANGE_ACCOUNTS "Create a token for a user or a role. It is not shown again" => tokens::create {
-        body: r#"{"|": [{"user": "ada", "expires_in?": 86400}, {"role": "clerk", "expires_in?": 86400}]}"#, status: 201, answer: r#"{"id": "7", "token": "bdb_7_secret"}"#, fails: &[404]
+        body: r#"{"|": [{"user": "ada", "expires_in?": 86400}, {"role": "clerk", "expires_in?": 86400}]}"#, status: 201, response: r#"{"id": "7", "token": "bdb_7_secret"}"#, errors: &[404]
     };
     Delete "/tokens/{id}" CHANGE_ACCOUNTS "Delete a token" => tokens::delete;
     Get "/can" READ_ACCOUNTS "Check a user's permission, and list the statements that grant it" => permissions::can {
-        query: &[MAY], answer: r#"{"allowed": true, "by": [{"group": "readers", "role?": "clerk", "statement": {"..": {}}}]}"#, fails: &[404]
+        query: &[PERMISSION_CHECK], response: r#"{"allowed": true, "by": [{"group": "readers", "role?": "clerk", "statement": {"..": {}}}]}"#, errors: &[404]
     };
     Get "/actions" PUBLIC "List the names of actions" => permissions::actions {
-        answer: r#"["Database.Document.Get"]"#
+        response: r#"["Database.Document.Get"]"#
     };
     Get "/tasks" MAINTAIN "List background tasks and their results" => tasks::list {
-        answer: TASKS, fails: &[404]
+        response: TASKS, errors: &[404]
     };
     Post "/tasks" MAINTAIN "Start a compaction, verification or backup in the background" => tasks::begin {
-        body: ORDER, status: 202, answer: TASK, fails: &[404, 429]
+        body: TASK_REQUEST, status: 202, response: TASK, errors: &[404, 429]
     };
     Delete "/tasks/{id}" MAINTAIN "Cancel a task, or remove a finished one" => tasks::cancel;
     Get "/openapi.json" PUBLIC "Get the `OpenAPI` 3.1 description" => openapi::describe {
-        answer: r#"{"..": {}}"#
+        response: r#"{"..": {}}"#
     };
     Get "/status" LIST_DATABASES "Get the server's status: databases, disk and slow requests" => status::show {
-        answer: STATUS
+        response: STATUS
     };
     Get "/problems" MAINTAIN "Verify all databases, and list the damage" => maintenance::verify {
-        answer: r#"[{"database": "notes", "collection": {"..": "notes"}, "view": {"..": null}, "detail": "document 42 is damaged"}]"#
+        response: r#"[{"database": "notes", "collection": {"..": "notes"}, "view": {"..": null}, "detail": "document 42 is damaged"}]"#
     };
     Post "/backup" LIST_DATABASES "Copy all databases to a folder of the server's machine" => maintenance::back_up {
         body: r#"{"path": "/backups/notes"}"#
     };
     Post "/restore" CREATE_DATABASE "Restore the databases of a backup" => maintenance::restore {
-        body: r#"{"path": "/backups/notes"}"#, fails: &[404, 409]
+        body: r#"{"path": "/backups/notes"}"#, errors: &[404, 409]
     };
 }
 

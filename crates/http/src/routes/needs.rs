@@ -51,7 +51,7 @@ pub const QUERY: Needs = Needs::OneOf(&[
     Database(View(ViewAction::Query)),
     Database(View(ViewAction::Reduce)),
 ]);
-pub const USE_KEYS: Needs = Needs::OneOf(&[Database(KeyValue(KeyValueAction::ExecuteOperation))]);
+pub const USE_KV: Needs = Needs::OneOf(&[Database(KeyValue(KeyValueAction::ExecuteOperation))]);
 pub const COMPACT: Needs = Needs::OneOf(&[Database(Compact)]);
 pub const FOLLOW: Needs = Needs::OneOf(&[
     Database(Transaction(TransactionAction::ListExecuted)),

@@ -3,14 +3,14 @@
 use serde_json::{Map, Value, json};
 
 use super::shape::{self, example, schema};
-use super::spec::{Parameter, Use};
-use super::{NAMES, ROUTES, Route, name_of};
+use super::spec::{Parameter, Presence};
+use super::{PATH_PARAMETERS, ROUTES, Route, name_of};
 use crate::handlers::events;
 use crate::live::is_live;
-use crate::message::{EVENTS, LINES, Method, Response};
+use crate::message::{EVENT_STREAM, Method, NDJSON, Response};
 use crate::problem::Problem;
 use crate::query::Query;
-use crate::request_context::Asked;
+use crate::request_context::RequestContext;
 
 /// The shape of a problem.
 const PROBLEM: &str = r#"{"type": "urn:bonsaidb:document-not-found", "status": 404, "detail": "there is no such document", "revision?": "3-9f0c", "line?": 7, "error?": {"..": {}}}"#;
@@ -32,7 +32,7 @@ const PROBLEMS: &[(u16, &str)] = &[
 
 /// Describes all routes.
 #[allow(clippy::unused_async)] // as all routes are
-pub async fn describe(_: Asked<'_>, _: &mut Query) -> Result<Response, Problem> {
+pub async fn describe(_: RequestContext<'_>, _: &mut Query) -> Result<Response, Problem> {
     Ok(Response::json(200, &description())?)
 }
 
@@ -77,9 +77,9 @@ fn method(method: Method) -> String {
 }
 
 fn operation(route: &Route) -> Value {
-    let facts = &route.facts;
+    let spec = &route.spec;
     let names = route.path.split('/').filter_map(name_of).map(|name| {
-        let known = NAMES.iter().find(|(other, ..)| *other == name);
+        let known = PATH_PARAMETERS.iter().find(|(other, ..)| *other == name);
         let (_, example, about) = known.expect("a test knows all names");
         json!({
             "name": name, "in": "path", "required": true, "description": about,
@@ -87,7 +87,7 @@ fn operation(route: &Route) -> Value {
         })
     });
     let query = route.parameters().map(|one| parameter(one, "query"));
-    let headers = facts.headers.iter().map(|one| parameter(one, "header"));
+    let headers = spec.headers.iter().map(|one| parameter(one, "header"));
     let words = route
         .path
         .split('/')
@@ -104,19 +104,19 @@ fn operation(route: &Route) -> Value {
         "parameters": names.chain(query).chain(headers).collect::<Vec<_>>(),
         "responses": responses(route),
     });
-    if let Some(body) = shape::parse(facts.body) {
-        let content = content(&body, true, facts.takes_lines);
+    if let Some(body) = shape::parse(spec.body) {
+        let content = content(&body, true, spec.accepts_ndjson);
         operation["requestBody"] = json!({ "required": true, "content": content });
     }
     operation
 }
 
-fn parameter(parameter: &Parameter, place: &str) -> Value {
+fn parameter(parameter: &Parameter, location: &str) -> Value {
     let schema = shape::parse(parameter.value).map(|shape| schema(&shape, true));
     json!({
         "name": parameter.name,
-        "in": place,
-        "required": parameter.use_ == Use::Always,
+        "in": location,
+        "required": parameter.presence == Presence::Required,
         "description": parameter.about,
         "schema": schema,
         "example": parameter.example(),
@@ -129,42 +129,42 @@ fn content(shape: &Value, closed: bool, may_have_lines: bool) -> Value {
     let mut content = json!({ "application/json": json });
     if may_have_lines {
         let about = "One JSON value per line, without pagination";
-        content[LINES] = json!({ "schema": { "type": "string", "description": about } });
+        content[NDJSON] = json!({ "schema": { "type": "string", "description": about } });
     }
     content
 }
 
 fn responses(route: &Route) -> Value {
-    let facts = &route.facts;
+    let spec = &route.spec;
     let mut responses = json!({});
-    let answer = shape::parse(facts.answer);
-    let status = match facts.status {
-        0 if answer.is_none() => 204,
+    let response = shape::parse(spec.response);
+    let status = match spec.status {
+        0 if response.is_none() => 204,
         0 => 200,
         status => status,
     };
     let mut done = json!({ "description": "Done" });
-    if let Some(answer) = answer {
-        done["content"] = content(&answer, false, facts.gives_lines);
+    if let Some(response) = response {
+        done["content"] = content(&response, false, spec.returns_ndjson);
         if route.method == Method::Get && (is_live(route.path) || route.path == events::PATH) {
             let about = "The current result, and a new one after each change";
-            done["content"][EVENTS] =
+            done["content"][EVENT_STREAM] =
                 json!({ "schema": { "type": "string", "description": about } });
         }
     }
-    if facts.gives_revision {
+    if spec.returns_etag {
         let about = "The revision of the document, for `If-Match`";
         done["headers"] =
             json!({ "ETag": { "description": about, "schema": { "type": "string" } } });
     }
     responses[status.to_string()] = done;
-    if route.method == Method::Get && facts.gives_revision {
+    if route.method == Method::Get && spec.returns_etag {
         responses["304"] = json!({ "description": "The client has this revision" });
     }
     let has_names = route.path.contains('{');
-    let has_body = !facts.body.is_empty();
+    let has_body = !spec.body.is_empty();
     let usual = [
-        (400, has_names || has_body || !facts.query.is_empty()),
+        (400, has_names || has_body || !spec.query.is_empty()),
         (401, true),
         (403, true),
         (404, has_names),
@@ -174,7 +174,7 @@ fn responses(route: &Route) -> Value {
     let usual = usual
         .iter()
         .filter_map(|(status, can_be)| can_be.then_some(status));
-    for status in usual.chain(facts.fails) {
+    for status in usual.chain(spec.errors) {
         let problem = format!("#/components/responses/Problem{status}");
         responses[status.to_string()] = json!({ "$ref": problem });
     }

@@ -11,7 +11,7 @@ pub fn parse(shape: &str) -> Option<Value> {
 }
 
 /// The kind of a shape.
-enum Part<'a> {
+enum ShapeKind<'a> {
     Anything(&'a Value),
     OneOf(&'a [Value]),
     Fields(&'a Map<String, Value>),
@@ -19,7 +19,7 @@ enum Part<'a> {
     Single(&'a Value),
 }
 
-impl<'a> From<&'a Value> for Part<'a> {
+impl<'a> From<&'a Value> for ShapeKind<'a> {
     fn from(shape: &'a Value) -> Self {
         match shape {
             Value::Object(fields) => {
@@ -38,11 +38,11 @@ impl<'a> From<&'a Value> for Part<'a> {
 
 /// Returns an example, with all optional fields and the first variant of each union.
 pub fn example(shape: &Value) -> Value {
-    match Part::from(shape) {
-        Part::Anything(value) | Part::Single(value) => value.clone(),
-        Part::OneOf(forms) => forms.first().map_or(Value::Null, example),
-        Part::List(items) => items.iter().map(example).collect(),
-        Part::Fields(fields) => {
+    match ShapeKind::from(shape) {
+        ShapeKind::Anything(value) | ShapeKind::Single(value) => value.clone(),
+        ShapeKind::OneOf(forms) => forms.first().map_or(Value::Null, example),
+        ShapeKind::List(items) => items.iter().map(example).collect(),
+        ShapeKind::Fields(fields) => {
             let fields = fields.iter();
             let fields = fields.map(|(name, shape)| (plain(name).to_owned(), example(shape)));
             Value::Object(fields.collect())
@@ -52,24 +52,24 @@ pub fn example(shape: &Value) -> Value {
 
 /// Returns the JSON Schema. `closed` forbids additional properties.
 pub fn schema(shape: &Value, closed: bool) -> Value {
-    match Part::from(shape) {
-        Part::Anything(_) => json!({}),
+    match ShapeKind::from(shape) {
+        ShapeKind::Anything(_) => json!({}),
         // Generators of clients know `enum` better than a union of constants.
-        Part::OneOf(words) if words.iter().all(Value::is_string) => {
+        ShapeKind::OneOf(words) if words.iter().all(Value::is_string) => {
             json!({ "type": "string", "enum": words })
         }
-        Part::OneOf(forms) => {
+        ShapeKind::OneOf(forms) => {
             let forms = forms.iter().map(|form| match form {
                 Value::String(text) => json!({ "type": "string", "enum": [text] }),
                 form => schema(form, closed),
             });
             json!({ "anyOf": forms.collect::<Vec<_>>() })
         }
-        Part::List(items) => {
+        ShapeKind::List(items) => {
             let items = items.first().map_or(json!({}), |item| schema(item, closed));
             json!({ "type": "array", "items": items })
         }
-        Part::Fields(fields) => {
+        ShapeKind::Fields(fields) => {
             let properties = fields.iter();
             let properties =
                 properties.map(|(name, shape)| (plain(name).to_owned(), schema(shape, closed)));
@@ -84,7 +84,7 @@ pub fn schema(shape: &Value, closed: bool) -> Value {
             }
             schema
         }
-        Part::Single(value) => json!({ "type": kind(value) }),
+        ShapeKind::Single(value) => json!({ "type": kind(value) }),
     }
 }
 

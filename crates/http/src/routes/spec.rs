@@ -6,7 +6,7 @@ use super::shape;
 
 /// The inputs and outputs of a route, except its path parameters. JSON is described by [shapes](shape).
 #[derive(Clone, Copy, Debug)]
-pub struct Facts {
+pub struct RouteSpec {
     /// The query parameters.
     pub query: &'static [&'static [Parameter]],
     /// The request headers that it evaluates.
@@ -14,17 +14,17 @@ pub struct Facts {
     /// The shape of the request body.
     pub body: &'static str,
     /// Whether the request body may be NDJSON.
-    pub takes_lines: bool,
+    pub accepts_ndjson: bool,
     /// The success status. 0 means 200, or 204 without a response body.
     pub status: u16,
     /// The shape of the response body.
-    pub answer: &'static str,
+    pub response: &'static str,
     /// Whether the response may be NDJSON.
-    pub gives_lines: bool,
+    pub returns_ndjson: bool,
     /// Whether the response has a document's revision as its `ETag`.
-    pub gives_revision: bool,
+    pub returns_etag: bool,
     /// Error statuses beyond the usual ones.
-    pub fails: &'static [u16],
+    pub errors: &'static [u16],
 }
 
 /// A parameter, or a header.
@@ -34,16 +34,16 @@ pub struct Parameter {
     /// The [shape] of its value.
     pub value: &'static str,
     pub about: &'static str,
-    pub use_: Use,
+    pub presence: Presence,
 }
 
 /// The degree to which a parameter is required.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Use {
-    Always,
+pub enum Presence {
+    Required,
     /// Optional, but needed for a valid example.
-    Usually,
-    Sometimes,
+    InExample,
+    Optional,
 }
 
 const fn parameter(name: &'static str, value: &'static str, about: &'static str) -> Parameter {
@@ -51,7 +51,7 @@ const fn parameter(name: &'static str, value: &'static str, about: &'static str)
         name,
         value,
         about,
-        use_: Use::Sometimes,
+        presence: Presence::Optional,
     }
 }
 
@@ -65,22 +65,22 @@ impl Parameter {
         self.value.starts_with('[')
     }
 
-    const fn used(self, use_: Use) -> Self {
-        Self { use_, ..self }
+    const fn used(self, presence: Presence) -> Self {
+        Self { presence, ..self }
     }
 }
 
 /// The defaults.
-pub const NOTHING: Facts = Facts {
+pub const DEFAULT_SPEC: RouteSpec = RouteSpec {
     query: &[],
     headers: &[],
     body: "",
-    takes_lines: false,
+    accepts_ndjson: false,
     status: 0,
-    answer: "",
-    gives_lines: false,
-    gives_revision: false,
-    fails: &[],
+    response: "",
+    returns_ndjson: false,
+    returns_etag: false,
+    errors: &[],
 };
 
 pub const BRIEF: &[Parameter] = &[parameter(
@@ -94,7 +94,7 @@ pub const CONFIRM: &[Parameter] = &[parameter(
     r#""notes""#,
     "The name of the database again, so that no shortened path deletes it",
 )
-.used(Use::Always)];
+.used(Presence::Required)];
 
 pub static NAME: Parameter = parameter(
     "name",
@@ -105,11 +105,7 @@ pub static NAME: Parameter = parameter(
 /// A range of keys or ids.
 pub const RANGE: &[Parameter] = &[
     parameter("key", r#""42""#, "The only key"),
-    parameter(
-        "prefix",
-        r#""4""#,
-        "The key prefix: text, or whole fields",
-    ),
+    parameter("prefix", r#""4""#, "The key prefix: text, or whole fields"),
     parameter("from", r#""10""#, "The first key"),
     parameter("to", r#""99""#, "The last key, which is included"),
 ];
@@ -184,20 +180,16 @@ pub const KEYS: &[Parameter] = &[
     ),
     parameter("prefix", r#""gr""#, "The key prefix"),
     parameter("limit", "1000", "The maximum number of items"),
-    parameter(
-        "after",
-        r#""greeting""#,
-        "The exclusive start key",
-    ),
+    parameter("after", r#""greeting""#, "The exclusive start key"),
 ];
 
-pub const FOLLOWED: &[Parameter] = &[
+pub const FEED: &[Parameter] = &[
     parameter(
         "changes",
         r#"["notes"]"#,
         "A collection whose changes are streamed",
     )
-    .used(Use::Usually),
+    .used(Presence::InExample),
     parameter("topics", r#"["chat"]"#, "A topic to subscribe to"),
     parameter(
         "after",
@@ -206,15 +198,10 @@ pub const FOLLOWED: &[Parameter] = &[
     ),
 ];
 
-pub const MAY: &[Parameter] = &[
-    parameter("user", r#""ada""#, "The name of the user").used(Use::Always),
-    parameter("action", r#""Database.Document.Get""#, "The action").used(Use::Always),
-    parameter(
-        "resource",
-        r#""bonsaidb.notes.notes""#,
-        "The resource",
-    )
-    .used(Use::Always),
+pub const PERMISSION_CHECK: &[Parameter] = &[
+    parameter("user", r#""ada""#, "The name of the user").used(Presence::Required),
+    parameter("action", r#""Database.Document.Get""#, "The action").used(Presence::Required),
+    parameter("resource", r#""bonsaidb.notes.notes""#, "The resource").used(Presence::Required),
 ];
 
 pub const COOKIE: &[Parameter] = &[parameter(
@@ -260,7 +247,7 @@ pub const CHANGES: &str = r#"[{"|": [
     {"check": "notes", "id": {"..": 42}, "rev?": "3-9f0c"}
 ]}]"#;
 /// The request for a background task.
-pub const ORDER: &str = r#"{"|": [
+pub const TASK_REQUEST: &str = r#"{"|": [
     {"name": {"|": ["compact", "verify"]}, "database?": "notes"},
     {"name": {"|": ["backup"]}, "path?": "/backups/notes"}
 ]}"#;

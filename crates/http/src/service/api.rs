@@ -10,37 +10,37 @@ use hyper::header::{self, HeaderValue};
 use hyper::{Request, Response, StatusCode};
 use tokio::time::timeout;
 
-use super::authentication::Asking;
+use super::authentication::Authenticator;
 use super::body::{self, HttpBody, RequestBody};
-use super::client::Visitor;
-use super::origin::Site;
+use super::client::HttpClient;
+use super::origin::Origin;
 use super::streaming_body::{with_quota, with_session};
 use super::{Http, problem_response};
 use crate::custom_apis::find_api;
-use crate::gateway::{self, Access, Method, Problem, answer};
+use crate::gateway::{self, Access, Method, Problem, respond};
 
 /// The timeout until a response starts.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 
 impl Http {
-    pub(super) async fn answer_api(
+    pub(super) async fn serve_api(
         &self,
-        visitor: &Visitor,
+        caller: &HttpClient,
         meter: &Arc<Meter>,
         host: &str,
         request: Request<RequestBody>,
     ) -> Response<HttpBody> {
-        let site = Site::of(request.headers(), host, &self.settings.origins);
+        let site = Origin::of(request.headers(), host, &self.settings.origins);
         let uri = request.uri().clone();
         let mut response = if request.method() == hyper::Method::OPTIONS {
-            site.answer_preflight()
+            site.preflight()
         } else {
-            let answered = self
-                .ask_gateway(visitor, meter, (host, &site), request)
+            let response = self
+                .call_gateway(caller, meter, (host, &site), request)
                 .await;
-            answered.unwrap_or_else(problem_response)
+            response.unwrap_or_else(problem_response)
         };
-        ask_for_login(&mut response);
+        add_challenge(&mut response);
         site.allow(&mut response);
         if response.status() == StatusCode::TOO_MANY_REQUESTS {
             response
@@ -58,33 +58,34 @@ impl Http {
         response
     }
 
-    async fn ask_gateway(
+    async fn call_gateway(
         &self,
-        visitor: &Visitor,
+        caller: &HttpClient,
         meter: &Arc<Meter>,
-        (host, site): (&str, &Site),
+        (host, site): (&str, &Origin),
         request: Request<RequestBody>,
     ) -> Result<Response<HttpBody>, Problem> {
-        visitor.admit(&self.server).await?;
+        caller.admit(&self.server).await?;
         let method = method(request.method())?;
         // CSRF protection: a form on another site could act as its visitor, or as an anonymous local client.
-        if method != Method::Get && *site == Site::Foreign {
+        if method != Method::Get && *site == Origin::Foreign {
             let detail = "this origin is not allowed: add it with `--allow-origin`";
             return Err(Problem::new(403, "origin-not-allowed", detail));
         }
         let (target, ticket) = target(request.uri());
         let headers = request.headers();
-        let asking = Asking::find(self, visitor, headers, (host, site), ticket.as_deref()).await?;
+        let auth =
+            Authenticator::find(self, caller, headers, (host, site), ticket.as_deref()).await?;
         let headers = headers.iter();
         let headers = headers
             .filter_map(|(name, value)| Some((name.to_string(), value.to_str().ok()?.to_owned())));
         let headers = headers.collect();
         let state = &self.server.state;
-        let identity = asking.storage().session().and_then(Session::identity);
+        let identity = auth.storage().session().and_then(Session::identity);
         let quota = if identity.is_some() {
             Some(meter.assign(state.quotas.of(Principal::of(identity))))
-        } else if visitor.client.has_anonymous_rights() || names_api(&target, &self.server) {
-            Some(meter.assign(state.quotas.of(Principal::Address(asking.address))))
+        } else if caller.client.has_anonymous_rights() || names_api(&target, &self.server) {
+            Some(meter.assign(state.quotas.of(Principal::Address(auth.address))))
         } else {
             None
         };
@@ -92,24 +93,24 @@ impl Http {
         meter.yield_if_spent().await;
         let apis = Caller {
             server: &self.server,
-            client: &visitor.client,
-            storage: asking.storage(),
+            client: &caller.client,
+            storage: auth.storage(),
         };
         let access = Access {
             apis: Some(&apis),
-            logins: Some(&asking),
+            logins: Some(&auth),
             ..self.state.access(state)
         };
-        gateway::authorize(asking.storage(), access, method, &target)?;
-        let answered = async {
-            let (body, _room) = body::read(request, quota.map(|quota| &**quota)).await?;
+        gateway::authorize(auth.storage(), access, method, &target)?;
+        let response = async {
+            let (body, _memory) = body::read(request, quota.map(|quota| &**quota)).await?;
             let request = gateway::Request {
                 method,
                 target,
                 headers,
                 body,
             };
-            let answered = async {
+            let response = async {
                 // Logins have their own limiter.
                 let _permit = match quota {
                     Some(quota) if !request.target.starts_with("/login") => {
@@ -117,31 +118,28 @@ impl Http {
                     }
                     _ => None,
                 };
-                answer(asking.storage(), access, request).await
+                respond(auth.storage(), access, request).await
             };
-            timeout(RESPONSE_TIMEOUT, answered).await.map_err(|_| {
+            timeout(RESPONSE_TIMEOUT, response).await.map_err(|_| {
                 let detail = "the request timed out, and may still take effect";
                 Problem::new(504, "request-timeout", detail)
             })
         };
-        let answered = pin!(answered);
-        let answered = if quota.is_some() {
-            Some(answered.await)
+        let response = pin!(response);
+        let response = if quota.is_some() {
+            Some(response.await)
         } else {
-            state.unproven.run(asking.address, answered).await
+            state.unproven.run(auth.address, response).await
         };
-        let answered = answered.ok_or_else(|| {
+        let response = response.ok_or_else(|| {
             Problem::new(
                 503,
                 "overloaded",
                 "too many requests without a login are open: try again",
             )
         })??;
-        let answered = with_quota(
-            with_session(answered, asking.session.as_ref(), state),
-            meter,
-        )?;
-        Ok(body::response(answered, quota, Some(&state.shutdown)))
+        let response = with_quota(with_session(response, auth.session.as_ref(), state), meter)?;
+        Ok(body::response(response, quota, Some(&state.shutdown)))
     }
 }
 
@@ -160,7 +158,7 @@ fn names_api(target: &str, server: &ServerHandle) -> bool {
 }
 
 /// Adds `WWW-Authenticate` to a 401 response.
-pub(super) fn ask_for_login(response: &mut Response<HttpBody>) {
+pub(super) fn add_challenge(response: &mut Response<HttpBody>) {
     if response.status() == StatusCode::UNAUTHORIZED {
         let scheme = HeaderValue::from_static("Bearer");
         let headers = response.headers_mut();

@@ -14,16 +14,16 @@ use bonsaidb_server::internal::{BearerSession, counted_address};
 use hyper::header::{self, HeaderMap};
 
 use super::Http;
-use super::client::Visitor;
+use super::client::HttpClient;
 use super::cookie::Cookie;
-use super::origin::Site;
+use super::origin::Origin;
 use crate::gateway::{LoggedIn, Logins, Problem};
 use crate::tickets::random_secret;
 
 /// The authentication state of a request.
-pub(super) struct Asking<'a> {
+pub(super) struct Authenticator<'a> {
     pub http: &'a Http,
-    pub visitor: &'a Visitor,
+    pub caller: &'a HttpClient,
     /// The client's address, if known.
     pub address: Option<IpAddr>,
     cookie: Cookie,
@@ -32,23 +32,23 @@ pub(super) struct Asking<'a> {
     pub session: Option<BearerSession>,
 }
 
-impl<'a> Asking<'a> {
+impl<'a> Authenticator<'a> {
     /// Authenticates a request by its `Authorization` header, its ticket, or, if it is same-origin, its cookie.
     pub async fn find(
         http: &'a Http,
-        visitor: &'a Visitor,
+        caller: &'a HttpClient,
         headers: &HeaderMap,
-        (host, site): (&str, &Site),
+        (host, site): (&str, &Origin),
         ticket: Option<&str>,
     ) -> Result<Self, Problem> {
-        let cookie = Cookie::of(host, visitor.is_secure || http.is_by_proxy(visitor));
+        let cookie = Cookie::of(host, caller.is_secure || http.is_by_proxy(caller));
         let bearer = headers.get(header::AUTHORIZATION);
-        let of_cookie = cookie.find(headers).filter(|_| *site == Site::Own);
+        let of_cookie = cookie.find(headers).filter(|_| *site == Origin::Same);
         let has_credentials = bearer.is_some() || ticket.is_some() || of_cookie.is_some();
         if has_credentials {
-            http.check_privacy(visitor)?;
+            http.check_privacy(caller)?;
         }
-        let (sessions, anonymous) = (&http.server.state.sessions, visitor.client.anonymous());
+        let (sessions, anonymous) = (&http.server.state.sessions, caller.client.anonymous());
         let session = if let Some(bearer) = bearer {
             let text = bearer.to_str().unwrap_or_default();
             let (scheme, token) = text.split_once(' ').unwrap_or_default();
@@ -74,8 +74,8 @@ impl<'a> Asking<'a> {
         };
         Ok(Self {
             http,
-            visitor,
-            address: counted_address(http.address(visitor, headers)),
+            caller,
+            address: counted_address(http.address(caller, headers)),
             cookie,
             is_by_ticket: bearer.is_none() && ticket.is_some(),
             session,
@@ -85,7 +85,7 @@ impl<'a> Asking<'a> {
     /// Returns the handle with the request's permissions.
     pub fn storage(&self) -> &AsyncStorage {
         let session = self.session.as_ref().map(|session| &session.storage);
-        session.unwrap_or_else(|| self.visitor.client.anonymous())
+        session.unwrap_or_else(|| self.caller.client.anonymous())
     }
 
     async fn check_password(
@@ -94,10 +94,10 @@ impl<'a> Asking<'a> {
         password: SensitiveString,
     ) -> Result<AsyncStorage, Problem> {
         let http = self.http;
-        http.check_privacy(self.visitor)?;
-        let anonymous = self.visitor.client.anonymous();
+        http.check_privacy(self.caller)?;
+        let anonymous = self.caller.client.anonymous();
 
-        if self.address.is_none() && self.visitor.is_of_router {
+        if self.address.is_none() && self.caller.is_from_router {
             static UNKNOWN: std::sync::Once = std::sync::Once::new();
             UNKNOWN.call_once(|| tracing::warn!("the router does not tell the addresses of clients, so a guesser can delay the owner of an account: serve it with `into_make_service_with_connect_info::<SocketAddr>()`"));
         }
@@ -128,10 +128,10 @@ impl<'a> Asking<'a> {
         let sessions = &self.http.server.state.sessions;
         let token = SensitiveString(sessions.create_bearer(&login, &random_secret()?).await?);
         let created = sessions
-            .find_bearer(self.visitor.client.anonymous(), &token)
+            .find_bearer(self.caller.client.anonymous(), &token)
             .await?;
         if let Some(session) = created.ok_or(Error::InvalidCredentials)?.storage.session() {
-            let client = &self.visitor.client;
+            let client = &self.caller.client;
             self.http.server.notify_authenticated(client, session).await;
         }
         Ok(LoggedIn {
@@ -148,8 +148,8 @@ fn refused(detail: &str) -> Problem {
 
 impl Http {
     /// Refuses credentials on a connection that others can read.
-    fn check_privacy(&self, visitor: &Visitor) -> Result<(), Problem> {
-        if self.is_private(visitor) {
+    fn check_privacy(&self, caller: &HttpClient) -> Result<(), Problem> {
+        if self.is_private(caller) {
             return Ok(());
         }
         let detail = "passwords and tokens are taken by HTTPS only: use `serve DOMAIN`, `--https`, or `--behind-proxy ADDRESS` if a proxy of yours terminates TLS";
@@ -158,13 +158,13 @@ impl Http {
 }
 
 #[async_trait]
-impl Logins for Asking<'_> {
+impl Logins for Authenticator<'_> {
     async fn log_in(&self, username: &str, password: SensitiveString) -> Result<LoggedIn, Problem> {
         let login = self.check_password(username, password).await?;
         self.create_session(username, login).await
     }
 
-    async fn awaits_first(&self) -> bool {
+    async fn is_setup_pending(&self) -> bool {
         self.http
             .state
             .setup
@@ -172,13 +172,13 @@ impl Logins for Asking<'_> {
             .await
     }
 
-    async fn log_in_first(
+    async fn complete_setup(
         &self,
         secret: &SensitiveString,
         username: &str,
         password: SensitiveString,
     ) -> Result<LoggedIn, Problem> {
-        self.http.check_privacy(self.visitor)?;
+        self.http.check_privacy(self.caller)?;
         let (setup, storage) = (&self.http.state.setup, &self.http.server.state.storage);
         let created = setup.complete(storage, secret, username, password).await?;
         let Some(id) = created else {
@@ -232,7 +232,7 @@ impl Logins for Asking<'_> {
     }
 }
 
-impl Debug for Asking<'_> {
+impl Debug for Authenticator<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_tuple("Asking").finish_non_exhaustive()
     }

@@ -16,7 +16,7 @@ use hyper::header::{HeaderName, HeaderValue};
 use hyper::{Request, Response, StatusCode};
 use tokio::time::timeout;
 
-use crate::gateway::{self, BODY_BYTES_MAX, Parts, Problem};
+use crate::gateway::{self, BODY_BYTES_MAX, BodyStream, Problem};
 
 /// The timeout for receiving a request body.
 const READ_TIMEOUT: Duration = Duration::from_secs(30);
@@ -47,7 +47,7 @@ pub(super) fn erase(body: impl Incoming) -> RequestBody {
 }
 
 /// Bodies up to this size need no memory permit, so they never wait for large ones.
-const SHORT: usize = 64 << 10;
+const SMALL_BYTES: usize = 64 << 10;
 
 /// Reads a request body, and returns it with its memory permit. A client without a quota may only log in, so its body
 /// must be small.
@@ -58,7 +58,7 @@ pub(super) async fn read(
     let limit = if quota.is_some() {
         BODY_BYTES_MAX
     } else {
-        SHORT
+        SMALL_BYTES
     };
     let RequestBody { mut body, size } = request.into_body();
     let too_long = || {
@@ -70,7 +70,7 @@ pub(super) async fn read(
     }
     let read = async {
         let mut read = Vec::new();
-        let mut room = None;
+        let mut memory = None;
         // Reserve everything at once: partial reservations could deadlock.
         let announced = size.exact().and_then(|length| usize::try_from(length).ok());
         while let Some(frame) = body.frame().await {
@@ -85,8 +85,8 @@ pub(super) async fn read(
             if length > limit {
                 return Err(too_long());
             }
-            if let Some(quota) = quota.filter(|_| length > SHORT && room.is_none()) {
-                room = Some(
+            if let Some(quota) = quota.filter(|_| length > SMALL_BYTES && memory.is_none()) {
+                memory = Some(
                     quota
                         .reserve_request_memory(announced.unwrap_or(limit))
                         .await,
@@ -94,7 +94,7 @@ pub(super) async fn read(
             }
             read.extend_from_slice(&part);
         }
-        Ok((read, room.unwrap_or_default()))
+        Ok((read, memory.unwrap_or_default()))
     };
     timeout(READ_TIMEOUT, read).await.unwrap_or_else(|_| {
         let detail = "receiving the body timed out";
@@ -110,20 +110,20 @@ pub struct HttpBody {
     body: UnsyncBoxBody<Bytes, BoxError>,
     /// Marks the connection as idle when the body has been sent.
     #[allow(dead_code)] // a drop guard
-    serving: Option<Serving>,
+    serving: Option<RequestGuard>,
 }
 
 /// A guard for a request in flight.
-pub(super) struct Serving(Progress);
+pub(super) struct RequestGuard(Progress);
 
-impl Serving {
+impl RequestGuard {
     pub fn begin(progress: &Progress) -> Self {
         progress.set_served(true);
         Self(progress.clone())
     }
 }
 
-impl Drop for Serving {
+impl Drop for RequestGuard {
     fn drop(&mut self) {
         self.0.set_served(false);
     }
@@ -131,15 +131,19 @@ impl Drop for Serving {
 
 impl HttpBody {
     pub(super) fn whole(body: impl Into<Bytes>) -> Self {
-        Self::with_room(body.into(), None)
+        Self::charged(body.into(), None)
     }
 
     /// Returns a body that is charged to a quota until it is sent.
-    fn with_room(left: Bytes, room: Option<Unsent>) -> Self {
-        UnsyncBoxBody::new(Whole { left, _room: room }).into()
+    fn charged(left: Bytes, memory: Option<Unsent>) -> Self {
+        UnsyncBoxBody::new(Whole {
+            left,
+            _memory: memory,
+        })
+        .into()
     }
 
-    pub(super) fn with(self, serving: Serving) -> Self {
+    pub(super) fn with(self, serving: RequestGuard) -> Self {
         let serving = Some(serving);
         Self { serving, ..self }
     }
@@ -181,7 +185,7 @@ impl Debug for HttpBody {
 /// A buffered body that is sent in chunks, so that it stays charged while a slow client reads.
 struct Whole {
     left: Bytes,
-    _room: Option<Unsent>,
+    _memory: Option<Unsent>,
 }
 
 impl Body for Whole {
@@ -192,7 +196,7 @@ impl Body for Whole {
         mut self: Pin<&mut Self>,
         _: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, BoxError>>> {
-        let length = self.left.len().min(SHORT);
+        let length = self.left.len().min(SMALL_BYTES);
         let part = self.left.split_to(length);
         Poll::Ready((length > 0).then(|| Ok(Frame::data(part))))
     }
@@ -215,25 +219,25 @@ pub(super) fn response(
     let body = match response.body {
         gateway::Body::Whole(body) => {
             let unsent = quota.and_then(|quota| quota.hold(body.len()));
-            HttpBody::with_room(body.into(), unsent)
+            HttpBody::charged(body.into(), unsent)
         }
-        gateway::Body::Parts(parts) => in_parts(parts, shutdown.cloned()),
+        gateway::Body::Stream(parts) => streaming(parts, shutdown.cloned()),
     };
-    let mut answer = Response::new(body);
+    let mut converted = Response::new(body);
     let status = StatusCode::from_u16(response.status);
-    *answer.status_mut() = status.unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
+    *converted.status_mut() = status.unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
     for (name, value) in response.headers {
         let header = HeaderName::try_from(name)
             .ok()
             .zip(HeaderValue::try_from(value).ok());
         if let Some((name, value)) = header {
-            answer.headers_mut().append(name, value);
+            converted.headers_mut().append(name, value);
         }
     }
-    answer
+    converted
 }
 
-fn in_parts(parts: Box<dyn Parts>, shutdown: Option<Arc<Shutdown>>) -> HttpBody {
+fn streaming(parts: Box<dyn BodyStream>, shutdown: Option<Arc<Shutdown>>) -> HttpBody {
     let frames = stream::unfold(Some(parts), move |parts| {
         let shutdown = shutdown.clone();
         async move {

@@ -11,23 +11,23 @@ use tokio::sync::OnceCell;
 use crate::gateway::Problem;
 
 /// The client of a connection, or of one request from a router.
-pub(super) struct Visitor {
+pub(super) struct HttpClient {
     pub address: SocketAddr,
     /// Whether the connection is encrypted.
     pub is_secure: bool,
     /// Whether the request came through the application's router, which is responsible for TLS and the host.
-    pub is_of_router: bool,
+    pub is_from_router: bool,
     pub client: Arc<Client>,
     /// The admission decision, made at the first API request.
     admitted: OnceCell<Result<(), String>>,
 }
 
-impl Visitor {
+impl HttpClient {
     pub fn new(server: &ServerHandle, address: SocketAddr, is_secure: bool) -> Self {
         Self {
             address,
             is_secure,
-            is_of_router: false,
+            is_from_router: false,
             client: server.new_client(address, Transport::WebSocket),
             admitted: OnceCell::new(),
         }
@@ -43,7 +43,7 @@ impl Visitor {
             .copied()
             .unwrap_or_else(|| (Ipv4Addr::UNSPECIFIED, 0).into());
         Self {
-            is_of_router: true,
+            is_from_router: true,
             ..Self::new(server, peer, false)
         }
     }
@@ -51,7 +51,7 @@ impl Visitor {
     /// Fails if the client may not connect, or the backend rejects it.
     pub async fn admit(&self, server: &ServerHandle) -> Result<(), Problem> {
         let refused = |detail: &String| Problem::new(403, "not-admitted", detail.clone());
-        if self.is_of_router {
+        if self.is_from_router {
             // A router exposes no connection for the backend to decide on.
             return self
                 .client

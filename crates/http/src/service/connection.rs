@@ -13,12 +13,12 @@ use hyper_util::rt::{TokioIo, TokioTimer};
 use tokio::sync::oneshot;
 
 use super::Http;
-use super::body::{Serving, erase};
-use super::client::Visitor;
+use super::body::{RequestGuard, erase};
+use super::client::HttpClient;
 use super::write_timeout::WriteTimeout;
 
 /// The timeout for request headers, idle connections and blocked writes.
-const IDLE: Duration = Duration::from_secs(60);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 /// The size of hyper's buffers, which limits unsent stream data and request headers.
 const UNREAD_BYTES: usize = 64 << 10;
 
@@ -30,13 +30,13 @@ impl Http {
         let (ended, end) = oneshot::channel::<()>();
         let http = self.clone();
         self.idle.begin(move |progress| async move {
-            http.carry(stream, address, is_secure, progress).await;
+            http.drive(stream, address, is_secure, progress).await;
             drop(ended);
         });
         let _ = end.await; // The sender is dropped when the task ends or is aborted.
     }
 
-    async fn carry(
+    async fn drive(
         &self,
         stream: BoxedStream,
         address: SocketAddr,
@@ -46,21 +46,25 @@ impl Http {
         let shutdown = Arc::clone(&self.server.state.shutdown);
         let _counted = shutdown.count();
         let _connected = self.server.state.metrics.connect(Protocol::Http);
-        let visitor = Arc::new(Visitor::new(&self.server, address, is_secure));
+        let caller = Arc::new(HttpClient::new(&self.server, address, is_secure));
         let service = service_fn(|request: hyper::Request<_>| {
             let request = request.map(erase);
-            let serving = Serving::begin(&progress);
-            let (http, visitor) = (self.clone(), Arc::clone(&visitor));
+            let serving = RequestGuard::begin(&progress);
+            let (http, caller) = (self.clone(), Arc::clone(&caller));
             async move {
-                let response = http.respond(&visitor, request).await;
+                let response = http.respond(&caller, request).await;
                 Ok::<_, Infallible>(response.map(|body| body.with(serving)))
             }
         });
         let mut builder = http1::Builder::new();
-        builder.timer(TokioTimer::new()).header_read_timeout(IDLE);
+        builder
+            .timer(TokioTimer::new())
+            .header_read_timeout(IDLE_TIMEOUT);
         builder.max_buf_size(UNREAD_BYTES);
-        let connection =
-            builder.serve_connection(TokioIo::new(WriteTimeout::new(stream, IDLE)), service);
+        let connection = builder.serve_connection(
+            TokioIo::new(WriteTimeout::new(stream, IDLE_TIMEOUT)),
+            service,
+        );
         let mut connection = std::pin::pin!(connection.with_upgrades());
         let ended = tokio::select! {
             ended = &mut connection => ended,
@@ -75,6 +79,6 @@ impl Http {
         if let Err(error) = ended {
             tracing::debug!(%address, %error, "a connection by HTTP has ended");
         }
-        visitor.end(&self.server).await;
+        caller.end(&self.server).await;
     }
 }

@@ -20,9 +20,9 @@ macro_rules! files {
 files! {
     "access.js"
     "api.js"
-    "compare.js"
     "copy.js"
     "data.js"
+    "diff.js"
     "document.js"
     "dom.js"
     "fields.js"
@@ -31,22 +31,22 @@ files! {
     "icon.svg"
     "index.html"
     "json.js"
-    "keys.js"
+    "kv.js"
     "list.js"
     "listing.js"
     "live.js"
     "login.js"
     "main.js"
-    "may.js"
     "named.js"
     "operations.js"
-    "people.js"
+    "permissions.js"
     "reference.js"
     "router.js"
     "rows.js"
     "sidebar.js"
     "style.css"
     "tokens.js"
+    "users.js"
     "views.js"
 }
 
@@ -61,7 +61,7 @@ fn kind(name: &str) -> &'static str {
 }
 
 /// Redirects to a path relative to that of the request.
-pub(super) fn lead_there(path: &'static str) -> Response<HttpBody> {
+pub(super) fn redirect(path: &'static str) -> Response<HttpBody> {
     let mut response = empty(StatusCode::TEMPORARY_REDIRECT);
     let path = HeaderValue::from_static(path);
     response.headers_mut().insert(header::LOCATION, path);
@@ -69,12 +69,12 @@ pub(super) fn lead_there(path: &'static str) -> Response<HttpBody> {
 }
 
 /// Responds with a file.
-pub(super) fn answer(path: &str, request: &Request<RequestBody>) -> Response<HttpBody> {
+pub(super) fn respond(path: &str, request: &Request<RequestBody>) -> Response<HttpBody> {
     if !matches!(*request.method(), hyper::Method::GET | hyper::Method::HEAD) {
         return empty(StatusCode::METHOD_NOT_ALLOWED);
     }
     let name = match path.strip_prefix("/admin") {
-        Some("") => return lead_there("admin/"),
+        Some("") => return redirect("admin/"),
         Some("/") => "index.html",
         Some(path) => path.trim_start_matches('/'),
         None => "",

@@ -6,7 +6,7 @@ use hyper::{Request, header};
 
 use super::Http;
 use super::body::RequestBody;
-use super::client::Visitor;
+use super::client::HttpClient;
 use crate::gateway::Problem;
 
 impl Http {
@@ -14,18 +14,18 @@ impl Http {
     /// name at this server and read responses.
     pub(super) fn check_host(
         &self,
-        visitor: &Visitor,
+        caller: &HttpClient,
         request: &Request<RequestBody>,
     ) -> Result<String, Problem> {
         let headers = request.headers();
         let by_proxy = headers.get("x-forwarded-host");
-        let host = by_proxy.filter(|_| self.is_by_proxy(visitor));
+        let host = by_proxy.filter(|_| self.is_by_proxy(caller));
         let host = host.or_else(|| headers.get(header::HOST));
         let host = host.and_then(|host| host.to_str().ok());
         let host = host.or_else(|| Some(request.uri().authority()?.as_str()));
         let host = host.unwrap_or_default().to_ascii_lowercase();
-        let is_others = visitor.is_of_router || self.is_by_proxy(visitor);
-        if is_others || self.is_ours(&host) {
+        let is_validated_upstream = caller.is_from_router || self.is_by_proxy(caller);
+        if is_validated_upstream || self.is_ours(&host) {
             return Ok(host);
         }
         let detail = format!(

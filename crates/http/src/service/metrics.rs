@@ -11,14 +11,14 @@ use bonsaidb_server::internal::{
 use hyper::header::{self, HeaderMap, HeaderValue};
 use hyper::{Request, Response};
 
-use super::authentication::Asking;
+use super::authentication::Authenticator;
 use super::body::{HttpBody, RequestBody};
-use super::client::Visitor;
-use super::origin::Site;
-use super::{Http, api, asks_for_websocket, problem_response};
+use super::client::HttpClient;
+use super::origin::Origin;
+use super::{Http, api, is_upgrade, problem_response};
 use crate::gateway::Problem;
 use crate::metrics::{CONTENT_TYPE, render};
-use crate::routes::About;
+use crate::routes::RequestLabels;
 
 /// Custom APIs may be long polls, so they are left out of the slow-request log.
 const CALL: &str = "POST /call/{api}";
@@ -27,20 +27,18 @@ impl Http {
     /// Responds to a request, and records its metrics and CPU time.
     pub(super) async fn respond(
         &self,
-        visitor: &Visitor,
+        caller: &HttpClient,
         request: Request<RequestBody>,
     ) -> Response<HttpBody> {
-        let about = about(&request);
+        let labels = labels(&request);
         let is_check = matches!(request.uri().path(), "/livez" | "/readyz");
         let metrics = Arc::clone(&self.server.state.metrics);
-        let begun = metrics.begin(Protocol::Http, about.operation);
+        let begun = metrics.begin(Protocol::Http, labels.operation);
         let is_about_login = request.uri().path().starts_with("/api/login");
-        let address = counted_address(self.address(visitor, request.headers()));
+        let address = counted_address(self.address(caller, request.headers()));
         let meter = Arc::<Meter>::default();
         let running = meter.begin();
-        let mut response = meter
-            .run(pin!(self.find_answer(visitor, &meter, request)))
-            .await;
+        let mut response = meter.run(pin!(self.route(caller, &meter, request))).await;
         running.end(response.status().as_u16() < 400 && !is_about_login);
         // A health check that reports a problem has itself succeeded.
         let outcome = match response.status().as_u16() {
@@ -53,14 +51,14 @@ impl Http {
             .observe(&self.server.state.storage, outcome)
             .await;
         if let Some(time) = begun.end(outcome)
-            && about.operation != CALL
+            && labels.operation != CALL
         {
             metrics.add_slow(SlowRequest {
                 ended_at: SystemTime::now(),
                 protocol: Protocol::Http,
-                operation: about.operation,
-                database: about.database,
-                collection: about.collection,
+                operation: labels.operation,
+                database: labels.database,
+                collection: labels.collection,
                 time,
             });
         }
@@ -86,22 +84,22 @@ impl Http {
     }
 
     /// Responds with the metrics, if the caller may list databases.
-    pub(super) async fn answer_metrics(
+    pub(super) async fn serve_metrics(
         &self,
-        visitor: &Visitor,
+        caller: &HttpClient,
         host: &str,
         headers: &HeaderMap,
     ) -> Response<HttpBody> {
-        let site = Site::of(headers, host, &self.settings.origins);
-        let asked = async {
-            visitor.admit(&self.server).await?;
-            Asking::find(self, visitor, headers, (host, &site), None).await
+        let site = Origin::of(headers, host, &self.settings.origins);
+        let pending = async {
+            caller.admit(&self.server).await?;
+            Authenticator::find(self, caller, headers, (host, &site), None).await
         };
-        let answered = async {
-            let asking = asked.await?;
-            let answered = self.render_metrics(asking.storage()).await;
-            answered.map_err(|problem| match problem.status {
-                403 if asking.session.is_none() => Problem {
+        let response = async {
+            let auth = pending.await?;
+            let response = self.render_metrics(auth.storage()).await;
+            response.map_err(|problem| match problem.status {
+                403 if auth.session.is_none() => Problem {
                     status: 401,
                     detail: format!("log in: {}", problem.detail),
                     ..problem
@@ -109,8 +107,8 @@ impl Http {
                 _ => problem,
             })
         };
-        let mut response = answered.await.unwrap_or_else(problem_response);
-        api::ask_for_login(&mut response);
+        let mut response = response.await.unwrap_or_else(problem_response);
+        api::add_challenge(&mut response);
         response
     }
 
@@ -136,15 +134,15 @@ impl Http {
 }
 
 /// Returns the labels of a request. The set of operations is bounded, whatever the path is.
-fn about(request: &Request<RequestBody>) -> About {
+fn labels(request: &Request<RequestBody>) -> RequestLabels {
     let path = request.uri().path();
-    let asked = path.strip_prefix("/api").and_then(|target| {
+    let pending = path.strip_prefix("/api").and_then(|target| {
         let method = api::method(request.method()).ok()?;
-        About::request(method, target)
+        RequestLabels::request(method, target)
     });
-    asked.unwrap_or_else(|| About {
+    pending.unwrap_or_else(|| RequestLabels {
         operation: match path.split('/').nth(1) {
-            _ if asks_for_websocket(request) => "WebSocket",
+            _ if is_upgrade(request) => "WebSocket",
             Some("admin") => "GET /admin",
             Some("metrics") => "GET /metrics",
             Some("livez") => "GET /livez",

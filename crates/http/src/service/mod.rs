@@ -33,8 +33,8 @@ use tower_service::Service;
 
 pub use self::body::HttpBody;
 use self::body::{Incoming, RequestBody};
-use self::client::Visitor;
-use self::origin::Site;
+use self::client::HttpClient;
+use self::origin::Origin;
 pub use self::proxies::TrustedProxies;
 use self::settings::Settings;
 pub use self::settings::parse_origin;
@@ -92,8 +92,8 @@ impl Http {
         if self.server.state.shutdown.has_begun() {
             return Ok(empty(StatusCode::SERVICE_UNAVAILABLE));
         }
-        let visitor = Visitor::of_router(&self.server, request.extensions());
-        Ok(self.respond(&visitor, request).await)
+        let caller = HttpClient::of_router(&self.server, request.extensions());
+        Ok(self.respond(&caller, request).await)
     }
 
     /// Returns a one-time secret that creates the first administrator, or `None` if there are users.
@@ -109,9 +109,9 @@ impl Http {
         self.state.tasks.add_backups_to(folder);
     }
 
-    async fn find_answer(
+    async fn route(
         &self,
-        visitor: &Visitor,
+        caller: &HttpClient,
         meter: &Arc<Meter>,
         request: Request<RequestBody>,
     ) -> Response<HttpBody> {
@@ -128,21 +128,21 @@ impl Http {
             }
             _ => {}
         }
-        if asks_for_websocket(&request) {
-            return self.answer_upgrade(visitor, request);
+        if is_upgrade(&request) {
+            return self.serve_upgrade(caller, request);
         }
-        let host = match self.check_host(visitor, &request) {
+        let host = match self.check_host(caller, &request) {
             Ok(host) => host,
             Err(problem) => return problem_response(problem),
         };
         let path = request.uri().path();
         let mut response = match path.split('/').nth(1) {
-            Some("api") if path.len() > 4 => self.answer_api(visitor, meter, &host, request).await,
+            Some("api") if path.len() > 4 => self.serve_api(caller, meter, &host, request).await,
             Some("metrics") if path == "/metrics" => {
-                self.answer_metrics(visitor, &host, request.headers()).await
+                self.serve_metrics(caller, &host, request.headers()).await
             }
-            Some("admin") if self.settings.has_console => console::answer(path, &request),
-            Some("") if path == "/" && self.settings.has_console => console::lead_there("admin/"),
+            Some("admin") if self.settings.has_console => console::respond(path, &request),
+            Some("") if path == "/" && self.settings.has_console => console::redirect("admin/"),
             _ => {
                 let detail = format!("there is nothing at `{path}`: the API is below /api");
                 problem_response(Problem::new(404, "no-such-path", detail))
@@ -151,7 +151,7 @@ impl Http {
         let headers = response.headers_mut();
         let no_sniffing = HeaderValue::from_static("nosniff");
         headers.insert(header::X_CONTENT_TYPE_OPTIONS, no_sniffing);
-        if visitor.is_secure && self.settings.has_domain {
+        if caller.is_secure && self.settings.has_domain {
             let year = HeaderValue::from_static("max-age=31536000");
             headers.insert(header::STRICT_TRANSPORT_SECURITY, year);
         }
@@ -159,32 +159,32 @@ impl Http {
     }
 
     /// Upgrades to a WebSocket, for non-browser clients and allowed origins. Logins happen inside the WebSocket.
-    fn answer_upgrade(
+    fn serve_upgrade(
         &self,
-        visitor: &Visitor,
+        caller: &HttpClient,
         request: Request<RequestBody>,
     ) -> Response<HttpBody> {
         let headers = request.headers();
         // Browsers do not apply CORS to WebSockets, but they send `Origin`.
         if headers.contains_key(header::ORIGIN) {
-            let host = self.check_host(visitor, &request).ok();
+            let host = self.check_host(caller, &request).ok();
             let name = host.as_deref().unwrap_or_default();
-            let is_allowed = match Site::of(headers, name, &self.settings.origins) {
-                Site::Allowed(_) => true,
-                Site::Own => host.is_some(),
-                Site::Foreign | Site::None => false,
+            let is_allowed = match Origin::of(headers, name, &self.settings.origins) {
+                Origin::Allowed(_) => true,
+                Origin::Same => host.is_some(),
+                Origin::Foreign | Origin::None => false,
             };
             if !is_allowed {
                 let detail = "pages of this origin may not connect: `--allow-origin` lets them";
                 return problem_response(Problem::new(403, "origin-not-allowed", detail));
             }
         }
-        let (address, is_private) = (self.address(visitor, headers), self.is_private(visitor));
+        let (address, is_private) = (self.address(caller, headers), self.is_private(caller));
         upgrade(&self.server, address, is_private, request.map(drop)).map(|()| HttpBody::default())
     }
 }
 
-fn asks_for_websocket(request: &Request<RequestBody>) -> bool {
+fn is_upgrade(request: &Request<RequestBody>) -> bool {
     let upgrade = request.headers().get(header::UPGRADE);
     upgrade.is_some_and(|value| value.as_bytes().eq_ignore_ascii_case(b"websocket"))
 }
@@ -212,18 +212,18 @@ impl HttpService for Http {
     }
 }
 
-type Answering = Pin<Box<dyn Future<Output = Result<Response<HttpBody>, Infallible>> + Send>>;
+type ResponseFuture = Pin<Box<dyn Future<Output = Result<Response<HttpBody>, Infallible>> + Send>>;
 
 impl<Body: Incoming> Service<Request<Body>> for Http {
     type Error = Infallible;
-    type Future = Answering;
+    type Future = ResponseFuture;
     type Response = Response<HttpBody>;
 
     fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
         Poll::Ready(Ok(()))
     }
 
-    fn call(&mut self, request: Request<Body>) -> Answering {
+    fn call(&mut self, request: Request<Body>) -> ResponseFuture {
         self.clone().respond_to_router(request.map(body::erase))
     }
 }

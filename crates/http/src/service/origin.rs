@@ -12,9 +12,9 @@ const HEADERS: &str = "accept, authorization, content-type, if-match, if-none-ma
 
 /// The origin of a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Site {
+pub(super) enum Origin {
     /// The same origin.
-    Own,
+    Same,
     /// An origin on the allow list.
     Allowed(HeaderValue),
     /// Any other origin.
@@ -23,11 +23,11 @@ pub(super) enum Site {
     None,
 }
 
-impl Site {
+impl Origin {
     pub fn of(headers: &HeaderMap, host: &str, allowed: &[String]) -> Self {
         let fetch_site = headers.get("sec-fetch-site").map(HeaderValue::as_bytes);
         if fetch_site == Some(b"same-origin") {
-            return Self::Own;
+            return Self::Same;
         }
         let Some(origin) = headers.get(header::ORIGIN) else {
             return match fetch_site {
@@ -41,14 +41,14 @@ impl Site {
         }
         let is_own = text.split("//").nth(1) == Some(host);
         if fetch_site.is_none() && is_own {
-            Self::Own
+            Self::Same
         } else {
             Self::Foreign
         }
     }
 
     /// Responds to a CORS preflight request.
-    pub fn answer_preflight(&self) -> Response<HttpBody> {
+    pub fn preflight(&self) -> Response<HttpBody> {
         if !matches!(self, Self::Allowed(_)) {
             return empty(StatusCode::FORBIDDEN);
         }
@@ -86,13 +86,13 @@ mod tests {
                 let name = header::HeaderName::from_static(name);
                 (name, HeaderValue::from_static(value))
             });
-            Site::of(&headers.collect(), "localhost:5645", &allowed)
+            Origin::of(&headers.collect(), "localhost:5645", &allowed)
         };
         let (origin, fetch) = ("origin", "sec-fetch-site");
-        assert_eq!(site(&[]), Site::None);
-        assert_eq!(site(&[(fetch, "none")]), Site::None);
-        assert_eq!(site(&[(fetch, "same-origin")]), Site::Own);
-        assert_eq!(site(&[(origin, "http://localhost:5645")]), Site::Own);
+        assert_eq!(site(&[]), Origin::None);
+        assert_eq!(site(&[(fetch, "none")]), Origin::None);
+        assert_eq!(site(&[(fetch, "same-origin")]), Origin::Same);
+        assert_eq!(site(&[(origin, "http://localhost:5645")]), Origin::Same);
         for foreign in [
             "http://localhost:8000",
             "https://example.org",
@@ -100,14 +100,14 @@ mod tests {
             "",
             "localhost:5645",
         ] {
-            assert_eq!(site(&[(origin, foreign)]), Site::Foreign, "{foreign}");
+            assert_eq!(site(&[(origin, foreign)]), Origin::Foreign, "{foreign}");
         }
-        assert_eq!(site(&[(fetch, "cross-site")]), Site::Foreign);
+        assert_eq!(site(&[(fetch, "cross-site")]), Origin::Foreign);
         // The page of another port, which has the same site and another origin.
         let neighbour = [(origin, "http://localhost:5645"), (fetch, "same-site")];
-        assert_eq!(site(&neighbour), Site::Foreign);
+        assert_eq!(site(&neighbour), Origin::Foreign);
         let notes = HeaderValue::from_static("https://notes.example.org");
         let ours = [(origin, "https://notes.example.org"), (fetch, "cross-site")];
-        assert_eq!(site(&ours), Site::Allowed(notes));
+        assert_eq!(site(&ours), Origin::Allowed(notes));
     }
 }

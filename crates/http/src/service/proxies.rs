@@ -8,7 +8,7 @@ use hyper::HeaderMap;
 use ipnet::IpNet;
 
 use super::Http;
-use super::client::Visitor;
+use super::client::HttpClient;
 
 /// The reverse proxies that a server trusts to terminate TLS and to set forwarding headers.
 ///
@@ -100,25 +100,25 @@ impl FromStr for TrustedProxies {
 
 impl Http {
     /// Whether the peer is a trusted proxy. An unknown peer behind a router is trusted if any proxies are configured.
-    pub(super) fn is_by_proxy(&self, visitor: &Visitor) -> bool {
-        let (proxies, peer) = (&self.settings.proxies, visitor.address.ip());
+    pub(super) fn is_by_proxy(&self, caller: &HttpClient) -> bool {
+        let (proxies, peer) = (&self.settings.proxies, caller.address.ip());
         proxies.has_peer(peer) || (peer.is_unspecified() && *proxies != TrustedProxies::default())
     }
 
     /// Whether others cannot read the connection, so that it may carry passwords and tokens.
-    pub(super) fn is_private(&self, visitor: &Visitor) -> bool {
-        visitor.is_secure
-            || visitor.is_of_router
-            || visitor.address.ip().to_canonical().is_loopback()
-            || self.is_by_proxy(visitor)
+    pub(super) fn is_private(&self, caller: &HttpClient) -> bool {
+        caller.is_secure
+            || caller.is_from_router
+            || caller.address.ip().to_canonical().is_loopback()
+            || self.is_by_proxy(caller)
     }
 
     /// Returns the client's address: from `X-Forwarded-For` behind a trusted proxy, otherwise the peer's.
-    pub(super) fn address(&self, visitor: &Visitor, headers: &HeaderMap) -> SocketAddr {
+    pub(super) fn address(&self, caller: &HttpClient, headers: &HeaderMap) -> SocketAddr {
         static UNTRUSTED: Once = Once::new();
         static MISSING: Once = Once::new();
-        let peer = visitor.address;
-        if !self.is_by_proxy(visitor) {
+        let peer = caller.address;
+        if !self.is_by_proxy(caller) {
             if headers.contains_key("x-forwarded-for") {
                 UNTRUSTED.call_once(|| tracing::warn!(%peer, "X-Forwarded-For is ignored, since the peer is no trusted proxy: if it is yours, name it by --behind-proxy"));
             }

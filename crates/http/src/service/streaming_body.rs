@@ -6,17 +6,17 @@ use async_trait::async_trait;
 use bonsaidb_core::Error;
 use bonsaidb_server::internal::{BearerSession, ConnectionPermit, Meter, ServerState, Unsent};
 
-use crate::gateway::{Body, Parts, Response};
+use crate::gateway::{Body, BodyStream, Response};
 
 /// A body that checks its session before each chunk.
 struct SessionBoundBody {
     state: Arc<ServerState>,
     session: BearerSession,
-    parts: Box<dyn Parts>,
+    parts: Box<dyn BodyStream>,
 }
 
 #[async_trait]
-impl Parts for SessionBoundBody {
+impl BodyStream for SessionBoundBody {
     async fn next(&mut self) -> Result<Option<Vec<u8>>, Error> {
         let part = self.parts.next().await?;
         // Check after the wait, which can take hours.
@@ -40,11 +40,11 @@ pub(super) fn with_session(
     state: &Arc<ServerState>,
 ) -> Response {
     let (session, parts) = match (session, response.body) {
-        (Some(session), Body::Parts(parts)) => (session.clone(), parts),
+        (Some(session), Body::Stream(parts)) => (session.clone(), parts),
         (_, body) => return Response { body, ..response },
     };
     let state = Arc::clone(state);
-    let body = Body::Parts(Box::new(SessionBoundBody {
+    let body = Body::Stream(Box::new(SessionBoundBody {
         state,
         session,
         parts,
@@ -53,16 +53,16 @@ pub(super) fn with_session(
 }
 
 /// A body whose chunks are produced within the quota of its request.
-struct Limited {
+struct MeteredBody {
     meter: Arc<Meter>,
     permit: ConnectionPermit,
     /// The charge for the last chunk, which has been sent when the next one is requested.
     unsent: Option<Unsent>,
-    parts: Box<dyn Parts>,
+    parts: Box<dyn BodyStream>,
 }
 
 #[async_trait]
-impl Parts for Limited {
+impl BodyStream for MeteredBody {
     async fn next(&mut self) -> Result<Option<Vec<u8>>, Error> {
         self.unsent = None;
         let quota = &self.permit.0;
@@ -81,7 +81,7 @@ impl Parts for Limited {
 
 pub(super) fn with_quota(response: Response, meter: &Arc<Meter>) -> Result<Response, Error> {
     let body = match (meter.quota(), response.body) {
-        (Some(quota), Body::Parts(parts)) => Body::Parts(Box::new(Limited {
+        (Some(quota), Body::Stream(parts)) => Body::Stream(Box::new(MeteredBody {
             meter: Arc::clone(meter),
             permit: quota.admit_connection()?,
             unsent: None,

@@ -9,7 +9,7 @@ use std::time::Duration;
 use bonsaidb_core::connection::AsyncStorageConnection;
 use bonsaidb_core::schema::{Collection, Schema};
 use bonsaidb_http::gateway::{
-    Access, Body, EVENTS, Live, Method, Parts, Request, Response, answer,
+    Access, Body, BodyStream, EVENT_STREAM, Live, Method, Request, Response, respond,
 };
 use bonsaidb_local::AsyncStorage;
 use bonsaidb_local::config::{Builder, StorageConfiguration};
@@ -39,7 +39,7 @@ struct Shop;
 pub const ORDERS: &str = "/db/shop/docs/orders";
 pub const CARTS: &str = "/db/shop/docs/carts";
 /// Far longer than anything here takes.
-pub const PATIENCE: Duration = Duration::from_secs(60);
+pub const TIMEOUT: Duration = Duration::from_secs(60);
 
 pub struct World {
     pub storage: AsyncStorage,
@@ -49,7 +49,7 @@ pub struct World {
 
 /// The event stream of a client.
 pub struct Stream {
-    parts: Box<dyn Parts>,
+    parts: Box<dyn BodyStream>,
     ready: VecDeque<Event>,
 }
 
@@ -79,7 +79,7 @@ impl Stream {
     /// Returns the next event, or nothing after the last one.
     pub async fn next(&mut self) -> Option<Event> {
         while self.ready.is_empty() {
-            let part = timeout(PATIENCE, self.parts.next()).await;
+            let part = timeout(TIMEOUT, self.parts.next()).await;
             let part = String::from_utf8(part.expect("there is an event").unwrap()?).unwrap();
             assert!(part.ends_with("\n\n"), "events are whole");
             let events = part.split_terminator("\n\n").map(Event::read);
@@ -110,7 +110,7 @@ pub fn request(method: Method, target: &str) -> Request {
 
 /// Asks for events.
 pub fn stream(target: &str) -> Request {
-    request(Method::Get, target).with_header("Accept", EVENTS)
+    request(Method::Get, target).with_header("Accept", EVENT_STREAM)
 }
 
 impl World {
@@ -133,7 +133,7 @@ impl World {
                         hidden: &["hidden"],
                         ..Access::default()
                     };
-                    Box::pin(async move { answer(&storage, access, request).await })
+                    Box::pin(async move { respond(&storage, access, request).await })
                 },
                 |_, task| drop(tokio::spawn(task)),
             ),
@@ -154,13 +154,13 @@ impl World {
             live: Some(&self.live),
             ..Access::default()
         };
-        answer(storage, access, request).await
+        respond(storage, access, request).await
     }
 
     pub async fn stream_as(&self, storage: &AsyncStorage, request: Request) -> Stream {
         let response = self.ask_as(storage, request).await;
         match response.body {
-            Body::Parts(parts) => Stream {
+            Body::Stream(parts) => Stream {
                 parts,
                 ready: VecDeque::new(),
             },

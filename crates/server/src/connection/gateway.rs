@@ -8,12 +8,12 @@ use bonsaidb_wire::{HttpResponse, encode};
 use tokio::time::sleep;
 
 use super::Connection;
-use crate::gateway::{Admission, Body, Caller, Parts};
+use crate::gateway::{Admission, Body, BodyStream, Caller};
 
 /// The chunk size for a buffered body.
-const PART_BYTES: usize = 64 << 10;
+const CHUNK_BYTES: usize = 64 << 10;
 /// The time that a stream gets for its next chunk during shutdown.
-const LAST_PART: Duration = Duration::from_secs(1);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Connection {
     /// Serves a tunneled HTTP request whose response is not streamed.
@@ -70,17 +70,17 @@ impl Connection {
     }
 
     async fn send_response(&self, id: u32, head: &HttpResponse, body: Body) -> Result<(), Error> {
-        self.send_part(id, encode(head)?).await?;
+        self.send_chunk(id, encode(head)?).await?;
         match body {
             Body::Whole(body) => {
                 let _unsent = self.quota().hold(body.len());
-                for part in body.chunks(PART_BYTES) {
-                    self.send_part(id, part.to_vec()).await?;
+                for part in body.chunks(CHUNK_BYTES) {
+                    self.send_chunk(id, part.to_vec()).await?;
                 }
             }
-            Body::Parts(mut parts) => {
-                while let Some(part) = self.next_part(id, &mut *parts).await? {
-                    self.send_part(id, part).await?;
+            Body::Stream(mut parts) => {
+                while let Some(part) = self.next_chunk(id, &mut *parts).await? {
+                    self.send_chunk(id, part).await?;
                 }
             }
         }
@@ -88,7 +88,11 @@ impl Connection {
     }
 
     /// Returns the next chunk of a body. An endless stream does not delay a shutdown.
-    async fn next_part(&self, id: u32, parts: &mut dyn Parts) -> Result<Option<Vec<u8>>, Error> {
+    async fn next_chunk(
+        &self,
+        id: u32,
+        parts: &mut dyn BodyStream,
+    ) -> Result<Option<Vec<u8>>, Error> {
         self.await_credit(id, super::replies::STALL_TIMEOUT).await?;
         let _permit = if parts.is_endless() {
             None
@@ -97,7 +101,7 @@ impl Connection {
         };
         let over = async {
             self.server.state.shutdown.begun().await;
-            sleep(LAST_PART).await;
+            sleep(SHUTDOWN_TIMEOUT).await;
         };
         tokio::select! {
             part = async { self.quota().with_capacity(parts.next().as_mut()).await } => part,
@@ -105,7 +109,7 @@ impl Connection {
         }
     }
 
-    async fn send_part(&self, id: u32, part: Vec<u8>) -> Result<(), Error> {
+    async fn send_chunk(&self, id: u32, part: Vec<u8>) -> Result<(), Error> {
         if part.is_empty() {
             return Ok(());
         }

@@ -38,7 +38,7 @@ export default function keysPage() {
     const now = place;
     const { items, after } = await read(...others(), ["limit", LIMIT]);
     if (place !== now) return;
-    if (!items.length) return list.tell(h("h2", {}, "No keys"), h("p", {}, "Keys are for what changes often or expires: counters, sessions, caches."));
+    if (!items.length) return list.showMessage(h("h2", {}, "No keys"), h("p", {}, "Keys are for what changes often or expires: counters, sessions, caches."));
     const row = ({ key, value, ttl }) => {
       const isOpen = key === place.query.get("key");
       const link = h("a", { href: address(names(), [...others(), ["key", key]]), title: key, "aria-current": isOpen && "true" }, key);

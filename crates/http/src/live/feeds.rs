@@ -22,9 +22,9 @@ pub type Page = Option<Arc<[Executed]>>;
 
 /// The feeds by database name. Each has a task.
 #[derive(Clone, Default)]
-pub struct Followers(Arc<Mutex<HashMap<String, Sender<Page>>>>);
+pub struct Feeds(Arc<Mutex<HashMap<String, Sender<Page>>>>);
 
-impl Followers {
+impl Feeds {
     /// Subscribes to all future transactions of a database, and possibly some past ones. The channel closes when the
     /// database is deleted.
     pub async fn follow(&self, database: &AsyncDatabase) -> Result<Receiver<Page>, Error> {
@@ -39,8 +39,8 @@ impl Followers {
         let (pages, receiver) = broadcast::channel(PAGES);
         all.insert(database.name().to_owned(), pages.clone());
         drop(all);
-        let follower = Follower {
-            followers: self.clone(),
+        let follower = Feed {
+            feeds: self.clone(),
             database: database.clone(),
             last,
             pages,
@@ -54,15 +54,15 @@ impl Followers {
     }
 }
 
-struct Follower {
-    followers: Followers,
+struct Feed {
+    feeds: Feeds,
     database: AsyncDatabase,
     /// The last transaction that was read.
     last: u64,
     pages: Sender<Page>,
 }
 
-impl Follower {
+impl Feed {
     async fn run(mut self) {
         // It fails when the database is deleted, or the storage closed.
         while let Some(Ok(page)) = self.next().await {
@@ -79,7 +79,7 @@ impl Follower {
             tokio::select! {
                 after = &mut after => break after,
                 () = self.pages.closed() => {
-                    let mut all = self.followers.lock();
+                    let mut all = self.feeds.lock();
                     if self.pages.receiver_count() == 0 {
                         all.remove(self.database.name());
                         return None;
@@ -99,9 +99,9 @@ impl Follower {
     }
 }
 
-impl Drop for Follower {
+impl Drop for Feed {
     fn drop(&mut self) {
-        let mut all = self.followers.lock();
+        let mut all = self.feeds.lock();
         let name = self.database.name();
         if all
             .get(name)
