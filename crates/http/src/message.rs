@@ -166,11 +166,19 @@ impl Response {
         }
     }
 
-    pub(crate) fn ndjson(parts: impl BodyStream + 'static) -> Self {
+    pub(crate) fn ndjson(stream: impl BodyStream + 'static) -> Self {
+        Self::streaming(NDJSON, stream)
+    }
+
+    pub(crate) fn event_stream(stream: impl BodyStream + 'static) -> Self {
+        Self::streaming(EVENT_STREAM, stream).with_header("cache-control", "no-cache".to_owned())
+    }
+
+    fn streaming(media_type: &str, parts: impl BodyStream + 'static) -> Self {
         Self {
             status: 200,
             // Disable response buffering in nginx.
-            headers: [("content-type", NDJSON), ("x-accel-buffering", "no")]
+            headers: [("content-type", media_type), ("x-accel-buffering", "no")]
                 .map(|(name, value)| (name.to_owned(), value.to_owned()))
                 .into(),
             body: Body::Stream(Box::new(parts)),

@@ -8,59 +8,43 @@ use bonsaidb_local::statistics::{Health, Writing};
 /// With less free disk space, the next transactions may fail.
 const FREE_BYTES_MIN: u64 = 16 << 20;
 
-/// The result of each check: a problem, or `None`.
+/// The name of each check, with its problem or `None`.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Checks {
-    storage: Option<&'static str>,
-    log: Option<&'static str>,
-    disk: Option<&'static str>,
-}
+pub(crate) struct Checks(pub Vec<(&'static str, Option<&'static str>)>);
 
 impl From<Result<Health, Error>> for Checks {
     fn from(health: Result<Health, Error>) -> Self {
-        let Ok(health) = health else {
-            let unknown = Some("is not known");
-            return Self {
-                storage: Some("is closed"),
-                log: unknown,
-                disk: unknown,
-            };
+        let [storage, log, disk] = match health {
+            Err(_) => ["is closed", "is not known", "is not known"].map(Some),
+            Ok(health) => {
+                let is_full = match health.disk_free_bytes {
+                    Some(free) => free < FREE_BYTES_MIN,
+                    // Only a fallback: this state lasts until the next write, and an unready server gets none.
+                    None => health.writing == Writing::DiskFull,
+                };
+                let has_failed = health.writing == Writing::Failed;
+                let log =
+                    has_failed.then_some("cannot be written until the server is started again");
+                [None, log, is_full.then_some("is full")]
+            }
         };
-        let is_full = match health.disk_free_bytes {
-            Some(free) => free < FREE_BYTES_MIN,
-            // Only a fallback: this state lasts until the next write, and an unready server gets none.
-            None => health.writing == Writing::DiskFull,
-        };
-        let has_failed = health.writing == Writing::Failed;
-        Self {
-            storage: None,
-            log: has_failed.then_some("cannot be written until the server is started again"),
-            disk: is_full.then_some("is full"),
-        }
+        Self(vec![("storage", storage), ("log", log), ("disk", disk)])
     }
 }
 
 impl Checks {
     /// Returns whether all checks passed.
     pub fn are_passed(&self) -> bool {
-        self.all().iter().all(|(_, problem)| problem.is_none())
+        self.0.iter().all(|(_, problem)| problem.is_none())
     }
 
     /// Returns one line per check.
     pub fn text(&self) -> String {
         let mut text = String::new();
-        for (name, problem) in self.all() {
+        for (name, problem) in &self.0 {
             let _ = writeln!(text, "{name}: {}", problem.unwrap_or("ok"));
         }
         text
-    }
-
-    const fn all(&self) -> [(&'static str, Option<&'static str>); 3] {
-        [
-            ("storage", self.storage),
-            ("log", self.log),
-            ("disk", self.disk),
-        ]
     }
 }
 
@@ -106,8 +90,8 @@ mod tests {
         });
         storage.create_user("ada").unwrap_err();
         let checks = Checks::from(storage.health());
-        assert!(!checks.are_passed() && checks.log.is_some());
-        assert!(checks.storage.is_none() && checks.disk.is_none());
+        assert!(!checks.are_passed() && checks.text().contains("log: cannot be written"));
+        assert!(checks.text().contains("storage: ok") && checks.text().contains("disk: ok"));
     }
 
     #[test]

@@ -2,8 +2,6 @@
 
 use std::time::Duration;
 
-use crate::message::{Body, BodyStream, EVENT_STREAM, Response};
-
 /// The idle time after which a heartbeat is sent, so that proxies keep the connection open.
 pub const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(15);
 /// A comment, which clients ignore.
@@ -29,24 +27,6 @@ pub fn event(id: Option<&str>, name: Option<&str>, data: &[u8]) -> Vec<u8> {
     }
     event.push(b'\n');
     event
-}
-
-impl Response {
-    /// Returns a stream of server-sent events.
-    pub(crate) fn event_stream(parts: impl BodyStream + 'static) -> Self {
-        let headers = [
-            ("content-type", EVENT_STREAM),
-            ("cache-control", "no-cache"),
-            // Disable response buffering in nginx.
-            ("x-accel-buffering", "no"),
-        ];
-        let headers = headers.map(|(name, value)| (name.to_owned(), value.to_owned()));
-        Self {
-            status: 200,
-            headers: headers.to_vec(),
-            body: Body::Stream(Box::new(parts)),
-        }
-    }
 }
 
 #[cfg(test)]

@@ -1065,3 +1065,27 @@ async fn a_websocket_takes_passwords_only_where_http_does() {
         }
     }
 }
+
+/// A list once ended with a regular last chunk when a shutdown began, so that a truncated export looked complete.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_graceful_shutdown_does_not_truncate_a_list() {
+    let world = World::new().await;
+    let http = world.server.http();
+    let admin = world.log_in(&http).await;
+    let inserts = vec![json!({"insert": "notes", "doc": {"text": "x".repeat(10_000)}}); 300];
+    let insert = ask(&http, &Method::POST, "/api/db/home/transaction").by(&admin);
+    assert_eq!(insert.body(&json!(inserts)).answer().await.status, 200);
+    let list = ask(&http, &Method::GET, NOTES).by(&admin);
+    let lines = list.with("accept", "application/x-ndjson").response().await;
+    let shutdown = world
+        .server
+        .shutdown(Some(std::time::Duration::from_secs(60)));
+    let (_, body) = tokio::join!(shutdown, lines.into_body().collect());
+    assert_eq!(
+        str::from_utf8(&body.unwrap().to_bytes())
+            .unwrap()
+            .lines()
+            .count(),
+        300
+    );
+}

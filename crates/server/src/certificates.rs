@@ -1,7 +1,7 @@
 //! The certificate store: the server's TLS certificate and private key, in its internal database.
 
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, OnceLock, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::SystemTime;
 
 use bonsaidb_core::boxed;
@@ -21,6 +21,7 @@ use tokio::sync::Notify;
 use zeroize::Zeroizing;
 
 use crate::Error;
+use crate::sync::lock;
 
 /// The certificate of a host. It is not `Debug`, since it has a private key.
 #[derive(Serialize, Deserialize, Collection)]
@@ -114,7 +115,7 @@ pub struct Certificates {
     pinned: PathBuf,
     is_read_only: bool,
     is_memory_only: bool,
-    present: RwLock<Option<Arc<CertifiedKey>>>,
+    pub(crate) active: Arc<CertificateSlot>,
     /// Notified when the application installs or removes a certificate.
     pub installed: Notify,
 }
@@ -133,7 +134,7 @@ impl Certificates {
             pinned: storage.path().join("pinned-certificate.der"),
             is_read_only: storage.as_blocking().is_read_only(),
             is_memory_only: storage.as_blocking().is_memory_only(),
-            present: RwLock::default(),
+            active: Arc::default(),
             installed: Notify::new(),
         };
         certificates.load_and_pin().await?;
@@ -169,10 +170,13 @@ impl Certificates {
     /// Loads the stored certificate.
     #[boxed]
     pub async fn load(&self) -> Result<(), Error> {
-        match self.stored().await? {
-            Some(stored) => self.present(&stored.into_pair())?,
-            None => self.set(None),
-        }
+        let certified = self
+            .stored()
+            .await?
+            .map(|stored| stored.into_pair().certified())
+            .transpose();
+        self.active
+            .set(certified.map_err(|_| Error::TlsSigningError)?);
         Ok(())
     }
 
@@ -232,23 +236,10 @@ impl Certificates {
 
     /// Returns the expiry time of the active certificate.
     pub fn expires_at(&self) -> Option<SystemTime> {
-        let present = self.present.read();
-        let present = present.unwrap_or_else(PoisonError::into_inner);
-        let certificate = present.as_ref()?.cert.first()?;
+        let active = lock(&self.active.0).clone()?;
+        let certificate = active.cert.first()?;
         let validity = Certificate::unchecked_from_der(&certificate[..]).validity();
         validity.map(|validity| validity.end)
-    }
-
-    /// Activates a certificate for new handshakes.
-    fn present(&self, pair: &KeyPair) -> Result<(), Error> {
-        let certified = pair.certified().map_err(|_| Error::TlsSigningError)?;
-        self.set(Some(Arc::new(certified)));
-        Ok(())
-    }
-
-    fn set(&self, certified: Option<Arc<CertifiedKey>>) {
-        let present = self.present.write();
-        *present.unwrap_or_else(PoisonError::into_inner) = certified;
     }
 
     /// Stores and activates a certificate from the application.
@@ -266,7 +257,7 @@ impl Certificates {
         if let Some(stored) = certificates.get(&self.host().to_owned()).await? {
             certificates.delete(&stored).await?;
         }
-        self.set(None);
+        self.active.set(None);
         self.remove_pinned().await?;
         self.installed.notify_one();
         Ok(())
@@ -286,7 +277,7 @@ impl Certificates {
     /// Stores and activates a certificate.
     #[boxed]
     pub async fn replace(&self, pair: KeyPair, origin: Origin<'_>) -> Result<(), Error> {
-        pair.certified().map_err(|_| Error::TlsSigningError)?;
+        let certified = pair.certified().map_err(|_| Error::TlsSigningError)?;
         let certificate = TlsCertificate {
             host: self.host().to_owned(),
             certificates: pair.certificate_chain().clone(),
@@ -301,7 +292,7 @@ impl Certificates {
         certificate
             .overwrite_into_async(&self.host().to_owned(), &self.database)
             .await?;
-        self.present(&pair)?;
+        self.active.set(Some(certified));
         self.remove_pinned().await
     }
 
@@ -367,7 +358,7 @@ pub(crate) fn chain_from_pem(text: &[u8]) -> Result<CertificateChain, Error> {
 
 /// Returns a configuration for TLS over TCP that offers the non-empty `alpn_names`.
 pub(crate) fn tls_configuration(
-    resolver: Arc<dyn ResolvesServerCert>,
+    resolver: Arc<CertificateSlot>,
     alpn_names: &[&[u8]],
 ) -> Result<Arc<ServerConfig>, Error> {
     let mut tls = ServerConfig::builder_with_provider(Arc::new(default_provider()))
@@ -387,9 +378,18 @@ impl TlsCertificate {
     }
 }
 
-impl ResolvesServerCert for Certificates {
+/// The certificate that new handshakes use, if any.
+#[derive(Debug, Default)]
+pub(crate) struct CertificateSlot(Mutex<Option<Arc<CertifiedKey>>>);
+
+impl CertificateSlot {
+    pub fn set(&self, certificate: Option<CertifiedKey>) {
+        *lock(&self.0) = certificate.map(Arc::new);
+    }
+}
+
+impl ResolvesServerCert for CertificateSlot {
     fn resolve(&self, _: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
-        let present = self.present.read();
-        present.unwrap_or_else(PoisonError::into_inner).clone()
+        lock(&self.0).clone()
     }
 }

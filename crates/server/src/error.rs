@@ -103,15 +103,15 @@ pub enum HandlerError<E: ApiError = Infallible> {
 
 /// Implements conversions into [`BackendError`] and [`HandlerError`].
 macro_rules! convert {
-    ($($error:ty),*) => {
+    ($($error:ty $(where $item:ident)?),*) => {
         $(
-            impl<E> From<$error> for BackendError<E> {
+            impl<E, $($item)?> From<$error> for BackendError<E> {
                 fn from(error: $error) -> Self {
                     Self::Server(error.into())
                 }
             }
 
-            impl<E: ApiError> From<$error> for HandlerError<E> {
+            impl<E: ApiError, $($item)?> From<$error> for HandlerError<E> {
                 fn from(error: $error) -> Self {
                     Self::Server(error.into())
                 }
@@ -125,6 +125,7 @@ convert!(
     local::Error,
     PermissionDenied,
     InvalidNameError,
+    InsertError<T> where T,
     io::Error,
     core::serialization::Error,
     core::transmog_pot::pot::Error
@@ -132,8 +133,8 @@ convert!(
 
 /// Implements conversions into [`Error::Core`].
 macro_rules! convert_by_core {
-    ($($error:ty),*) => {
-        $(impl From<$error> for Error {
+    ($($error:ty $(where $item:ident)?),*) => {
+        $(impl<$($item)?> From<$error> for Error {
             fn from(error: $error) -> Self {
                 Self::Core(error.into())
             }
@@ -143,24 +144,7 @@ macro_rules! convert_by_core {
 convert_by_core!(
     PermissionDenied,
     InvalidNameError,
+    InsertError<T> where T,
     core::serialization::Error,
     core::transmog_pot::pot::Error
 );
-
-impl<T> From<InsertError<T>> for Error {
-    fn from(error: InsertError<T>) -> Self {
-        Self::Core(error.into())
-    }
-}
-
-impl<T, E> From<InsertError<T>> for BackendError<E> {
-    fn from(error: InsertError<T>) -> Self {
-        Self::Server(error.into())
-    }
-}
-
-impl<T, E: ApiError> From<InsertError<T>> for HandlerError<E> {
-    fn from(error: InsertError<T>) -> Self {
-        Self::Server(error.into())
-    }
-}

@@ -10,14 +10,15 @@ use tokio::time::timeout;
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The shutdown phase and the number of open connections.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Shutdown {
     phase: watch::Sender<Phase>,
     connections: watch::Sender<usize>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 enum Phase {
+    #[default]
     Serving,
     /// New clients are refused. Requests in flight complete.
     Draining,
@@ -32,15 +33,6 @@ pub struct ConnectionGuard<'a>(&'a watch::Sender<usize>);
 impl Drop for ConnectionGuard<'_> {
     fn drop(&mut self) {
         self.0.send_modify(|connections| *connections -= 1);
-    }
-}
-
-impl Default for Shutdown {
-    fn default() -> Self {
-        Self {
-            phase: watch::Sender::new(Phase::Serving),
-            connections: watch::Sender::new(0),
-        }
     }
 }
 
@@ -95,12 +87,6 @@ impl Shutdown {
     }
 
     fn advance(&self, to: Phase) {
-        self.phase.send_if_modified(|phase| {
-            let is_later = to > *phase;
-            if is_later {
-                *phase = to;
-            }
-            is_later
-        });
+        self.phase.send_modify(|phase| *phase = to.max(*phase));
     }
 }

@@ -28,9 +28,7 @@ enum Existing {
 struct Document {
     /// The number of its line.
     line: usize,
-    id: Option<DocumentId>,
-    contents: Vec<u8>,
-    ignored: Vec<String>,
+    parsed: FromJson,
 }
 
 /// Adds a document for each line.
@@ -55,7 +53,7 @@ pub async fn add(
         bonsaidb_local::run_blocking(move || read(&collection, &body, renumber)).await?;
     let count = documents.len();
     // Assign new ids last, so that they cannot collide with those of other lines.
-    documents.sort_by_key(|document| document.id.is_none());
+    documents.sort_by_key(|document| document.parsed.id.is_none());
     let (shards, mut stored) = (database.count_shards().await?, 0);
     'tries: for _ in 0..ATTEMPTS_MAX {
         let mut existing_ids = match existing {
@@ -63,12 +61,13 @@ pub async fn add(
             _ => HashSet::new(),
         };
         // The first line with an id wins.
-        let is_new = |document: &&Document| match &document.id {
+        let is_new = |document: &&Document| match &document.parsed.id {
             Some(id) if existing == Existing::Skip => existing_ids.insert(id.clone()),
             _ => true,
         };
         let mut transaction = Transaction::new();
-        for Document { id, contents, .. } in documents.iter().filter(is_new) {
+        for document in documents.iter().filter(is_new) {
+            let FromJson { id, contents, .. } = &document.parsed;
             transaction.push(match id {
                 Some(id) if existing == Existing::Replace => {
                     Operation::overwrite(name.clone(), id.clone(), contents.clone())
@@ -94,14 +93,14 @@ pub async fn add(
         // A later request must not skip or replace these because it has a line with the same id.
         let numbered = documents
             .iter()
-            .filter(|document| document.id.is_none())
+            .filter(|document| document.parsed.id.is_none())
             .count();
         if numbered > 0 && existing != Existing::Fail {
             response["numbered"] = numbered.into();
         }
         let ignored = documents
             .iter()
-            .flat_map(|document| &document.ignored)
+            .flat_map(|document| &document.parsed.ignored)
             .collect::<BTreeSet<_>>();
         if !ignored.is_empty() {
             response["ignored"] = ignored.into_iter().take(IGNORED_MAX).cloned().collect();
@@ -116,19 +115,10 @@ fn read(collection: &Collection, body: &[u8], renumber: bool) -> Result<Vec<Docu
     let lines = body.split(|byte| *byte == b'\n').enumerate();
     let lines = lines.filter(|(_, line)| !line.trim_ascii().is_empty());
     let documents = lines.map(|(index, line)| {
-        let line_number = index + 1;
-        let document = import_line::read(collection, line, renumber);
-        let FromJson {
-            id,
-            contents,
-            ignored,
-        } = document.map_err(|problem| problem.in_line(line_number))?;
-        Ok(Document {
-            line: line_number,
-            id,
-            contents,
-            ignored,
-        })
+        let parsed = import_line::read(collection, line, renumber);
+        let line = index + 1;
+        let parsed = parsed.map_err(|problem| problem.in_line(line))?;
+        Ok(Document { line, parsed })
     });
     documents.collect()
 }
@@ -138,7 +128,9 @@ async fn find_existing(
     name: &bonsaidb_core::schema::CollectionName,
     documents: &[Document],
 ) -> Result<HashSet<DocumentId>, Error> {
-    let ids = documents.iter().filter_map(|document| document.id.clone());
+    let ids = documents
+        .iter()
+        .filter_map(|document| document.parsed.id.clone());
     let ids = ids.collect::<Vec<_>>();
     let existing_ids = database.get_multiple_from_collection(&ids, name).await?;
     Ok(existing_ids
@@ -158,10 +150,8 @@ fn with_line_number(documents: &[Document], error: Error) -> Problem {
         _ => None,
     };
     let mut lines = documents.iter().rev();
-    let line = lines.find(|document| id.is_some() && document.id == id);
+    let line = lines.find(|document| id.is_some() && document.parsed.id == id);
     let problem = Problem::from(error);
-    match line {
-        Some(document) => problem.in_line(document.line),
-        None => problem,
-    }
+    let line = line.map(|document| document.line);
+    Problem { line, ..problem }
 }

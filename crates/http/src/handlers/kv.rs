@@ -52,14 +52,6 @@ fn from_json(body: &[u8], stored: Option<Value>) -> Result<Value, Problem> {
 }
 
 /// Executes a command on the key in the path.
-async fn execute(
-    context: &RequestContext<'_>,
-    query: &mut Query,
-    command: Command,
-) -> Result<Output, Problem> {
-    execute_in(context, query.take("ns"), command).await
-}
-
 async fn execute_in(
     context: &RequestContext<'_>,
     namespace: Option<String>,
@@ -166,7 +158,7 @@ fn length(value: &Value) -> usize {
 
 /// Gets the value of a key.
 pub async fn get(context: RequestContext<'_>, query: &mut Query) -> Result<Response, Problem> {
-    match execute(&context, query, Command::Get { delete: false }).await? {
+    match execute_in(&context, query.take("ns"), Command::Get { delete: false }).await? {
         Output::Value(Some(value)) => Ok(Response::json(200, &to_json(&value))?),
         _ => Err(missing(&context)),
     }
@@ -249,7 +241,7 @@ fn change(stored: Option<&Numeric>, amount: Numeric) -> Command {
 
 /// Deletes a key.
 pub async fn delete(context: RequestContext<'_>, query: &mut Query) -> Result<Response, Problem> {
-    match execute(&context, query, Command::Delete).await? {
+    match execute_in(&context, query.take("ns"), Command::Delete).await? {
         Output::Status(KeyStatus::NotChanged) => Err(missing(&context)),
         _ => Ok(Response::done()),
     }

@@ -248,17 +248,7 @@ pub async fn list(context: RequestContext<'_>, query: &mut Query) -> Result<Resp
     let database = context.database().await?;
     let collection = Collection::find(&database, context.name(1))?;
     let range = take_range(query, &collection.layout)?;
-    let id = |bound: Bound<Vec<u8>>| -> Result<_, Error> {
-        Ok(match bound {
-            Bound::Unbounded => Bound::Unbounded,
-            Bound::Included(id) => Bound::Included(document_id(&id)?),
-            Bound::Excluded(id) => Bound::Excluded(document_id(&id)?),
-        })
-    };
-    let mut ids = Range {
-        start: id(range.start)?,
-        end: id(range.end)?,
-    };
+    let mut ids = range.map_result(|id| DocumentId::try_from(&*id))?;
     if query.take_flag("count")? {
         query.finish()?;
         let count = database
@@ -268,7 +258,7 @@ pub async fn list(context: RequestContext<'_>, query: &mut Query) -> Result<Resp
     }
     let mut pagination = Pagination::take(context.request, query)?;
     if let Some(after) = &pagination.after {
-        let after = document_id(after)?;
+        let after = DocumentId::try_from(&**after)?;
         let (bound, beyond) = match pagination.order {
             Sort::Ascending => (&mut ids.start, Ordering::Greater),
             Sort::Descending => (&mut ids.end, Ordering::Less),
@@ -298,10 +288,6 @@ pub async fn list(context: RequestContext<'_>, query: &mut Query) -> Result<Resp
     let is_page = !context.request.accepts_ndjson();
     let matching = FilteredItems::new(documents, filter, limit, is_page);
     pagination.respond(context.request, matching).await
-}
-
-fn document_id(bytes: &[u8]) -> Result<DocumentId, Error> {
-    DocumentId::try_from(bytes)
 }
 
 struct Documents {

@@ -134,10 +134,10 @@ pub async fn delete(context: RequestContext<'_>, _: &mut Query) -> Result<Respon
 }
 
 fn taken(error: Error, name: &str) -> Problem {
-    let problem = Problem::from(error);
-    if problem.kind.ends_with(":unique-key-violation") {
-        let detail = format!("there is a user `{name}` already");
-        return Problem { detail, ..problem };
+    let is_taken = matches!(error, Error::UniqueKeyViolation { .. });
+    let mut problem = Problem::from(error);
+    if is_taken {
+        problem.detail = format!("there is a user `{name}` already");
     }
     problem
 }

@@ -4,8 +4,7 @@ use async_trait::async_trait;
 use bonsaidb_core::Error;
 use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_core::connection::{
-    AccessPolicy, AsyncLowLevelConnection, Bound, Page, Position, Range, Selection,
-    SerializedQueryKey, ViewQuery,
+    AccessPolicy, AsyncLowLevelConnection, Page, Position, Selection, SerializedQueryKey, ViewQuery,
 };
 use bonsaidb_core::document::DocumentId;
 use bonsaidb_core::schema::view::map::Serialized;
@@ -25,16 +24,8 @@ pub async fn query(context: RequestContext<'_>, query: &mut Query) -> Result<Res
     let database = context.database().await?;
     let collection = Collection::find(&database, context.name(1))?;
     let view = View::find(&database, &collection, context.name(2))?;
-    let bytes = |bound| match bound {
-        Bound::Unbounded => Bound::Unbounded,
-        Bound::Included(key) => Bound::Included(Bytes::from(key)),
-        Bound::Excluded(key) => Bound::Excluded(Bytes::from(key)),
-    };
-    let Range { start, end } = take_range(query, &view.layout)?;
-    let key = Some(SerializedQueryKey::Range(Range {
-        start: bytes(start),
-        end: bytes(end),
-    }));
+    let range = take_range(query, &view.layout)?.map(Bytes::from);
+    let key = Some(SerializedQueryKey::Range(range));
     let access_policy = if query.take_flag("stale")? {
         AccessPolicy::NoUpdate
     } else {

@@ -2,13 +2,14 @@
 
 use std::collections::HashMap;
 use std::pin::pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::AsyncConnection;
 use bonsaidb_core::transaction::Executed;
 use bonsaidb_local::{AsyncDatabase, DatabaseNonBlocking};
+use bonsaidb_server::internal::lock;
 use tokio::sync::broadcast::{self, Receiver, Sender};
 use tokio::time::sleep;
 
@@ -28,11 +29,11 @@ impl Feeds {
     /// Subscribes to all future transactions of a database, and possibly some past ones. The channel closes when the
     /// database is deleted.
     pub async fn follow(&self, database: &AsyncDatabase) -> Result<Receiver<Page>, Error> {
-        if let Some(pages) = self.lock().get(database.name()) {
+        if let Some(pages) = lock(&self.0).get(database.name()) {
             return Ok(pages.subscribe());
         }
         let last = database.last_transaction_id().await?.unwrap_or_default();
-        let mut all = self.lock();
+        let mut all = lock(&self.0);
         if let Some(pages) = all.get(database.name()) {
             return Ok(pages.subscribe());
         }
@@ -47,10 +48,6 @@ impl Feeds {
         };
         tokio::spawn(follower.run());
         Ok(receiver)
-    }
-
-    fn lock(&self) -> MutexGuard<'_, HashMap<String, Sender<Page>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -79,7 +76,7 @@ impl Feed {
             tokio::select! {
                 after = &mut after => break after,
                 () = self.pages.closed() => {
-                    let mut all = self.feeds.lock();
+                    let mut all = lock(&self.feeds.0);
                     if self.pages.receiver_count() == 0 {
                         all.remove(self.database.name());
                         return None;
@@ -101,7 +98,7 @@ impl Feed {
 
 impl Drop for Feed {
     fn drop(&mut self) {
-        let mut all = self.feeds.lock();
+        let mut all = lock(&self.feeds.0);
         let name = self.database.name();
         if all
             .get(name)

@@ -12,12 +12,13 @@ use std::collections::HashMap;
 use std::fmt::{self, Debug};
 use std::pin::Pin;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
 use bonsaidb_core::connection::Identity;
 use bonsaidb_core::permissions::Permissions;
 use bonsaidb_local::AsyncStorage;
+use bonsaidb_server::internal::lock;
 use tokio::sync::{Semaphore, watch};
 
 use self::feeds::Feeds;
@@ -126,12 +127,7 @@ impl Live {
     /// Returns the number of groups.
     #[must_use]
     pub fn groups(&self) -> usize {
-        self.lock().len()
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Groups> {
-        let groups = self.0.groups.lock();
-        groups.unwrap_or_else(PoisonError::into_inner)
+        lock(&self.0.groups).len()
     }
 
     /// Subscribes to the results of a query. Also returns whether this created the group.
@@ -141,7 +137,7 @@ impl Live {
         source: &Source,
         owner: Option<&Identity>,
     ) -> Result<(watch::Receiver<Latest>, bool), Problem> {
-        let mut groups = self.lock();
+        let mut groups = lock(&self.0.groups);
         if let Some(latest) = groups.get(key) {
             let listener = latest.subscribe();
             // An error may be stale, and a client that receives one does not reconnect.
@@ -176,7 +172,7 @@ impl Live {
     }
 
     fn share(&self, owner: Owner) -> Arc<OwnerQuota> {
-        let mut shares = self.0.shares.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut shares = lock(&self.0.shares);
         if let Some(share) = shares.get(&owner).and_then(Weak::upgrade) {
             return share;
         }
@@ -193,7 +189,7 @@ impl Live {
 
     /// Removes a group without listeners. The lock keeps new ones from joining.
     fn remove_unused(&self, group: &Group) -> bool {
-        let mut groups = self.lock();
+        let mut groups = lock(&self.0.groups);
         let is_unused = group.latest.receiver_count() == 0;
         if is_unused {
             remove(&mut groups, group);
@@ -202,7 +198,7 @@ impl Live {
     }
 
     fn remove(&self, group: &Group) {
-        remove(&mut self.lock(), group);
+        remove(&mut lock(&self.0.groups), group);
     }
 }
 

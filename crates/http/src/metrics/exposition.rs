@@ -63,16 +63,9 @@ impl Exposition {
         self.write(format_args!("{name}{end}"));
         for (index, (label, text)) in labels.iter().enumerate() {
             let before = if index == 0 { '{' } else { ',' };
-            self.write(format_args!("{before}{label}=\""));
-            for character in text.chars() {
-                match character {
-                    '\\' => self.text.push_str("\\\\"),
-                    '"' => self.text.push_str("\\\""),
-                    '\n' => self.text.push_str("\\n"),
-                    other => self.text.push(other),
-                }
-            }
-            self.text.push('"');
+            let text = text.replace('\\', "\\\\").replace('"', "\\\"");
+            let text = text.replace('\n', "\\n");
+            self.write(format_args!("{before}{label}=\"{text}\""));
         }
         let after = if labels.is_empty() { "" } else { "}" };
         self.write(format_args!("{after} {value}\n"));

@@ -87,24 +87,21 @@ pub fn render(
 fn write_requests(metrics: &Metrics, text: &mut Exposition) {
     let requests = metrics.requests();
     let mut samples = text.begin(REQUESTS);
-    for one in &requests {
+    for (&(protocol, operation), series) in &requests {
         // Include zeros: `rate` misses the first increment of a new series.
-        for (outcome, count) in Outcome::ALL.into_iter().zip(one.results) {
+        for (outcome, count) in Outcome::ALL.into_iter().zip(series.results()) {
             let labels = [
-                ("transport", one.protocol.label()),
-                ("operation", one.operation),
+                ("transport", protocol.label()),
+                ("operation", operation),
                 ("result", outcome.label()),
             ];
             samples.add(&labels, count);
         }
     }
     let mut samples = text.begin(REQUEST_DURATION);
-    for one in &requests {
-        let labels = [
-            ("transport", one.protocol.label()),
-            ("operation", one.operation),
-        ];
-        samples.add_durations(&labels, &one.durations);
+    for (&(protocol, operation), series) in &requests {
+        let labels = [("transport", protocol.label()), ("operation", operation)];
+        samples.add_durations(&labels, &series.durations.read());
     }
     let mut samples = text.begin(CONNECTIONS);
     for (protocol, count) in metrics.connections() {
@@ -159,18 +156,12 @@ fn write_databases(text: &mut Exposition, databases: &[DatabaseMetrics]) {
             samples.add(&[("database", &*database.database)], count(database));
         }
     }
-    for metric in [VIEW_BEHIND, VIEW_ERRORS] {
+    for (index, metric) in [VIEW_BEHIND, VIEW_ERRORS].into_iter().enumerate() {
         let mut samples = text.begin(metric);
         for database in databases {
             for (name, view) in &database.views {
                 let labels = [("database", &*database.database), ("view", &**name)];
-                let is_behind = metric.kind == Kind::Gauge;
-                let count = if is_behind {
-                    view.behind_documents
-                } else {
-                    view.errors
-                };
-                samples.add(&labels, count);
+                samples.add(&labels, [view.behind_documents, view.errors][index]);
             }
         }
     }

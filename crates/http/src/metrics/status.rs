@@ -15,7 +15,7 @@ impl ServerStatus for ServerState {
             connections.map(|(protocol, count)| (protocol.label().to_owned(), json!(count)));
         let logins = super::labelled(self.storage.as_blocking().logins()).into_iter();
         let logins = logins.map(|(result, count)| (result.to_owned(), json!(count)));
-        let slowest = metrics.slowest();
+        let slowest = metrics.slow.slowest();
         let slowest = slowest.iter().map(describe).collect::<Result<Vec<_>, _>>();
         let mut status = Map::new();
         let mut add = |name: &str, value| status.insert(name.to_owned(), value);

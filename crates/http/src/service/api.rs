@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bonsaidb_core::connection::{HasSession, Session};
-use bonsaidb_server::internal::{Caller, Meter, Principal, ServerHandle};
+use bonsaidb_server::internal::{Caller, Meter, Principal, Quota, ServerHandle};
 use hyper::header::{self, HeaderValue};
 use hyper::{Request, Response, StatusCode};
 use tokio::time::timeout;
@@ -14,7 +14,7 @@ use super::authentication::Authenticator;
 use super::body::{self, HttpBody, RequestBody};
 use super::client::HttpClient;
 use super::origin::Origin;
-use super::streaming_body::{with_quota, with_session};
+use super::streaming_body::GuardedStream;
 use super::{Http, problem_response};
 use crate::custom_apis::find_api;
 use crate::gateway::{self, Access, Method, Problem, respond};
@@ -131,15 +131,24 @@ impl Http {
         } else {
             state.unproven.run(auth.address, response).await
         };
-        let response = response.ok_or_else(|| {
+        let mut response = response.ok_or_else(|| {
             Problem::new(
                 503,
                 "overloaded",
                 "too many requests without a login are open: try again",
             )
         })??;
-        let response = with_quota(with_session(response, auth.session.as_ref(), state), meter)?;
-        Ok(body::response(response, quota, Some(&state.shutdown)))
+        if let gateway::Body::Stream(inner) = response.body {
+            response.body = gateway::Body::Stream(Box::new(GuardedStream {
+                inner,
+                server: Arc::clone(state),
+                session: auth.session.clone(),
+                meter: Arc::clone(meter),
+                permit: quota.map(Quota::admit_connection).transpose()?,
+                unsent: None,
+            }));
+        }
+        Ok(body::response(response, quota))
     }
 }
 

@@ -1,6 +1,5 @@
 //! Authentication, login and logout for one HTTP request.
 
-use std::fmt::{self, Debug};
 use std::net::IpAddr;
 
 use async_trait::async_trait;
@@ -21,6 +20,7 @@ use crate::gateway::{LoggedIn, Logins, Problem};
 use crate::tickets::random_secret;
 
 /// The authentication state of a request.
+#[derive(Debug)]
 pub(super) struct Authenticator<'a> {
     pub http: &'a Http,
     pub caller: &'a HttpClient,
@@ -41,12 +41,12 @@ impl<'a> Authenticator<'a> {
         (host, site): (&str, &Origin),
         ticket: Option<&str>,
     ) -> Result<Self, Problem> {
-        let cookie = Cookie::of(host, caller.is_secure || http.is_by_proxy(caller));
+        let cookie = Cookie::of(host, caller.is_secure || caller.is_proxy);
         let bearer = headers.get(header::AUTHORIZATION);
         let of_cookie = cookie.find(headers).filter(|_| *site == Origin::Same);
         let has_credentials = bearer.is_some() || ticket.is_some() || of_cookie.is_some();
         if has_credentials {
-            http.check_privacy(caller)?;
+            caller.check_privacy()?;
         }
         let (sessions, anonymous) = (&http.server.state.sessions, caller.client.anonymous());
         let session = if let Some(bearer) = bearer {
@@ -75,7 +75,7 @@ impl<'a> Authenticator<'a> {
         Ok(Self {
             http,
             caller,
-            address: counted_address(http.address(caller, headers)),
+            address: counted_address(caller.address(headers)),
             cookie,
             is_by_ticket: bearer.is_none() && ticket.is_some(),
             session,
@@ -94,7 +94,7 @@ impl<'a> Authenticator<'a> {
         password: SensitiveString,
     ) -> Result<AsyncStorage, Problem> {
         let http = self.http;
-        http.check_privacy(self.caller)?;
+        self.caller.check_privacy()?;
         let anonymous = self.caller.client.anonymous();
 
         if self.address.is_none() && self.caller.is_from_router {
@@ -146,17 +146,6 @@ fn refused(detail: &str) -> Problem {
     Problem::new(401, "invalid-credentials", detail)
 }
 
-impl Http {
-    /// Refuses credentials on a connection that others can read.
-    fn check_privacy(&self, caller: &HttpClient) -> Result<(), Problem> {
-        if self.is_private(caller) {
-            return Ok(());
-        }
-        let detail = "passwords and tokens are taken by HTTPS only: use `serve DOMAIN`, `--https`, or `--behind-proxy ADDRESS` if a proxy of yours terminates TLS";
-        Err(Problem::new(403, "not-encrypted", detail))
-    }
-}
-
 #[async_trait]
 impl Logins for Authenticator<'_> {
     async fn log_in(&self, username: &str, password: SensitiveString) -> Result<LoggedIn, Problem> {
@@ -178,7 +167,7 @@ impl Logins for Authenticator<'_> {
         username: &str,
         password: SensitiveString,
     ) -> Result<LoggedIn, Problem> {
-        self.http.check_privacy(self.caller)?;
+        self.caller.check_privacy()?;
         let (setup, storage) = (&self.http.state.setup, &self.http.server.state.storage);
         let created = setup.complete(storage, secret, username, password).await?;
         let Some(id) = created else {
@@ -229,11 +218,5 @@ impl Logins for Authenticator<'_> {
                 "too many tickets are unused: wait 30 seconds",
             )
         })
-    }
-}
-
-impl Debug for Authenticator<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Asking").finish_non_exhaustive()
     }
 }

@@ -1,13 +1,12 @@
 //! Request and response bodies, with size limits and memory accounting.
 
 use std::error::Error as StdError;
-use std::fmt::{self, Debug};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use bonsaidb_server::internal::{MemoryPermit, Progress, Quota, Shutdown, Unsent};
+use bonsaidb_server::internal::{MemoryPermit, Progress, Quota, Unsent};
 use futures_util::stream;
 use http_body_util::combinators::UnsyncBoxBody;
 use http_body_util::{BodyExt, StreamBody};
@@ -105,15 +104,18 @@ pub(super) async fn read(
 type BoxError = Box<dyn StdError + Send + Sync>;
 
 /// The body of a response.
-#[derive(Default)]
+#[derive(Debug, Default)]
 pub struct HttpBody {
-    body: UnsyncBoxBody<Bytes, BoxError>,
+    /// The rest of a buffered body. It is sent in chunks, so that it stays charged while a slow client reads.
+    buffer: Bytes,
+    unsent: Option<Unsent>,
+    stream: Option<UnsyncBoxBody<Bytes, BoxError>>,
     /// Marks the connection as idle when the body has been sent.
-    #[allow(dead_code)] // a drop guard
-    serving: Option<RequestGuard>,
+    pub(super) guard: Option<RequestGuard>,
 }
 
 /// A guard for a request in flight.
+#[derive(Debug)]
 pub(super) struct RequestGuard(Progress);
 
 impl RequestGuard {
@@ -131,28 +133,10 @@ impl Drop for RequestGuard {
 
 impl HttpBody {
     pub(super) fn whole(body: impl Into<Bytes>) -> Self {
-        Self::charged(body.into(), None)
-    }
-
-    /// Returns a body that is charged to a quota until it is sent.
-    fn charged(left: Bytes, memory: Option<Unsent>) -> Self {
-        UnsyncBoxBody::new(Whole {
-            left,
-            _memory: memory,
-        })
-        .into()
-    }
-
-    pub(super) fn with(self, serving: RequestGuard) -> Self {
-        let serving = Some(serving);
-        Self { serving, ..self }
-    }
-}
-
-impl From<UnsyncBoxBody<Bytes, BoxError>> for HttpBody {
-    fn from(body: UnsyncBoxBody<Bytes, BoxError>) -> Self {
-        let serving = None;
-        Self { body, serving }
+        Self {
+            buffer: body.into(),
+            ..Self::default()
+        }
     }
 }
 
@@ -164,101 +148,53 @@ impl Body for HttpBody {
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, BoxError>>> {
-        Pin::new(&mut self.body).poll_frame(context)
+        if let Some(stream) = &mut self.stream {
+            return Pin::new(stream).poll_frame(context);
+        }
+        let length = self.buffer.len().min(SMALL_BYTES);
+        let chunk = self.buffer.split_to(length);
+        Poll::Ready((length > 0).then(|| Ok(Frame::data(chunk))))
     }
 
     fn is_end_stream(&self) -> bool {
-        self.body.is_end_stream()
+        self.stream.is_none() && self.buffer.is_empty()
     }
 
     fn size_hint(&self) -> SizeHint {
-        self.body.size_hint()
+        let buffered = SizeHint::with_exact(self.buffer.len() as u64);
+        self.stream.as_ref().map_or(buffered, Body::size_hint)
     }
 }
 
-impl Debug for HttpBody {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("HttpBody").finish_non_exhaustive()
-    }
-}
-
-/// A buffered body that is sent in chunks, so that it stays charged while a slow client reads.
-struct Whole {
-    left: Bytes,
-    _memory: Option<Unsent>,
-}
-
-impl Body for Whole {
-    type Data = Bytes;
-    type Error = BoxError;
-
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        _: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, BoxError>>> {
-        let length = self.left.len().min(SMALL_BYTES);
-        let part = self.left.split_to(length);
-        Poll::Ready((length > 0).then(|| Ok(Frame::data(part))))
-    }
-
-    fn is_end_stream(&self) -> bool {
-        self.left.is_empty()
-    }
-
-    fn size_hint(&self) -> SizeHint {
-        SizeHint::with_exact(self.left.len() as u64)
-    }
-}
-
-/// Converts a gateway response to HTTP. A streaming body ends at shutdown.
+/// Converts a gateway response to HTTP.
 pub(super) fn response(
     response: gateway::Response,
     quota: Option<&Arc<Quota>>,
-    shutdown: Option<&Arc<Shutdown>>,
 ) -> Response<HttpBody> {
-    let body = match response.body {
-        gateway::Body::Whole(body) => {
-            let unsent = quota.and_then(|quota| quota.hold(body.len()));
-            HttpBody::charged(body.into(), unsent)
+    let mut body = HttpBody::default();
+    match response.body {
+        gateway::Body::Whole(bytes) => {
+            body.unsent = quota.and_then(|quota| quota.hold(bytes.len()));
+            body.buffer = bytes.into();
         }
-        gateway::Body::Stream(parts) => streaming(parts, shutdown.cloned()),
-    };
+        gateway::Body::Stream(stream) => body.stream = Some(streaming(stream)),
+    }
     let mut converted = Response::new(body);
     let status = StatusCode::from_u16(response.status);
     *converted.status_mut() = status.unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
     for (name, value) in response.headers {
-        let header = HeaderName::try_from(name)
-            .ok()
-            .zip(HeaderValue::try_from(value).ok());
-        if let Some((name, value)) = header {
+        if let (Ok(name), Ok(value)) = (HeaderName::try_from(name), HeaderValue::try_from(value)) {
             converted.headers_mut().append(name, value);
         }
     }
     converted
 }
 
-fn streaming(parts: Box<dyn BodyStream>, shutdown: Option<Arc<Shutdown>>) -> HttpBody {
-    let frames = stream::unfold(Some(parts), move |parts| {
-        let shutdown = shutdown.clone();
-        async move {
-            let mut parts = parts?;
-            let over = async {
-                match shutdown {
-                    Some(shutdown) => shutdown.begun().await,
-                    None => std::future::pending().await,
-                }
-            };
-            let next = tokio::select! {
-                next = parts.next() => next,
-                () = over => return None,
-            };
-            match next {
-                Ok(Some(part)) => Some((Ok(Frame::data(part.into())), Some(parts))),
-                Ok(None) => None,
-                // An error aborts the response, so the client sees that it is truncated.
-                Err(error) => Some((Err(error.into()), None)),
-            }
-        }
+/// An error aborts the response, so the client sees that it is truncated.
+fn streaming(stream: Box<dyn BodyStream>) -> UnsyncBoxBody<Bytes, BoxError> {
+    let frames = stream::try_unfold(stream, |mut stream| async move {
+        let chunk = stream.next().await?;
+        Ok(chunk.map(|chunk| (Frame::data(chunk.into()), stream)))
     });
-    UnsyncBoxBody::new(StreamBody::new(frames)).into()
+    UnsyncBoxBody::new(StreamBody::new(frames))
 }

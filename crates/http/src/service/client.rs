@@ -8,11 +8,14 @@ use bonsaidb_server::Transport;
 use bonsaidb_server::internal::{Client, ServerHandle};
 use tokio::sync::OnceCell;
 
+use super::{Http, Settings};
 use crate::gateway::Problem;
 
 /// The client of a connection, or of one request from a router.
+#[derive(Debug)]
 pub(super) struct HttpClient {
-    pub address: SocketAddr,
+    pub is_proxy: bool,
+    settings: Arc<Settings>,
     /// Whether the connection is encrypted.
     pub is_secure: bool,
     /// Whether the request came through the application's router, which is responsible for TLS and the host.
@@ -23,18 +26,19 @@ pub(super) struct HttpClient {
 }
 
 impl HttpClient {
-    pub fn new(server: &ServerHandle, address: SocketAddr, is_secure: bool) -> Self {
+    pub fn new(http: &Http, address: SocketAddr, is_secure: bool) -> Self {
         Self {
-            address,
+            is_proxy: http.settings.proxies.has_peer(address.ip()),
+            settings: Arc::clone(&http.settings),
             is_secure,
             is_from_router: false,
-            client: server.new_client(address, Transport::WebSocket),
+            client: http.server.new_client(address, Transport::WebSocket),
             admitted: OnceCell::new(),
         }
     }
 
     /// Takes the address from a request extension: axum's `ConnectInfo<SocketAddr>`, or a `SocketAddr`.
-    pub fn of_router(server: &ServerHandle, extensions: &hyper::http::Extensions) -> Self {
+    pub fn of_router(http: &Http, extensions: &hyper::http::Extensions) -> Self {
         let peer = extensions
             .get::<ConnectInfo<SocketAddr>>()
             .map(|peer| &peer.0)
@@ -44,8 +48,29 @@ impl HttpClient {
             .unwrap_or_else(|| (Ipv4Addr::UNSPECIFIED, 0).into());
         Self {
             is_from_router: true,
-            ..Self::new(server, peer, false)
+            ..Self::new(http, peer, false)
         }
+    }
+
+    /// Returns the address to which a request is attributed.
+    pub fn address(&self, headers: &hyper::HeaderMap) -> SocketAddr {
+        let peer = *self.client.address();
+        self.settings.proxies.client_address(peer, headers)
+    }
+
+    /// Whether others cannot read the connection, so that it may carry passwords and tokens.
+    pub fn is_private(&self) -> bool {
+        let is_local = self.client.address().ip().to_canonical().is_loopback();
+        self.is_secure || self.is_from_router || self.is_proxy || is_local
+    }
+
+    /// Refuses credentials on a connection that others can read.
+    pub fn check_privacy(&self) -> Result<(), Problem> {
+        if self.is_private() {
+            return Ok(());
+        }
+        let detail = "passwords and tokens are taken by HTTPS only: use `serve DOMAIN`, `--https`, or `--behind-proxy ADDRESS` if a proxy of yours terminates TLS";
+        Err(Problem::new(403, "not-encrypted", detail))
     }
 
     /// Fails if the client may not connect, or the backend rejects it.

@@ -46,14 +46,15 @@ impl Http {
         let shutdown = Arc::clone(&self.server.state.shutdown);
         let _counted = shutdown.count();
         let _connected = self.server.state.metrics.connect(Protocol::Http);
-        let caller = Arc::new(HttpClient::new(&self.server, address, is_secure));
+        let caller = Arc::new(HttpClient::new(self, address, is_secure));
         let service = service_fn(|request: hyper::Request<_>| {
             let request = request.map(erase);
             let serving = RequestGuard::begin(&progress);
             let (http, caller) = (self.clone(), Arc::clone(&caller));
             async move {
-                let response = http.respond(&caller, request).await;
-                Ok::<_, Infallible>(response.map(|body| body.with(serving)))
+                let mut response = http.respond(&caller, request).await;
+                response.body_mut().guard = Some(serving);
+                Ok::<_, Infallible>(response)
             }
         });
         let mut builder = http1::Builder::new();

@@ -21,34 +21,22 @@ pub(super) fn live() -> Response<HttpBody> {
 
 /// Reports whether the server can serve requests, and the reasons if not.
 pub(super) async fn ready(server: &ServerHandle) -> Response<HttpBody> {
-    let checks = Checks::from(server.state.storage.health().await);
-    let (lines, is_ready) = (checks.text(), checks.are_passed());
+    let mut checks = Checks::from(server.state.storage.health().await);
     #[cfg(feature = "cluster")]
-    let (lines, is_ready) = match server
-        .state
-        .cluster
-        .node()
-        .map(|node| (node.leader(), node.has_failed_database()))
-    {
-        None => (lines, is_ready),
-        Some((_, true)) => (
-            lines + "cluster: has a database that this node cannot open\n",
-            false,
-        ),
-        Some((Some(_), _)) => (lines + "cluster: ok\n", is_ready),
-        Some((None, _)) => (
-            lines + "cluster: has no leader that this node reaches\n",
-            false,
-        ),
-    };
+    if let Some(node) = server.state.cluster.node() {
+        let problem = match node.leader() {
+            _ if node.has_failed_database() => Some("has a database that this node cannot open"),
+            None => Some("has no leader that this node reaches"),
+            Some(_) => None,
+        };
+        checks.0.push(("cluster", problem));
+    }
     // All workers can be stuck although the storage is healthy.
-    let (lines, is_ready) = if server.state.quotas.is_making_progress(WORKER_WAIT).await {
-        (lines, is_ready)
-    } else {
-        (lines + "requests: are not being served\n", false)
-    };
-    let mut response = text(lines);
-    if !is_ready {
+    if !server.state.quotas.is_making_progress(WORKER_WAIT).await {
+        checks.0.push(("requests", Some("are not being served")));
+    }
+    let mut response = text(checks.text());
+    if !checks.are_passed() {
         *response.status_mut() = StatusCode::SERVICE_UNAVAILABLE;
     }
     response

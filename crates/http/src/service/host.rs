@@ -19,12 +19,12 @@ impl Http {
     ) -> Result<String, Problem> {
         let headers = request.headers();
         let by_proxy = headers.get("x-forwarded-host");
-        let host = by_proxy.filter(|_| self.is_by_proxy(caller));
+        let host = by_proxy.filter(|_| caller.is_proxy);
         let host = host.or_else(|| headers.get(header::HOST));
         let host = host.and_then(|host| host.to_str().ok());
         let host = host.or_else(|| Some(request.uri().authority()?.as_str()));
         let host = host.unwrap_or_default().to_ascii_lowercase();
-        let is_validated_upstream = caller.is_from_router || self.is_by_proxy(caller);
+        let is_validated_upstream = caller.is_from_router || caller.is_proxy;
         if is_validated_upstream || self.is_ours(&host) {
             return Ok(host);
         }

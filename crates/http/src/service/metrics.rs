@@ -35,7 +35,7 @@ impl Http {
         let metrics = Arc::clone(&self.server.state.metrics);
         let begun = metrics.begin(Protocol::Http, labels.operation);
         let is_about_login = request.uri().path().starts_with("/api/login");
-        let address = counted_address(self.address(caller, request.headers()));
+        let address = counted_address(caller.address(request.headers()));
         let meter = Arc::<Meter>::default();
         let running = meter.begin();
         let mut response = meter.run(pin!(self.route(caller, &meter, request))).await;

@@ -92,7 +92,7 @@ impl Http {
         if self.server.state.shutdown.has_begun() {
             return Ok(empty(StatusCode::SERVICE_UNAVAILABLE));
         }
-        let caller = HttpClient::of_router(&self.server, request.extensions());
+        let caller = HttpClient::of_router(&self, request.extensions());
         Ok(self.respond(&caller, request).await)
     }
 
@@ -179,7 +179,7 @@ impl Http {
                 return problem_response(Problem::new(403, "origin-not-allowed", detail));
             }
         }
-        let (address, is_private) = (self.address(caller, headers), self.is_private(caller));
+        let (address, is_private) = (caller.address(headers), caller.is_private());
         upgrade(&self.server, address, is_private, request.map(drop)).map(|()| HttpBody::default())
     }
 }
@@ -190,7 +190,7 @@ fn is_upgrade(request: &Request<RequestBody>) -> bool {
 }
 
 fn problem_response(problem: Problem) -> Response<HttpBody> {
-    body::response(problem.into(), None, None)
+    body::response(problem.into(), None)
 }
 
 fn empty(status: StatusCode) -> Response<HttpBody> {

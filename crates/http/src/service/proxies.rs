@@ -7,9 +7,6 @@ use std::sync::Once;
 use hyper::HeaderMap;
 use ipnet::IpNet;
 
-use super::Http;
-use super::client::HttpClient;
-
 /// The reverse proxies that a server trusts to terminate TLS and to set forwarding headers.
 ///
 /// It is parsed from a list of addresses and CIDR networks, in which `loopback` means this machine:
@@ -30,9 +27,11 @@ impl TrustedProxies {
         has_loopback: true,
     };
 
-    /// Whether a peer is a proxy.
-    fn has_peer(&self, address: IpAddr) -> bool {
-        self.has_hop(address) || (self.has_loopback && address.to_canonical().is_loopback())
+    /// Whether the peer is a trusted proxy. An unknown peer behind a router is trusted if any proxies are configured.
+    pub(super) fn has_peer(&self, address: IpAddr) -> bool {
+        self.has_hop(address)
+            || (self.has_loopback && address.to_canonical().is_loopback())
+            || (address.is_unspecified() && *self != Self::default())
     }
 
     /// Whether an entry of `X-Forwarded-For` is a proxy. Loopback addresses other than 127.0.0.1 and `::1` are local
@@ -44,6 +43,25 @@ impl TrustedProxies {
                 .networks
                 .iter()
                 .any(|network| network.contains(&address))
+    }
+
+    /// Returns the client's address: from `X-Forwarded-For` behind a trusted proxy, otherwise the peer's.
+    pub(super) fn client_address(&self, peer: SocketAddr, headers: &HeaderMap) -> SocketAddr {
+        static UNTRUSTED: Once = Once::new();
+        static MISSING: Once = Once::new();
+
+        if !self.has_peer(peer.ip()) {
+            if headers.contains_key("x-forwarded-for") {
+                UNTRUSTED.call_once(|| tracing::warn!(%peer, "X-Forwarded-For is ignored, since the peer is no trusted proxy: if it is yours, name it by --behind-proxy"));
+            }
+            return peer;
+        }
+        let Some(client) = self.client(headers) else {
+            MISSING.call_once(|| tracing::warn!(%peer, "a trusted proxy sends no X-Forwarded-For, so all its clients share the limits of one address"));
+            return peer;
+        };
+        // Port 0 is reserved for Unix sockets.
+        SocketAddr::new(client, peer.port().max(1))
     }
 
     /// Returns the rightmost entry of `X-Forwarded-For` that is not a proxy. The client can forge those to its left.
@@ -95,41 +113,6 @@ impl FromStr for TrustedProxies {
             }
         }
         Ok(proxies)
-    }
-}
-
-impl Http {
-    /// Whether the peer is a trusted proxy. An unknown peer behind a router is trusted if any proxies are configured.
-    pub(super) fn is_by_proxy(&self, caller: &HttpClient) -> bool {
-        let (proxies, peer) = (&self.settings.proxies, caller.address.ip());
-        proxies.has_peer(peer) || (peer.is_unspecified() && *proxies != TrustedProxies::default())
-    }
-
-    /// Whether others cannot read the connection, so that it may carry passwords and tokens.
-    pub(super) fn is_private(&self, caller: &HttpClient) -> bool {
-        caller.is_secure
-            || caller.is_from_router
-            || caller.address.ip().to_canonical().is_loopback()
-            || self.is_by_proxy(caller)
-    }
-
-    /// Returns the client's address: from `X-Forwarded-For` behind a trusted proxy, otherwise the peer's.
-    pub(super) fn address(&self, caller: &HttpClient, headers: &HeaderMap) -> SocketAddr {
-        static UNTRUSTED: Once = Once::new();
-        static MISSING: Once = Once::new();
-        let peer = caller.address;
-        if !self.is_by_proxy(caller) {
-            if headers.contains_key("x-forwarded-for") {
-                UNTRUSTED.call_once(|| tracing::warn!(%peer, "X-Forwarded-For is ignored, since the peer is no trusted proxy: if it is yours, name it by --behind-proxy"));
-            }
-            return peer;
-        }
-        let Some(client) = self.settings.proxies.client(headers) else {
-            MISSING.call_once(|| tracing::warn!(%peer, "a trusted proxy sends no X-Forwarded-For, so all its clients share the limits of one address"));
-            return peer;
-        };
-        // Port 0 is reserved for Unix sockets.
-        SocketAddr::new(client, peer.port().max(1))
     }
 }
 

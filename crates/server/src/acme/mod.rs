@@ -14,7 +14,7 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use bonsaidb_local::AsyncDatabase;
-use challenge::Challenge;
+
 pub(crate) use challenge::PROTOCOL;
 pub(crate) use order::AcmeAccount;
 use rustls::ServerConfig;
@@ -24,7 +24,7 @@ use tokio::sync::Mutex;
 use tokio::time::{sleep, timeout};
 
 use crate::Error;
-use crate::certificates::{Certificates, Origin, tls_configuration};
+use crate::certificates::{CertificateSlot, Certificates, Origin, tls_configuration};
 
 /// The directory of Let's Encrypt.
 pub const LETS_ENCRYPT_PRODUCTION_DIRECTORY: &str =
@@ -96,7 +96,7 @@ pub(crate) struct Acme {
     configuration: AcmeConfiguration,
     certificates: Arc<Certificates>,
     database: AsyncDatabase,
-    challenge: Arc<Challenge>,
+    challenge: Arc<CertificateSlot>,
     /// The TLS configuration for validation connections.
     tls: Arc<ServerConfig>,
     /// Held by the listener that renews the certificate.
@@ -109,12 +109,12 @@ impl Acme {
         certificates: Arc<Certificates>,
         database: AsyncDatabase,
     ) -> Result<Self, Error> {
-        let challenge = Arc::<Challenge>::default();
+        let challenge = Arc::<CertificateSlot>::default();
         Ok(Self {
             configuration,
             certificates,
             database,
-            tls: tls_configuration(Arc::clone(&challenge) as _, &[PROTOCOL])?,
+            tls: tls_configuration(Arc::clone(&challenge), &[PROTOCOL])?,
             challenge,
             permit: Mutex::default(),
         })
@@ -162,7 +162,7 @@ impl Acme {
         let (host, directory) = (self.certificates.host(), &self.configuration.directory);
         let order = order::certificate(host, &self.configuration, &self.challenge, &self.database);
         let ordered = timeout(ORDER_TIMEOUT, order).await;
-        self.challenge.close();
+        self.challenge.set(None);
         let late = || Error::AcmeOrder(format!("it takes longer than {ORDER_TIMEOUT:?}"));
         let pair = ordered.map_err(|_| late())??;
         self.certificates

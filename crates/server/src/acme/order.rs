@@ -13,10 +13,10 @@ use rcgen::{CertificateParams, DistinguishedName};
 use serde::{Deserialize, Serialize};
 
 use super::AcmeConfiguration;
-use super::challenge::Challenge;
+use super::challenge;
 use super::https::Https;
 use crate::Error;
-use crate::certificates::chain_from_pem;
+use crate::certificates::{CertificateSlot, chain_from_pem};
 
 /// The error type for an unknown account. Staging CAs delete accounts from time to time.
 const ACCOUNT_UNKNOWN: &str = "urn:ietf:params:acme:error:accountDoesNotExist";
@@ -35,7 +35,7 @@ pub(crate) struct AcmeAccount {
 pub(super) async fn certificate(
     name: &str,
     configuration: &AcmeConfiguration,
-    challenge: &Challenge,
+    challenge: &CertificateSlot,
     database: &AsyncDatabase,
 ) -> Result<KeyPair, Error> {
     let account = account(configuration, database).await?;
@@ -97,7 +97,7 @@ async fn forget_account(
 }
 
 /// Completes the order's authorizations.
-async fn prove(order: &mut Order, name: &str, challenge: &Challenge) -> Result<(), Error> {
+async fn prove(order: &mut Order, name: &str, challenge: &CertificateSlot) -> Result<(), Error> {
     let mut authorizations = order.authorizations();
     while let Some(authorization) = authorizations.next().await {
         let mut authorization = authorization.map_err(refused)?;
@@ -108,7 +108,9 @@ async fn prove(order: &mut Order, name: &str, challenge: &Challenge) -> Result<(
         let mut validation = validation.ok_or_else(|| {
             Error::AcmeOrder("it does not ask by TLS (TLS-ALPN-01), the only way here".to_owned())
         })?;
-        challenge.set_response(name, validation.key_authorization().digest().as_ref())?;
+        let authorization = validation.key_authorization();
+        let response = challenge::certificate(name, authorization.digest().as_ref())?;
+        challenge.set(Some(response));
         validation.set_ready().await.map_err(refused)?;
     }
     let status = order.poll_ready(&RetryPolicy::new()).await;

@@ -81,7 +81,7 @@ fn endpoint(
 ) -> Result<Endpoint, Box<dyn std::error::Error>> {
     let tls = rustls::ServerConfig::builder_with_provider(Arc::new(default_provider()));
     let tls = tls.with_protocol_versions(&[&rustls::version::TLS13])?;
-    let certificates = Arc::clone(&server.state.certificates);
+    let certificates = Arc::clone(&server.state.certificates.active);
     let mut tls = tls.with_no_client_auth().with_cert_resolver(certificates);
     tls.alpn_protocols = vec![CURRENT_PROTOCOL_VERSION.as_bytes().to_vec()];
     let mut server = ServerConfig::with_crypto(Arc::new(QuicServerConfig::try_from(tls)?));

@@ -34,7 +34,7 @@ pub(crate) async fn listen(
     if names.is_empty() {
         return Err(Error::configuration("the service speaks no protocol"));
     }
-    let certificates = Arc::clone(&server.state.certificates);
+    let certificates = Arc::clone(&server.state.certificates.active);
     let tls = with_tls.then(|| tls_configuration(certificates, &names));
     let endpoint = Endpoint {
         server: server.for_connection(),

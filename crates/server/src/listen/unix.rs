@@ -9,7 +9,6 @@ use std::path::{Path, PathBuf};
 use bonsaidb_core::boxed;
 use tokio::net::{UnixListener, UnixStream};
 
-use super::half_open::HalfOpen;
 use crate::handle::ServerHandle;
 use crate::{Error, Transport, connection};
 
@@ -19,7 +18,7 @@ pub(crate) async fn listen(server: &ServerHandle, path: PathBuf, mode: u32) -> R
     let listener = bind(&path, mode)
         .await
         .map_err(|error| io::Error::new(error.kind(), format!("{}: {error}", path.display())))?;
-    let half_open = HalfOpen::default();
+
     let address = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
     loop {
         let accepted = tokio::select! {
@@ -28,8 +27,7 @@ pub(crate) async fn listen(server: &ServerHandle, path: PathBuf, mode: u32) -> R
         };
         if let Ok((stream, _)) = accepted {
             let server = server.for_connection();
-            half_open.begin(|progress| async move {
-                progress.set_served(true);
+            tokio::spawn(async move {
                 connection::serve(&server, Box::pin(stream), address, Transport::Bonsai, true)
                     .await;
             });

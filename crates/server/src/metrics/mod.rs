@@ -5,14 +5,14 @@
 
 mod slow;
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, PoisonError, RwLock};
 use std::time::{Duration, Instant};
 
 use bonsaidb_core::Error;
-use bonsaidb_local::statistics::{Durations, Histogram};
+use bonsaidb_local::statistics::Histogram;
 use bonsaidb_wire::Fault;
 
 pub use self::slow::SlowRequest;
@@ -32,6 +32,7 @@ pub enum Protocol {
 }
 
 impl Protocol {
+    /// In the order of the discriminants.
     const ALL: &[Self] = &[
         Self::Quic,
         Self::Socket,
@@ -136,24 +137,21 @@ pub struct Metrics {
     requests: RwLock<HashMap<(Protocol, &'static str), Arc<Series>>>,
     connections: [AtomicU64; Protocol::ALL.len()],
 
-    slow: SlowRequests,
+    pub slow: SlowRequests,
 }
 
 /// The counters for one protocol and operation.
 #[derive(Debug, Default)]
-struct Series {
+pub struct Series {
     results: [AtomicU64; Outcome::ALL.len()],
-    durations: Histogram,
+    pub durations: Histogram,
 }
 
-/// A snapshot of the counters for one protocol and operation.
-#[derive(Debug)]
-pub struct Requests {
-    pub protocol: Protocol,
-    pub operation: &'static str,
-    /// The counts, in the order of [`Outcome::ALL`].
-    pub results: [u64; Outcome::ALL.len()],
-    pub durations: Durations,
+impl Series {
+    /// Returns the request counts, in the order of [`Outcome::ALL`].
+    pub fn results(&self) -> [u64; Outcome::ALL.len()] {
+        read_all(&self.results)
+    }
 }
 
 impl Default for Metrics {
@@ -193,24 +191,14 @@ impl Metrics {
     }
 
     /// Returns the request counters, sorted by protocol and operation.
-    pub fn requests(&self) -> Vec<Requests> {
+    pub fn requests(&self) -> BTreeMap<(Protocol, &'static str), Arc<Series>> {
         let known = self.requests.read().unwrap_or_else(PoisonError::into_inner);
-        let requests = known
-            .iter()
-            .map(|(&(protocol, operation), series)| Requests {
-                protocol,
-                operation,
-                results: read_all(&series.results),
-                durations: series.durations.read(),
-            });
-        let mut requests = requests.collect::<Vec<_>>();
-        requests.sort_unstable_by_key(|one| (one.protocol, one.operation));
-        requests
+        known.clone().into_iter().collect()
     }
 
     /// Counts a connection until the guard is dropped.
     pub fn connect(self: &Arc<Self>, protocol: Protocol) -> ConnectionGauge {
-        self.connections[index(protocol)].fetch_add(1, Ordering::Relaxed);
+        self.connections[protocol as usize].fetch_add(1, Ordering::Relaxed);
         ConnectionGauge(Arc::clone(self), protocol)
     }
 
@@ -226,16 +214,6 @@ impl Metrics {
     pub fn add_slow(&self, request: SlowRequest) {
         self.slow.add(request);
     }
-
-    /// Returns the recent slow requests, slowest first.
-    pub fn slowest(&self) -> Vec<SlowRequest> {
-        self.slow.slowest()
-    }
-}
-
-fn index(protocol: Protocol) -> usize {
-    let found = Protocol::ALL.iter().position(|one| *one == protocol);
-    found.unwrap_or_default()
 }
 
 fn read_all<const N: usize>(counters: &[AtomicU64; N]) -> [u64; N] {
@@ -274,7 +252,7 @@ pub struct ConnectionGauge(Arc<Metrics>, Protocol);
 
 impl Drop for ConnectionGauge {
     fn drop(&mut self) {
-        self.0.connections[index(self.1)].fetch_sub(1, Ordering::Relaxed);
+        self.0.connections[self.1 as usize].fetch_sub(1, Ordering::Relaxed);
     }
 }
 
@@ -286,15 +264,15 @@ mod tests {
     fn requests_count_when_they_have_ended() {
         let metrics = Metrics::default();
         let begun = metrics.begin(Protocol::Http, "GET /db");
-        let counted = || metrics.requests().pop().unwrap();
-        assert_eq!(counted().results, [0; 4]);
+        let counted = || metrics.requests().pop_last().unwrap().1;
+        assert_eq!(counted().results(), [0; 4]);
         begun.end(Outcome::of_status(200));
         metrics
             .begin(Protocol::Http, "GET /db")
             .end(Outcome::Failed);
         drop(metrics.begin(Protocol::Http, "GET /db"));
-        assert_eq!(counted().results, [1, 0, 1, 1]);
-        assert_eq!(counted().durations.count(), 3);
+        assert_eq!(counted().results(), [1, 0, 1, 1]);
+        assert_eq!(counted().durations.read().count(), 3);
         metrics.begin(Protocol::Quic, "GET /db").end(Outcome::Ok);
         assert_eq!(metrics.requests().len(), 2);
     }

@@ -28,7 +28,7 @@ pub struct SlowRequest {
 
 /// The most recent entries, oldest first.
 #[derive(Debug, Default)]
-pub(super) struct SlowRequests(Mutex<VecDeque<SlowRequest>>);
+pub struct SlowRequests(Mutex<VecDeque<SlowRequest>>);
 
 impl SlowRequests {
     /// Logs and records a request.

@@ -101,6 +101,6 @@ impl<B: Backend> CustomServer<B> {
 
 impl<B: Backend> ResolvesServerCert for CustomServer<B> {
     fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
-        self.state().certificates.resolve(hello)
+        self.state().certificates.active.resolve(hello)
     }
 }
