@@ -5,6 +5,7 @@ use bonsaidb::client::AsyncClient;
 use bonsaidb::client::url::Url;
 use bonsaidb::core::connection::AsyncStorageConnection;
 use bonsaidb::core::permissions::Permissions;
+use bonsaidb::http::HttpExt;
 use bonsaidb::local::config::Builder;
 use bonsaidb::server::{Server, ServerConfiguration};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};

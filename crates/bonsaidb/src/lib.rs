@@ -105,6 +105,8 @@ pub use bonsaidb_client as client;
 pub use bonsaidb_core as core;
 #[cfg(feature = "files")]
 pub use bonsaidb_files as files;
+#[cfg(feature = "http")]
+pub use bonsaidb_http as http;
 #[cfg(feature = "embedded")]
 pub use bonsaidb_local as local;
 #[cfg(feature = "server")]

@@ -13,6 +13,7 @@ use bonsaidb::core::connection::{
 use bonsaidb::core::keyvalue::AsyncKeyValue;
 use bonsaidb::core::permissions::Permissions;
 use bonsaidb::core::pubsub::{AsyncPubSub, AsyncSubscriber};
+use bonsaidb::http::HttpExt;
 use bonsaidb::local::Storage;
 use bonsaidb::local::config::{Builder, StorageConfiguration};
 use bonsaidb::server::api::{Handler, HandlerResult, HandlerSession};

@@ -8,6 +8,7 @@ use bonsaidb::core::keyvalue::AsyncKeyValue;
 use bonsaidb::core::permissions::Statement;
 use bonsaidb::core::permissions::bonsai::parse_action_name;
 use bonsaidb::core::schema::{Collection, SerializedCollection};
+use bonsaidb::http::HttpExt;
 use bonsaidb::local::config::Builder;
 use bonsaidb::server::{Server, ServerConfiguration};
 use serde::{Deserialize, Serialize};

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use tokio::runtime::Runtime;
+use bonsaidb::http::HttpExt;
 
 use crate::cells::{Cell, Contender, Outcome};
 use crate::client;
