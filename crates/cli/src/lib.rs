@@ -28,6 +28,8 @@ pub use program::{main, main_with, run_binary};
 /// The interface for `bonsaidb::cli::CommandLine`. It is not covered by semantic versioning.
 #[doc(hidden)]
 pub mod internal {
+    pub use bonsaidb_http::HttpExt;
+
     pub use crate::failure::inner;
     pub use crate::invocation::{Application, Invocation, read_certificate};
     pub use crate::serve::ServeCommand;

@@ -13,7 +13,9 @@ use bonsaidb_core::async_trait::async_trait;
 use bonsaidb_core::boxed;
 use bonsaidb_core::connection::{AsyncStorageConnection, Authentication, SensitiveString};
 use bonsaidb_core::networking;
-use bonsaidb_http::gateway::{Access, Body, Method, Parts, Problem, Request, Response, answer};
+use bonsaidb_http::gateway::{
+    Access, Body, BodyStream, Method, Problem, Request, Response, respond,
+};
 use bonsaidb_local::AsyncStorage;
 use bonsaidb_local::cli::read_password_from_stdin;
 use bonsaidb_server::{CONTROL_SOCKET, HOSTED};
@@ -160,10 +162,10 @@ impl Target {
             Self::Here(storage) => {
                 let access = Access {
                     hidden: &[HOSTED],
-                    names_folders: true,
+                    is_local: true,
                     ..Access::default()
                 };
-                answer(storage, access, request).await
+                respond(storage, access, request).await
             }
             Self::There {
                 client, address, ..
@@ -218,7 +220,7 @@ async fn elsewhere(client: &AsyncClient, request: Request) -> Result<Response, E
         return Ok(Response {
             status: head.status,
             headers: head.headers,
-            body: Body::Parts(Box::new(Remote(body))),
+            body: Body::Stream(Box::new(Remote(body))),
         });
     }
     let response = client.ask_gateway(&request).await?;
@@ -245,7 +247,7 @@ fn unreachable(error: Error, url: &Url) -> anyhow::Error {
 struct Remote(GatewayBody);
 
 #[async_trait]
-impl Parts for Remote {
+impl BodyStream for Remote {
     async fn next(&mut self) -> Result<Option<Vec<u8>>, Error> {
         self.0.next().await
     }
@@ -260,7 +262,7 @@ pub(crate) fn get<'a>(names: impl IntoIterator<Item = &'a str>) -> Request {
 pub(crate) async fn whole(body: Body) -> Result<Vec<u8>, Error> {
     match body {
         Body::Whole(body) => Ok(body),
-        Body::Parts(mut parts) => {
+        Body::Stream(mut parts) => {
             let mut body = Vec::new();
             while let Some(part) = parts.next().await? {
                 body.extend_from_slice(&part);

@@ -133,6 +133,7 @@ impl Client {
     }
 
     /// Fails, with a text for the client, unless the default permissions allow `Connect`.
+    #[doc(hidden)]
     pub fn check_connect_permission(&self) -> Result<(), String> {
         let action = BonsaiAction::Server(ServerAction::Connect);
         if self.anonymous.allowed_to(bonsaidb_resource_name(), &action) {

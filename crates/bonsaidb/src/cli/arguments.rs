@@ -91,6 +91,8 @@ impl<Cli: CommandLine> Command<Cli> {
                     AnyServerConnection::Networked(client)
                 } else {
                     let server = cli.open_server().await?;
+                    // The command may start listeners of its own.
+                    bonsaidb_cli::internal::HttpExt::enable_json_api(&server);
                     AnyServerConnection::Local(invocation.login.apply(server).await?)
                 };
                 return cli.execute(command, connection).await;

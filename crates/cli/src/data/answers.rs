@@ -39,7 +39,7 @@ pub(super) async fn lines(
             output.print_lines(&body);
             return Ok(());
         }
-        Body::Parts(parts) => parts,
+        Body::Stream(parts) => parts,
     };
     // A part may end within a line.
     let mut rest = Vec::new();
@@ -68,7 +68,7 @@ async fn watch(
 ) -> anyhow::Result<()> {
     // What changes from here on is seen.
     let follow = get(["db", database, "events"]).with_query("changes", collection);
-    let Body::Parts(mut changes) = target.ask(follow).await?.body else {
+    let Body::Stream(mut changes) = target.ask(follow).await?.body else {
         return Ok(());
     };
     let mut last = None;

@@ -5,7 +5,7 @@ use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
-use bonsaidb_http::gateway::{Body, LINES};
+use bonsaidb_http::gateway::{Body, NDJSON};
 use clap::Args;
 use indicatif::HumanCount;
 
@@ -99,9 +99,9 @@ async fn write(
     collection: &str,
     file: &mut (impl Write + Send),
 ) -> anyhow::Result<Counts> {
-    let request = get(["db", database, "docs", collection]).with_header("accept", LINES);
+    let request = get(["db", database, "docs", collection]).with_header("accept", NDJSON);
     let mut counts = Counts::default();
-    let Body::Parts(mut parts) = target.ask(request).await?.body else {
+    let Body::Stream(mut parts) = target.ask(request).await?.body else {
         return Ok(counts);
     };
     while let Some(part) = parts.next().await? {

@@ -8,7 +8,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
-use bonsaidb_http::gateway::{LINES, Method, Request};
+use bonsaidb_http::gateway::{Method, NDJSON, Request};
 use clap::{Args, ValueEnum};
 use indicatif::{HumanCount, ProgressBar, ProgressStyle};
 use tokio::sync::mpsc;
@@ -66,7 +66,7 @@ impl Import {
         let request = Request::new(Method::Post, ["db", database, "docs", &self.collection]);
 
         let request = request.with_query("renumber", &self.renumber.to_string());
-        let request = request.with_header("content-type", LINES);
+        let request = request.with_header("content-type", NDJSON);
         let mut progress = Progress::new(&self.collection, length);
         let (mut stored, mut skipped, mut ignored) = (0, 0, BTreeSet::new());
         let mut has_numbered = false;

@@ -13,7 +13,7 @@ mod selection;
 use std::time::Duration;
 
 use bonsaidb_core::boxed;
-use bonsaidb_http::gateway::{LINES, Method, Request};
+use bonsaidb_http::gateway::{Method, NDJSON, Request};
 use clap::{ArgMatches, Args, Error, FromArgMatches, Subcommand};
 
 use self::answers::{lines, show, unchanged};
@@ -315,7 +315,7 @@ impl DocumentCommand {
                 if let Some(expression) = expression {
                     request = request.with_query("where", &expression);
                 }
-                let request = request.with_header("accept", LINES);
+                let request = request.with_header("accept", NDJSON);
                 let watched = watch.then_some(&*collection);
                 show(target, &database, watched, request, output).await
             }
@@ -343,7 +343,7 @@ impl DocumentCommand {
                 {
                     request = request.with_query(name, "true");
                 }
-                let request = range.of(request).with_header("accept", LINES);
+                let request = range.of(request).with_header("accept", NDJSON);
                 let watched = watch.then_some(&**collection);
                 show(target, &database, watched, request, output).await
             }

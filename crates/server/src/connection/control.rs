@@ -58,14 +58,8 @@ impl Connection {
                 let messages = self.client.take_messages().ok_or_else(twice)?;
                 return Ok(Reply::Messages(Messages::Apis(messages)));
             }
-            #[cfg(feature = "gateway")]
             Control::Http(request) => self.serve_http(envelope.session, &request).await,
-            #[cfg(feature = "gateway")]
             Control::HttpStream(request) => self.stream_http(id, envelope.session, &request).await,
-            #[cfg(not(feature = "gateway"))]
-            Control::Http(_) | Control::HttpStream(_) => Err(Error::unsupported(
-                "this server was built without the JSON API",
-            )),
         };
         Ok(Reply::Whole(response?))
     }

@@ -39,6 +39,7 @@ pub(crate) async fn listen(server: &ServerHandle, path: PathBuf, mode: u32) -> R
 }
 
 /// Binds the socket, and replaces a stale one.
+#[doc(hidden)]
 pub async fn bind(path: &Path, mode: u32) -> io::Result<UnixListener> {
     if let Ok(found) = fs::symlink_metadata(path) {
         if !found.file_type().is_socket() {

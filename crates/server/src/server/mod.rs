@@ -163,7 +163,7 @@ impl<B: Backend> CustomServer<B> {
         match encode_message::<A>(response) {
             Ok(message) => self.handle.broadcast(&message),
             Err(error) => {
-                tracing::error!(api = %A::name(), %error, "a response cannot be serialized")
+                tracing::error!(api = %A::name(), %error, "a response cannot be serialized");
             }
         }
     }
