@@ -74,3 +74,7 @@ impl From<tokio::task::JoinError> for Error {
         }
     }
 }
+
+pub(crate) fn refused<T>(text: impl Into<String>) -> Result<T, Error> {
+    Err(Error::Refused(text.into()))
+}

@@ -22,7 +22,7 @@ use tokio::task::JoinSet;
 
 use self::lead::{Lead, may_campaign};
 use crate::NodeId;
-use crate::member::Membership;
+use crate::member::GroupMembers;
 use crate::mesh::{Mesh, Purpose};
 use crate::raft::transport::{Messages, Transport};
 use crate::raft::{
@@ -253,7 +253,7 @@ impl Group {
     }
 
     /// Who is in the group, and who votes.
-    pub fn members(&self) -> Membership {
+    pub fn members(&self) -> GroupMembers {
         let metrics = self.raft.server_metrics();
         let metrics = metrics.borrow_watched();
         let members = metrics.membership_config.membership();

@@ -29,7 +29,7 @@ pub struct Member {
 pub(crate) type MemberList = BTreeMap<NodeId, Member>;
 
 /// The members of a group, and which of them vote.
-pub(crate) type Membership = (MemberList, BTreeSet<NodeId>);
+pub(crate) type GroupMembers = (MemberList, BTreeSet<NodeId>);
 
 /// When a write is answered, and what happens when the leader fails.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -43,12 +43,12 @@ pub(crate) struct Placement {
     pub leader: Option<NodeId>,
     /// Dead nodes among more than can vote. They are the last to do so.
     pub dead: Nodes,
-    pub failover: Option<Failover>,
+    pub failover: Option<FailoverRecord>,
 }
 
 /// The last forced failover of one database: its group begins anew from the log of one node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Failover {
+pub(crate) struct FailoverRecord {
     pub first_term: u64,
     pub source: NodeId,
     pub fork: Fork,

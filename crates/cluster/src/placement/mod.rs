@@ -21,10 +21,13 @@ mod wish;
 
 pub use self::balance::{Load, Move, Plan};
 pub use self::layout::Goal;
-pub(crate) use self::layout::{AdminGroup, Failover, Layout, Listing, NodeRecord, Placement};
+pub(crate) use self::layout::{AdminGroup, FailoverRecord, Layout, Listing, NodeRecord, Placement};
 pub(crate) use self::planner::{Health, Planner};
 pub use self::settings::{Hours, Settings};
 pub(crate) use self::step::{Actual, Step};
 pub use self::wish::{Labels, Replicas, SelectNodes, Wish};
 
 pub(crate) type Nodes = std::collections::BTreeSet<crate::NodeId>;
+
+/// How many of the groups that a node leads get new replicas at once.
+pub(crate) const COPIES_MAX: usize = 8;

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use super::tests::Fleet;
 use super::{Health, Nodes, Placement, Planner};
 use crate::NodeId;
-use crate::node::moves::steering::COPIES_MAX;
+use crate::placement::COPIES_MAX;
 
 /// What a copy has reached under load, at the default limit.
 const COPY_BYTES_PER_SECOND: u64 = 38_000_000;

@@ -12,10 +12,10 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
 
 use super::{
-    Current, LogId, Members, Own, RaftEntry, Types, Vote, encode_members, entry_id, log_id,
-    raft_entry, step,
+    Current, LogId, Members, RaftEntry, Types, Vote, encode_members, entry_id, log_id, raft_entry,
+    step,
 };
-use crate::member::Membership;
+use crate::member::GroupMembers;
 use crate::mesh::{decode, encode};
 
 /// How many bytes of entries are sent at once, unless one alone is longer.
@@ -117,8 +117,8 @@ pub(crate) fn found(
     replica: &Replica,
     group: u64,
     term: u64,
-    (nodes, voters): &Membership,
-    own: &Own,
+    (nodes, voters): &GroupMembers,
+    own: bonsaidb_store::LocalEffects<'_>,
 ) -> Result<(), crate::Error> {
     let entries = replica.entries();
     if entries.last().term < term {
@@ -136,7 +136,7 @@ pub(crate) fn found(
     });
     Saved { group, vote }.save(replica)?;
     entries.sync()?;
-    Ok(replica.apply(entries.last().index, &**own)?)
+    Ok(replica.apply(entries.last().index, own)?)
 }
 
 /// A vote for a leader.

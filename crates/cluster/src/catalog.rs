@@ -1,0 +1,164 @@
+//! The [`Layout`] is stored in `_admin`: the list of databases, and a table with a row for each decision.
+
+use std::collections::{BTreeMap, HashMap};
+use std::io;
+use std::ops::Bound::Unbounded;
+use std::sync::atomic::AtomicBool;
+
+use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
+use bonsaidb_core::serialization;
+use bonsaidb_local::Storage;
+use bonsaidb_store::{Direction, Read, Scope};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use crate::epoch::EpochId;
+use crate::member::GroupMembers;
+use crate::mesh::{decode, encode};
+use crate::placement::{Layout, Listing, NodeRecord, Placement};
+use crate::{Error, Mode, NodeId, Settings};
+
+/// The group of `_admin`. The others have the ids of their databases on the list.
+pub(crate) const ADMIN_GROUP: u64 = u64::MAX;
+pub(crate) const TABLE: &str = "cluster";
+const MODE: &[u8] = b"mode";
+const SETTINGS: &[u8] = b"settings";
+/// An id follows these.
+const NODE: &[u8] = b"node/";
+const PLACEMENT: &[u8] = b"placement/";
+
+/// The layout as of one entry of `_admin`.
+#[derive(Default)]
+pub(crate) struct Known {
+    pub index: u64,
+    /// How many writes of other leaders `_admin` had.
+    pub writes_of_others: u64,
+    pub layout: Layout,
+    pub ids: HashMap<String, u64>,
+    /// Databases that are older than the cluster have none.
+    pub origins: BTreeMap<u64, Origin>,
+    /// Deleted databases that still have a row.
+    pub orphans: Vec<u64>,
+    /// Whether no group runs that contradicts it. A lease needs that, but not that all files are made and deleted.
+    pub is_in_force: AtomicBool,
+}
+
+impl Known {
+    /// Takes time in proportion to the number of databases.
+    pub fn read(storage: &Storage) -> Result<Self, Error> {
+        let admin = storage.store().database(ADMIN_DATABASE_NAME)?;
+        let (writes_of_others, snapshot) = (admin.writes_of_others(), admin.snapshot()?);
+        let mut known = Self {
+            index: snapshot.index().as_u64(),
+            writes_of_others,
+            ..Self::default()
+        };
+        let (layout, mut placements) = (&mut known.layout, BTreeMap::new());
+        if let Some(table) = snapshot.find_table(TABLE, Scope::Replicated) {
+            for row in snapshot.range(table, (Unbounded, Unbounded), Direction::Ascending)? {
+                let (key, value) = row?;
+                match (&key[..], key.split_last_chunk()) {
+                    (MODE, _) => layout.mode = decode(&value)?,
+                    (SETTINGS, _) => layout.settings = from_row(&value)?,
+                    (_, Some((NODE, id))) => {
+                        _ = layout
+                            .nodes
+                            .insert(u64::from_be_bytes(*id), from_row(&value)?);
+                    }
+                    (_, Some((PLACEMENT, id))) => {
+                        _ = placements.insert(u64::from_be_bytes(*id), from_row(&value)?);
+                    }
+                    _ => {} // Of a later version.
+                }
+            }
+        }
+        for (id, listed) in storage.listed()? {
+            let mut placement = placements.remove(&id);
+            if !listed.origin.is_empty() {
+                let (origin, first) =
+                    postcard::take_from_bytes(&listed.origin).map_err(io::Error::other)?;
+                if placement.is_none() && !first.is_empty() {
+                    placement = Some(from_row(first)?);
+                }
+                known.origins.insert(id, origin);
+            }
+            known.ids.insert(listed.name.clone(), id);
+            layout.databases.insert(
+                id,
+                Listing {
+                    name: listed.name,
+                    placement: placement.unwrap_or_default(),
+                },
+            );
+        }
+        known.orphans = placements.into_keys().collect();
+        Ok(known)
+    }
+
+    pub fn id(&self, database: &str) -> Option<u64> {
+        let admin = (database == ADMIN_DATABASE_NAME).then_some(ADMIN_GROUP);
+        admin.or_else(|| self.ids.get(database).copied())
+    }
+
+    pub fn placement(&self, id: u64) -> Option<&Placement> {
+        Some(&self.layout.databases.get(&id)?.placement)
+    }
+
+    /// Whether a node is to have a replica.
+    pub fn is_for(&self, id: u64, node: NodeId) -> bool {
+        id == ADMIN_GROUP
+            || !self.layout.is_leaving(node)
+                && self
+                    .placement(id)
+                    .is_some_and(|placement| placement.includes(node))
+    }
+}
+
+/// How the group of a database begins. It is stored on the list, followed by the first placement.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct Origin {
+    pub epoch: EpochId,
+    pub founders: GroupMembers,
+    /// The node whose data it begins with. Without one, it begins empty on all founders.
+    pub source: Option<NodeId>,
+    pub is_encrypted: bool,
+}
+
+impl Origin {
+    pub fn encode(&self, placement: &Placement) -> io::Result<Vec<u8>> {
+        let mut bytes = encode(self)?;
+        if *placement != Placement::default() {
+            bytes.extend(to_row(placement)?);
+        }
+        Ok(bytes)
+    }
+}
+
+pub(crate) enum Row {
+    Mode(Option<Mode>),
+    Settings(Settings),
+    Node(NodeId, Option<NodeRecord>),
+    Placement(u64, Option<Placement>),
+}
+
+impl Row {
+    pub fn encode(&self) -> io::Result<(Vec<u8>, Option<Vec<u8>>)> {
+        let key = |prefix, id: &u64| [prefix, &id.to_be_bytes()[..]].concat();
+        let (key, value) = match self {
+            Self::Mode(mode) => (MODE.to_vec(), Some(encode(mode))),
+            Self::Settings(settings) => (SETTINGS.to_vec(), Some(to_row(settings))),
+            Self::Node(id, record) => (key(NODE, id), record.as_ref().map(to_row)),
+            Self::Placement(id, placement) => (key(PLACEMENT, id), placement.as_ref().map(to_row)),
+        };
+        Ok((key, value.transpose()?))
+    }
+}
+
+/// With the names of fields, so that later versions can add some.
+fn to_row(value: &impl Serialize) -> io::Result<Vec<u8>> {
+    serialization::to_vec(value).map_err(io::Error::other)
+}
+
+fn from_row<T: DeserializeOwned>(row: &[u8]) -> io::Result<T> {
+    serialization::from_slice(row).map_err(io::Error::other)
+}

@@ -1,0 +1,154 @@
+//! Forced failover: one node founds a new [epoch](crate::epoch) from what it has, and the others adopt it when they hear of it.
+//! It takes over `_admin` and the databases that follow that. The others are kept, and those without a quorum get a
+//! [failover of their own](generation).
+//!
+//! The epoch is written to the file of the node first, with the [`Transition`] that is left to do. No group runs until that is done.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::{sleep, timeout};
+
+use super::membership::Membership;
+use super::monitor::Monitor;
+use crate::epoch::Lineage;
+use crate::local_node::LocalNode;
+use crate::node_file::Transition;
+use crate::peers::PeerTable;
+use crate::protocol::Change;
+use crate::read_index::ReadIndex;
+use crate::registry::{GroupRegistry, Turn};
+use crate::replica_files::ReplicaFiles;
+use crate::tasks::{LOOK, Offload};
+use crate::{Error, Status};
+
+/// For how long a leader may take to answer, an election included.
+const ANSWERED: Duration = Duration::from_secs(3);
+
+/// Begins and adopts epochs.
+pub(crate) struct Failover {
+    node: Arc<LocalNode>,
+    peers: Arc<PeerTable>,
+    files: Arc<ReplicaFiles>,
+    groups: Arc<GroupRegistry>,
+    reads: Arc<ReadIndex>,
+    monitor: Arc<Monitor>,
+    membership: Arc<Membership>,
+}
+
+impl Failover {
+    pub fn new(
+        node: &Arc<LocalNode>,
+        peers: &Arc<PeerTable>,
+        files: &Arc<ReplicaFiles>,
+        groups: &Arc<GroupRegistry>,
+        reads: &Arc<ReadIndex>,
+        monitor: &Arc<Monitor>,
+        membership: &Arc<Membership>,
+    ) -> Arc<Self> {
+        Arc::new(Self {
+            node: Arc::clone(node),
+            peers: Arc::clone(peers),
+            files: Arc::clone(files),
+            groups: Arc::clone(groups),
+            reads: Arc::clone(reads),
+            monitor: Arc::clone(monitor),
+            membership: Arc::clone(membership),
+        })
+    }
+
+    pub async fn check_take_over(&self) -> Result<Status, Error> {
+        // However far behind this node is.
+        let admin = self.groups.admin()?;
+        let answered = async {
+            while self.reads.read_index(&admin).await.is_err() {
+                sleep(LOOK).await;
+            }
+        };
+        let has_leader = timeout(ANSWERED, answered).await.is_ok();
+        let mut status = self.monitor.survey().await;
+        status.leader = has_leader.then(|| admin.group.leader().unwrap_or(self.node.id));
+        if has_leader {
+            let is_needed = status.databases().any(|name| !status.has_quorum(name));
+            return if is_needed {
+                Ok(status)
+            } else {
+                Err(Error::LeaderIsThere)
+            };
+        }
+        if self.groups.admin()?.group.applied()? == 0 || !self.groups.failed().is_empty() {
+            let text = "this node has no copy of the data, or cannot write it: promote another one";
+            return Err(Error::Refused(text.to_owned()));
+        }
+        Ok(status)
+    }
+
+    pub async fn take_over(self: &Arc<Self>) -> Result<(), Error> {
+        let lineage = self.node.file().state.lineage.clone();
+        let status = self.check_take_over().await?;
+        if status.leader.is_none() {
+            let mut listing = self.groups.lock().await;
+            if self.peers.newest_lineage().id().max(self.node.epoch()) > lineage.id() {
+                return Err(Error::LeaderIsThere);
+            }
+            self.enter_epoch(lineage.next(self.node.id), Transition::Found, &mut listing)
+                .await?;
+        }
+        let stuck = status.databases().filter(|name| !status.has_quorum(name));
+        let stuck = stuck.map(str::to_owned).collect::<Vec<_>>();
+        self.membership.request(&Change::FailOver(stuck)).await?;
+        // Not for other steps, which may take long or never end.
+        let is_led = |status: Status| {
+            status
+                .databases()
+                .all(|name| status.leader_of(name).is_some() || !status.has_quorum(name))
+        };
+        let elected = async {
+            while !is_led(self.monitor.survey().await) {
+                sleep(LOOK).await;
+            }
+        };
+        let _ = timeout(ANSWERED, elected).await; // Those that sleep elect one when they are needed.
+        Ok(())
+    }
+
+    /// Adopts a higher epoch that another node has told of, if there is one.
+    pub async fn adopt_epoch(self: &Arc<Self>, listing: &mut Turn) -> Result<(), Error> {
+        if self.node.file().state.transition.is_some() {
+            self.files.offload(ReplicaFiles::finish_transition).await?;
+        }
+        let (own, newest) = (
+            self.node.file().state.lineage.clone(),
+            self.peers.newest_lineage(),
+        );
+        if newest.id() <= own.id() {
+            return Ok(());
+        }
+        self.enter_epoch(newest, Transition::Adopt(own), listing)
+            .await
+    }
+
+    async fn enter_epoch(
+        self: &Arc<Self>,
+        lineage: Lineage,
+        transition: Transition,
+        listing: &mut Turn,
+    ) -> Result<(), Error> {
+        let id = lineage.id();
+        tracing::warn!(
+            epoch = id.number,
+            leader = format!("{:016x}", id.founder),
+            "a failover was forced"
+        );
+        self.groups.stop_groups(listing).await;
+        self.offload(|this| {
+            this.node.update_file(|state| {
+                (state.lineage, state.transition) = (lineage, Some(transition));
+            })?;
+            this.files.finish_transition()
+        })
+        .await?;
+        let _ = self.groups.start_groups(listing).await; // A chore tries again.
+        Ok(())
+    }
+}

@@ -1,0 +1,118 @@
+//! How a node joins a cluster.
+//!
+//! ```text
+//! new node -- invitation, its address --> any node -- who it is --> leader: a member of `_admin`
+//!          <-- members and epoch --------
+//! ```
+
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+use aws_lc_rs::constant_time::verify_slices_are_equal;
+
+use super::gossip::Gossip;
+use super::membership::Membership;
+use crate::lease::Leases;
+use crate::local_node::LocalNode;
+use crate::mesh::{Stream, decode, encode};
+use crate::protocol::{Admission, Application, Change};
+use crate::{Error, Invitation, Member, lock, random};
+
+/// For how long an invitation holds.
+const INVITED: Duration = Duration::from_secs(60 * 60);
+/// How many are kept.
+const INVITATIONS_MAX: usize = 100;
+
+/// The open invitations of this node.
+pub(crate) struct Invitations {
+    node: Arc<LocalNode>,
+    leases: Arc<Leases>,
+    gossip: Arc<Gossip>,
+    membership: Arc<Membership>,
+    /// Each with its time of creation.
+    secrets: Mutex<Vec<([u8; 16], Instant)>>,
+}
+
+impl Invitations {
+    pub fn new(
+        node: &Arc<LocalNode>,
+        leases: &Arc<Leases>,
+        gossip: &Arc<Gossip>,
+        membership: &Arc<Membership>,
+    ) -> Arc<Self> {
+        Arc::new(Self {
+            node: Arc::clone(node),
+            leases: Arc::clone(leases),
+            gossip: Arc::clone(gossip),
+            membership: Arc::clone(membership),
+            secrets: Mutex::default(),
+        })
+    }
+
+    pub fn invite(&self) -> Result<Invitation, Error> {
+        let (secret, certificate) = (random()?, self.node.file().identity.certificate());
+        let mut invitations = lock(&self.secrets);
+        if invitations.len() >= INVITATIONS_MAX {
+            invitations.remove(0);
+        }
+        invitations.push((secret, Instant::now()));
+        Ok(Invitation {
+            certificate,
+            secret,
+        })
+    }
+
+    /// Takes in a node that has an invitation.
+    pub async fn take_in(&self, certificate: [u8; 32], mut stream: Stream) -> Result<(), Error> {
+        let application = decode::<Application>(&stream.read_short().await?.unwrap_or_default())?;
+        let admission = self.admit(certificate, application).await;
+        Ok(stream.write(&encode(&admission)?).await?)
+    }
+
+    async fn admit(&self, certificate: [u8; 32], application: Application) -> Admission {
+        let Application {
+            secret,
+            node,
+            address,
+        } = application;
+        let Some(invitation) = self.take_invitation(&secret) else {
+            return Admission::NotInvited;
+        };
+        if let Some((other, _)) = self
+            .node
+            .members()
+            .into_iter()
+            .find(|(_, one)| one.address == address)
+        {
+            lock(&self.secrets).push(invitation);
+            return Admission::AddressTaken(other);
+        }
+        if let Err(error) = self
+            .membership
+            .request(&Change::Admit(
+                node,
+                Member {
+                    address,
+                    certificate,
+                },
+            ))
+            .await
+        {
+            lock(&self.secrets).push(invitation);
+            return Admission::Refused(error.to_string());
+        }
+        self.leases.renew_lease().await;
+        self.gossip.note_members().await;
+        let state = self.node.file().state.clone();
+        Admission::Admitted(state.members, state.lineage)
+    }
+
+    fn take_invitation(&self, secret: &[u8; 16]) -> Option<([u8; 16], Instant)> {
+        let mut invitations = lock(&self.secrets);
+        invitations.retain(|(_, made)| made.elapsed() < INVITED);
+        let place = invitations
+            .iter()
+            .position(|(one, _)| verify_slices_are_equal(one, secret).is_ok())?;
+        Some(invitations.remove(place))
+    }
+}

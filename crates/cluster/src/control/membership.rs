@@ -1,0 +1,319 @@
+//! Who is a member, who votes and who leads.
+//!
+//! The leader of `_admin` decides for that group, by the mode that is wished for.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use futures_util::future::join_all;
+use tokio::time::{sleep, timeout};
+
+use super::gossip::Gossip;
+use super::monitor::{CHANGED, Monitor};
+use super::placer::Placer;
+use crate::catalog::{ADMIN_GROUP, Known, Row};
+use crate::error::refused;
+use crate::local_node::LocalNode;
+use crate::locator::Locator;
+use crate::member::MemberList;
+use crate::mesh::encode;
+use crate::node_file::check_address;
+use crate::peers::PeerTable;
+use crate::protocol::{Ask, Change, Decision};
+use crate::registry::{GroupRegistry, Running};
+use crate::tasks::{LOOK, Offload, RETRY};
+use crate::{Error, Mode, NodeId, Status};
+
+/// For how long a command waits for a leader, and for its change.
+const ELECTED: Duration = Duration::from_secs(5);
+
+/// Serializes all changes of the cluster on the leader of `_admin`.
+pub(crate) struct Membership {
+    node: Arc<LocalNode>,
+    peers: Arc<PeerTable>,
+    groups: Arc<GroupRegistry>,
+    locator: Arc<Locator>,
+    gossip: Arc<Gossip>,
+    monitor: Arc<Monitor>,
+    placer: Arc<Placer>,
+    /// The change lock: held while members or the layout change.
+    changing: tokio::sync::Mutex<()>,
+}
+
+impl Membership {
+    pub fn new(
+        node: &Arc<LocalNode>,
+        peers: &Arc<PeerTable>,
+        groups: &Arc<GroupRegistry>,
+        locator: &Arc<Locator>,
+        gossip: &Arc<Gossip>,
+        monitor: &Arc<Monitor>,
+        placer: &Arc<Placer>,
+    ) -> Arc<Self> {
+        Arc::new(Self {
+            node: Arc::clone(node),
+            peers: Arc::clone(peers),
+            groups: Arc::clone(groups),
+            locator: Arc::clone(locator),
+            gossip: Arc::clone(gossip),
+            monitor: Arc::clone(monitor),
+            placer: Arc::clone(placer),
+            changing: tokio::sync::Mutex::default(),
+        })
+    }
+
+    /// Has the leader make a change, and waits until all groups have followed.
+    pub async fn command(&self, change: Change) -> Result<(), Error> {
+        self.request(&change).await?;
+        self.monitor.settle().await
+    }
+
+    /// Changes the host of a node that no other one has reached.
+    pub async fn set_host(&self, host: String) -> Result<(), Error> {
+        if self.node.others().next().is_some() {
+            return refused(
+                "this server is part of a cluster already. Its address can change only while it is the only node",
+            );
+        }
+        let address = format!("{host}:{}", self.node.file().port()?);
+        check_address(&address).await?;
+        self.node
+            .offload(|node| node.update_file(|state| state.address = address))
+            .await?;
+        let member = self.node.file().member();
+        self.request(&Change::Admit(self.node.id, member)).await
+    }
+
+    pub async fn request(&self, change: &Change) -> Result<(), Error> {
+        let (begun, ask) = (Instant::now(), encode(&Ask::Change(change.clone()))?);
+        loop {
+            let admin = self.groups.admin()?;
+            let changed = if admin.group.is_leading() {
+                self.change(change).await
+            } else {
+                let answer = self
+                    .locator
+                    .ask_leader::<Result<(), String>>(ADMIN_GROUP, &ask)
+                    .await;
+                answer.and_then(|answer| answer.map_err(Error::Refused))
+            };
+            match changed {
+                Err(Error::NoLeader) if begun.elapsed() < ELECTED => sleep(LOOK).await,
+                changed => return changed,
+            }
+        }
+    }
+
+    /// Makes a change, on the leader.
+    pub async fn change(&self, change: &Change) -> Result<(), Error> {
+        let _changing = self.changing.lock().await;
+        let admin = self.groups.admin()?;
+        admin
+            .group
+            .read_index()
+            .await
+            .map_err(|_| Error::NoLeader)?;
+        self.groups.follow_list().await?;
+        let (mut members, present) = admin.group.members();
+        let changed = timeout(CHANGED, async {
+            match *change {
+                Change::Remove(node) | Change::Promote(node) if !members.contains_key(&node) => {
+                    Err(Error::UnknownNode(node))
+                }
+                Change::Admit(node, ref member) => {
+                    members.insert(node, member.clone());
+                    self.reach(&admin, &members, &present).await
+                }
+                Change::Remove(node) => self.remove(&admin, node).await,
+                Change::Promote(node) => self.promote(&admin, node).await,
+                Change::Mode(Mode::Quorum)
+                    if self.ready(&admin).await.union(&present).count() < 3 =>
+                {
+                    refused(if members.len() < 3 {
+                        "a quorum takes three nodes that run: `cluster add` invites one"
+                    } else {
+                        "a quorum takes three nodes that run and answer in time: see `cluster status`, and try again"
+                    })
+                }
+                Change::Mode(mode) => self.set_mode(Some(mode)).await,
+                Change::Decide(ref decision) => self.placer.decide(decision.clone()).await,
+                Change::FailOver(ref databases) => self.placer.fail_over(databases).await,
+            }
+        });
+        let changed = changed.await;
+        self.gossip.note_members().await;
+        changed.unwrap_or_else(|_| refused("a node is missing or far behind: see `cluster status`"))
+    }
+
+    /// The nodes that are ready for a vote. Those that have just come get a moment.
+    async fn ready(&self, admin: &Running) -> BTreeSet<NodeId> {
+        let begun = Instant::now();
+        self.gossip.greet_all().await; // One that was killed a moment ago is not among them.
+        while admin.group.ready().len() < self.node.members().len()
+            && begun.elapsed() < Duration::from_secs(1)
+        {
+            sleep(LOOK).await;
+        }
+        let ready = admin.group.ready().into_iter();
+        ready.filter(|node| !self.peers.is_down(*node)).collect()
+    }
+
+    async fn remove(&self, admin: &Running, node: NodeId) -> Result<(), Error> {
+        if node == self.node.id {
+            return refused(format!(
+                "node {node:016x} leads: `cluster promote` another one first"
+            ));
+        }
+        let (mut present, mut ready) = (admin.group.voters(), self.ready(admin).await);
+        present.remove(&node);
+        ready.remove(&node);
+        let voters = self
+            .monitor
+            .wanted_voters(self.node.id, present, ready.clone());
+        if 2 * voters.intersection(&ready).count() <= voters.len() {
+            return refused("the others would have no quorum: remove the missing nodes first");
+        }
+        self.placer.decide(Decision::Leaving(node, true)).await
+    }
+
+    /// Removes a node that has left all other groups. They may have needed its vote for that.
+    async fn finish_removal(&self, known: &Known, status: &Status) -> Result<(), Error> {
+        let admin = self.groups.admin()?;
+        let (mut members, voters) = admin.group.members();
+        let mut leaving = known
+            .layout
+            .nodes
+            .keys()
+            .filter(|node| known.layout.is_leaving(**node));
+        let Some(&node) =
+            leaving.find(|node| !voters.contains(node) && status.left_on(**node) == 0)
+        else {
+            return Ok(());
+        };
+        members.remove(&node);
+        timeout(ELECTED, self.reach(&admin, &members, &voters))
+            .await
+            .map_err(|_| Error::NoLeader)??;
+        let pinned = known
+            .layout
+            .databases
+            .iter()
+            .filter(|(_, one)| one.placement.wish.nodes.contains(&node));
+        let rows = pinned.map(|(id, one)| {
+            let mut placement = one.placement.clone();
+            placement.wish.nodes = placement.nodes.iter().flatten().copied().collect();
+            placement
+                .wish
+                .nodes
+                .sort_by_key(|node| Some(*node) != placement.leader);
+            Row::Placement(*id, Some(placement))
+        });
+        let rows = rows.chain([Row::Node(node, None)]).collect();
+        self.placer.write_layout(known, rows).await
+    }
+
+    async fn promote(&self, admin: &Running, node: NodeId) -> Result<(), Error> {
+        if !self.ready(admin).await.contains(&node) || self.groups.known().layout.is_leaving(node) {
+            return refused(format!(
+                "node {node:016x} is missing, leaving or far behind: see `cluster status`"
+            ));
+        }
+        self.placer.decide(Decision::Leader(node)).await?;
+        loop {
+            match admin.group.leader() {
+                Some(leader) if leader == node => return Ok(()),
+                Some(leader) if leader != self.node.id => return Err(Error::NoLeader),
+                // What fails is tried again.
+                Some(_) => _ = admin.group.step_down_for(node, &self.node.members()).await,
+                None => {}
+            }
+            sleep(LOOK).await;
+        }
+    }
+
+    /// Takes steps until a group has these members.
+    async fn reach(
+        &self,
+        running: &Running,
+        members: &MemberList,
+        voters: &BTreeSet<NodeId>,
+    ) -> Result<(), Error> {
+        while !running.group.step(members, voters).await.unwrap_or(false) {
+            if self.groups.admin()?.group.leader() != Some(self.node.id)
+                || self.groups.group(running.id).is_err()
+            {
+                return Err(Error::NoLeader);
+            }
+            sleep(RETRY).await;
+        }
+        Ok(())
+    }
+
+    /// Takes the next step in `_admin`, if this node leads it.
+    pub async fn steer_admin(&self) -> Result<(), Error> {
+        let _changing = self.changing.lock().await;
+        let group = &self.groups.admin()?.group;
+        if !(group.is_leading() && self.groups.is_fit()) {
+            return Ok(());
+        }
+        self.groups.follow_list().await?;
+        let ((members, present), layout) = (group.members(), &self.groups.known().layout);
+        if layout.is_leaving(self.node.id)
+            && let Some(next) = group
+                .ready()
+                .into_iter()
+                .find(|node| !layout.is_leaving(*node))
+        {
+            return Ok(group.step_down_for(next, &members).await?);
+        }
+        let voters = self
+            .monitor
+            .wanted_voters(self.node.id, present, group.ready());
+        match (layout.mode, voters.len()) {
+            (None, 3..) => self.set_mode(Some(Mode::Quorum)).await?,
+            // All other voters were removed, or a failover was forced.
+            (Some(Mode::Quorum), 1) => self.set_mode(None).await?,
+            _ => {}
+        }
+        Ok(group.step(&members, &voters).await.map(drop)?)
+    }
+
+    /// Hands each group that this node leads to another voter, before the node stops. Those that sleep elect one when they wake.
+    pub async fn resign(&self) {
+        self.node.set_stopping();
+        let _ = timeout(LOOK * 2, self.gossip.greet_all()).await; // So that no node hands them back.
+        let _changing = self.changing.lock().await;
+        let resigned = self.groups.running().into_iter().map(|running| async move {
+            let group = &running.group;
+            while group.leader() == Some(self.node.id)
+                && let Some(&next) = group
+                    .voters()
+                    .intersection(&group.ready())
+                    .find(|node| **node != self.node.id)
+                && group.hand_over(next).await.is_ok()
+            {
+                sleep(RETRY * 2).await;
+            }
+        });
+        join_all(resigned).await;
+    }
+
+    async fn set_mode(&self, mode: Option<Mode>) -> Result<(), Error> {
+        self.placer
+            .write_layout(&self.groups.known(), vec![Row::Mode(mode)])
+            .await
+    }
+
+    /// Does what nobody asks for: it replaces nodes that are dead or leaving, and balances in maintenance hours.
+    pub async fn maintain_layout(&self) -> Result<(), Error> {
+        let _changing = self.changing.lock().await;
+        if !(self.groups.admin()?.group.is_leading() && self.groups.is_fit()) {
+            return Ok(());
+        }
+        self.groups.follow_list().await?;
+        let (known, status) = (self.groups.known(), self.monitor.status());
+        self.finish_removal(&known, &status).await?;
+        self.placer.repair(status).await
+    }
+}

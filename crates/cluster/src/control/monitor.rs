@@ -1,0 +1,192 @@
+//! What a node says of itself, and the [`Status`] that it makes of what all have said.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
+use futures_util::future::join;
+use tokio::time::sleep;
+
+use super::gossip::Gossip;
+use crate::error::refused;
+use crate::lease::Leases;
+use crate::local_node::LocalNode;
+use crate::member::voters;
+use crate::peers::PeerTable;
+use crate::placement::{AdminGroup, Health, Layout, Nodes, Placement, Planner};
+use crate::registry::GroupRegistry;
+use crate::tasks::LOOK;
+use crate::{DatabaseStatus, Error, Goal, Mode, NodeId, NodeStatus, Settings, Status};
+
+pub(crate) const CHANGED: Duration = Duration::from_secs(30);
+
+/// Derives the status of the cluster.
+pub(crate) struct Monitor {
+    node: Arc<LocalNode>,
+    peers: Arc<PeerTable>,
+    groups: Arc<GroupRegistry>,
+    leases: Arc<Leases>,
+    gossip: Arc<Gossip>,
+}
+
+impl Monitor {
+    pub fn new(
+        node: &Arc<LocalNode>,
+        peers: &Arc<PeerTable>,
+        groups: &Arc<GroupRegistry>,
+        leases: &Arc<Leases>,
+        gossip: &Arc<Gossip>,
+    ) -> Arc<Self> {
+        Arc::new(Self {
+            node: Arc::clone(node),
+            peers: Arc::clone(peers),
+            groups: Arc::clone(groups),
+            leases: Arc::clone(leases),
+            gossip: Arc::clone(gossip),
+        })
+    }
+
+    /// Asks all nodes how they are.
+    pub async fn survey(&self) -> Status {
+        join(self.leases.renew_lease(), self.gossip.greet_all()).await;
+        self.gossip.note_members().await;
+        self.status()
+    }
+
+    pub fn status(&self) -> Status {
+        let (known, admin) = (self.groups.known(), self.groups.admin_group());
+        let layout = &known.layout;
+        let nodes = self.node.members().into_iter().map(|(id, member)| {
+            let status = if id == self.node.id {
+                let replicas = self.gossip.roster().all();
+                NodeStatus {
+                    replicas,
+                    ..self.gossip.own_status()
+                }
+            } else {
+                self.peers.status(id)
+            };
+            (
+                id,
+                NodeStatus {
+                    address: member.address,
+                    labels: layout.labels(id).clone(),
+                    is_leaving: layout.is_leaving(id),
+                    ..status
+                },
+            )
+        });
+        let nodes = nodes.collect::<BTreeMap<_, _>>();
+        let leader = admin.leader.filter(|_| !self.leases.is_cut_off());
+        let up = nodes
+            .iter()
+            .filter(|(_, node)| node.is_up)
+            .map(|(id, _)| *id)
+            .collect();
+        Status {
+            node: self.node.id,
+            leader,
+            mode: if admin.voters.len() > 1 {
+                Mode::Quorum
+            } else {
+                Mode::Leader
+            },
+            epoch: self.node.epoch().number,
+            is_changing: leader.is_some_and(|leader| {
+                self.wanted_voters(leader, admin.voters.clone(), up) != admin.voters
+            }),
+            voters: admin.voters.clone(),
+            nodes,
+            settings: layout.settings.clone(),
+            placements: placements(layout, admin),
+        }
+    }
+
+    /// Waits until no step is under way, for as long as any makes progress.
+    pub async fn settle(&self) -> Result<(), Error> {
+        let (mut last, mut since) = (Vec::new(), Instant::now());
+        loop {
+            let steps = self.survey().await.steps();
+            match steps.first() {
+                None => return Ok(()),
+                Some(_) if steps != last => (last, since) = (steps, Instant::now()),
+                Some(step) if since.elapsed() > CHANGED => {
+                    return refused(format!(
+                        "the change is stored, but makes no progress ({step}): see `cluster status`"
+                    ));
+                }
+                Some(_) => {}
+            }
+            sleep(if last.len() > 20 { LOOK * 10 } else { LOOK }).await;
+        }
+    }
+
+    pub fn health(&self, node: NodeId, settings: &Settings) -> Health {
+        match self
+            .peers
+            .missing_for(node, self.node.started)
+            .filter(|_| node != self.node.id)
+        {
+            None => Health::Up,
+            Some(time) if settings.replace_after.is_some_and(|limit| time > limit) => Health::Dead,
+            Some(_) => Health::Missing,
+        }
+    }
+
+    /// Who is to vote in `_admin`. A node that leaves does not, nor a dead one that another can replace. They are in different zones if they can be.
+    pub fn wanted_voters(&self, leader: NodeId, mut present: Nodes, mut ready: Nodes) -> Nodes {
+        let layout = &self.groups.known().layout;
+        for nodes in [&mut present, &mut ready] {
+            nodes.retain(|node| *node == leader || !layout.is_leaving(*node));
+        }
+        let dead = present
+            .difference(&ready)
+            .filter(|node| self.health(**node, &layout.settings) == Health::Dead);
+        let replaced = dead
+            .copied()
+            .take(ready.difference(&present).count())
+            .collect();
+        let voters = voters(layout.mode, leader, &(&present - &replaced), &ready);
+        layout.spread_votes(voters, leader, &ready)
+    }
+}
+
+fn placements(layout: &Layout, admin: AdminGroup) -> BTreeMap<String, DatabaseStatus> {
+    let nodes = Layout {
+        nodes: layout.nodes.clone(),
+        settings: layout.settings.clone(),
+        ..Layout::default()
+    };
+    let planner = Planner::new(nodes, admin.clone(), |_| Health::Up, BTreeMap::new());
+    let databases = layout.databases.values().map(|one| {
+        let (wish, goal) = (
+            one.placement.wish.clone(),
+            layout.goal(&one.placement, &admin),
+        );
+        (
+            one.name.clone(),
+            DatabaseStatus {
+                unmet: planner.check(&one.name, &wish).err(),
+                wish,
+                goal,
+                follows_cluster: one.placement == Placement::default(),
+            },
+        )
+    });
+    let mut databases = databases.collect::<BTreeMap<_, _>>();
+    let goal = Goal {
+        nodes: admin.nodes,
+        voters: admin.voters,
+        leader: admin.leader,
+    };
+    databases.insert(
+        ADMIN_DATABASE_NAME.to_owned(),
+        DatabaseStatus {
+            goal,
+            follows_cluster: true,
+            ..DatabaseStatus::default()
+        },
+    );
+    databases
+}

@@ -1,0 +1,330 @@
+//! The leader of `_admin` decides where databases are: when it is asked to, and when nodes come, go and die. It only stores its decisions;
+//! the groups [carry them out](super::steering).
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+
+use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
+use bonsaidb_core::keyvalue::Timestamp;
+use bonsaidb_local::replication::is_part_of;
+use bonsaidb_store::Scope;
+use tokio::time::sleep;
+
+use super::monitor::Monitor;
+use crate::catalog::{Known, Origin, Row, TABLE};
+use crate::epoch::{Fork, next_generation};
+use crate::error::refused;
+use crate::lease::Leases;
+use crate::local_node::LocalNode;
+use crate::peers::PeerTable;
+use crate::placement::{FailoverRecord, Health, Placement, Planner};
+use crate::protocol::{Ask, Decision};
+use crate::registry::GroupRegistry;
+use crate::tasks::{LOOK, Offload};
+use crate::{Error, NodeId, Replicas, SelectNodes, Status, Wish, lock};
+
+const COPY_BYTES_PER_SECOND_MIN: u64 = 1_000_000;
+
+/// Plans placements and stores them.
+pub(crate) struct Placer {
+    node: Arc<LocalNode>,
+    peers: Arc<PeerTable>,
+    groups: Arc<GroupRegistry>,
+    leases: Arc<Leases>,
+    monitor: Arc<Monitor>,
+    selector: Mutex<Option<Arc<dyn SelectNodes>>>,
+}
+
+impl Placer {
+    pub fn new(
+        node: &Arc<LocalNode>,
+        peers: &Arc<PeerTable>,
+        groups: &Arc<GroupRegistry>,
+        leases: &Arc<Leases>,
+        monitor: &Arc<Monitor>,
+    ) -> Arc<Self> {
+        Arc::new(Self {
+            node: Arc::clone(node),
+            peers: Arc::clone(peers),
+            groups: Arc::clone(groups),
+            leases: Arc::clone(leases),
+            monitor: Arc::clone(monitor),
+            selector: Mutex::default(),
+        })
+    }
+
+    pub fn planner(&self, known: &Known, status: &Status) -> Planner {
+        let databases = known.layout.databases.iter();
+        let bytes = databases.filter_map(|(id, listing)| {
+            Some((
+                *id,
+                status
+                    .bytes(&listing.name)
+                    .filter(|_| status.has_quorum(&listing.name))?,
+            ))
+        });
+        let health = |node| match self.monitor.health(node, &known.layout.settings) {
+            Health::Up if status.failed_on(node).is_some() => Health::Failing,
+            health => health,
+        };
+        Planner::new(
+            known.layout.clone(),
+            self.groups.admin_group(),
+            health,
+            bytes.collect(),
+        )
+    }
+
+    /// Chooses the nodes of each part of a new database.
+    pub fn place_new(&self, name: &str, parts: usize) -> Result<Vec<Placement>, Error> {
+        let (known, admin, selector) = (
+            self.groups.known(),
+            self.groups.admin_group(),
+            lock(&self.selector).clone(),
+        );
+        let layout = &known.layout;
+        let wish =
+            selector
+                .filter(|_| !name.starts_with('_'))
+                .map_or_else(Wish::default, |selector| {
+                    let nodes = admin.nodes.iter().filter(|node| !layout.is_leaving(**node));
+                    selector.select_nodes(
+                        name,
+                        &nodes
+                            .map(|node| (*node, layout.labels(*node).clone()))
+                            .collect::<BTreeMap<_, _>>(),
+                    )
+                });
+        if wish == Wish::default() && layout.replicas(name, &wish) == Replicas::All {
+            return Ok(vec![Placement::default(); parts]);
+        }
+        let mut planner = self.planner(&known, &self.monitor.status());
+        planner.check(name, &wish).or_else(refused)?;
+        Ok((0..parts)
+            .map(|_| planner.choose_for_new(name, wish.clone()))
+            .collect())
+    }
+
+    /// What goes on the list with a new database.
+    pub fn origin(
+        &self,
+        placement: &Placement,
+        is_filled: bool,
+        is_encrypted: bool,
+    ) -> Result<Vec<u8>, Error> {
+        let mut goal = self
+            .groups
+            .known()
+            .layout
+            .goal(placement, &self.groups.admin_group());
+        if goal.voters.is_empty() {
+            return Err(Error::NoLeader);
+        }
+        // Only the node with the data can be the first leader.
+        let source = is_filled.then_some(self.node.id);
+        goal.voters.extend(source);
+        let (mut members, _) = self.groups.admin()?.group.members();
+        members.retain(|node, _| goal.nodes.contains(node) || source == Some(*node));
+        let origin = Origin {
+            epoch: self.node.epoch(),
+            founders: (members, goal.voters),
+            source,
+            is_encrypted,
+        };
+        Ok(origin.encode(placement)?)
+    }
+
+    /// Stores a decision and the placements that follow from it, on the leader.
+    pub async fn decide(self: &Arc<Self>, decision: Decision) -> Result<(), Error> {
+        let status = self.monitor.survey().await;
+        let known = self.groups.known();
+        let mut planner = self.planner(&known, &status);
+        let row = take(decision, &known, &mut planner)?;
+        planner.repair();
+        self.write_layout(&known, rows(&planner).chain(row).collect())
+            .await
+    }
+
+    /// Replaces dead and leaving nodes, and balances in maintenance hours. The caller holds the change lock.
+    pub async fn repair(self: &Arc<Self>, status: Status) -> Result<(), Error> {
+        let known = self.groups.known();
+        let hours = known.layout.settings.maintenance;
+        let mut planner = self.planner(&known, &status);
+        let decided = self.offload(move |_| {
+            planner.repair();
+            let is_calm = || {
+                planner.changes().next().is_none()
+                    && status.databases().all(|name| status.step(name).is_none())
+            };
+            // Round by round, so that few moves are left when the hours end.
+            if hours.is_some_and(|hours| hours.contain(Timestamp::now().seconds)) && is_calm() {
+                planner.balance();
+                planner.keep_first_round();
+            }
+            Ok(rows(&planner).collect::<Vec<_>>())
+        });
+        let mut rows = decided.await?;
+        if !rows.is_empty() {
+            tracing::info!(count = rows.len(), "databases get other nodes or leaders");
+        }
+        rows.extend(known.orphans.iter().map(|id| Row::Placement(*id, None)));
+        self.write_layout(&known, rows).await
+    }
+
+    pub fn set_selector(&self, selector: Arc<dyn SelectNodes>) {
+        *lock(&self.selector) = Some(selector);
+    }
+
+    /// Decides it, on the leader of `_admin`.
+    pub async fn fail_over(self: &Arc<Self>, databases: &[String]) -> Result<(), Error> {
+        // A node that is starting its groups does not show all its replicas yet.
+        let status = loop {
+            let was_any_starting = self.peers.is_any_starting(self.node.epoch());
+            let status = self.monitor.survey().await;
+            if !was_any_starting && !self.peers.is_any_starting(self.node.epoch()) {
+                break status;
+            }
+            sleep(LOOK).await;
+        };
+        let known = self.groups.known();
+        let mut planner = self.planner(&known, &status);
+        for name in databases.iter().filter(|name| !status.has_quorum(name)) {
+            let Some((&id, (source, _))) = known.ids.get(name).zip(status.newest_of(name)) else {
+                continue;
+            };
+            let Some(first_term) = next_generation(
+                self.node
+                    .first_term(&known, id)
+                    .max(self.node.epoch().first_term()),
+            ) else {
+                return refused(format!(
+                    "database `{name}` has had 255 forced failovers: restore it from a backup"
+                ));
+            };
+            let failover = FailoverRecord {
+                first_term,
+                source,
+                fork: self.fork_on(source, id).await,
+            };
+            planner.change(id, |placement| {
+                (placement.failover, placement.leader) = (Some(failover), Some(source));
+            });
+        }
+        self.write_layout(&known, rows(&planner).collect()).await
+    }
+
+    async fn fork_on(&self, node: NodeId, id: u64) -> Fork {
+        loop {
+            match if node == self.node.id {
+                self.groups.fork(id)
+            } else {
+                self.node.ask(node, &Ask::Fork(id)).await
+            } {
+                Ok(fork) => return fork,
+                Err(_) => sleep(LOOK).await,
+            }
+        }
+    }
+
+    /// Stores what the leader has decided from `known`, unless another leader has written since. The caller holds `changing`.
+    pub async fn write_layout(
+        self: &Arc<Self>,
+        known: &Known,
+        rows: Vec<Row>,
+    ) -> Result<(), Error> {
+        if rows.is_empty() {
+            return Ok(());
+        }
+        let writes_of_others = known.writes_of_others;
+        let written = self.offload(move |this| {
+            let admin = this.node.store().database(ADMIN_DATABASE_NAME)?;
+            admin.transact(|plan| {
+                if admin.writes_of_others() != writes_of_others {
+                    return Err(Error::NoLeader);
+                }
+                let table = plan.table(TABLE, Scope::Replicated)?;
+                for row in &rows {
+                    match row.encode()? {
+                        (key, Some(value)) => plan.put(table, key, value),
+                        (key, None) => plan.delete(table, key),
+                    }
+                }
+                Ok(())
+            })
+        });
+        written.await.map_err(|_| Error::NoLeader)?;
+        self.leases.spread_admin().await
+    }
+}
+
+pub(crate) fn rows(planner: &Planner) -> impl Iterator<Item = Row> {
+    planner
+        .changes()
+        .map(|(id, placement)| Row::Placement(id, Some(placement.clone())))
+}
+
+/// Changes the layout of a planner. Returns the row to store beside its placements.
+fn take(decision: Decision, known: &Known, planner: &mut Planner) -> Result<Option<Row>, Error> {
+    let id_of = |name: &str| match known.ids.get(name) {
+        Some(id) => Ok(*id),
+        None if known.id(name).is_some() => refused(format!(
+            "database `{name}` is on every node, and has the mode of the cluster"
+        )),
+        None => refused(format!(
+            "there is no database `{name}`: `cluster status` lists them"
+        )),
+    };
+    match decision {
+        Decision::Labels(node, _) | Decision::Leaving(node, _)
+            if !planner.admin.nodes.contains(&node) =>
+        {
+            return Err(Error::UnknownNode(node));
+        }
+        Decision::Labels(node, labels) => {
+            planner.set_labels(node, labels).or_else(refused)?;
+            return Ok(Some(Row::Node(
+                node,
+                planner.layout.nodes.get(&node).cloned(),
+            )));
+        }
+        Decision::Leaving(node, is_leaving) => {
+            planner.set_leaving(node, is_leaving).or_else(refused)?;
+            return Ok(Some(Row::Node(
+                node,
+                planner.layout.nodes.get(&node).cloned(),
+            )));
+        }
+        Decision::Settings(settings) => {
+            if settings.replicas == Replicas::Count(0)
+                || settings.copy_bytes_per_second < COPY_BYTES_PER_SECOND_MIN
+            {
+                return refused(
+                    "a database has one replica at least, and is copied with 1 MB a second at least",
+                );
+            }
+            planner.layout.settings = settings.clone();
+            return Ok(Some(Row::Settings(settings)));
+        }
+        Decision::Wish(name, wish) => {
+            id_of(&name)?;
+            for (id, _) in known
+                .layout
+                .databases
+                .iter()
+                .filter(|(_, one)| is_part_of(&one.name, &name))
+            {
+                planner.set_wish(*id, wish.clone()).or_else(refused)?;
+            }
+        }
+        Decision::Apply(plan) => {
+            for one in plan.moves {
+                planner
+                    .begin_move(id_of(&one.database)?, one)
+                    .or_else(refused)?;
+            }
+            planner.fix_leaders();
+        }
+        Decision::Leader(node) => planner.prefer_leader(node),
+    }
+    Ok(None)
+}

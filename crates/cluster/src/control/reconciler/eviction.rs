@@ -1,0 +1,97 @@
+//! How a node gives up a replica that has moved to others.
+//!
+//! Invariants:
+//! 1. The data goes only when a confirmed leader says that this node is no member. The group has stopped here by then, so it has
+//!    acknowledged nothing to a leader that adds it again.
+//! 2. The node keeps its vote, and an entry that was committed without it. When it is added again, it helps no candidate that lacks
+//!    this entry. Otherwise former members with empty logs could elect one of them.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
+
+use tokio::time::{sleep, timeout};
+
+use super::Reconciler;
+use crate::mesh::encode;
+use crate::protocol::Ask;
+use crate::registry::Running;
+use crate::tasks::{LOOK, Offload};
+use crate::{Error, NodeId};
+
+/// For how long streams and backups may go on reading a replica that has moved.
+const READERS: Duration = Duration::from_secs(60 * 60);
+const RELEASE_TIMEOUT: Duration = Duration::from_millis(500);
+
+impl Reconciler {
+    pub async fn leave(self: &Arc<Self>, running: &Running) -> Result<(), Error> {
+        let (id, begun) = (running.id, Instant::now());
+        loop {
+            let (replica, name) = (running.group.replica(), running.database.clone());
+            let is_read = self.offload(move |this| {
+                let _ = this.node.storage.wake_readers(&name); // They ask another node from here on.
+                Ok(replica.is_read())
+            });
+            if self.groups.known().is_for(id, self.node.id) {
+                return Ok(());
+            } else if !is_read.await? || begun.elapsed() > READERS {
+                break;
+            }
+            sleep(LOOK * 4).await;
+        }
+        self.ask_release(id).await?;
+        let mut turn = self.groups.lock().await;
+        if !std::ptr::eq(&raw const *self.groups.group(id)?, running) {
+            return Ok(());
+        }
+        // Reads still see what was written through this node.
+        let route = self.groups.routes.get(id);
+        route
+            .written
+            .fetch_max(running.group.applied()?, Ordering::AcqRel);
+        self.groups.stop_group(id).await;
+        let left = async {
+            let (entry, name) = (self.ask_release(id).await?, running.database.clone());
+            route.written.fetch_max(entry.1, Ordering::AcqRel);
+            let replica = running.group.replica();
+            self.offload(move |this| {
+                this.node
+                    .update_file(|state| _ = state.left.insert(id, entry))?;
+                // Closing would write the memtables, while requests of this node's clients wait. A full disk does not matter here.
+                let _ = replica.complete_file();
+                this.files.empty(&name)?;
+                tracing::info!(db.namespace = name, "the database has moved to other nodes");
+                this.node.update_file(|state| _ = state.groups.remove(&id))
+            })
+            .await
+        };
+        let left = left.await;
+        if left.is_err() {
+            self.groups.start_group(id, &mut turn).await;
+        }
+        left
+    }
+
+    async fn ask_release(&self, group: u64) -> Result<(u64, u64), Error> {
+        let ask = Ask::Release {
+            group: self.groups.channel(group),
+            from: self.node.id,
+        };
+        let asked = self
+            .locator
+            .try_next(group, |node| self.node.ask(node, &ask));
+        timeout(RELEASE_TIMEOUT, asked)
+            .await
+            .map_err(|_| Error::NoLeader)?
+    }
+
+    pub async fn answer_release(&self, channel: u64, node: NodeId) -> Result<Vec<u8>, Error> {
+        let group = &self.locator.led(channel).await?.group;
+        group.read_index().await?;
+        if group.members().0.contains_key(&node) || group.is_changing() || group.is_member(node) {
+            return Err(Error::NoLeader);
+        }
+        let applied = group.progress().0;
+        Ok(encode(&(applied.term, applied.index.as_u64()))?)
+    }
+}

@@ -1,0 +1,318 @@
+//! Each node steers its own groups towards their goals. A group that needs something gets a task; all others sleep on.
+//!
+//! Groups are woken one by one, and few are copied at once. So a node with thousands of them is not flooded when another one comes or goes.
+
+mod eviction;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use tokio::sync::Semaphore;
+use tokio::task::{AbortHandle, JoinSet};
+use tokio::time::{sleep, timeout};
+
+use crate::catalog::Known;
+use crate::local_node::LocalNode;
+use crate::locator::Locator;
+use crate::member::is_quorum;
+use crate::peers::PeerTable;
+use crate::placement::{Actual, AdminGroup, COPIES_MAX, Nodes, Step};
+use crate::read_index::ReadIndex;
+use crate::registry::{GroupRegistry, Running};
+use crate::replica_files::ReplicaFiles;
+use crate::tasks::{LOOK, Offload, RETRY};
+use crate::{Error, Goal, NodeId};
+
+/// The pause between two groups that are woken. It is ten times as long while so many are awake.
+const WAKE_PAUSE: Duration = Duration::from_millis(10);
+const AWAKE_MAX: usize = 128;
+/// How often sleeping groups are looked at while the cluster stays as it is.
+const SCAN: Duration = Duration::from_secs(1);
+/// For how long a step may wait for a quorum.
+const STEP: Duration = Duration::from_secs(5);
+
+#[derive(Debug)]
+enum Need {
+    /// This step, once the nodes that run have caught up.
+    Step(Step),
+    /// No node leads, or a follower lacks entries.
+    Wake,
+    /// The same, but another node is the first to see to it.
+    WakeLater,
+    /// A new replica builds its views, and gets what was written meanwhile.
+    CatchUp,
+    Leave,
+}
+
+/// What all groups are steered by.
+struct Situation {
+    known: Arc<Known>,
+    admin: AdminGroup,
+    /// The nodes that answer, have a lease, and are not about to stop.
+    fit: Nodes,
+}
+
+impl Situation {
+    fn goal(&self, running: &Running) -> Option<Goal> {
+        Some(
+            self.known
+                .layout
+                .goal(self.known.placement(running.id)?, &self.admin),
+        )
+    }
+}
+
+/// Moves the groups of this node towards their goals.
+pub(crate) struct Reconciler {
+    node: Arc<LocalNode>,
+    peers: Arc<PeerTable>,
+    files: Arc<ReplicaFiles>,
+    groups: Arc<GroupRegistry>,
+    locator: Arc<Locator>,
+    reads: Arc<ReadIndex>,
+    copies: Semaphore,
+    /// Spaces out the wake-ups.
+    waking: tokio::sync::Mutex<()>,
+}
+
+impl Reconciler {
+    pub fn new(
+        node: &Arc<LocalNode>,
+        peers: &Arc<PeerTable>,
+        files: &Arc<ReplicaFiles>,
+        groups: &Arc<GroupRegistry>,
+        locator: &Arc<Locator>,
+        reads: &Arc<ReadIndex>,
+    ) -> Arc<Self> {
+        Arc::new(Self {
+            node: Arc::clone(node),
+            peers: Arc::clone(peers),
+            files: Arc::clone(files),
+            groups: Arc::clone(groups),
+            locator: Arc::clone(locator),
+            reads: Arc::clone(reads),
+            copies: Semaphore::new(COPIES_MAX),
+            waking: tokio::sync::Mutex::default(),
+        })
+    }
+
+    pub async fn steer(self: Arc<Self>) {
+        let (mut tasks, mut attended) = (JoinSet::new(), BTreeMap::<u64, AbortHandle>::new());
+        let (mut scanned, mut last) = (Instant::now(), None);
+        loop {
+            sleep(LOOK).await;
+            while tasks.try_join_next().is_some() {}
+            attended.retain(|_, task| !task.is_finished());
+            let Some(situation) = self.situation() else {
+                continue;
+            };
+            let now = Some((situation.known.index, situation.fit.clone()));
+            let is_full = scanned.elapsed() > if now == last { SCAN } else { SCAN / 5 };
+            if is_full {
+                (scanned, last) = (Instant::now(), now);
+            }
+            for running in self.groups.running() {
+                if (is_full || !running.group.is_asleep())
+                    && !attended.contains_key(&running.id)
+                    && self.need(&running, &situation).is_some()
+                {
+                    attended.insert(running.id, tasks.spawn(Arc::clone(&self).attend(running)));
+                }
+            }
+        }
+    }
+
+    /// `None` while this node may have an old layout.
+    fn situation(&self) -> Option<Situation> {
+        let (admin, mut fit) = (self.groups.admin_group(), self.peers.fit());
+        fit.insert(self.node.id);
+        (self.groups.is_fit() && admin.leader.is_some()).then(|| Situation {
+            known: self.groups.known(),
+            admin,
+            fit,
+        })
+    }
+
+    fn need(&self, running: &Running, situation: &Situation) -> Option<Need> {
+        let (group, name) = (&running.group, &running.database);
+        let goal = situation.goal(running).filter(|_| !group.is_over())?;
+        let (applied, voters) = (group.progress().0.index.as_u64(), group.voters());
+        let up = &situation.fit - &self.peers.with_replica(name, |replica| replica.has_failed);
+        let has_quorum = is_quorum(&up, &group.voter_sets());
+        let released = self.peers.with_replica(name, |replica| {
+            replica.is_leading && !replica.lag.contains_key(&self.node.id)
+        });
+        if !goal.nodes.contains(&self.node.id) && !released.is_empty() {
+            return Some(Need::Leave);
+        }
+        if group.is_leading() {
+            let actual = self.actual(running, situation, &up);
+            let level = self.peers.with_replica(name, |replica| {
+                replica.applied == applied && !replica.is_leading
+            });
+            let is_behind = |node: &NodeId| *node != self.node.id && !level.contains(node);
+            let need = match actual.step(&goal) {
+                Some(step) => Some(Need::Step(step)),
+                None if running.is_arriving() => Some(Need::CatchUp),
+                // A copy is under way, and keeps its turn.
+                None if group
+                    .replicated()
+                    .iter()
+                    .any(|(node, has)| *has == 0 && up.contains(node)) =>
+                {
+                    Some(Need::Wake)
+                }
+                None => {
+                    (group.is_asleep() && actual.ready.iter().any(is_behind)).then_some(Need::Wake)
+                }
+            };
+            return need.filter(|_| has_quorum);
+        }
+        if running.has_copy(self.node.id)
+            && running.is_arriving()
+            && has_quorum
+            && goal.nodes.contains(&self.node.id)
+        {
+            return Some(Need::CatchUp);
+        }
+        // The other founders may not have started yet.
+        let is_leaderless = running.started.elapsed() > SCAN / 2
+            && self
+                .peers
+                .with_replica(name, |replica| replica.is_leading)
+                .is_empty();
+        let first = goal
+            .leader
+            .iter()
+            .chain(&voters)
+            .find(|node| voters.contains(node) && up.contains(node));
+        (is_leaderless && has_quorum && group.is_asleep() && voters.contains(&self.node.id)).then(
+            || {
+                if first == Some(&self.node.id) {
+                    Need::Wake
+                } else {
+                    Need::WakeLater
+                }
+            },
+        )
+    }
+
+    /// A group that this node leads, in which `ready` have caught up.
+    fn actual(&self, running: &Running, situation: &Situation, ready: &Nodes) -> Actual {
+        let (replicated, name) = (running.group.replicated(), &running.database);
+        let nodes = replicated.keys().copied().collect::<Nodes>();
+        let up = &situation.fit - &self.peers.with_replica(name, |replica| replica.has_failed);
+        let with_data = self.peers.with_replica(name, |replica| replica.last > 0);
+        let is_empty = |node: &NodeId| {
+            let is_given_up = situation.known.layout.is_leaving(*node) && !up.contains(node);
+            let has_nothing =
+                situation.fit.contains(node) && replicated[node] == 0 && !with_data.contains(node);
+            is_given_up || has_nothing || !situation.admin.nodes.contains(node)
+        };
+        Actual {
+            leader: self.node.id,
+            voters: running.group.voters(),
+            ready: &(ready & &up) & &nodes,
+            empty: nodes.iter().copied().filter(is_empty).collect(),
+            is_changing: running.group.is_changing(),
+            nodes,
+            up,
+        }
+    }
+
+    /// Sees to a group until it needs nothing.
+    async fn attend(self: Arc<Self>, running: Arc<Running>) {
+        let (mut copying, mut has_waited) = (None, false);
+        let need = || self.need(&running, &self.situation()?);
+        while let Some(next) = need() {
+            match next {
+                Need::Step(Step::Add(_)) if copying.is_none() => {
+                    // The group may need something else before its turn comes.
+                    let Ok(turn) = timeout(SCAN, self.copies.acquire()).await else {
+                        continue;
+                    };
+                    copying = turn.ok();
+                }
+                Need::WakeLater if !std::mem::replace(&mut has_waited, true) => sleep(STEP).await,
+                _ => {}
+            }
+            if running.group.is_asleep() {
+                let _turn = self.waking.lock().await;
+                if need().is_some() {
+                    let awake = self
+                        .groups
+                        .running()
+                        .iter()
+                        .filter(|one| !one.group.is_asleep())
+                        .count();
+                    sleep(WAKE_PAUSE * if awake < AWAKE_MAX { 1 } else { 10 }).await;
+                }
+            }
+            if let Some(need) = need()
+                && let Err(error) = self.meet(&running, &need).await
+            {
+                tracing::debug!(db.namespace = running.database, ?need, %error, "it is tried again");
+            }
+            sleep(RETRY * 2).await;
+        }
+    }
+
+    async fn meet(self: &Arc<Self>, running: &Running, need: &Need) -> Result<(), Error> {
+        match need {
+            Need::Leave => self.leave(running).await,
+            Need::Wake | Need::WakeLater => {
+                self.locator.wake(running).await;
+                Ok(())
+            }
+            Need::CatchUp => {
+                let name = running.database.clone();
+                // A program that lacks the schema can hold a replica all the same.
+                let _ = self
+                    .offload(move |this| Ok(this.node.storage.build_lazy_views(&name)?))
+                    .await;
+                timeout(SCAN, self.reads.confirm(running, running.started))
+                    .await
+                    .unwrap_or(Ok(()))
+            }
+            Need::Step(_) => timeout(STEP, self.take_step(running))
+                .await
+                .unwrap_or(Ok(())),
+        }
+    }
+
+    /// Takes a step, if the nodes have caught up that it needs.
+    async fn take_step(&self, running: &Running) -> Result<(), Error> {
+        let group = &running.group;
+        group.wake().await;
+        let situation = self.situation().ok_or(Error::NoLeader)?;
+        let goal = situation.goal(running).ok_or(Error::NoLeader)?;
+        let (mut members, mut voters) = group.members();
+        let arrived = &voters
+            | &self
+                .peers
+                .with_replica(&running.database, |replica| replica.has_copy);
+        match self
+            .actual(running, &situation, &(&group.ready() & &arrived))
+            .step(&goal)
+        {
+            None => return Ok(()),
+            Some(Step::HandOver(next)) => group.hand_over(next).await?,
+            Some(Step::Add(nodes)) => members.extend(
+                self.node
+                    .members()
+                    .into_iter()
+                    .filter(|(node, _)| nodes.contains(node)),
+            ),
+            Some(Step::SetVoters(nodes)) => voters = nodes,
+            Some(Step::Remove(nodes)) => members.retain(|node, _| !nodes.contains(node)),
+            Some(Step::Finish) => {}
+        }
+        group.step(&members, &voters).await?;
+        // A change of members interrupts the leader for a moment.
+        while group.leader() == Some(self.node.id) && !group.is_leading() {
+            sleep(RETRY / 5).await;
+        }
+        Ok(())
+    }
+}

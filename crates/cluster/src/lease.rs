@@ -1,0 +1,110 @@
+//! A node checks users and permissions by its own copy of `_admin`, under a *lease*: a read barrier that it has begun less than
+//! [`LEASE`] ago.
+//!
+//! Invariant: a change of `_admin` is answered when each node has it, or has no lease from before it. So a permission that was revoked is
+//! gone on all nodes, also on one that is cut off. Monotonic clocks may differ in speed by a tenth.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+use futures_util::future::{join, join_all};
+use tokio::time::{sleep, timeout, timeout_at};
+
+use crate::local_node::LocalNode;
+use crate::protocol::Ask;
+use crate::read_index::ReadIndex;
+use crate::registry::{GroupRegistry, LEASE};
+use crate::tasks::RETRY;
+use crate::{Error, NodeId, lock};
+
+/// After renewals have failed for this long, no election is about to end.
+const HOPELESS: Duration = Duration::from_secs(4);
+
+/// The lease of this node, and those that it grants as the leader of `_admin`.
+pub(crate) struct Leases {
+    node: Arc<LocalNode>,
+    groups: Arc<GroupRegistry>,
+    reads: Arc<ReadIndex>,
+    /// The first of the failed renewals, if the last one failed.
+    cut_off_at: Mutex<Option<Instant>>,
+    /// The last grant to each node.
+    granted: Mutex<BTreeMap<NodeId, Instant>>,
+    /// A term in which this node leads, and a time after which no earlier leader has granted a lease.
+    tenure: Mutex<Option<(u64, Instant)>>,
+}
+
+impl Leases {
+    pub fn new(
+        node: &Arc<LocalNode>,
+        groups: &Arc<GroupRegistry>,
+        reads: &Arc<ReadIndex>,
+    ) -> Arc<Self> {
+        Arc::new(Self {
+            node: Arc::clone(node),
+            groups: Arc::clone(groups),
+            reads: Arc::clone(reads),
+            cut_off_at: Mutex::default(),
+            granted: Mutex::default(),
+            tenure: Mutex::default(),
+        })
+    }
+
+    pub fn is_cut_off(&self) -> bool {
+        lock(&self.cut_off_at).is_some()
+    }
+
+    /// Until when an operation waits for a leader. A node that has had none for long says so soon.
+    pub fn limit(&self, deadline: Instant) -> Instant {
+        let is_hopeless = lock(&self.cut_off_at).is_some_and(|at| at.elapsed() > HOPELESS);
+        if is_hopeless {
+            deadline.min(Instant::now() + LEASE / 4)
+        } else {
+            deadline
+        }
+    }
+
+    pub fn grant(&self, node: NodeId) {
+        lock(&self.granted).insert(node, Instant::now());
+    }
+
+    /// When all leases have ended that a node has now.
+    fn end(&self, node: NodeId, term: u64) -> Instant {
+        let mut tenure = lock(&self.tenure);
+        tenure.take_if(|(known, _)| *known != term);
+        let (_, since) = *tenure.get_or_insert_with(|| (term, Instant::now()));
+        let granted = lock(&self.granted).get(&node).copied();
+        granted.map_or(since, |granted| granted.max(since)) + LEASE + LEASE / 10
+    }
+
+    pub async fn renew_lease(&self) {
+        let renewed = async {
+            self.reads
+                .confirm(&*self.groups.admin()?, Instant::now())
+                .await
+        };
+        let is_renewed = matches!(timeout(LEASE, renewed).await, Ok(Ok(())));
+        let mut cut_off_at = lock(&self.cut_off_at);
+        *cut_off_at = (!is_renewed).then(|| cut_off_at.unwrap_or_else(Instant::now));
+    }
+
+    /// Waits until each node has what `_admin` has here, or has no lease.
+    pub async fn spread_admin(&self) -> Result<(), Error> {
+        let admin = self.groups.admin()?;
+        let (index, term) = (admin.group.applied()?, admin.group.term());
+        let others = admin
+            .group
+            .members()
+            .0
+            .into_keys()
+            .filter(|node| *node != self.node.id);
+        let applied = others.map(|node| {
+            timeout_at(self.end(node, term).into(), async move {
+                while self.node.ask::<()>(node, &Ask::Apply(index)).await.is_err() {
+                    sleep(RETRY).await;
+                }
+            })
+        });
+        join(self.groups.follow_list(), join_all(applied)).await.0
+    }
+}

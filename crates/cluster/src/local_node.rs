@@ -1,0 +1,130 @@
+//! The local node: its identity, storage, durable state and connections.
+
+use std::io;
+use std::net::Ipv6Addr;
+use std::ops::Deref;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::Instant;
+
+use bonsaidb_local::{Storage, StorageNonBlocking};
+use bonsaidb_store::Store;
+use serde::de::DeserializeOwned;
+use tokio::runtime::Handle;
+
+use crate::catalog::Known;
+use crate::epoch::EpochId;
+use crate::member::MemberList;
+use crate::mesh::{Mesh, Purpose, encode};
+use crate::node_file::{NodeFile, State};
+use crate::protocol::Ask;
+use crate::{Error, NodeId, lock, random};
+
+pub(crate) struct LocalNode {
+    pub id: NodeId,
+    /// A random number that distinguishes this start of the node from others.
+    pub run: u64,
+    pub started: Instant,
+    pub storage: Storage,
+    pub mesh: Arc<Mesh>,
+    pub runtime: Handle,
+    file: Mutex<NodeFile>,
+    /// Held while the file is written. Readers do not wait for it.
+    writing_file: Mutex<()>,
+    is_stopping: AtomicBool,
+    is_stopped: AtomicBool,
+}
+
+impl LocalNode {
+    /// Binds the port of the node, in the current runtime.
+    pub fn listen(storage: &Storage, file: NodeFile) -> io::Result<Arc<Self>> {
+        let port = file.port()?;
+        let address = (Ipv6Addr::UNSPECIFIED, port).into();
+        let mesh = Mesh::listen(&file.identity, address).map_err(|error| {
+            let text = format!("cannot listen to other nodes on UDP port {port}: {error}");
+            io::Error::new(error.kind(), text)
+        })?;
+        Ok(Arc::new(Self {
+            id: file.identity.node_id(),
+            run: u64::from_le_bytes(random()?),
+            started: Instant::now(),
+            storage: storage.clone(),
+            mesh: Arc::new(mesh),
+            runtime: Handle::current(),
+            file: Mutex::new(file),
+            writing_file: Mutex::default(),
+            is_stopping: AtomicBool::new(false),
+            is_stopped: AtomicBool::new(false),
+        }))
+    }
+
+    pub fn store(&self) -> &Store {
+        self.storage.store()
+    }
+
+    /// Locks the durable state for reading.
+    pub fn file(&self) -> impl Deref<Target = NodeFile> {
+        lock(&self.file)
+    }
+
+    pub fn set_stopping(&self) {
+        self.is_stopping.store(true, Ordering::Release);
+    }
+
+    pub fn is_stopping(&self) -> bool {
+        self.is_stopping.load(Ordering::Acquire)
+    }
+
+    pub fn set_stopped(&self) {
+        self.is_stopped.store(true, Ordering::Release);
+    }
+
+    pub fn is_stopped(&self) -> bool {
+        self.is_stopped.load(Ordering::Acquire)
+    }
+
+    pub fn epoch(&self) -> EpochId {
+        self.file().state.lineage.id()
+    }
+
+    /// The members of the cluster, as far as this node knows.
+    pub fn members(&self) -> MemberList {
+        self.file().state.members.list.clone()
+    }
+
+    pub fn others(&self) -> impl Iterator<Item = NodeId> {
+        self.members().into_keys().filter(|node| *node != self.id)
+    }
+
+    /// The first term of the present generation of a group.
+    pub fn first_term(&self, known: &Known, id: u64) -> u64 {
+        let failover = known.placement(id).and_then(|placement| placement.failover);
+        self.file()
+            .state
+            .lineage
+            .first_term(id)
+            .max(failover.map_or(0, |failover| failover.first_term))
+    }
+
+    /// Changes the file of the node, durably or not at all.
+    pub fn update_file(&self, change: impl FnOnce(&mut State)) -> Result<(), Error> {
+        let _writing = lock(&self.writing_file);
+        let mut file = self.file().clone();
+        change(&mut file.state);
+        file.write(self.storage.path())?;
+        *lock(&self.file) = file;
+        self.tell_mesh();
+        Ok(())
+    }
+
+    pub fn tell_mesh(&self) {
+        let (file, mesh) = (self.file(), &self.mesh);
+        mesh.set_epoch(file.state.lineage.id());
+        mesh.set_members(file.state.members.list.clone());
+        mesh.set_removed(file.state.removed.clone());
+    }
+
+    pub async fn ask<A: DeserializeOwned>(&self, node: NodeId, ask: &Ask<'_>) -> Result<A, Error> {
+        Ok(self.mesh.call(node, Purpose::Ask, &encode(ask)?).await?)
+    }
+}

@@ -1,0 +1,135 @@
+//! How a node finds the leader of a group. One that is not in the group, or knows no leader, tries the nodes in turn, which wakes them.
+
+use std::sync::Arc;
+
+use serde::de::DeserializeOwned;
+
+use crate::catalog::ADMIN_GROUP;
+use crate::local_node::LocalNode;
+use crate::mesh::Purpose;
+use crate::peers::PeerTable;
+use crate::registry::{GroupRegistry, Running};
+use crate::tasks::unless;
+use crate::{Error, NodeId, lock};
+
+/// Sends requests to the leader of a group, or to any of its replicas.
+pub(crate) struct Locator {
+    node: Arc<LocalNode>,
+    peers: Arc<PeerTable>,
+    groups: Arc<GroupRegistry>,
+}
+
+impl Locator {
+    pub fn new(
+        node: &Arc<LocalNode>,
+        peers: &Arc<PeerTable>,
+        groups: &Arc<GroupRegistry>,
+    ) -> Arc<Self> {
+        Arc::new(Self {
+            node: Arc::clone(node),
+            peers: Arc::clone(peers),
+            groups: Arc::clone(groups),
+        })
+    }
+
+    /// The leader that a group knows, unless it is missing.
+    fn live_leader(&self, running: &Running) -> Option<NodeId> {
+        running
+            .group
+            .leader()
+            .filter(|leader| !self.peers.is_down(*leader))
+    }
+
+    /// Keeps a group awake. One that has slept through the loss of its leader elects this node at once.
+    pub async fn wake(&self, running: &Running) {
+        if running.group.note_use() && self.live_leader(running).is_none() {
+            running.group.campaign().await;
+        }
+    }
+
+    /// The group that another node takes this one for the leader of.
+    pub async fn led(&self, channel: u64) -> Result<Arc<Running>, Error> {
+        let running = self.groups.on_channel(channel)?;
+        self.wake(&running).await;
+        Some(running)
+            .filter(|running| running.group.leader() == Some(self.node.id))
+            .ok_or(Error::NoLeader)
+    }
+
+    /// Asks another node that leads a group, and waits for as long as that one leads and answers greetings.
+    pub async fn ask_leader<A: DeserializeOwned>(&self, id: u64, ask: &[u8]) -> Result<A, Error> {
+        let call = |node| async move { Ok(self.node.mesh.call(node, Purpose::Ask, ask).await?) };
+        let Ok(running) = self.groups.group(id) else {
+            return self.try_next(id, call).await;
+        };
+        let leader = self.live_leader(&running);
+        let is_preferred = || {
+            self.groups
+                .goal(id)
+                .and_then(|goal| goal.leader)
+                .is_none_or(|node| node == self.node.id || self.peers.is_down(node))
+        };
+        if running.group.note_use() && leader.is_none() && is_preferred() {
+            running.group.campaign().await;
+            return Err(Error::NoLeader);
+        }
+        let asked = async {
+            match leader {
+                Some(leader) if leader == self.node.id => Err(Error::NoLeader),
+                // A node that is being removed may not hear of the next one.
+                Some(leader) if self.groups.known().is_for(id, self.node.id) => call(leader).await,
+                _ if id == ADMIN_GROUP => Err(Error::NoLeader),
+                _ => self.try_next(id, call).await,
+            }
+        };
+        let has_changed = || {
+            running.group.note_use();
+            // The first leader that it hears of is most often the node that is being asked.
+            leader.is_some() && self.live_leader(&running) != leader
+        };
+        unless(has_changed, asked).await
+    }
+
+    /// Asks one of the other nodes that may have a database. If that fails, the next call asks the next one.
+    pub async fn try_next<T, F>(&self, id: u64, ask: impl FnOnce(NodeId) -> F) -> Result<T, Error>
+    where
+        F: Future<Output = Result<T, Error>>,
+    {
+        let route = self.groups.routes.get(id);
+        let known = *lock(&route.next);
+        let node = known
+            .or_else(|| self.candidates(id).first().copied())
+            .ok_or(Error::NoLeader)?;
+        lock(&route.next).get_or_insert(node);
+        let answer = unless(|| self.peers.is_down(node), ask(node)).await;
+        if answer.is_err() {
+            let following = self
+                .candidates(id)
+                .into_iter()
+                .skip_while(|other| *other != node)
+                .nth(1);
+            let mut next = lock(&route.next);
+            if *next == Some(node) {
+                *next = following;
+            }
+        }
+        answer
+    }
+
+    /// The other nodes that may lead a group, the most likely first.
+    fn candidates(&self, id: u64) -> Vec<NodeId> {
+        let (known, goal) = (
+            self.groups.known(),
+            self.groups.goal(id).unwrap_or_default(),
+        );
+        let mut nodes = goal.nodes;
+        nodes.extend(known.origins.get(&id).and_then(|origin| origin.source));
+        if let Some(listing) = known.layout.databases.get(&id) {
+            nodes.extend(self.peers.with_replica(&listing.name, |_| true));
+        }
+        nodes.retain(|node| *node != self.node.id && !self.peers.is_down(*node));
+        let mut nodes = Vec::from_iter(nodes);
+        nodes.sort_by_key(|node| (Some(*node) != goal.leader, !goal.voters.contains(node)));
+        nodes
+    }
+}

@@ -1,0 +1,182 @@
+//! The administrative operations of a [`Node`]: membership, failover and placement.
+
+use std::sync::Arc;
+
+use bonsaidb_core::boxed;
+
+use super::Node;
+use crate::error::refused;
+use crate::protocol::{Change, Decision};
+use crate::tasks::Offload;
+use crate::{Error, Labels, Mode, NodeId, Plan, SelectNodes, Settings, Status, Wish};
+
+impl Node {
+    /// Has another node lead the cluster and all databases that it has, without losing a write.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::NoLeader`], and [`Error::Refused`] if the node is unknown, missing or far behind.
+    #[boxed]
+    pub async fn promote(&self, node: NodeId) -> Result<(), Error> {
+        self.run(|services| async move { services.membership.command(Change::Promote(node)).await })
+            .await
+    }
+
+    /// Removes a node for good, and waits until that is done. Its replicas move to other nodes first.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`begin_removal`](Self::begin_removal) and [`settle`](Self::settle).
+    #[boxed]
+    pub async fn remove(&self, node: NodeId) -> Result<(), Error> {
+        self.begin_removal(node).await?;
+        self.settle().await
+    }
+
+    /// The same without waiting.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::NoLeader`], and [`Error::Refused`] if the node is unknown or leads, if the others would have no quorum, or if they cannot
+    /// take its replicas.
+    #[boxed]
+    pub async fn begin_removal(&self, node: NodeId) -> Result<(), Error> {
+        if node == self.id() {
+            return refused("a node does not remove itself: run this on another one");
+        }
+        self.run(|services| async move { services.membership.request(&Change::Remove(node)).await })
+            .await
+    }
+
+    /// Has a node stay that is [being removed](Self::begin_removal). What has moved already does not come back.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::NoLeader`], and [`Error::Refused`] if it is gone.
+    #[boxed]
+    pub async fn cancel_removal(&self, node: NodeId) -> Result<(), Error> {
+        self.decide(Decision::Leaving(node, false)).await
+    }
+
+    /// Waits until no [step](Status::steps) is under way.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Refused`] if none has made progress for 30 seconds. The cluster keeps trying.
+    #[boxed]
+    pub async fn settle(&self) -> Result<(), Error> {
+        self.run(|services| async move { services.monitor.settle().await })
+            .await
+    }
+
+    /// Changes the mode of all databases that have none [of their own](crate::Wish::mode), while writes go on. Until this is called, a cluster has a quorum from its third node on.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::NoLeader`], and [`Error::Refused`] if a quorum lacks nodes.
+    #[boxed]
+    pub async fn set_mode(&self, mode: Mode) -> Result<(), Error> {
+        self.run(|services| async move { services.membership.command(Change::Mode(mode)).await })
+            .await
+    }
+
+    /// Returns what there is to know before [`take_over`](Self::take_over): how far each node is, or was when it was last heard.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`take_over`](Self::take_over).
+    #[boxed]
+    pub async fn check_take_over(&self) -> Result<Status, Error> {
+        self.run(|services| async move { services.failover.check_take_over().await })
+            .await
+    }
+
+    /// Has this node lead with what it has, since the leader or the quorum is gone. Acknowledged writes that it lacks are lost to the cluster.
+    /// A node that has some sets them aside in its folder `_lost` when it is back, and becomes a replica.
+    ///
+    /// A database with nodes or a leader of its own is left alone while it has a quorum. Otherwise it goes on from its
+    /// [newest replica](Status::newest_of). If the cluster has a leader, that is all that happens.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::LeaderIsThere`], [`Error::Refused`] if this node has no copy yet, and those of writing.
+    #[boxed]
+    pub async fn take_over(&self) -> Result<(), Error> {
+        self.run(|services| async move { services.failover.take_over().await })
+            .await
+    }
+
+    /// Says where a database is to be, with each of its shards; or one shard.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::NoLeader`], and [`Error::Refused`] if there is no such database, or the nodes cannot meet the wish.
+    #[boxed]
+    pub async fn place(&self, database: &str, wish: Wish) -> Result<(), Error> {
+        self.decide(Decision::Wish(database.to_owned(), wish)).await
+    }
+
+    /// Replaces the labels of a node.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::NoLeader`], and [`Error::Refused`] if the node is unknown, or if a database would go down to fewer than three replicas.
+    #[boxed]
+    pub async fn set_labels(&self, node: NodeId, labels: Labels) -> Result<(), Error> {
+        self.decide(Decision::Labels(node, labels)).await
+    }
+
+    /// Replaces the settings of the cluster, which [`Status::settings`] has.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::NoLeader`], and [`Error::Refused`] for a value out of range.
+    #[boxed]
+    pub async fn configure(&self, settings: Settings) -> Result<(), Error> {
+        self.decide(Decision::Settings(settings)).await
+    }
+
+    /// Returns the moves that would even out bytes and leaders. Nothing is changed.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::NoLeader`].
+    #[boxed]
+    pub async fn plan_balance(&self) -> Result<Plan, Error> {
+        self.run(|services| async move {
+            let status = services.monitor.survey().await;
+            status.leader.ok_or(Error::NoLeader)?;
+            services
+                .offload(move |services| {
+                    Ok(services
+                        .placer
+                        .planner(&services.groups.known(), &status)
+                        .balance())
+                })
+                .await
+        })
+        .await
+    }
+
+    /// Begins the moves of a plan.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::NoLeader`], and [`Error::Refused`] if the plan is out of date.
+    #[boxed]
+    pub async fn apply(&self, plan: Plan) -> Result<(), Error> {
+        self.decide(Decision::Apply(plan)).await
+    }
+
+    /// Has `selector` choose the nodes of databases that are created through this node, until it stops.
+    pub fn set_selector(&self, selector: Arc<dyn SelectNodes>) {
+        self.services.placer.set_selector(selector);
+    }
+
+    async fn decide(&self, decision: Decision) -> Result<(), Error> {
+        self.run(
+            |services| async move { services.membership.request(&Change::Decide(decision)).await },
+        )
+        .await
+    }
+}

@@ -1,0 +1,163 @@
+//! What a node does all the time. Each chore has a task, so that one that waits holds up no other.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
+
+use super::services::Services;
+use crate::registry::{GroupRegistry, LEASE, Running};
+use crate::tasks::{LOOK, Offload};
+use crate::{Error, lock};
+
+const GREET: Duration = Duration::from_millis(500);
+/// About how many sleeping groups a chore looks at each time.
+const SLEEPERS_AT_ONCE: usize = 64;
+const SECOND: Duration = Duration::from_secs(1);
+
+impl Services {
+    pub fn keep(self: &Arc<Self>) {
+        self.every(LEASE / 4, "renewing the lease", |services| async move {
+            services.leases.renew_lease().await;
+            Ok(())
+        });
+        self.every(LOOK, "changing members", |services| async move {
+            // A step waits for its quorum, which may be gone.
+            timeout(SECOND * 5, services.membership.steer_admin())
+                .await
+                .unwrap_or(Ok(()))
+        });
+        self.every(LOOK, "adopting an epoch", |services| async move {
+            services
+                .failover
+                .adopt_epoch(&mut *services.groups.lock().await)
+                .await
+        });
+        self.every(SECOND, "starting groups", |services| async move {
+            let mut turn = services.groups.lock().await;
+            services.groups.start_groups(&mut turn).await?;
+            services.groups.offload(GroupRegistry::note_elsewhere).await
+        });
+        self.every(SECOND, "placing databases", |services| async move {
+            services.membership.maintain_layout().await
+        });
+        self.every(SECOND, "giving up entries", |services| async move {
+            let mut result = Ok(());
+            for running in services.due(SECOND) {
+                result = result.and(running.group.give_up().await);
+            }
+            Ok(result?)
+        });
+        self.every(SECOND / 4, "tending databases", |services| async move {
+            services.offload(Self::tend).await
+        });
+        let mut tasks = lock(&self.tasks);
+        tasks.spawn(Arc::clone(&self.reconciler).steer());
+        tasks.spawn(Arc::clone(self).keep_peers());
+        tasks.spawn(Arc::clone(self).watch_leader());
+    }
+
+    fn every<F>(
+        self: &Arc<Self>,
+        pause: Duration,
+        chore: &'static str,
+        work: impl Fn(Arc<Self>) -> F + Send + 'static,
+    ) where
+        F: Future<Output = Result<(), Error>> + Send,
+    {
+        let services = Arc::clone(self);
+        lock(&self.tasks).spawn(async move {
+            loop {
+                if let Err(error) = work(Arc::clone(&services)).await {
+                    tracing::debug!(%error, chore, "a chore is tried again");
+                }
+                sleep(pause).await;
+            }
+        });
+    }
+
+    /// The groups that a chore with this pause sees to now: those that are awake, and the others in turns.
+    fn due(&self, pause: Duration) -> Vec<Arc<Running>> {
+        let (mut groups, round) = (
+            self.groups.running(),
+            self.node.started.elapsed().as_millis() / pause.as_millis(),
+        );
+        let turns = groups.len().div_ceil(SLEEPERS_AT_ONCE) as u128;
+        groups.retain(|one| {
+            !one.group.is_asleep() || (u128::from(one.id) + round).is_multiple_of(turns)
+        });
+        groups
+    }
+
+    fn tend(&self) -> Result<(), Error> {
+        // How far each group has applied goes to the disk with the next write, which may never come.
+        let mut result = self
+            .node
+            .store()
+            .database(ADMIN_DATABASE_NAME)?
+            .flush()
+            .map_err(Into::into);
+        for running in self
+            .due(SECOND / 4)
+            .iter()
+            .filter(|running| running.has_copy(self.node.id))
+        {
+            result = result.and(self.node.storage.tend(&running.database));
+        }
+        Ok(result?)
+    }
+
+    /// Greets each member and sends it messages, for as long as it is one.
+    async fn keep_peers(self: Arc<Self>) {
+        let mut peers = BTreeMap::new();
+        loop {
+            self.gossip.note_members().await;
+            let members = self.node.members();
+            self.peers.retain(&members);
+            peers.retain(|node, _| members.contains_key(node));
+            for node in self.node.others() {
+                peers.entry(node).or_insert_with(|| {
+                    let (mut tasks, sender, greeter) =
+                        (JoinSet::new(), Arc::clone(&self), Arc::clone(&self));
+                    tasks.spawn(async move { sender.pubsub.send_messages(node).await });
+                    tasks.spawn(async move {
+                        loop {
+                            greeter.gossip.greet(node).await;
+                            sleep(GREET).await;
+                        }
+                    });
+                    tasks
+                });
+            }
+            sleep(LOOK).await;
+        }
+    }
+
+    /// Logs each new leader, and then removes what the cluster has deleted while this node was away.
+    async fn watch_leader(self: Arc<Self>) {
+        let mut known = None;
+        loop {
+            sleep(LOOK).await;
+            let _listing = self.groups.lock().await;
+            let leader = self
+                .groups
+                .admin()
+                .ok()
+                .and_then(|admin| admin.group.leader());
+            if let Some(node) = leader.filter(|_| leader != known && self.groups.holds_lease()) {
+                known = leader;
+                tracing::info!(
+                    node = format!("{node:016x}"),
+                    is_this_one = node == self.node.id,
+                    "a node leads"
+                );
+                if let Err(error) = self.groups.offload(GroupRegistry::remove_deleted).await {
+                    tracing::warn!(%error, "the files of deleted databases may stay");
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,195 @@
+//! The services of a node: construction, startup and shutdown. Each service holds only those that are listed before it.
+
+use std::io;
+use std::sync::{Arc, Mutex, Weak};
+use std::time::{Duration, Instant};
+
+use bonsaidb_core::admin::User;
+use bonsaidb_core::connection::StorageConnection;
+use bonsaidb_core::schema::SerializedCollection;
+use bonsaidb_local::Storage;
+use bonsaidb_local::replication::{Cluster, note_entry};
+use tokio::runtime::Handle;
+use tokio::task::JoinSet;
+use tokio::time::timeout;
+
+use crate::control::{Failover, Gossip, Invitations, Membership, Monitor, Placer, Reconciler};
+use crate::lease::Leases;
+use crate::local_node::LocalNode;
+use crate::locator::Locator;
+use crate::mesh::{Purpose, encode};
+use crate::node_file::{NodeFile, Transition};
+use crate::peers::PeerTable;
+use crate::protocol::{Admission, Application};
+use crate::pubsub::PubSub;
+use crate::raft::Writer;
+use crate::read_index::ReadIndex;
+use crate::registry::GroupRegistry;
+use crate::replica_files::ReplicaFiles;
+use crate::router::Router;
+use crate::tasks::Offload;
+use crate::{Error, Member, group, lock};
+
+/// For how long the leader may take to reach a new node.
+pub(crate) const REACHED: Duration = Duration::from_secs(30);
+
+pub(crate) struct Services {
+    pub node: Arc<LocalNode>,
+    pub peers: Arc<PeerTable>,
+    pub files: Arc<ReplicaFiles>,
+    pub groups: Arc<GroupRegistry>,
+    pub locator: Arc<Locator>,
+    pub reads: Arc<ReadIndex>,
+    pub leases: Arc<Leases>,
+    pub gossip: Arc<Gossip>,
+    pub monitor: Arc<Monitor>,
+    pub placer: Arc<Placer>,
+    pub membership: Arc<Membership>,
+    pub invitations: Arc<Invitations>,
+    pub failover: Arc<Failover>,
+    pub reconciler: Arc<Reconciler>,
+    pub pubsub: Arc<PubSub>,
+    pub router: Arc<Router>,
+    pub tasks: Mutex<JoinSet<()>>,
+}
+
+impl Services {
+    pub fn new(storage: &Storage, file: NodeFile, runtime: &Handle) -> Result<Arc<Self>, Error> {
+        let _runtime = runtime.enter();
+        let (node, peers) = (LocalNode::listen(storage, file)?, Arc::default());
+        let context = group::Shared {
+            node: node.id,
+            store: node.store().clone(),
+            mesh: Arc::clone(&node.mesh),
+            writer: Writer::start()?,
+            own: Arc::new(note_entry),
+            throttle: Arc::default(),
+        };
+        let files = ReplicaFiles::new(&node);
+        let groups = GroupRegistry::new(&node, &files, context);
+        let locator = Locator::new(&node, &peers, &groups);
+        let reads = ReadIndex::new(&node, &groups, &locator);
+        let leases = Leases::new(&node, &groups, &reads);
+        let gossip = Gossip::new(&node, &peers, &files, &groups);
+        let monitor = Monitor::new(&node, &peers, &groups, &leases, &gossip);
+        let placer = Placer::new(&node, &peers, &groups, &leases, &monitor);
+        let membership =
+            Membership::new(&node, &peers, &groups, &locator, &gossip, &monitor, &placer);
+        let invitations = Invitations::new(&node, &leases, &gossip, &membership);
+        let failover = Failover::new(
+            &node,
+            &peers,
+            &files,
+            &groups,
+            &reads,
+            &monitor,
+            &membership,
+        );
+        let reconciler = Reconciler::new(&node, &peers, &files, &groups, &locator, &reads);
+        let pubsub = PubSub::new(&node, &peers);
+        let router = Router::new(
+            &node, &peers, &files, &groups, &locator, &reads, &leases, &placer, &pubsub,
+        );
+        Ok(Arc::new(Self {
+            node,
+            peers,
+            files,
+            groups,
+            locator,
+            reads,
+            leases,
+            gossip,
+            monitor,
+            placer,
+            membership,
+            invitations,
+            failover,
+            reconciler,
+            pubsub,
+            router,
+            tasks: Mutex::default(),
+        }))
+    }
+
+    pub async fn start(self: Arc<Self>) -> Result<(), Error> {
+        self.node.tell_mesh();
+        let mut listing = self.groups.lock().await;
+        self.node
+            .storage
+            .set_cluster(Arc::downgrade(&self.router) as Weak<dyn Cluster>);
+        self.files.offload(ReplicaFiles::finish_transition).await?;
+        lock(&self.tasks).spawn(Arc::clone(&self).serve());
+        // Before any write is taken: there may have been a failover while this node was off.
+        self.gossip.greet_all().await;
+        if self.node.mesh.is_removed() {
+            return Err(Error::Removed);
+        }
+        self.failover.adopt_epoch(&mut listing).await?;
+        let _ = self.groups.start_groups(&mut listing).await; // A chore tries again.
+        self.keep();
+        Ok(())
+    }
+
+    pub async fn stop(self: Arc<Self>) -> Result<(), Error> {
+        let _ = timeout(Duration::from_secs(2), self.membership.resign()).await; // Otherwise there is an election.
+        self.node.set_stopped();
+        let mut listing = self.groups.lock().await;
+        let mut tasks = std::mem::take(&mut *lock(&self.tasks));
+        tasks.shutdown().await;
+        let _ = self.groups.offload(GroupRegistry::note_elsewhere).await; // Otherwise commands take a new database for a lost one.
+        self.groups.stop_groups(&mut listing).await;
+        self.node.mesh.close();
+        self.node.mesh.wait_closed().await;
+        Ok(())
+    }
+
+    pub async fn join(self: Arc<Self>, host: Member, secret: [u8; 16]) -> Result<(), Error> {
+        self.offload(Self::check_is_new).await?;
+        let address = self.node.file().state.address.clone();
+        let application = encode(&Application {
+            secret,
+            node: self.node.id,
+            address: address.clone(),
+        })?;
+        self.node.mesh.set_members([(0, host.clone())].into());
+        let answer = self.node.mesh
+            .call(0, Purpose::Join, &application)
+            .await
+            .map_err(|error| {
+                let text = format!(
+                    "the node that made the invitation does not answer at {} (UDP): {error}. Give address and token as `cluster add` has printed them",
+                    host.address
+                );
+                io::Error::new(error.kind(), text)
+            })?;
+        let (members, lineage) = match answer {
+            Admission::Admitted(members, lineage) => (members, lineage),
+            Admission::NotInvited => return Err(Error::UsedInvitation),
+            Admission::AddressTaken(node) => return Err(Error::AddressTaken { address, node }),
+            Admission::Refused(text) => return Err(Error::Refused(text)),
+        };
+        self.node.update_file(|state| {
+            (state.members, state.lineage) = (members, lineage);
+            state.transition = Some(Transition::Join);
+        })?;
+        Arc::clone(&self).start().await?;
+        let admin = self.groups.admin()?;
+        timeout(REACHED, self.reads.confirm(&admin, Instant::now())).await.map_err(|_| {
+            Error::Refused(format!(
+                "the leader does not reach this node at {address} (UDP): open that port and `serve`, or `cluster remove {:016x}` and join with a new folder",
+                self.node.id
+            ))
+        })?
+    }
+
+    /// Fails if the storage has something that would be replaced.
+    fn check_is_new(&self) -> Result<(), Error> {
+        let users = User::all(&self.node.storage.admin())
+            .count()
+            .map_err(bonsaidb_local::Error::from)?;
+        if users > 0 || !self.node.storage.listed()?.is_empty() {
+            return Err(Error::NotEmpty);
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,323 @@
+//! What a node knows of itself when it starts.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::io::{self, Write};
+use std::path::Path;
+use std::sync::Arc;
+
+use aws_lc_rs::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
+use aws_lc_rs::digest::{SHA256, SHA256_OUTPUT_LEN, digest};
+use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
+use bonsaidb_local::{Storage, StorageNonBlocking};
+use bonsaidb_store::write_secret;
+use serde::{Deserialize, Serialize};
+
+use crate::epoch::{EpochId, Lineage};
+use crate::member::MemberList;
+use crate::mesh::{Identity, decode, encode};
+use crate::random;
+use crate::{Error, Member};
+
+/// The file in the folder of the storage.
+const NAME: &str = "cluster-node";
+/// What it begins with.
+const FORMAT: &[u8] = b"bonsaidb-node/3\n";
+/// The same with an encrypted key.
+const FORMAT_SEALED: &[u8] = b"bonsaidb-node/4\n";
+/// The format before, which ends where `left` begins. One more zero is an empty map.
+const FORMAT_2: &[u8] = b"bonsaidb-node/2\n";
+/// All that it has in a folder with data that was set aside.
+const SET_ASIDE: &[u8] = b"set aside\n";
+
+#[derive(Clone)]
+pub(crate) struct NodeFile {
+    pub identity: Arc<Identity>,
+    /// The private key as it is stored, if that is encrypted.
+    sealed_key: Option<Vec<u8>>,
+    pub state: State,
+}
+
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub(crate) struct State {
+    /// Where others reach this node.
+    pub address: String,
+    pub members: Members,
+    /// The certificates of nodes that were members once.
+    pub removed: BTreeSet<[u8; 32]>,
+    pub lineage: Lineage,
+    /// What has to be done before a group runs. It is done again after a crash.
+    pub transition: Option<Transition>,
+    /// The groups that this node takes part in. One whose files are lost has forgotten its votes.
+    pub groups: BTreeSet<u64>,
+    /// The groups that it has left, each with the term and index of an entry that was committed without it.
+    pub left: BTreeMap<u64, (u64, u64)>,
+}
+
+/// The members that `_admin` has agreed on, the newest that this node has heard of.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Members {
+    /// The epoch, and the index of the entry that says so.
+    pub version: (EpochId, u64),
+    pub list: MemberList,
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) enum Transition {
+    /// The `_admin` of a new storage gives way to that of the cluster.
+    Join,
+    /// This node founds the last epoch of the lineage.
+    Found,
+    /// The data is of this other lineage.
+    Adopt(Lineage),
+}
+
+/// Whether a storage is part of a cluster.
+#[must_use]
+pub fn is_node(folder: &Path) -> bool {
+    folder.join(NAME).exists()
+}
+
+impl State {
+    pub fn was_in(&self, group: u64) -> bool {
+        self.groups.contains(&group) || self.left.contains_key(&group)
+    }
+
+    pub fn retain_groups(&mut self, stays: impl Fn(u64) -> bool) {
+        self.groups.retain(|group| stays(*group));
+        self.left.retain(|group, _| stays(*group));
+    }
+
+    /// Takes note of members, unless newer ones are known.
+    pub fn note_members(&mut self, members: Members) {
+        if members.version > self.members.version {
+            self.removed
+                .extend(self.members.list.values().map(|one| one.certificate));
+            for member in members.list.values() {
+                self.removed.remove(&member.certificate);
+            }
+            self.members = members;
+        }
+    }
+}
+
+impl NodeFile {
+    /// Makes a new node for a storage. Its file is not written yet.
+    pub async fn new(storage: &Storage, address: &str) -> Result<Self, Error> {
+        if Self::read(storage)?.is_some() {
+            return Err(Error::IsMember);
+        }
+        check_address(address).await?;
+        let address = address.to_owned();
+        let identity = Identity::make()?;
+        Ok(Self {
+            sealed_key: seal(storage, &identity)?,
+            identity: identity.into(),
+            state: State {
+                address,
+                ..State::default()
+            },
+        })
+    }
+
+    pub fn port(&self) -> io::Result<u16> {
+        let port = self
+            .state
+            .address
+            .rsplit_once(':')
+            .and_then(|(_, port)| port.parse().ok());
+        port.ok_or_else(|| io::Error::other("the address of this node has no port"))
+    }
+
+    /// Encrypts the key in a file that was written without a vault, if there is one now.
+    pub fn protect(&mut self, storage: &Storage) -> Result<(), Error> {
+        if self.sealed_key.is_none()
+            && let Some(sealed) = seal(storage, &self.identity)?
+        {
+            self.sealed_key = Some(sealed);
+            self.write(storage.path())?;
+        }
+        Ok(())
+    }
+
+    pub fn write(&self, folder: &Path) -> io::Result<()> {
+        let (certificate, plain) = self.identity.to_bytes();
+        let (format, key) = match &self.sealed_key {
+            Some(sealed) => (FORMAT_SEALED, sealed),
+            None => (FORMAT, &plain),
+        };
+        let stored = encode(&((certificate, key), &self.state))?;
+        let bytes = [format, digest(&SHA256, &stored).as_ref(), &stored].concat();
+        write_secret(&folder.join(NAME), |file| file.write_all(&bytes))
+    }
+
+    pub fn read(storage: &Storage) -> io::Result<Option<Self>> {
+        let path = storage.path().join(NAME);
+        let unusable = |what| {
+            let text = format!(
+                "{} {what}: `cluster remove` this node, and join with a new folder",
+                path.display()
+            );
+            io::Error::new(io::ErrorKind::InvalidData, text)
+        };
+        let bytes = match fs::read(&path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                let is_replicated = storage.store().replica(ADMIN_DATABASE_NAME).is_ok();
+                return if is_replicated {
+                    Err(unusable("is missing"))
+                } else {
+                    Ok(None)
+                };
+            }
+            Ok(bytes) if bytes == SET_ASIDE => {
+                return Err(io::Error::other(
+                    "this data was set aside by a node: `list`, `export` and `backup` read it",
+                ));
+            }
+            read => read?,
+        };
+        let stored = bytes
+            .strip_prefix(FORMAT)
+            .or(bytes.strip_prefix(FORMAT_SEALED))
+            .or(bytes.strip_prefix(FORMAT_2))
+            .and_then(|rest| rest.split_at_checked(SHA256_OUTPUT_LEN));
+        let stored = stored.filter(|(hash, stored)| digest(&SHA256, stored).as_ref() == *hash);
+        let Some(Ok(((certificate, key), state))) = stored
+            .map(|(_, stored)| decode::<((Vec<u8>, Vec<u8>), State)>(&[stored, &[0]].concat()))
+        else {
+            return Err(unusable("is damaged, or of another version"));
+        };
+        let sealed_key = bytes.starts_with(FORMAT_SEALED).then(|| key.clone());
+        let key = match &sealed_key {
+            Some(sealed) => unseal(storage, sealed).ok_or_else(|| {
+                let path = path.display();
+                io::Error::other(format!(
+                    "`master-keys` does not decrypt the key in {path}: put back the `master-keys` of this node. Its data is intact. Without a copy, `cluster remove` this node and join with a new folder"
+                ))
+            })?,
+            None => key,
+        };
+        Ok(Some(Self {
+            identity: Identity::from_bytes(certificate, key).into(),
+            sealed_key,
+            state,
+        }))
+    }
+
+    /// What others have to know of this node.
+    pub fn member(&self) -> Member {
+        Member {
+            address: self.state.address.clone(),
+            certificate: self.identity.certificate(),
+        }
+    }
+}
+
+pub(crate) async fn check_address(address: &str) -> Result<(), Error> {
+    let unusable = |why: &dyn std::fmt::Display| {
+        Error::Refused(format!(
+            "other nodes cannot reach this one at `{address}`: {why}"
+        ))
+    };
+    let mut found = tokio::net::lookup_host(address)
+        .await
+        .map_err(|error| unusable(&error))?;
+    if found.any(|one| one.ip().is_unspecified() || one.port() == 0) {
+        return Err(unusable(&"name one address of this machine, and a port"));
+    }
+    Ok(())
+}
+
+/// Has commands read a folder as that of a stopped node, and no server run on it.
+pub(crate) fn mark_as_set_aside(folder: &Path) -> io::Result<()> {
+    write_secret(&folder.join(NAME), |file| file.write_all(SET_ASIDE))
+}
+
+fn cipher(secret: &[u8]) -> Option<LessSafeKey> {
+    UnboundKey::new(&CHACHA20_POLY1305, secret)
+        .ok()
+        .map(LessSafeKey::new)
+}
+
+/// Encrypts the private key, if the storage has a vault. Whoever has that key can read all data from the other nodes.
+fn seal(storage: &Storage, identity: &Identity) -> Result<Option<Vec<u8>>, Error> {
+    let Some(secret) = storage.node_secret()? else {
+        return Ok(None);
+    };
+    let (nonce, mut key) = (random::<NONCE_LEN>()?, identity.to_bytes().1);
+    let unique = Nonce::assume_unique_for_key(nonce);
+    cipher(&secret)
+        .and_then(|cipher| {
+            cipher
+                .seal_in_place_append_tag(unique, Aad::empty(), &mut key)
+                .ok()
+        })
+        .ok_or_else(|| io::Error::other("the key of this node cannot be encrypted"))?;
+    Ok(Some([&nonce[..], &key[..]].concat()))
+}
+
+fn unseal(storage: &Storage, sealed: &[u8]) -> Option<Vec<u8>> {
+    let cipher = cipher(&storage.node_secret().ok()??)?;
+    let (nonce, key) = sealed.split_first_chunk::<NONCE_LEN>()?;
+    let (nonce, mut key) = (Nonce::assume_unique_for_key(*nonce), key.to_vec());
+    let opened = cipher.open_in_place(nonce, Aad::empty(), &mut key).ok()?;
+    Some(opened.to_vec())
+}
+
+#[cfg(test)]
+mod tests {
+    use bonsaidb_local::config::{Builder, StorageConfiguration};
+
+    use super::*;
+
+    fn members(index: u64, nodes: &[u8]) -> Members {
+        let member = |node: &u8| {
+            (
+                u64::from(*node),
+                Member {
+                    address: String::new(),
+                    certificate: [*node; 32],
+                },
+            )
+        };
+        Members {
+            version: (EpochId::default(), index),
+            list: nodes.iter().map(member).collect(),
+        }
+    }
+
+    #[test]
+    fn only_a_newer_list_tells_who_was_removed() {
+        let mut state = State::default();
+        state.note_members(members(5, &[1, 2, 3]));
+        state.note_members(members(4, &[1]));
+        assert!(state.removed.is_empty());
+        state.note_members(members(6, &[1, 2]));
+        assert_eq!(state.removed, [[3; 32]].into());
+    }
+
+    #[test]
+    fn files_of_formats_2_and_3_open_and_get_their_key_encrypted() {
+        let folder = tempfile::tempdir().unwrap();
+        let storage = Storage::open(StorageConfiguration::new(folder.path())).unwrap();
+        let (path, identity) = (folder.path().join(NAME), Identity::make().unwrap());
+        // The address; no members, removed nodes, epochs or transition; group 7.
+        let state = b"\x03a:1\0\0\0\0\0\0\0\x01\x07";
+        for (format, left) in [
+            (b"bonsaidb-node/2\n", vec![]),
+            (b"bonsaidb-node/3\n", vec![0]),
+        ] {
+            let stored = [encode(&identity.to_bytes()).unwrap(), state.to_vec(), left].concat();
+            let bytes = [&format[..], digest(&SHA256, &stored).as_ref(), &stored].concat();
+            fs::write(&path, bytes).unwrap();
+            let read = || NodeFile::read(&storage).unwrap().unwrap();
+            read().protect(&storage).unwrap();
+            assert!(fs::read(&path).unwrap().starts_with(FORMAT_SEALED));
+            let file = read();
+            assert_eq!(file.identity.to_bytes(), identity.to_bytes());
+            assert_eq!(file.state.address, "a:1");
+            assert_eq!(file.state.groups, BTreeSet::from([7]));
+            assert!(file.state.left.is_empty());
+        }
+    }
+}

@@ -1,0 +1,237 @@
+//! The peer table: the last heartbeat of each other node, and whether it is up.
+
+use std::collections::BTreeMap;
+use std::sync::Mutex;
+use std::time::{Duration, Instant};
+
+use bonsaidb_core::serialization;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
+
+use crate::epoch::{EpochId, Lineage};
+use crate::member::MemberList;
+use crate::node_file::Members;
+use crate::placement::Nodes;
+use crate::roster::{Changes, Roster};
+use crate::{NodeId, NodeStatus, ReplicaStatus, lock};
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Greeting {
+    pub node: NodeId,
+    pub run: u64,
+    pub lineage: Lineage,
+    /// Without their list, if the other node has this version.
+    pub members: Members,
+    #[serde(serialize_with = "by_names", deserialize_with = "from_names")]
+    pub status: NodeStatus,
+    /// The run of the other node, and the version of its roster that this one has.
+    pub has: (u64, u64),
+    /// In an answer: what has changed since.
+    #[serde(serialize_with = "by_names", deserialize_with = "from_names")]
+    pub changes: Changes,
+}
+
+/// A status travels with the names of its fields, so that a version with other fields can take part in a rolling upgrade.
+fn by_names<S: Serializer>(status: &impl Serialize, to: S) -> Result<S::Ok, S::Error> {
+    to.serialize_bytes(&serialization::to_vec(status).map_err(ser::Error::custom)?)
+}
+
+fn from_names<'a, D: Deserializer<'a>, T: DeserializeOwned>(from: D) -> Result<T, D::Error> {
+    serialization::from_slice(<&[u8]>::deserialize(from)?).map_err(de::Error::custom)
+}
+
+struct Heard {
+    at: Instant,
+    greeting: Greeting,
+    roster: Roster,
+    is_up: bool,
+}
+
+/// What the other nodes have last said.
+#[derive(Default)]
+pub(crate) struct PeerTable(Mutex<BTreeMap<NodeId, Heard>>);
+
+impl PeerTable {
+    pub fn newest_lineage(&self) -> Lineage {
+        let peers = lock(&self.0);
+        let lineages = peers.values().map(|heard| &heard.greeting.lineage);
+        lineages
+            .max_by_key(|lineage| lineage.id())
+            .cloned()
+            .unwrap_or_default()
+    }
+
+    pub fn newest_members(&self) -> Members {
+        let peers = lock(&self.0);
+        let members = peers.values().map(|heard| &heard.greeting.members);
+        members
+            .max_by_key(|members| members.version)
+            .cloned()
+            .unwrap_or_default()
+    }
+
+    /// Whether a node has failed to answer its last greeting.
+    pub fn is_down(&self, node: NodeId) -> bool {
+        lock(&self.0).get(&node).is_some_and(|heard| !heard.is_up)
+    }
+
+    /// For how long a node has not answered, if it does not. This one listens since `started`.
+    pub fn missing_for(&self, node: NodeId, started: Instant) -> Option<Duration> {
+        let peers = lock(&self.0);
+        peers
+            .get(&node)
+            .map_or(Some(started), |heard| (!heard.is_up).then_some(heard.at))
+            .map(|at| at.elapsed())
+    }
+
+    /// Whether a node answers that has no lease of this epoch.
+    pub fn is_any_starting(&self, epoch: EpochId) -> bool {
+        !self
+            .up(|heard| !heard.greeting.status.is_fit || heard.greeting.lineage.id() != epoch)
+            .is_empty()
+    }
+
+    pub fn fit(&self) -> Nodes {
+        self.up(|heard| heard.greeting.status.is_fit)
+    }
+
+    /// The nodes that answer, and have such a replica.
+    pub fn with_replica(
+        &self,
+        database: &str,
+        is_wanted: impl Fn(&ReplicaStatus) -> bool,
+    ) -> Nodes {
+        self.up(|heard| heard.roster.get(database).is_some_and(&is_wanted))
+    }
+
+    fn up(&self, is_wanted: impl Fn(&Heard) -> bool) -> Nodes {
+        lock(&self.0)
+            .iter()
+            .filter(|(_, heard)| heard.is_up && is_wanted(heard))
+            .map(|(node, _)| *node)
+            .collect()
+    }
+
+    /// The incarnation and roster version of a peer, and the version of its member list.
+    pub fn versions(&self, node: NodeId) -> Option<((u64, u64), (EpochId, u64))> {
+        let peers = lock(&self.0);
+        let Heard {
+            greeting, roster, ..
+        } = peers.get(&node)?;
+        Some(((greeting.run, roster.version()), greeting.members.version))
+    }
+
+    /// Marks a peer as down, unless it was seen after `since`. Returns whether that is a change.
+    pub fn mark_down(&self, node: NodeId, since: Instant) -> bool {
+        lock(&self.0)
+            .get_mut(&node)
+            .is_some_and(|heard| heard.at < since && std::mem::take(&mut heard.is_up))
+    }
+
+    /// Returns whether the node was started anew.
+    pub fn record(&self, greeting: Greeting, is_answer: bool) -> bool {
+        let (node, run) = (greeting.node, greeting.run);
+        let before = self.note(greeting, is_answer);
+        if !before.as_ref().is_some_and(|heard| heard.is_up) {
+            tracing::info!(node = format!("{node:016x}"), "a node answers");
+        }
+        before.is_some_and(|heard| heard.greeting.run != run)
+    }
+
+    pub fn retain(&self, members: &MemberList) {
+        lock(&self.0).retain(|node, _| members.contains_key(node));
+    }
+
+    /// Only an answer has the roster, so only an answer makes a node fit: the roster of a fit node is trusted.
+    fn note(&self, mut greeting: Greeting, is_answer: bool) -> Option<Heard> {
+        let mut peers = lock(&self.0);
+        let same_run = peers
+            .get_mut(&greeting.node)
+            .filter(|heard| heard.greeting.run == greeting.run);
+        let was_fit = |heard: &&mut Heard| heard.is_up && heard.greeting.status.is_fit;
+        greeting.status.is_fit &= is_answer || same_run.as_ref().is_some_and(was_fit);
+        let mut roster = same_run
+            .map(|heard| std::mem::take(&mut heard.roster))
+            .unwrap_or_default();
+        roster.apply(std::mem::take(&mut greeting.changes));
+        peers.insert(
+            greeting.node,
+            Heard {
+                at: Instant::now(),
+                greeting,
+                roster,
+                is_up: true,
+            },
+        )
+    }
+
+    pub fn status(&self, node: NodeId) -> NodeStatus {
+        lock(&self.0)
+            .get(&node)
+            .map_or_else(NodeStatus::default, |heard| NodeStatus {
+                is_up: heard.is_up,
+                silent_for: Some(heard.at.elapsed()),
+                replicas: heard.roster.all(),
+                ..heard.greeting.status.clone()
+            })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::mesh::{decode, encode};
+
+    /// A forced failover could overlook the newest replica of a node that had just started.
+    #[test]
+    fn a_node_is_fit_only_when_its_roster_has_come_with_that() {
+        let greeting = |run| Greeting {
+            node: 1,
+            run,
+            lineage: Lineage::default(),
+            members: Members::default(),
+            status: NodeStatus {
+                is_fit: true,
+                ..NodeStatus::default()
+            },
+            has: (0, 0),
+            changes: Changes::default(),
+        };
+        let peers = PeerTable::default();
+        for (run, is_answer, is_fit) in [
+            (1, false, false),
+            (1, true, true),
+            (1, false, true),
+            (2, false, false),
+        ] {
+            peers.note(greeting(run), is_answer);
+            assert_eq!(peers.fit().contains(&1), is_fit);
+        }
+    }
+
+    /// One more field made nodes of two builds take each other for missing.
+    #[test]
+    fn a_greeting_of_a_version_with_other_fields_is_understood() {
+        #[derive(Serialize)]
+        struct Later {
+            region: Vec<&'static str>,
+            version: &'static str,
+        }
+        let status = serialization::to_vec(&Later {
+            region: vec!["north"],
+            version: "9.0.0",
+        })
+        .unwrap();
+        let sent = encode(&(
+            1_u64,
+            2_u64,
+            Lineage::default(),
+            Members::default(),
+            status,
+            (0, 0),
+            serialization::to_vec(&Changes::default()).unwrap(),
+        ))
+        .unwrap();
+        assert_eq!(decode::<Greeting>(&sent).unwrap().status.version, "9.0.0");
+    }
+}

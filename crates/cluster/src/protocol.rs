@@ -1,0 +1,95 @@
+//! The requests between nodes, apart from Raft messages.
+
+use std::borrow::Cow;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use crate::epoch::Lineage;
+use crate::node_file::Members;
+use crate::outbox::Batch;
+use crate::route::LeaderRequest;
+use crate::{Labels, Member, Mode, NodeId, Plan, Settings, Wish};
+
+/// A request. A node that cannot answer it ends the stream. New kinds go to the end.
+/// A field `group` has the [channel](crate::epoch::channel).
+#[derive(Serialize, Deserialize)]
+pub(crate) enum Ask<'a> {
+    /// Answered with the read index of a group, and the time by the leader's clock.
+    ReadIndex {
+        group: u64,
+        from: NodeId,
+    },
+    /// Answered with the result, and the index that has it.
+    Forward {
+        group: u64,
+        request: LeaderRequest,
+    },
+    /// Answered when the node has `_admin` up to this index, and runs the groups on its list.
+    Apply(u64),
+    /// Answered with why not, if it is refused.
+    Change(Change),
+    Deliver(Cow<'a, Delivery>),
+    /// Answered with the term and index of a committed entry, if the node is no member of the group.
+    Release {
+        group: u64,
+        from: NodeId,
+    },
+    /// Answered with the last index that is applied, when that is behind this one or after a while.
+    Watch {
+        group: u64,
+        after: u64,
+    },
+    /// Answered with what a forced failover of the group to the node would keep.
+    Fork(u64),
+}
+
+/// What the leader does when it is asked to.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) enum Change {
+    Admit(NodeId, Member),
+    Remove(NodeId),
+    Promote(NodeId),
+    Mode(Mode),
+    Decide(Decision),
+    /// A forced failover of those of these databases that have no quorum.
+    FailOver(Vec<String>),
+}
+
+/// A change of the layout.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) enum Decision {
+    Wish(String, Wish),
+    Labels(NodeId, Labels),
+    Settings(Settings),
+    Apply(Plan),
+    /// Whether a node is leaving.
+    Leaving(NodeId, bool),
+    /// A node leads all databases that it has.
+    Leader(NodeId),
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct Delivery {
+    pub from: NodeId,
+    pub run: u64,
+    pub number: u64,
+    /// For how long it has been sent in vain.
+    pub delay: Duration,
+    pub batch: Batch,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Application {
+    pub secret: [u8; 16],
+    pub node: NodeId,
+    pub address: String,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(crate) enum Admission {
+    Admitted(Members, Lineage),
+    NotInvited,
+    AddressTaken(NodeId),
+    Refused(String),
+}

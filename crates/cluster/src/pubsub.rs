@@ -1,0 +1,147 @@
+//! Messages of publishers go to all nodes, past the log. So a subscription holds everywhere at once.
+//!
+//! Invariants:
+//! 1. One batch is on its way to a node at a time, and is sent again until it is acknowledged: messages arrive in order.
+//! 2. A batch that comes again is not delivered again, nor a message that a client has repeated through another node.
+
+use std::borrow::Cow;
+use std::collections::{BTreeMap, HashSet, VecDeque};
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+use bonsaidb_core::transaction::WriteToken;
+use tokio::sync::Notify;
+use tokio::time::sleep;
+
+use crate::local_node::LocalNode;
+use crate::outbox::{Batch, Outbox, Published};
+use crate::peers::PeerTable;
+use crate::protocol::{Ask, Delivery};
+use crate::tasks::LOOK;
+use crate::{NodeId, lock};
+
+/// How many tokens of delivered messages are remembered.
+const TOKENS_MAX: usize = 100_000;
+
+/// Sends, receives and deduplicates published messages.
+pub(crate) struct PubSub {
+    node: Arc<LocalNode>,
+    peers: Arc<PeerTable>,
+    outboxes: Mutex<BTreeMap<NodeId, Outbox>>,
+    published: Notify,
+    /// The incarnation of each peer, and the number of its last batch.
+    received: Mutex<BTreeMap<NodeId, (u64, u64)>>,
+    tokens: Mutex<(HashSet<WriteToken>, VecDeque<WriteToken>)>,
+}
+
+impl PubSub {
+    pub fn new(node: &Arc<LocalNode>, peers: &Arc<PeerTable>) -> Arc<Self> {
+        Arc::new(Self {
+            node: Arc::clone(node),
+            peers: Arc::clone(peers),
+            outboxes: Mutex::default(),
+            published: Notify::default(),
+            received: Mutex::default(),
+            tokens: Mutex::default(),
+        })
+    }
+
+    fn is_new(&self, token: WriteToken) -> bool {
+        let (known, order) = &mut *lock(&self.tokens);
+        if !known.insert(token) {
+            return false;
+        }
+        order.push_back(token);
+        if order.len() > TOKENS_MAX
+            && let Some(oldest) = order.pop_front()
+        {
+            known.remove(&oldest);
+        }
+        true
+    }
+
+    async fn next_batch(&self, node: NodeId) -> Batch {
+        loop {
+            let published = self.published.notified();
+            if let Some(batch) = lock(&self.outboxes).get_mut(&node).and_then(Outbox::take) {
+                return batch;
+            }
+            published.await;
+        }
+    }
+
+    pub fn broadcast(&self, message: Published) {
+        self.deliver(&message);
+        let message = Arc::new(message);
+        let mut outboxes = lock(&self.outboxes);
+        let file = self.node.file();
+        let members = &file.state.members.list;
+        outboxes.retain(|node, _| members.contains_key(node));
+        for node in members.keys().filter(|node| **node != self.node.id) {
+            outboxes
+                .entry(*node)
+                .or_default()
+                .push(Arc::clone(&message));
+        }
+        drop((file, outboxes));
+        self.published.notify_waiters();
+    }
+
+    fn deliver(&self, message: &Published) {
+        if message.token.is_none_or(|token| self.is_new(token))
+            && let Some(relay) = self.node.storage.relay(&message.database)
+        {
+            relay.publish_raw_to_all(message.topics.iter().cloned(), message.payload.to_vec());
+        }
+    }
+
+    /// Sends a node what is published here, without end.
+    pub async fn send_messages(&self, node: NodeId) {
+        for number in 1.. {
+            let batch = self.next_batch(node).await;
+            let taken = Instant::now();
+            let mut delivery = Delivery {
+                from: self.node.id,
+                run: self.node.run,
+                number,
+                delay: Duration::ZERO,
+                batch,
+            };
+            while self.peers.is_down(node)
+                || self
+                    .node
+                    .ask::<()>(node, &Ask::Deliver(Cow::Borrowed(&delivery)))
+                    .await
+                    .is_err()
+            {
+                sleep(LOOK).await;
+                delivery.delay = taken.elapsed();
+            }
+        }
+    }
+
+    pub fn receive(&self, delivery: &Delivery) {
+        let mut received = lock(&self.received);
+        let last = received.entry(delivery.from).or_default();
+        if last.0 == delivery.run && last.1 >= delivery.number {
+            return;
+        }
+        *last = (delivery.run, delivery.number);
+        // No subscriber here is older than the node.
+        let uptime = self.node.started.elapsed().saturating_sub(delivery.delay);
+        let mut messages = delivery
+            .batch
+            .messages
+            .iter()
+            .filter(|(age, _)| *age < uptime)
+            .peekable();
+        if messages.peek().is_some() {
+            for ((database, topic), count) in &delivery.batch.lost {
+                if let Some(relay) = self.node.storage.relay(database) {
+                    relay.add_lost(topic.as_deref(), *count);
+                }
+            }
+        }
+        messages.for_each(|(_, message)| self.deliver(message));
+    }
+}

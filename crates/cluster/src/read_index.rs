@@ -1,0 +1,85 @@
+//! When a node may answer a read: it asks the leader for its read index, once for all readers that wait, and applies up to there.
+
+use std::sync::{Arc, Mutex};
+use std::time::Instant;
+
+use bonsaidb_core::keyvalue::Timestamp;
+use tokio::time::sleep;
+
+use crate::catalog::ADMIN_GROUP;
+use crate::epoch::channel;
+use crate::local_node::LocalNode;
+use crate::locator::Locator;
+use crate::mesh::encode;
+use crate::protocol::Ask;
+use crate::registry::{GroupRegistry, Running};
+use crate::tasks::RETRY;
+use crate::{Error, lock};
+
+/// Advances the read barriers of groups.
+pub(crate) struct ReadIndex {
+    node: Arc<LocalNode>,
+    groups: Arc<GroupRegistry>,
+    locator: Arc<Locator>,
+    /// The last reading of a leader's clock, and its time of arrival.
+    clock: Mutex<Option<(Timestamp, Instant)>>,
+}
+
+impl ReadIndex {
+    pub fn new(
+        node: &Arc<LocalNode>,
+        groups: &Arc<GroupRegistry>,
+        locator: &Arc<Locator>,
+    ) -> Arc<Self> {
+        Arc::new(Self {
+            node: Arc::clone(node),
+            groups: Arc::clone(groups),
+            locator: Arc::clone(locator),
+            clock: Mutex::default(),
+        })
+    }
+
+    /// Waits until this node has every write that was acknowledged before `since`. It fails only when the group does not run any more.
+    pub async fn confirm(&self, running: &Running, since: Instant) -> Result<(), Error> {
+        let barrier = &running.barrier;
+        let _turn = barrier.lock().await;
+        while barrier.passed() <= Some(since) {
+            let begun = Instant::now();
+            if self.reach_read_index(running).await.is_ok() {
+                barrier.pass(begun);
+            } else if std::ptr::eq(&raw const *self.groups.group(running.id)?, running) {
+                sleep(RETRY).await;
+            } else {
+                return Err(Error::NoLeader);
+            }
+        }
+        Ok(())
+    }
+
+    pub async fn read_index(&self, running: &Running) -> Result<u64, Error> {
+        let (index, time) = if running.group.leader() == Some(self.node.id) {
+            (running.group.read_index().await?, Timestamp::now())
+        } else {
+            let ask = Ask::ReadIndex {
+                group: channel(running.id, running.floor.term),
+                from: self.node.id,
+            };
+            self.locator.ask_leader(running.id, &encode(&ask)?).await?
+        };
+        *lock(&self.clock) = Some((time, Instant::now()));
+        Ok(index)
+    }
+
+    async fn reach_read_index(&self, running: &Running) -> Result<(), Error> {
+        let index = self.read_index(running).await?;
+        running.group.wait_applied(index).await?;
+        if running.id == ADMIN_GROUP {
+            self.groups.await_layout(index).await?;
+        }
+        Ok(())
+    }
+
+    pub fn leaders_time(&self) -> Timestamp {
+        lock(&self.clock).map_or_else(Timestamp::now, |(time, at)| time + at.elapsed())
+    }
+}

@@ -1,0 +1,277 @@
+//! Which groups run on a node. It takes part in those that it founds and those whose leader calls it, until it [leaves](super::moves::leaving) them
+//! or they are off the list.
+
+use std::io::Write;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Instant;
+
+use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
+use bonsaidb_local::StorageNonBlocking;
+use bonsaidb_local::replication::ELSEWHERE_FILE;
+use bonsaidb_store::{EntryId, write_secret};
+use tokio::time::sleep;
+
+use super::running::Running;
+use super::{GroupRegistry, NOT_FOLLOWED, Turn, group_on};
+use crate::catalog::{ADMIN_GROUP, Known};
+use crate::epoch::generation;
+use crate::group::Group;
+use crate::tasks::{LOOK, Offload};
+use crate::{Error, lock};
+
+/// The most forwarded reads of one database that run at once.
+const FORWARDED_READS_MAX: usize = 32;
+
+impl GroupRegistry {
+    /// Brings the groups in line with the list, if that may have changed.
+    pub async fn follow_list(self: &Arc<Self>) -> Result<(), Error> {
+        if self.followed.load(Ordering::Acquire) != self.admin()?.group.applied()? {
+            let this = Arc::clone(self);
+            // In a task, so that a caller who gives up leaves no group half started.
+            tokio::spawn(async move { this.start_groups(&mut *this.lock().await).await }).await??;
+        }
+        Ok(())
+    }
+
+    /// The same for a lease. If work on files takes long, it is enough that the layout as of `index` is in force.
+    pub async fn await_layout(self: &Arc<Self>, index: u64) -> Result<(), Error> {
+        let in_force = async {
+            loop {
+                sleep(LOOK * 2).await;
+                let known = self.known();
+                if known.is_in_force.load(Ordering::Acquire)
+                    && (known.index >= index
+                        || self
+                            .offload(|this| Known::read(&this.node.storage))
+                            .await?
+                            .layout
+                            == known.layout)
+                {
+                    return Ok::<_, Error>(());
+                }
+            }
+        };
+        tokio::select! {
+            biased;
+            followed = self.follow_list() => followed,
+            result = in_force => result,
+        }
+    }
+
+    /// Starts the groups that are new or have failed, and removes those of deleted databases. What fails is tried again by the next call.
+    /// It returns an error only if the layout cannot be read.
+    pub async fn start_groups(self: &Arc<Self>, turn: &mut Turn) -> Result<(), Error> {
+        self.start_group(ADMIN_GROUP, turn).await;
+        if let Err(error) = self.read_list(turn).await {
+            // A new node has nothing to read yet.
+            if self.admin()?.has_copy(self.node.id)
+                && !std::mem::replace(&mut turn.is_reported, true)
+            {
+                tracing::error!(%error, "this node cannot read the list of databases, and takes no writes until it can");
+            }
+            return Err(error);
+        }
+        turn.is_reported = false;
+        let (known, first_origin) = (self.known(), self.files.first_origin());
+        for &id in known.layout.databases.keys() {
+            let is_founder = self
+                .files
+                .is_founder(known.origins.get(&id).unwrap_or(&first_origin));
+            let takes_part = {
+                let state = &self.node.file().state;
+                state.groups.contains(&id) || is_founder && !state.was_in(id)
+            };
+            // A founder that has failed is tried again as well.
+            if takes_part || self.failed().contains(&known.layout.databases[&id].name) {
+                self.start_group(id, turn).await;
+            }
+        }
+        known.is_in_force.store(true, Ordering::Release);
+        self.followed.store(known.index, Ordering::Release);
+        Ok(())
+    }
+
+    async fn read_list(self: &Arc<Self>, _: &mut Turn) -> Result<(), Error> {
+        if self.followed.load(Ordering::Acquire) == self.admin()?.group.applied()? {
+            return Ok(());
+        }
+        let known = Arc::new(self.offload(|this| Known::read(&this.node.storage)).await?);
+        let former = std::mem::replace(&mut *lock(&self.known), Arc::clone(&known));
+        self.context
+            .throttle
+            .set_rate(known.layout.settings.copy_bytes_per_second);
+        // A node without a lease starts all its groups first: others trust the roster of a node that has one.
+        let mut is_in_force = self.holds_lease();
+        for &id in
+            known.layout.databases.keys().filter(|id| {
+                self.node.first_term(&former, **id) != self.node.first_term(&known, **id)
+            })
+        {
+            self.routes.forget(id); // Its indexes count anew.
+            is_in_force = false; // The old generation still runs.
+        }
+        let mut deleted = Vec::from_iter(&former.layout.databases);
+        deleted.retain(|(id, _)| known.placement(**id).is_none());
+        for &(&id, listing) in &deleted {
+            self.stop_group(id).await;
+            self.routes.forget(id);
+            lock(&self.failed).remove(&listing.name);
+            // Its files must not pass for those of the next database of this name.
+            is_in_force &= !known.ids.contains_key(&listing.name);
+        }
+        known.is_in_force.store(is_in_force, Ordering::Release);
+        for (&id, listing) in deleted {
+            let name = listing.name.clone();
+            if let Err(error) = self
+                .offload(move |this| this.files.delete(&this.known(), id, &name))
+                .await
+            {
+                tracing::warn!(db.namespace = listing.name, %error, "the files of a deleted database stay");
+            }
+        }
+        Ok(())
+    }
+
+    pub async fn stop_groups(&self, _: &mut Turn) {
+        self.followed.store(NOT_FOLLOWED, Ordering::Release);
+        let groups = std::mem::take(&mut *lock(&self.groups));
+        for running in groups.into_values() {
+            running.group.stop().await;
+        }
+        *lock(&self.known) = Arc::default();
+        self.routes.clear();
+    }
+
+    pub async fn stop_group(&self, id: u64) {
+        let running = lock(&self.groups).remove(&id);
+        if let Some(running) = running {
+            running.group.stop().await;
+        }
+    }
+
+    /// The group that another node calls. It is started if this node is to have a replica.
+    pub async fn called(self: &Arc<Self>, on: u64) -> Result<Arc<Running>, Error> {
+        let id = group_on(on);
+        let is_wanted = || self.group(id).is_err() && self.known().is_for(id, self.node.id);
+        // While the node starts, thousands of calls would wait here.
+        if self.followed.load(Ordering::Acquire) != NOT_FOLLOWED && is_wanted() {
+            let mut turn = self.lock().await;
+            if is_wanted() {
+                self.start_group(id, &mut turn).await;
+            }
+        }
+        self.on_channel(on)
+    }
+
+    pub async fn start_group(self: &Arc<Self>, id: u64, _: &mut Turn) {
+        let known = self.known();
+        let database = match known.layout.databases.get(&id) {
+            _ if self.node.is_stopped() || self.node.file().state.transition.is_some() => return,
+            Some(listing) => &listing.name,
+            None if id == ADMIN_GROUP => ADMIN_DATABASE_NAME,
+            None => return,
+        };
+        let left_at = self.node.file().state.left.get(&id).copied();
+        let (term, index) = left_at
+            .unwrap_or_default()
+            .max((self.node.first_term(&known, id), 0));
+        if let Ok(running) = self.group(id) {
+            if !running.group.is_over() && generation(running.floor.term) == generation(term) {
+                return;
+            }
+            if let Some(error) = running.group.failure()
+                && !self.failed().contains(database)
+            {
+                tracing::warn!(db.namespace = database, %error, "replication has failed, and is started again");
+            }
+            running.group.stop().await;
+        }
+        match self
+            .run_group(
+                id,
+                database,
+                EntryId {
+                    term,
+                    index: index.into(),
+                },
+            )
+            .await
+        {
+            Ok(running) => {
+                lock(&self.groups).insert(id, Arc::new(running));
+                lock(&self.failed).remove(database);
+            }
+            Err(error) => {
+                if lock(&self.failed).insert(database.to_owned()) {
+                    tracing::error!(db.namespace = database, %error, "this node cannot replicate the database");
+                }
+            }
+        }
+    }
+
+    async fn run_group(
+        self: &Arc<Self>,
+        id: u64,
+        database: &str,
+        floor: EntryId,
+    ) -> Result<Running, Error> {
+        let name = database.to_owned();
+        self.offload(move |this| {
+            let known = this.known();
+            this.files.make_replica(&known, id, &name)?;
+            if !this.node.file().state.groups.contains(&id) {
+                this.node.update_file(|state| _ = state.groups.insert(id))?;
+            }
+            this.files.enter_generation(&known, id, &name)
+        })
+        .await?;
+        let group = Group::start(&self.context, id, database, floor, id != ADMIN_GROUP).await?;
+        if group.voters().iter().eq([&self.node.id]) {
+            group.campaign().await; // Instead of waiting for a timer.
+        }
+        let (barrier, copy_error) = Default::default();
+        Ok(Running {
+            id,
+            database: database.to_owned(),
+            epoch: self.node.epoch(),
+            floor,
+            started: Instant::now(),
+            is_new: group.progress().1 == EntryId::default(),
+            group,
+            barrier,
+            forwarded_reads: tokio::sync::Semaphore::new(FORWARDED_READS_MAX),
+            copy_error,
+        })
+    }
+
+    /// Brings the [`ELSEWHERE_FILE`] up to date. The caller holds `listing`.
+    pub fn note_elsewhere(&self) -> Result<(), Error> {
+        let (known, groups) = (self.known(), self.node.file().state.groups.clone());
+        let elsewhere = known
+            .layout
+            .databases
+            .iter()
+            .filter(|(id, one)| one.placement.nodes.is_some() && !groups.contains(id));
+        let names = elsewhere
+            .flat_map(|(_, one)| [&one.name, "\n"])
+            .collect::<String>();
+        let path = self.node.storage.path().join(ELSEWHERE_FILE);
+        if known.index > 0 && std::fs::read_to_string(&path).unwrap_or_default() != names {
+            write_secret(&path, |file| file.write_all(names.as_bytes()))?;
+        }
+        Ok(())
+    }
+
+    /// Removes the replicas of deleted databases that a crash has left. The caller holds `listing` and a lease.
+    pub fn remove_deleted(&self) -> Result<(), Error> {
+        let known = Known::read(&self.node.storage)?;
+        for (id, name, _) in self.files.replicas()? {
+            let runs = self.group(id).is_ok_and(|running| running.database == name);
+            if id != ADMIN_GROUP && !runs && known.id(&name) != Some(id) {
+                self.files.delete(&self.known(), id, &name)?;
+            }
+        }
+        Ok(())
+    }
+}

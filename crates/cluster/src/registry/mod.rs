@@ -1,0 +1,156 @@
+//! The registry of the Raft groups that run on this node.
+
+mod lifecycle;
+mod routes;
+mod running;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Deref;
+use std::sync::atomic::AtomicU64;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use self::routes::Routes;
+pub(crate) use self::running::Running;
+use crate::catalog::{ADMIN_GROUP, Known};
+use crate::epoch::{Fork, channel};
+use crate::local_node::LocalNode;
+use crate::placement::AdminGroup;
+use crate::replica_files::ReplicaFiles;
+use crate::{Error, Goal, group, lock};
+
+pub(crate) const LEASE: Duration = Duration::from_secs(1);
+
+/// Shows that the caller holds `listing`, and may start and stop groups.
+#[derive(Default)]
+pub(crate) struct Turn {
+    /// Whether the log already says that the layout cannot be read.
+    is_reported: bool,
+}
+
+/// In place of an index: the groups follow no list yet.
+pub(crate) const NOT_FOLLOWED: u64 = u64::MAX;
+
+/// The Raft groups of this node, and the catalog that they follow.
+pub(crate) struct GroupRegistry {
+    node: Arc<LocalNode>,
+    files: Arc<ReplicaFiles>,
+    context: group::Shared,
+    groups: Mutex<BTreeMap<u64, Arc<Running>>>,
+    /// The databases whose groups cannot be started.
+    failed: Mutex<BTreeSet<String>>,
+    lifecycle: tokio::sync::Mutex<Turn>,
+    /// The index of `_admin` whose catalog the groups follow.
+    followed: AtomicU64,
+    known: Mutex<Arc<Known>>,
+    pub routes: Routes,
+}
+
+impl GroupRegistry {
+    pub fn new(
+        node: &Arc<LocalNode>,
+        files: &Arc<ReplicaFiles>,
+        context: group::Shared,
+    ) -> Arc<Self> {
+        Arc::new(Self {
+            node: Arc::clone(node),
+            files: Arc::clone(files),
+            context,
+            groups: Mutex::default(),
+            failed: Mutex::default(),
+            lifecycle: tokio::sync::Mutex::default(),
+            followed: AtomicU64::new(NOT_FOLLOWED),
+            known: Mutex::default(),
+            routes: Routes::default(),
+        })
+    }
+
+    /// Takes the lifecycle lock, under which groups start and stop and their files change.
+    pub async fn lock(&self) -> tokio::sync::MutexGuard<'_, Turn> {
+        self.lifecycle.lock().await
+    }
+
+    /// The databases whose groups cannot be started.
+    pub fn failed(&self) -> impl Deref<Target = BTreeSet<String>> {
+        lock(&self.failed)
+    }
+
+    /// All groups, `_admin` last.
+    pub fn running(&self) -> Vec<Arc<Running>> {
+        lock(&self.groups).values().cloned().collect()
+    }
+
+    pub fn group(&self, id: u64) -> Result<Arc<Running>, Error> {
+        lock(&self.groups).get(&id).cloned().ok_or(Error::NoLeader)
+    }
+
+    pub fn admin(&self) -> Result<Arc<Running>, Error> {
+        self.group(ADMIN_GROUP)
+    }
+
+    pub fn named(&self, database: &str) -> Option<Arc<Running>> {
+        self.group(self.known().id(database)?).ok()
+    }
+
+    /// What this node calls a group by.
+    pub fn channel(&self, id: u64) -> u64 {
+        channel(id, self.node.first_term(&self.known(), id))
+    }
+
+    /// The group that another node calls, if it runs here in the same generation.
+    pub fn on_channel(&self, on: u64) -> Result<Arc<Running>, Error> {
+        Some(self.group(group_on(on))?)
+            .filter(|running| channel(running.id, running.floor.term) == on)
+            .ok_or(Error::NoLeader)
+    }
+
+    pub fn known(&self) -> Arc<Known> {
+        Arc::clone(&lock(&self.known))
+    }
+
+    pub fn admin_group(&self) -> AdminGroup {
+        let admin = self.admin().map(|admin| AdminGroup {
+            nodes: admin.group.members().0.into_keys().collect(),
+            voters: admin.group.voters(),
+            leader: admin.group.leader(),
+        });
+        admin.unwrap_or_default()
+    }
+
+    pub fn goal(&self, id: u64) -> Option<Goal> {
+        let known = self.known();
+        Some(known.layout.goal(known.placement(id)?, &self.admin_group()))
+    }
+
+    pub fn holds_lease(&self) -> bool {
+        let passed = self.admin().ok().and_then(|admin| admin.barrier.passed());
+        passed.is_some_and(|passed| passed.elapsed() < LEASE)
+    }
+
+    /// Whether this node may be given replicas and the lead of groups.
+    pub fn is_fit(&self) -> bool {
+        self.holds_lease() && !self.node.is_stopping()
+    }
+
+    pub fn fork(&self, id: u64) -> Result<Fork, Error> {
+        let replica = self.group(id)?.group.replica();
+        let (transaction, last) = (
+            replica.snapshot()?.state().sequence.as_u64(),
+            replica.entries().last(),
+        );
+        Ok(Fork {
+            term: last.term,
+            index: last.index.as_u64(),
+            transaction,
+        })
+    }
+}
+
+fn group_on(channel: u64) -> u64 {
+    let low = u64::from(u32::MAX);
+    if channel & low == low {
+        ADMIN_GROUP
+    } else {
+        channel & low
+    }
+}

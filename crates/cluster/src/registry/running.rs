@@ -1,0 +1,106 @@
+//! A group that runs on this node.
+
+use std::io;
+use std::sync::Mutex;
+use std::time::{Duration, Instant};
+
+use bonsaidb_core::connection::ReadLevel;
+use bonsaidb_store::EntryId;
+use tokio::time::sleep;
+
+use crate::epoch::EpochId;
+use crate::group::Group;
+use crate::mesh::{Purpose, Stream};
+use crate::{NodeId, lock};
+
+/// The delay before the next snapshot is accepted, after one could not be written.
+const COPY_AGAIN: Duration = Duration::from_secs(15);
+
+pub(crate) struct Running {
+    pub id: u64,
+    pub database: String,
+    pub epoch: EpochId,
+    /// Earlier entries are of another generation, or of a former time of this node in the group.
+    pub floor: EntryId,
+    pub group: Group,
+    pub started: Instant,
+    /// Whether the replica was empty then.
+    pub is_new: bool,
+    pub barrier: Barrier,
+    /// Turns for the reads of other nodes.
+    pub forwarded_reads: tokio::sync::Semaphore,
+    /// Why the last copy could not be written.
+    pub copy_error: Mutex<Option<String>>,
+}
+
+impl Running {
+    /// Takes in a copy from the leader.
+    pub async fn receive(&self, stream: Stream) -> io::Result<()> {
+        if lock(&self.copy_error).is_some() {
+            sleep(COPY_AGAIN).await;
+        }
+        let received = self.group.answer(Purpose::Copy(self.id), stream).await;
+        let cause = received
+            .as_ref()
+            .err()
+            .and_then(|error| error.get_ref()?.downcast_ref());
+        *lock(&self.copy_error) = match cause {
+            None | Some(bonsaidb_store::Error::SnapshotInProgress { .. }) => None,
+            Some(error) => {
+                let error = if error.is_disk_full() {
+                    "the disk is full".to_owned()
+                } else {
+                    error.to_string()
+                };
+                tracing::error!(
+                    db.namespace = self.database,
+                    error,
+                    "a copy of the database cannot be written"
+                );
+                Some(error)
+            }
+        };
+        received
+    }
+
+    /// Whether this node has the database as of some moment since it became a member.
+    pub fn has_copy(&self, node: NodeId) -> bool {
+        self.group.progress().0 >= self.floor && self.group.is_member(node)
+    }
+
+    /// Whether a new replica still lacks what was written while it was copied.
+    pub fn is_arriving(&self) -> bool {
+        self.is_new && self.barrier.passed().is_none()
+    }
+
+    /// The level of reads that ask for none.
+    pub fn level(&self) -> ReadLevel {
+        if self.group.voters().len() == 1 {
+            ReadLevel::OwnWrites
+        } else {
+            ReadLevel::Current
+        }
+    }
+}
+
+#[derive(Default)]
+pub(crate) struct Barrier {
+    /// This node has every write that was acknowledged before this time.
+    passed: Mutex<Option<Instant>>,
+    /// Held by the reader that asks the leader.
+    turn: tokio::sync::Mutex<()>,
+}
+
+impl Barrier {
+    pub async fn lock(&self) -> tokio::sync::MutexGuard<'_, ()> {
+        self.turn.lock().await
+    }
+
+    pub fn pass(&self, begun: Instant) {
+        *lock(&self.passed) = Some(begun);
+    }
+
+    pub fn passed(&self) -> Option<Instant> {
+        *lock(&self.passed)
+    }
+}

@@ -1,0 +1,170 @@
+//! Forced failover of single databases, while the cluster has a leader. `_admin` says which node each goes on from, in a new
+//! [generation](crate::epoch::generation), and each node follows when it starts the group.
+//!
+//! Invariants:
+//! 1. Generations exchange no messages. A leader of the old one takes no writes, since it has no lease without the decision.
+//! 2. A node keeps its log only if that is a prefix of the founder's. Otherwise it sets the database aside.
+
+use std::collections::BTreeMap;
+
+use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
+use bonsaidb_local::replication::note_entry;
+use bonsaidb_store::Replica;
+
+use super::ReplicaFiles;
+use crate::Error;
+use crate::catalog::{ADMIN_GROUP, Known};
+use crate::epoch::{Fork, Lineage};
+use crate::node_file::Transition;
+use crate::placement::{FailoverRecord, Placement};
+use crate::raft::{forget_vote, found, term_of};
+
+impl ReplicaFiles {
+    pub fn finish_transition(&self) -> Result<(), Error> {
+        let state = self.node.file().state.clone();
+        match &state.transition {
+            None => return Ok(()),
+            Some(Transition::Join) => self.empty(ADMIN_DATABASE_NAME)?,
+            Some(Transition::Found) => self.found_epoch(state.lineage)?,
+            Some(Transition::Adopt(former)) => self.leave_epoch(former, &state.lineage)?,
+        }
+        self.node.update_file(|state| state.transition = None)
+    }
+
+    fn found_epoch(&self, mut lineage: Lineage) -> Result<(), Error> {
+        let mut epoch = lineage.0.pop().ok_or(Error::Stopped)?;
+        if epoch.forks.is_empty() {
+            epoch.forks = self.forks(&lineage)?;
+            lineage.0.push(epoch.clone());
+            self.node.update_file(|state| state.lineage = lineage)?;
+        }
+        let founders = (self.node.members(), [self.node.id].into());
+        let is_taken_over = |id: &u64| epoch.forks.get(id).is_some_and(|fork| !fork.is_kept());
+        for (id, _, replica) in self
+            .replicas()?
+            .into_iter()
+            .filter(|(id, ..)| is_taken_over(id))
+        {
+            found(
+                &replica,
+                id,
+                self.node.epoch().first_term(),
+                &founders,
+                &note_entry,
+            )?;
+        }
+        Ok(())
+    }
+
+    fn forks(&self, former: &Lineage) -> Result<BTreeMap<u64, Fork>, Error> {
+        self.apply_all(&self.node.store().replica(ADMIN_DATABASE_NAME)?)?;
+        let known = Known::read(&self.node.storage)?;
+        let kept = known.layout.databases.iter().map(|(id, one)| {
+            let own = one
+                .placement
+                .failover
+                .map_or(0, |failover| failover.first_term);
+            (*id, Fork::kept(former.first_term(*id).max(own)))
+        });
+        let mut forks = kept.collect::<BTreeMap<_, _>>();
+        for (id, _, replica) in self.replicas()? {
+            let follows_admin = known.placement(id) == Some(&Placement::default())
+                && replica.entries().last().index.as_u64() > 0;
+            if id == ADMIN_GROUP || follows_admin {
+                self.apply_all(&replica)?;
+                let state = replica.snapshot()?.state();
+                let (index, transaction) = (state.last.index.as_u64(), state.sequence.as_u64());
+                forks.insert(
+                    id,
+                    Fork {
+                        term: state.last.term,
+                        index,
+                        transaction,
+                    },
+                );
+            }
+        }
+        Ok(forks)
+    }
+
+    /// Applies the whole log: any of its entries may have been acknowledged.
+    pub fn apply_all(&self, replica: &Replica) -> Result<(), Error> {
+        replica.apply(replica.entries().last().index, &note_entry)?;
+        Ok(replica.entries().sync()?)
+    }
+
+    /// Sets aside all databases that are not kept, unless the new epoch has all of their data.
+    fn leave_epoch(&self, former: &Lineage, lineage: &Lineage) -> Result<(), Error> {
+        let mut replicas = self.replicas()?;
+        replicas.retain(|(id, _, replica)| !lineage.keeps(former, *id, term_of(replica)));
+        if replicas
+            .iter()
+            .all(|(id, _, replica)| lineage.continues(former, *id, replica.entries().last()))
+        {
+            return Ok(());
+        }
+        let folder = self.aside_folder(&format!(
+            "epoch-{}-{:016x}",
+            former.id().number,
+            former.id().founder
+        ))?;
+        // A database whose own failover the new epoch does not know of has nothing in common for sure.
+        self.export_lost(&folder, &replicas, |id| {
+            Some(lineage.common_transaction(former, id))
+                .filter(|last| *last < u64::MAX)
+                .unwrap_or(0)
+        })?;
+        for (id, name, _) in &replicas {
+            self.set_aside(name, &folder)?;
+            forget_vote(&self.node.store().replica(name)?, *id)?;
+        }
+        // The new epoch may give the same ids to other databases.
+        let is_kept =
+            |group| lineage.keeps(former, group, 0) && replicas.iter().all(|(id, ..)| *id != group);
+        self.node.update_file(|state| state.retain_groups(is_kept))
+    }
+
+    /// Brings a replica whose group does not run into the present generation. It can be repeated after a crash.
+    pub fn enter_generation(&self, known: &Known, id: u64, name: &str) -> Result<(), Error> {
+        let replica = self.node.store().replica(name)?;
+        let is_due = |failover: &FailoverRecord| {
+            failover.first_term == self.node.first_term(known, id)
+                && term_of(&replica) < failover.first_term
+        };
+        let Some(FailoverRecord {
+            first_term,
+            source,
+            fork,
+        }) = known
+            .placement(id)
+            .and_then(|placement| placement.failover)
+            .filter(is_due)
+        else {
+            return Ok(());
+        };
+        // A crash must not take this node back to the old one.
+        self.node.store().database(ADMIN_DATABASE_NAME)?.flush()?;
+        let last = replica.entries().last();
+        // After an epoch that did not know of a later failover, the source may have set its data aside.
+        if source == self.node.id && last.index.as_u64() > 0 {
+            tracing::warn!(db.namespace = name, "a failover to this node was forced");
+            let mut members = self.node.members();
+            members.retain(|node, _| *node == source);
+            self.apply_all(&replica)?;
+            found(
+                &replica,
+                id,
+                first_term,
+                &(members, [source].into()),
+                &note_entry,
+            )?;
+        } else if last.index.as_u64() > 0 && !fork.has(last) {
+            let folder = self.aside_folder(&format!("failover-{id}-{first_term:x}"))?;
+            self.export_lost(&folder, &[(id, name.to_owned(), replica)], |_| {
+                fork.transaction
+            })?;
+            self.set_aside(name, &folder)?;
+        }
+        Ok(())
+    }
+}

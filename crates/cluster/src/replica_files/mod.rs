@@ -1,0 +1,149 @@
+//! The files that a node has of each database. Where it takes no part in the group, they are empty or not there.
+//!
+//! Invariants:
+//! 1. The id of a group is that of its database on the list, and a replica belongs to one group for good.
+//! 2. All nodes that found a group do so with the same first entry.
+//! 3. Files are deleted only when their group is known to be off the list. Others that are in the way are set aside.
+//! 4. A node takes no part in a group whose files it has lost: it has forgotten its votes.
+
+mod failover;
+mod quarantine;
+
+use std::sync::Arc;
+
+use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
+use bonsaidb_local::replication::note_entry;
+use bonsaidb_store::Replica;
+
+use crate::Error;
+use crate::catalog::{Known, Origin};
+use crate::local_node::LocalNode;
+use crate::raft::{claim, found, group_of};
+
+/// Creates, quarantines and deletes replicas. All methods block, and callers hold the lifecycle lock of the registry.
+pub(crate) struct ReplicaFiles {
+    node: Arc<LocalNode>,
+}
+
+impl ReplicaFiles {
+    pub fn new(node: &Arc<LocalNode>) -> Arc<Self> {
+        Arc::new(Self {
+            node: Arc::clone(node),
+        })
+    }
+
+    /// Sees to it that this node has a replica that belongs to the group. The caller holds `listing`.
+    pub fn make_replica(&self, known: &Known, id: u64, name: &str) -> Result<(), Error> {
+        let was_member = self.node.file().state.was_in(id);
+        match self.replica(name)? {
+            Some((group, _)) if group == id => Ok(()),
+            _ if was_member => Err(Error::Refused(format!(
+                "the files of database `{name}` are lost: stop this node, `cluster remove` it, and join with a new folder"
+            ))),
+            // `_admin` is being copied anew, and has not got as far.
+            Some((group, replica)) if group > id && replica.entries().last().index.as_u64() > 0 => {
+                Err(Error::NoLeader)
+            }
+            former => {
+                // The cluster has deleted that one, and another database has the name by now.
+                former.map_or(Ok(()), |(group, _)| self.delete(known, group, name))?;
+                self.begin_replica(
+                    id,
+                    name,
+                    known.origins.get(&id).unwrap_or(&self.first_origin()),
+                )
+            }
+        }
+    }
+
+    pub fn is_founder(&self, origin: &Origin) -> bool {
+        origin.epoch == self.node.epoch()
+            && origin.founders.0.contains_key(&self.node.id)
+            && origin.source.is_none_or(|node| node == self.node.id)
+    }
+
+    /// The origin of the databases that the cluster was made of.
+    pub fn first_origin(&self) -> Origin {
+        let first = self
+            .node
+            .file()
+            .state
+            .lineage
+            .0
+            .first()
+            .map(|epoch| epoch.id);
+        let epoch = first.unwrap_or_default();
+        Origin {
+            epoch,
+            founders: (self.node.members(), [epoch.founder].into()),
+            source: Some(epoch.founder),
+            is_encrypted: false,
+        }
+    }
+
+    fn begin_replica(&self, id: u64, name: &str, origin: &Origin) -> Result<(), Error> {
+        let store = self.node.store();
+        let is_founder = self.is_founder(origin);
+        if is_founder && origin.source.is_some() {
+            if !store.database_exists(name)? {
+                return Err(bonsaidb_store::Error::DatabaseNotFound(name.to_owned()).into());
+            }
+        } else {
+            let database =
+                store.database_or_create(name, origin.is_encrypted, |_| Ok::<_, Error>(()))?;
+            if database.snapshot()?.index().as_u64() > 0 {
+                self.set_aside(name, &self.aside_folder(&format!("before-{id}"))?)?;
+            }
+        }
+        store.replicate(name, None)?;
+        let replica = store.replica(name)?;
+        if is_founder {
+            found(
+                &replica,
+                id,
+                origin.epoch.first_term(),
+                &origin.founders,
+                &note_entry,
+            )?;
+        } else {
+            claim(&replica, id)?;
+        }
+        Ok(())
+    }
+
+    /// Deletes what this node has of a database that is off the list.
+    pub fn delete(&self, known: &Known, id: u64, name: &str) -> Result<(), Error> {
+        if self.replica(name)?.is_some_and(|(group, _)| group == id) {
+            // A crash must not take back that it is off the list.
+            self.node.store().database(ADMIN_DATABASE_NAME)?.flush()?;
+            self.node.storage.delete_replica(name)?;
+        }
+        if self.node.file().state.was_in(id) && known.placement(id).is_none() {
+            self.node
+                .update_file(|state| state.retain_groups(|group| group != id))?;
+        }
+        Ok(())
+    }
+
+    /// The replica of this name and its group, if there is one.
+    fn replica(&self, name: &str) -> Result<Option<(u64, Replica)>, Error> {
+        let store = self.node.store();
+        if !store.database_exists(name)? || !store.database(name)?.is_replicated() {
+            return Ok(None);
+        }
+        let replica = store.replica(name)?;
+        Ok(group_of(&replica).map(|group| (group, replica)))
+    }
+
+    /// All replicas in the folder, each with its group and its name.
+    pub fn replicas(&self) -> Result<Vec<(u64, String, Replica)>, Error> {
+        let mut replicas = Vec::new();
+        for name in self.node.store().databases()? {
+            replicas.extend(
+                self.replica(&name)?
+                    .map(|(group, replica)| (group, name, replica)),
+            );
+        }
+        Ok(replicas)
+    }
+}

@@ -1,0 +1,108 @@
+//! Data that this node has and its cluster has not. It is never deleted: it goes to a folder below `_lost`, which is a storage that
+//! can be read.
+
+use std::io::{BufWriter, Write};
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+use bonsaidb_local::StorageNonBlocking;
+use bonsaidb_store::{DiskFolder, Folder, RaftSnapshotMeta, Replica, write_secret};
+
+use super::ReplicaFiles;
+use crate::Error;
+use crate::node_file::mark_as_set_aside;
+
+const LOST: &str = "_lost";
+const DATA_FILE: &str = "data.redb";
+/// What it takes beside the databases to open a storage. One of a former version has its id in `server-id`.
+const STORAGE_FILES: [&str; 4] = ["storage-id", "server-id", "master-keys", "vault-keys"];
+/// The file with the transactions that the new epoch lacks.
+const LOST_WRITES: &str = "lost-writes.jsonl";
+
+impl ReplicaFiles {
+    /// Lists what the replicas have behind the last transaction that is `kept` of each group.
+    pub fn export_lost(
+        &self,
+        folder: &Path,
+        replicas: &[(u64, String, Replica)],
+        kept: impl Fn(u64) -> u64,
+    ) -> Result<(), Error> {
+        let path = folder.join(LOST_WRITES);
+        if path.exists() {
+            return Ok(());
+        }
+        write_secret(&path, |file| {
+            let (mut file, mut transactions) = (BufWriter::new(file), 0);
+            for (id, name, replica) in replicas {
+                self.apply_all(replica)?;
+                transactions += self.node.storage.export_after(name, kept(*id), &mut file)?;
+            }
+            tracing::warn!(transactions, path = %path.display(), "this node has writes that the cluster has lost");
+            Ok(file.flush()?)
+        })
+    }
+
+    pub fn aside_folder(&self, name: &str) -> io::Result<PathBuf> {
+        let storage = self.node.storage.path();
+        let folder = storage.join(LOST).join(name);
+        // For its owner alone, like the folders that the files come from.
+        DiskFolder::new(&folder).create_folder("")?;
+        for file in STORAGE_FILES {
+            copy(&storage.join(file), &folder.join(file))?;
+        }
+        mark_as_set_aside(&folder)?;
+        folder
+            .ancestors()
+            .take(3)
+            .try_for_each(|path| DiskFolder::new(path).sync(""))?;
+        Ok(folder)
+    }
+
+    pub fn aside_folders(&self) -> Vec<PathBuf> {
+        let folders = fs::read_dir(self.node.storage.path().join(LOST))
+            .into_iter()
+            .flatten();
+        folders.flatten().map(|folder| folder.path()).collect()
+    }
+
+    /// Moves a database to a folder, and leaves an empty replica. It takes no space, and can be repeated after a crash.
+    pub fn set_aside(&self, name: &str, folder: &Path) -> Result<(), Error> {
+        self.node.store().replicate(name, None)?;
+        self.node.store().replica(name)?.complete_file()?;
+        let kept = folder.join(name).join(DATA_FILE);
+        fs::create_dir_all(folder.join(name))?;
+        if !kept.exists() {
+            fs::hard_link(self.node.storage.path().join(name).join(DATA_FILE), &kept)?;
+        }
+        kept.ancestors()
+            .skip(1)
+            .take(2)
+            .try_for_each(|path| DiskFolder::new(path).sync(""))?;
+        tracing::warn!(db.namespace = name, path = %kept.display(), "a database is set aside");
+        self.empty(name)
+    }
+
+    /// Puts an empty replica in the place of a database.
+    pub fn empty(&self, name: &str) -> Result<(), Error> {
+        let store = self.node.store();
+        store.replicate(name, None)?;
+        let empty = store.receive(name, RaftSnapshotMeta::default())?;
+        Ok(store.install(empty)?)
+    }
+}
+
+/// Copies a file or a folder, if it is there.
+fn copy(from: &Path, to: &Path) -> io::Result<()> {
+    if from.is_dir() {
+        fs::create_dir_all(to)?;
+        for file in fs::read_dir(from)? {
+            let name = file?.file_name();
+            copy(&from.join(&name), &to.join(&name))?;
+        }
+    } else if from.exists() {
+        write_secret(to, |file| {
+            io::copy(&mut fs::File::open(from)?, file).map(drop)
+        })?;
+    }
+    Ok(())
+}

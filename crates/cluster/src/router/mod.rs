@@ -1,0 +1,392 @@
+//! The node's side of [`Cluster`] and [`Peers`]. Their futures may be polled anywhere: all timers and I/O run on the node's runtime.
+
+mod remote;
+mod storage;
+
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, Weak};
+use std::time::{Duration, Instant};
+
+use async_trait::async_trait;
+use bonsaidb_core as core;
+use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
+use bonsaidb_core::arc_bytes::serde::Bytes;
+use bonsaidb_core::connection::ReadLevel;
+use bonsaidb_core::keyvalue::Timestamp;
+use bonsaidb_core::request::RequestContext;
+use bonsaidb_core::transaction::WriteToken;
+use bonsaidb_local::replication::Cluster;
+use tokio::sync::Semaphore;
+use tokio::time::{timeout, timeout_at};
+
+use self::remote::RemotePages;
+use crate::Error;
+use crate::catalog::ADMIN_GROUP;
+use crate::control::Placer;
+use crate::lease::Leases;
+use crate::local_node::LocalNode;
+use crate::locator::Locator;
+use crate::mesh::encode;
+use crate::outbox::Published;
+use crate::peers::PeerTable;
+use crate::protocol::Ask;
+use crate::pubsub::PubSub;
+use crate::read_index::ReadIndex;
+use crate::registry::{GroupRegistry, Running};
+use crate::replica_files::ReplicaFiles;
+use crate::route::{
+    ForwardedRead, LeaderRequest, Peers, ReadOutput, Tokens, WriteResult, deadline,
+};
+use crate::tasks::{RETRY, unless};
+
+/// The most forwarded reads that run at once. Each may occupy one of the 512 blocking threads.
+const FORWARDED_READS_MAX: usize = 128;
+/// For how long a read waits for a leader that it can do without.
+const SEEDED: Duration = Duration::from_secs(1);
+
+/// Decides whether this node serves a request, and forwards it otherwise.
+pub(crate) struct Router {
+    node: Arc<LocalNode>,
+    peers: Arc<PeerTable>,
+    files: Arc<ReplicaFiles>,
+    groups: Arc<GroupRegistry>,
+    locator: Arc<Locator>,
+    reads: Arc<ReadIndex>,
+    leases: Arc<Leases>,
+    placer: Arc<Placer>,
+    pubsub: Arc<PubSub>,
+    this: Weak<Self>,
+    tokens: Tokens,
+    forwarded_reads: Semaphore,
+}
+
+impl Router {
+    #[allow(clippy::too_many_arguments)] // one for each service
+    pub fn new(
+        node: &Arc<LocalNode>,
+        peers: &Arc<PeerTable>,
+        files: &Arc<ReplicaFiles>,
+        groups: &Arc<GroupRegistry>,
+        locator: &Arc<Locator>,
+        reads: &Arc<ReadIndex>,
+        leases: &Arc<Leases>,
+        placer: &Arc<Placer>,
+        pubsub: &Arc<PubSub>,
+    ) -> Arc<Self> {
+        Arc::new_cyclic(|this| Self {
+            node: Arc::clone(node),
+            peers: Arc::clone(peers),
+            files: Arc::clone(files),
+            groups: Arc::clone(groups),
+            locator: Arc::clone(locator),
+            reads: Arc::clone(reads),
+            leases: Arc::clone(leases),
+            placer: Arc::clone(placer),
+            pubsub: Arc::clone(pubsub),
+            this: this.clone(),
+            tokens: Tokens::default(),
+            forwarded_reads: Semaphore::new(FORWARDED_READS_MAX),
+        })
+    }
+
+    /// Whether reads are answered here. Otherwise they go to another node.
+    pub fn holds(&self, running: &Running) -> bool {
+        let has_arrived = !running.is_arriving() || self.leases.is_cut_off();
+        running.id == ADMIN_GROUP
+            || running.group.leader() == Some(self.node.id) && !running.group.is_over()
+            || has_arrived
+                && self.groups.known().is_for(running.id, self.node.id)
+                && running.has_copy(self.node.id)
+    }
+
+    /// Whether a read needs no word from the leader.
+    fn may_read(&self, running: &Running, call: &RequestContext) -> bool {
+        if running.group.voters().iter().eq([&self.node.id]) && !running.group.is_over() {
+            // No other node can lead. But after a start, this one has not applied all that it has acknowledged.
+            return running.group.is_leading();
+        }
+        match call.level.unwrap_or_else(|| running.level()) {
+            ReadLevel::OwnWrites => {
+                let brought = Some(call.bookmark).filter(|mark| mark.epoch == running.epoch.into());
+                let needed = self
+                    .groups
+                    .routes
+                    .get(running.id)
+                    .written
+                    .load(Ordering::Acquire)
+                    .max(brought.map_or(0, |mark| mark.index));
+                // Which writes went through this node before it started, only the leader knows.
+                (running.barrier.passed().is_some()
+                    || self.leases.is_cut_off()
+                    || running
+                        .group
+                        .voters()
+                        .iter()
+                        .all(|node| self.peers.is_down(*node)))
+                    && running.has_copy(self.node.id)
+                    && running
+                        .group
+                        .applied()
+                        .is_ok_and(|applied| applied >= needed)
+            }
+            ReadLevel::Within(std::time::Duration::MAX) => running.has_copy(self.node.id),
+            ReadLevel::Within(time) => running
+                .barrier
+                .passed()
+                .is_some_and(|passed| passed.elapsed() <= time),
+            _ => false,
+        }
+    }
+
+    /// Runs `work` on the runtime of the node.
+    async fn spawned<T: Send + 'static, F>(
+        &self,
+        work: impl FnOnce(Arc<Self>) -> F,
+    ) -> Result<T, Error>
+    where
+        F: Future<Output = Result<T, Error>> + Send + 'static,
+    {
+        let this = self.this.upgrade().filter(|_| !self.node.is_stopped());
+        let work = work(this.ok_or(Error::Stopped)?);
+        // A blocking caller may be inside a task, whose cooperative budget would never be refilled.
+        tokio::task::unconstrained(self.node.runtime.spawn(work))
+            .await
+            .map_err(|_| Error::Stopped)?
+    }
+
+    /// Gives up when the read of `call` needs it no more.
+    async fn confirm_until(
+        &self,
+        running: Arc<Running>,
+        call: Option<RequestContext>,
+        since: Instant,
+        deadline: Instant,
+    ) -> bool {
+        let confirmed = self.spawned(|this| async move {
+            let is_needless =
+                || call.is_some_and(|call| !this.holds(&running) || this.may_read(&running, &call));
+            let confirmed = unless(is_needless, this.reads.confirm(&running, since));
+            timeout_at(deadline.into(), confirmed)
+                .await
+                .map_err(|_| Error::NoLeader)?
+        });
+        confirmed.await.is_ok()
+    }
+
+    /// Asks the leader once how far it is: only it knows which writes went through this node before a restart.
+    /// Without a leader the read goes on, and the next one asks again.
+    async fn seed_route(&self, id: u64, database: &str) {
+        let route = self.groups.routes.get(id);
+        if route.is_seeded.load(Ordering::Acquire) {
+            return;
+        }
+        for leader in self
+            .peers
+            .with_replica(database, |replica| replica.is_leading)
+        {
+            let answer = self.spawned(|this| async move {
+                let ask = Ask::ReadIndex {
+                    group: this.groups.channel(id),
+                    from: this.node.id,
+                };
+                let asked = this.node.ask::<(u64, Timestamp)>(leader, &ask);
+                timeout(SEEDED, asked).await.map_err(|_| Error::NoLeader)?
+            });
+            if let Ok((index, _)) = answer.await {
+                route.written.fetch_max(index, Ordering::AcqRel);
+                route.is_seeded.store(true, Ordering::Release);
+                return;
+            }
+        }
+    }
+
+    /// Pauses before the next attempt, or says why there is none.
+    async fn pause(&self, database: &str, deadline: Instant) -> Result<(), core::Error> {
+        if self.node.is_stopped() || Instant::now() >= deadline {
+            return Err(self.unavailable(database));
+        }
+        self.sleep(RETRY).await
+    }
+
+    fn unavailable(&self, database: &str) -> core::Error {
+        let has_failed = self
+            .groups
+            .named(database)
+            .is_some_and(|running| running.group.is_over());
+        core::Error::unavailable(if self.node.is_stopped() {
+            Error::Stopped.to_string()
+        } else if has_failed || self.groups.failed().contains(database) {
+            format!("this node cannot write database `{database}`: see its log and its disk")
+        } else if self.groups.holds_lease() {
+            format!(
+                "database `{database}` has no leader, or this node is far behind: see `cluster status`"
+            )
+        } else {
+            Error::NoLeader.to_string()
+        })
+    }
+
+    fn is_deleted(&self, database: &str) -> bool {
+        let listed = self
+            .groups
+            .holds_lease()
+            .then(|| self.node.storage.listed().ok())
+            .flatten();
+        database != ADMIN_DATABASE_NAME
+            && listed.is_some_and(|listed| listed.iter().all(|(_, one)| one.name != database))
+    }
+
+    fn has_copy(&self, database: &str) -> bool {
+        self.groups
+            .named(database)
+            .is_some_and(|running| running.has_copy(self.node.id) && !running.is_arriving())
+    }
+}
+
+#[async_trait]
+impl Peers for Router {
+    async fn acquire_lease(&self, level: Option<ReadLevel>) -> Result<(), core::Error> {
+        let (since, deadline) = (Instant::now(), self.leases.limit(deadline()));
+        while !self.groups.holds_lease() {
+            if let Ok(admin) = self.groups.admin() {
+                let is_done = if level.unwrap_or_else(|| admin.level()) == ReadLevel::Current {
+                    self.confirm_until(admin, None, since, deadline).await
+                } else {
+                    // The renewal in the background succeeds or fails soon.
+                    self.leases.is_cut_off() && admin.has_copy(self.node.id)
+                };
+                if is_done {
+                    break;
+                }
+            }
+            self.pause(ADMIN_DATABASE_NAME, deadline).await?;
+        }
+        Ok(())
+    }
+
+    async fn await_admin_applied(&self) -> Result<(), core::Error> {
+        let spread = self.spawned(|this| async move { this.leases.spread_admin().await });
+        spread.await.map_err(core::Error::unavailable)
+    }
+
+    async fn catch_up(
+        &self,
+        database: &str,
+        call: &RequestContext,
+        deadline: Instant,
+    ) -> Result<bool, core::Error> {
+        let (since, deadline) = (Instant::now(), self.leases.limit(deadline));
+        loop {
+            if let Some(running) = self
+                .groups
+                .named(database)
+                .filter(|running| self.holds(running))
+            {
+                if self.may_read(&running, call)
+                    || self
+                        .confirm_until(running, Some(*call), since, deadline)
+                        .await
+                {
+                    return Ok(true);
+                }
+            } else if let Some(&id) = self.groups.known().ids.get(database) {
+                if matches!(call.level, None | Some(ReadLevel::OwnWrites)) {
+                    self.seed_route(id, database).await;
+                }
+                return Ok(false);
+            } else if self.is_deleted(database) {
+                return Err(core::Error::DatabaseNotFound(database.to_owned()));
+            }
+            self.pause(database, deadline).await?;
+        }
+    }
+
+    async fn forward(&self, database: &str, request: &LeaderRequest) -> WriteResult {
+        let known = self.groups.known();
+        // Until then, the handle may be that of a deleted database of this name.
+        let is_current =
+            database == ADMIN_DATABASE_NAME || known.is_in_force.load(Ordering::Acquire);
+        let (group, request) = (known.id(database).filter(|_| is_current), request.clone());
+        let answered = self.spawned(|this| async move {
+            let group = group.ok_or(Error::NoLeader)?;
+            let ask = encode(&Ask::Forward {
+                group: this.groups.channel(group),
+                request,
+            })?;
+            let route = this.groups.routes.get(group);
+            let (result, index) = this
+                .locator
+                .ask_leader::<(WriteResult, u64)>(group, &ask)
+                .await?;
+            route.written.fetch_max(index, Ordering::AcqRel);
+            Ok(result)
+        });
+        answered
+            .await
+            .unwrap_or_else(|_| Err(self.unavailable(database)))
+    }
+
+    async fn forward_read(
+        &self,
+        database: &str,
+        mut read: ForwardedRead,
+    ) -> Result<ReadOutput, core::Error> {
+        read.context.bookmark = read.context.bookmark.max(self.bookmark(database));
+        let id = self.groups.known().id(database);
+        let begun = self.spawned(|this| async move {
+            this.begin_read(id.ok_or(Error::NoLeader)?, &encode(&read)?)
+                .await
+        });
+        let (mut output, stream) = begun.await.map_err(|_| self.unavailable(database))?;
+        if let Ok(ReadOutput::Pages(pages)) = &mut output {
+            *pages = Some(Box::new(RemotePages {
+                node: self.this.clone(),
+                stream: Some(stream),
+                has_more: true,
+            }));
+        }
+        output
+    }
+
+    async fn sleep(&self, time: Duration) -> Result<(), core::Error> {
+        let slept = self.spawned(|_| async move {
+            tokio::time::sleep(time).await;
+            Ok(())
+        });
+        slept.await.map_err(core::Error::unavailable)
+    }
+
+    fn watch(&self, database: &str) {
+        if !self
+            .groups
+            .named(database)
+            .is_some_and(|running| self.holds(&running))
+            && let Some((this, id)) = self.this.upgrade().zip(self.groups.known().id(database))
+        {
+            this.watch_elsewhere(id, database.to_owned());
+        }
+    }
+
+    fn publish(
+        &self,
+        database: &str,
+        topics: Vec<Vec<u8>>,
+        payload: Bytes,
+        token: Option<WriteToken>,
+    ) {
+        self.pubsub.broadcast(Published {
+            database: database.to_owned(),
+            topics,
+            payload,
+            token,
+        });
+    }
+
+    fn now(&self) -> Timestamp {
+        self.reads.leaders_time()
+    }
+
+    fn tokens(&self) -> &Tokens {
+        &self.tokens
+    }
+}

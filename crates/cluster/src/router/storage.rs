@@ -1,0 +1,128 @@
+//! The implementation of [`Cluster`], through which the storage calls its node.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use async_trait::async_trait;
+use bonsaidb_core as core;
+use bonsaidb_core::connection::{Bookmark, ReadLevel};
+use bonsaidb_core::keyvalue::KeyTransaction;
+use bonsaidb_core::request::{AsyncService, Request, block_on};
+use bonsaidb_core::transaction::Transaction;
+use bonsaidb_engine::write::Restored;
+use bonsaidb_local::replication::{Cluster, LocalService};
+use bonsaidb_local::{Database, DatabaseNonBlocking};
+
+use super::Router;
+use crate::Error;
+use crate::route::{Peers, Reader, ReplicaRead, Route, Writer};
+use crate::tasks::Offload;
+
+/// A read that only waits for its read level.
+const BARRIER: ReplicaRead = ReplicaRead::Request(Request::CountShards);
+
+#[async_trait]
+impl Cluster for Router {
+    fn route(self: Arc<Self>, local: LocalService) -> Box<dyn AsyncService> {
+        Box::new(Route { peers: self, local })
+    }
+
+    fn has_lease(&self) -> bool {
+        self.groups.holds_lease()
+    }
+
+    fn await_lease(&self, level: Option<ReadLevel>) -> Result<(), core::Error> {
+        block_on(self.acquire_lease(level))
+    }
+
+    async fn await_lease_async(&self, level: Option<ReadLevel>) -> Result<(), core::Error> {
+        self.acquire_lease(level).await
+    }
+
+    fn await_leader(&self, database: &Database) -> Result<(), core::Error> {
+        self.await_lease(Some(ReadLevel::Current))?;
+        block_on(Reader::new(self, &database.into()).current().read(BARRIER)).map(drop)
+    }
+
+    fn local_replica(&self, database: &Database) -> Result<Database, core::Error> {
+        let (local, name) = (LocalService::from(database), database.name());
+        self.await_lease(database.context().level)?;
+        let error = match block_on(Reader::new(self, &local).read_here(&BARRIER)) {
+            Ok(Some((here, _))) => return Ok(Database::clone(&here)),
+            Ok(None) => bonsaidb_local::Error::Elsewhere(name.to_owned()).into(),
+            Err(error) if error.is_unavailable() && self.has_lease() => error,
+            Err(error) => return Err(error),
+        };
+        let here = block_on(local.current())?;
+        if !self.has_copy(name) {
+            return Err(error);
+        }
+        tracing::warn!(db.namespace = name, "this replica may lack the last writes");
+        Ok(Database::clone(&here))
+    }
+
+    fn restore(
+        &self,
+        database: &Database,
+        documents: Transaction,
+        keys: KeyTransaction,
+        restored: Restored,
+    ) -> Result<(), core::Error> {
+        let (peers, local) = (self, &database.into());
+        block_on(Writer { peers, local }.write(documents, Some(keys), Some(restored))).map(drop)
+    }
+
+    fn provide(&self, database: &str) -> Result<(), core::Error> {
+        let name = database.to_owned();
+        let provided = self.spawned(|this| async move {
+            this.groups.follow_list().await?;
+            let _turn = this.groups.lock().await;
+            let known = this.groups.known();
+            let id = known.id(&name).ok_or(Error::NoLeader)?;
+            this.offload(move |this| this.files.make_replica(&known, id, &name))
+                .await
+        });
+        block_on(provided).map_err(core::Error::unavailable)
+    }
+
+    fn is_elsewhere(&self, database: &str) -> bool {
+        let known = self.groups.known();
+        let placement = known.id(database).and_then(|id| known.placement(id));
+        placement.is_some_and(|placement| {
+            placement.nodes.is_some() || known.layout.is_leaving(self.node.id)
+        }) && !self.groups.failed().contains(database)
+            && !self.has_copy(database)
+    }
+
+    fn bookmark(&self, database: &str) -> Bookmark {
+        let (epoch, id) = (self.node.epoch().into(), self.groups.known().id(database));
+        let applied = id.and_then(|id| self.groups.group(id).ok()?.group.applied().ok());
+        let written = id.map(|id| self.groups.routes.get(id).written.load(Ordering::Acquire));
+        Bookmark {
+            epoch,
+            index: applied.max(written).unwrap_or(0),
+        }
+    }
+
+    fn origins(
+        &self,
+        database: &str,
+        parts: usize,
+        is_filled: bool,
+        is_encrypted: bool,
+    ) -> Result<Vec<Vec<u8>>, core::Error> {
+        let origins = self
+            .placer
+            .place_new(database, parts)
+            .and_then(|placements| {
+                placements
+                    .iter()
+                    .map(|placement| self.placer.origin(placement, is_filled, is_encrypted))
+                    .collect()
+            });
+        origins.map_err(|error| match error {
+            Error::Refused(text) => core::Error::invalid_request(text),
+            error => core::Error::unavailable(error),
+        })
+    }
+}

@@ -1,0 +1,50 @@
+//! Polling intervals and helpers for async tasks.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::task::spawn_blocking;
+use tokio::time::sleep;
+
+use crate::Error;
+
+/// How often a node looks whether there is something to do.
+pub(crate) const LOOK: Duration = Duration::from_millis(50);
+/// When a request is sent again that has found no leader.
+pub(crate) const RETRY: Duration = Duration::from_millis(10);
+
+/// Waits for an answer, unless there is no point in it any more.
+pub(crate) async fn unless<T>(
+    is_futile: impl Fn() -> bool,
+    answer: impl Future<Output = Result<T, Error>>,
+) -> Result<T, Error> {
+    let futile = async {
+        while !is_futile() {
+            sleep(RETRY * 2).await;
+        }
+    };
+    tokio::select! {
+        biased;
+        () = futile => Err(Error::NoLeader),
+        answer = answer => answer.map_err(|_| Error::NoLeader),
+    }
+}
+
+/// Runs blocking work of a service on Tokio's blocking pool.
+pub(crate) trait Offload<S> {
+    async fn offload<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&S) -> Result<T, Error> + Send + 'static,
+    ) -> Result<T, Error>;
+}
+
+impl<S: Send + Sync + 'static> Offload<S> for Arc<S> {
+    async fn offload<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&S) -> Result<T, Error> + Send + 'static,
+    ) -> Result<T, Error> {
+        let this = Self::clone(self);
+        // Boxed, since Tokio compiles much code for each type of task.
+        spawn_blocking(Box::new(move || work(&this)) as Box<dyn FnOnce() -> _ + Send>).await?
+    }
+}
