@@ -15,7 +15,7 @@ use tokio::runtime::Handle;
 use crate::catalog::Known;
 use crate::epoch::EpochId;
 use crate::member::MemberList;
-use crate::mesh::{Mesh, Purpose, encode};
+use crate::mesh::Mesh;
 use crate::node_file::{NodeFile, State};
 use crate::protocol::Ask;
 use crate::{Error, NodeId, lock, random};
@@ -125,6 +125,6 @@ impl LocalNode {
     }
 
     pub async fn ask<A: DeserializeOwned>(&self, node: NodeId, ask: &Ask<'_>) -> Result<A, Error> {
-        Ok(self.mesh.call(node, Purpose::Ask, &encode(ask)?).await?)
+        Ok(self.mesh.call(node, ask.lane(), ask).await?)
     }
 }

@@ -6,8 +6,8 @@ use serde::de::DeserializeOwned;
 
 use crate::catalog::ADMIN_GROUP;
 use crate::local_node::LocalNode;
-use crate::mesh::Purpose;
 use crate::peers::PeerTable;
+use crate::protocol::Ask;
 use crate::registry::{GroupRegistry, Running};
 use crate::tasks::unless;
 use crate::{Error, NodeId, lock};
@@ -57,8 +57,12 @@ impl Locator {
     }
 
     /// Asks another node that leads a group, and waits for as long as that one leads and answers greetings.
-    pub async fn ask_leader<A: DeserializeOwned>(&self, id: u64, ask: &[u8]) -> Result<A, Error> {
-        let call = |node| async move { Ok(self.node.mesh.call(node, Purpose::Ask, ask).await?) };
+    pub async fn ask_leader<A: DeserializeOwned>(
+        &self,
+        id: u64,
+        ask: &Ask<'_>,
+    ) -> Result<A, Error> {
+        let call = |node| self.node.ask(node, ask);
         let Ok(running) = self.groups.group(id) else {
             return self.try_next(id, call).await;
         };

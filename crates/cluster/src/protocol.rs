@@ -6,9 +6,10 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::epoch::Lineage;
+use crate::mesh::Lane;
 use crate::node_file::Members;
 use crate::outbox::Batch;
-use crate::route::LeaderRequest;
+use crate::route::{ForwardedRead, LeaderRequest};
 use crate::{Labels, Member, Mode, NodeId, Plan, Settings, Wish};
 
 /// A request. A node that cannot answer it ends the stream. New kinds go to the end.
@@ -42,6 +43,26 @@ pub(crate) enum Ask<'a> {
     },
     /// Answered with what a forced failover of the group to the node would keep.
     Fork(u64),
+    /// Executes a read for a node without a replica. The pages of a scan follow the first message.
+    Read {
+        group: u64,
+        read: ForwardedRead,
+    },
+}
+
+impl Ask<'_> {
+    pub fn lane(&self) -> Lane {
+        match self {
+            Self::Forward { .. } | Self::Read { .. } | Self::Watch { .. } | Self::Deliver(_) => {
+                Lane::Data
+            }
+            Self::ReadIndex { .. }
+            | Self::Apply(_)
+            | Self::Change(_)
+            | Self::Release { .. }
+            | Self::Fork(_) => Lane::Control,
+        }
+    }
 }
 
 /// What the leader does when it is asked to.

@@ -10,7 +10,6 @@ use crate::catalog::ADMIN_GROUP;
 use crate::epoch::channel;
 use crate::local_node::LocalNode;
 use crate::locator::Locator;
-use crate::mesh::encode;
 use crate::protocol::Ask;
 use crate::registry::{GroupRegistry, Running};
 use crate::tasks::RETRY;
@@ -64,7 +63,7 @@ impl ReadIndex {
                 group: channel(running.id, running.floor.term),
                 from: self.node.id,
             };
-            self.locator.ask_leader(running.id, &encode(&ask)?).await?
+            self.locator.ask_leader(running.id, &ask).await?
         };
         *lock(&self.clock) = Some((time, Instant::now()));
         Ok(index)

@@ -9,14 +9,14 @@ use tokio::time::timeout;
 use crate::epoch::Lineage;
 use crate::local_node::LocalNode;
 use crate::member::MemberList;
-use crate::mesh::{Purpose, Stream, encode};
+use crate::mesh::Lane;
 use crate::node_file::Members;
 use crate::peers::{Greeting, PeerTable};
 use crate::registry::{GroupRegistry, Running};
 use crate::replica_files::ReplicaFiles;
 use crate::roster::{Changes, Roster};
 use crate::tasks::Offload;
-use crate::{Error, NodeId, NodeStatus, ReplicaStatus, lock};
+use crate::{NodeId, NodeStatus, ReplicaStatus, lock};
 
 /// For how long a node may take to answer a greeting.
 const ANSWERED: Duration = Duration::from_secs(1);
@@ -46,7 +46,7 @@ impl Gossip {
         })
     }
 
-    fn greeting(&self, to: NodeId, changes: impl FnOnce() -> Changes) -> Result<Vec<u8>, Error> {
+    fn greeting(&self, to: NodeId, changes: impl FnOnce() -> Changes) -> Greeting {
         let (has, its_members) = self.peers.versions(to).unzip();
         let (lineage, members) = {
             let state = &self.node.file().state;
@@ -64,7 +64,7 @@ impl Gossip {
             };
             (lineage, Members { version, list })
         };
-        Ok(encode(&Greeting {
+        Greeting {
             node: self.node.id,
             run: self.node.run,
             lineage,
@@ -72,23 +72,13 @@ impl Gossip {
             status: self.own_status(),
             has: has.unwrap_or_default(),
             changes: changes(), // After the status: a node that is fit has started all its groups.
-        })?)
+        }
     }
 
     pub async fn greet(&self, node: NodeId) {
         let begun = Instant::now();
-        let greeted = async {
-            Ok::<_, Error>(
-                self.node
-                    .mesh
-                    .call(
-                        node,
-                        Purpose::Greet,
-                        &self.greeting(node, Changes::default)?,
-                    )
-                    .await?,
-            )
-        };
+        let greeting = self.greeting(node, Changes::default);
+        let greeted = self.node.mesh.call(node, Lane::Gossip, &greeting);
         if let Ok(Ok(greeting)) = timeout(ANSWERED, greeted).await {
             self.peers.record(greeting, true);
         } else if self.peers.mark_down(node, begun) {
@@ -100,16 +90,14 @@ impl Gossip {
         join_all(self.node.others().map(|node| self.greet(node))).await;
     }
 
-    pub async fn answer_greeting(&self, mut stream: Stream) -> Result<(), Error> {
-        let greeting = stream.read_last::<Greeting>().await?;
+    pub fn answer_greeting(&self, greeting: Greeting) -> Greeting {
         let (node, (run, version)) = (greeting.node, greeting.has);
         if self.peers.record(greeting, false) {
             // The connection to its last process would take seconds to time out.
             self.node.mesh.disconnect(node);
         }
         let known = if run == self.node.run { version } else { 0 };
-        let changes = || self.roster().since(known);
-        Ok(stream.write(&self.greeting(node, changes)?).await?)
+        self.greeting(node, || self.roster().since(known))
     }
 
     /// Takes note of the newest members that `_admin` or another node knows.

@@ -14,7 +14,6 @@ use super::gossip::Gossip;
 use super::membership::Membership;
 use crate::lease::Leases;
 use crate::local_node::LocalNode;
-use crate::mesh::{Stream, decode, encode};
 use crate::protocol::{Admission, Application, Change};
 use crate::{Error, Invitation, Member, lock, random};
 
@@ -62,14 +61,8 @@ impl Invitations {
         })
     }
 
-    /// Takes in a node that has an invitation.
-    pub async fn take_in(&self, certificate: [u8; 32], mut stream: Stream) -> Result<(), Error> {
-        let application = decode::<Application>(&stream.read_short().await?.unwrap_or_default())?;
-        let admission = self.admit(certificate, application).await;
-        Ok(stream.write(&encode(&admission)?).await?)
-    }
-
-    async fn admit(&self, certificate: [u8; 32], application: Application) -> Admission {
+    /// Adds a node that presents a valid invitation.
+    pub async fn admit(&self, certificate: [u8; 32], application: Application) -> Admission {
         let Application {
             secret,
             node,

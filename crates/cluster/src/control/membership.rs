@@ -17,7 +17,6 @@ use crate::error::refused;
 use crate::local_node::LocalNode;
 use crate::locator::Locator;
 use crate::member::MemberList;
-use crate::mesh::encode;
 use crate::node_file::check_address;
 use crate::peers::PeerTable;
 use crate::protocol::{Ask, Change, Decision};
@@ -86,7 +85,7 @@ impl Membership {
     }
 
     pub async fn request(&self, change: &Change) -> Result<(), Error> {
-        let (begun, ask) = (Instant::now(), encode(&Ask::Change(change.clone()))?);
+        let (begun, ask) = (Instant::now(), Ask::Change(change.clone()));
         loop {
             let admin = self.groups.admin()?;
             let changed = if admin.group.is_leading() {

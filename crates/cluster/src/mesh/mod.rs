@@ -4,13 +4,13 @@
 //! nor a copy the heartbeats.
 
 mod coalescing;
+mod rpc;
 mod stream;
 #[cfg(test)]
 mod tests;
 mod tls;
 
-use std::collections::VecDeque;
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::io;
 use std::net::{Ipv6Addr, SocketAddr, UdpSocket};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -21,11 +21,12 @@ use quinn::{Connection, ConnectionError, Endpoint, EndpointConfig, VarInt};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::net::lookup_host;
-
 use tokio::task::AbortHandle;
 use tokio::time::{sleep, timeout};
 
 use self::coalescing::Coalescing;
+use self::rpc::Client;
+pub(crate) use self::rpc::{Call, Lane, Responder};
 pub(crate) use self::stream::Stream;
 pub(crate) use self::tls::Identity;
 use crate::epoch::EpochId;
@@ -56,15 +57,20 @@ pub(crate) enum Purpose {
     Group(u64),
     /// A copy of the database of this group.
     Copy(u64),
-    /// A new node has an invitation. All else is for members.
-    Join,
-    /// A request to a node of the same epoch.
-    Ask,
-    /// A greeting, which nodes of different epochs exchange as well.
-    Greet,
-    /// A read of the database of this group, from a node that does not have it.
-    Read(u64),
+    /// Multiplexed requests.
+    Rpc(Lane),
 }
+
+/// The node that opened a stream, and its epoch at that time.
+#[derive(Clone, Copy)]
+pub(crate) struct Caller {
+    pub certificate: [u8; 32],
+    epoch: EpochId,
+}
+
+/// A lazily opened connection. The task that opens it holds the lock.
+type Slot<T> = Arc<tokio::sync::Mutex<Option<T>>>;
+type ClientSlot = Slot<(EpochId, Arc<Client>)>;
 
 /// The connections of a node to all others.
 #[derive(Debug)]
@@ -78,8 +84,8 @@ pub(crate) struct Mesh {
     /// Whether another node has said that this one was removed.
     is_removed: Arc<AtomicBool>,
     strangers: Mutex<VecDeque<Connection>>,
-    /// Each is locked by the one who connects.
-    connections: Mutex<HashMap<NodeId, Arc<tokio::sync::Mutex<Option<Connection>>>>>,
+    connections: Mutex<HashMap<NodeId, Slot<Connection>>>,
+    clients: Mutex<HashMap<(NodeId, Lane), ClientSlot>>,
 }
 
 impl Mesh {
@@ -97,6 +103,7 @@ impl Mesh {
             is_removed: Arc::default(),
             strangers: Mutex::default(),
             connections: Mutex::default(),
+            clients: Mutex::default(),
         })
     }
 
@@ -112,6 +119,7 @@ impl Mesh {
 
     /// Ends the connection to a node. The next stream makes another one.
     pub fn disconnect(&self, node: NodeId) {
+        lock(&self.clients).retain(|(peer, _), _| *peer != node);
         if let Some(place) = lock(&self.connections).remove(&node)
             && let Ok(mut connection) = place.try_lock()
             && let Some(connection) = connection.take()
@@ -137,8 +145,12 @@ impl Mesh {
 
     /// Opens a stream to a node.
     pub async fn open(&self, node: NodeId, purpose: Purpose) -> io::Result<Stream> {
-        // Before anything is waited for: what began in one epoch must not arrive in the next.
         let epoch = *lock(&self.epoch);
+        self.open_in(epoch, node, purpose).await
+    }
+
+    /// Callers read `epoch` before they wait for anything: a message of one epoch must not arrive in the next.
+    async fn open_in(&self, epoch: EpochId, node: NodeId, purpose: Purpose) -> io::Result<Stream> {
         let place = Arc::clone(lock(&self.connections).entry(node).or_default());
         let mut place = place.lock().await;
         let present = place.as_ref();
@@ -160,17 +172,46 @@ impl Mesh {
         Ok(stream)
     }
 
-    /// Sends one message, and returns the answer.
+    /// Sends a request, and returns its response of one message.
     pub async fn call<A: DeserializeOwned>(
         &self,
         node: NodeId,
-        purpose: Purpose,
-        message: &[u8],
+        lane: Lane,
+        request: &impl Serialize,
     ) -> io::Result<A> {
-        let mut stream = self.open(node, purpose).await?;
-        stream.write(message).await?;
-        let _ = stream.send.finish(); // In the same packet.
-        stream.read_last().await
+        self.send(node, lane, encode(request)?)
+            .await?
+            .receive()
+            .await
+    }
+
+    /// Sends a request on the long-lived connection of its lane.
+    pub async fn send(&self, node: NodeId, lane: Lane, request: Vec<u8>) -> io::Result<Call> {
+        let epoch = *lock(&self.epoch);
+        let slot = Arc::clone(lock(&self.clients).entry((node, lane)).or_default());
+        let mut slot = slot.lock().await;
+        let client = match &*slot {
+            Some((opened_in, client)) if *opened_in == epoch && client.is_open() => client,
+            _ => {
+                let stream = Box::pin(self.open_in(epoch, node, Purpose::Rpc(lane))).await?;
+                &slot
+                    .insert((epoch, Client::connect(stream.into_io()).await?))
+                    .1
+            }
+        };
+        Arc::clone(client).send(request)
+    }
+
+    /// Serves the requests on a stream. Each is admitted separately, since the stream may outlive the caller's membership or epoch.
+    pub async fn serve_requests(
+        &self,
+        caller: Caller,
+        lane: Lane,
+        stream: Stream,
+        handle: impl Fn(Vec<u8>, Responder) + Sync,
+    ) {
+        let is_admitted = || self.admits(caller, Purpose::Rpc(lane));
+        rpc::serve(stream.into_io(), lane, is_admitted, handle).await;
     }
 
     async fn connect(&self, node: NodeId) -> io::Result<Connection> {
@@ -198,7 +239,7 @@ impl Mesh {
     /// Hands streams of other nodes to `take`, with the certificate of the node, until the endpoint is [closed](Self::close).
     pub async fn serve(
         self: Arc<Self>,
-        take: impl Fn([u8; 32], Purpose, Stream) + Send + Sync + 'static,
+        take: impl Fn(Caller, Purpose, Stream) + Send + Sync + 'static,
     ) {
         let take = Arc::new(take);
         let mut handshakes = VecDeque::<AbortHandle>::new();
@@ -223,10 +264,10 @@ impl Mesh {
         }
     }
 
-    fn admits(&self, certificate: [u8; 32], epoch: EpochId, purpose: Purpose) -> bool {
+    fn admits(&self, Caller { certificate, epoch }: Caller, purpose: Purpose) -> bool {
         match purpose {
-            Purpose::Join => true,
-            Purpose::Greet => self.is_member(certificate),
+            Purpose::Rpc(Lane::Join) => true,
+            Purpose::Rpc(Lane::Gossip) => self.is_member(certificate),
             _ => self.is_member(certificate) && epoch == *lock(&self.epoch),
         }
     }
@@ -239,7 +280,7 @@ impl Mesh {
     async fn serve_connection(
         self: &Arc<Self>,
         connection: Connection,
-        take: Arc<impl Fn([u8; 32], Purpose, Stream) + Send + Sync + 'static>,
+        take: Arc<impl Fn(Caller, Purpose, Stream) + Send + Sync + 'static>,
     ) -> io::Result<()> {
         let certificate =
             tls::certificate_of(&connection).ok_or(io::ErrorKind::PermissionDenied)?;
@@ -260,9 +301,10 @@ impl Mesh {
                 let mut stream = Stream { send, receive };
                 if let Ok(Some(purpose)) = stream.read_short().await
                     && let Ok((epoch, purpose)) = decode(&purpose)
-                    && mesh.admits(certificate, epoch, purpose)
+                    && let caller = (Caller { certificate, epoch })
+                    && mesh.admits(caller, purpose)
                 {
-                    take(certificate, purpose, stream);
+                    take(caller, purpose, stream);
                 }
             });
         }

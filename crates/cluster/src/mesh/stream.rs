@@ -31,15 +31,13 @@ impl Stream {
         self.read_up_to(usize::MAX).await
     }
 
-    /// Returns the only message that the other node sends.
-    pub async fn read_last<T: serde::de::DeserializeOwned>(&mut self) -> io::Result<T> {
-        let message = self.read().await?.ok_or(io::ErrorKind::UnexpectedEof)?;
-        self.read().await?; // A stream that is dropped before its end costs two more frames.
-        super::decode(&message)
+    /// Returns the unframed byte stream.
+    pub(super) fn into_io(self) -> tokio::io::Join<RecvStream, SendStream> {
+        tokio::io::join(self.receive, self.send)
     }
 
     /// Returns the next message from a node that may not be a member.
-    pub async fn read_short(&mut self) -> io::Result<Option<Vec<u8>>> {
+    pub(super) async fn read_short(&mut self) -> io::Result<Option<Vec<u8>>> {
         self.read_up_to(SHORT_BYTES).await
     }
 

@@ -8,7 +8,7 @@ use tokio::time::timeout;
 use super::services::Services;
 use crate::Error;
 use crate::catalog::ADMIN_GROUP;
-use crate::mesh::{Purpose, Stream, encode};
+use crate::mesh::{Caller, Lane, Purpose, Responder, Stream, decode, encode};
 use crate::protocol::Ask;
 use crate::registry::LEASE;
 
@@ -16,12 +16,12 @@ impl Services {
     /// Answers other nodes until this one stops.
     pub async fn serve(self: Arc<Self>) {
         let this = Arc::downgrade(&self);
-        let serve = Arc::clone(&self.node.mesh).serve(move |certificate, purpose, stream| {
+        let serve = Arc::clone(&self.node.mesh).serve(move |caller, purpose, stream| {
             let Some(services) = this.upgrade() else {
                 return;
             };
             tokio::spawn(async move {
-                if let Err(error) = services.answer(certificate, purpose, stream).await {
+                if let Err(error) = services.answer(caller, purpose, stream).await {
                     tracing::debug!(%error, ?purpose, "another node got no answer");
                 }
             });
@@ -30,34 +30,61 @@ impl Services {
     }
 
     async fn answer(
-        &self,
-        certificate: [u8; 32],
+        self: &Arc<Self>,
+        caller: Caller,
         purpose: Purpose,
-        mut stream: Stream,
+        stream: Stream,
     ) -> Result<(), Error> {
         match purpose {
-            Purpose::Join => self.invitations.take_in(certificate, stream).await,
-            Purpose::Greet => self.gossip.answer_greeting(stream).await,
-            Purpose::Read(channel) => self.router.answer_read(channel, stream).await,
-            Purpose::Copy(channel) => {
-                Ok(self.groups.called(channel).await?.receive(stream).await?)
+            Purpose::Copy(channel) => self.groups.called(channel).await?.receive(stream).await?,
+            Purpose::Group(channel) => {
+                let running = self.groups.called(channel).await?;
+                running.group.answer(purpose, stream).await?;
             }
-            Purpose::Group(channel) => Ok(self
-                .groups
-                .called(channel)
-                .await?
-                .group
-                .answer(purpose, stream)
-                .await?),
-            Purpose::Ask => {
-                let answer = self.reply(stream.read_last().await?).await?;
-                Ok(stream.write(&answer).await?)
+            Purpose::Rpc(lane) => {
+                let handle = |request, responder| {
+                    tokio::spawn(Arc::clone(self).serve_request(caller, lane, request, responder));
+                };
+                let mesh = &self.node.mesh;
+                mesh.serve_requests(caller, lane, stream, handle).await;
             }
+        }
+        Ok(())
+    }
+
+    async fn serve_request(
+        self: Arc<Self>,
+        caller: Caller,
+        lane: Lane,
+        request: Vec<u8>,
+        responder: Responder,
+    ) {
+        // The lane decides the type of the request: a non-member can express nothing but a join.
+        let response = async {
+            match lane {
+                Lane::Join => {
+                    let admitted = self
+                        .invitations
+                        .admit(caller.certificate, decode(&request)?);
+                    Ok(encode(&Box::pin(admitted).await)?)
+                }
+                Lane::Gossip => Ok(encode(&self.gossip.answer_greeting(decode(&request)?))?),
+                Lane::Control | Lane::Data => {
+                    let decoded = decode(&request)?;
+                    drop(request);
+                    self.reply(decoded, &responder).await
+                }
+            }
+        };
+        match response.await {
+            Ok(response) => responder.respond(response),
+            Err(error) => tracing::debug!(%error, ?lane, "a peer's request has failed"),
         }
     }
 
-    async fn reply(&self, ask: Ask<'static>) -> Result<Vec<u8>, Error> {
+    async fn reply(&self, ask: Ask<'static>, responder: &Responder) -> Result<Vec<u8>, Error> {
         Ok(match ask {
+            Ask::Read { group, read } => self.router.answer_read(group, read, responder).await?,
             Ask::ReadIndex { group, from } => {
                 let running = self.locator.led(group).await?;
                 if running.id == ADMIN_GROUP {
@@ -76,7 +103,7 @@ impl Services {
                 self.groups.follow_list().await?;
                 Vec::new()
             }
-            Ask::Change(change) => match self.membership.change(&change).await {
+            Ask::Change(change) => match Box::pin(self.membership.change(&change)).await {
                 Err(Error::NoLeader) => return Err(Error::NoLeader),
                 changed => encode(&changed.map_err(|error| error.to_string()))?,
             },

@@ -17,7 +17,7 @@ use crate::control::{Failover, Gossip, Invitations, Membership, Monitor, Placer,
 use crate::lease::Leases;
 use crate::local_node::LocalNode;
 use crate::locator::Locator;
-use crate::mesh::{Purpose, encode};
+use crate::mesh::Lane;
 use crate::node_file::{NodeFile, Transition};
 use crate::peers::PeerTable;
 use crate::protocol::{Admission, Application};
@@ -146,14 +146,14 @@ impl Services {
     pub async fn join(self: Arc<Self>, host: Member, secret: [u8; 16]) -> Result<(), Error> {
         self.offload(Self::check_is_new).await?;
         let address = self.node.file().state.address.clone();
-        let application = encode(&Application {
+        let application = Application {
             secret,
             node: self.node.id,
             address: address.clone(),
-        })?;
+        };
         self.node.mesh.set_members([(0, host.clone())].into());
         let answer = self.node.mesh
-            .call(0, Purpose::Join, &application)
+            .call(0, Lane::Join, &application)
             .await
             .map_err(|error| {
                 let text = format!(

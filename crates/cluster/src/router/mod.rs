@@ -26,7 +26,6 @@ use crate::control::Placer;
 use crate::lease::Leases;
 use crate::local_node::LocalNode;
 use crate::locator::Locator;
-use crate::mesh::encode;
 use crate::outbox::Published;
 use crate::peers::PeerTable;
 use crate::protocol::Ask;
@@ -309,10 +308,10 @@ impl Peers for Router {
         let (group, request) = (known.id(database).filter(|_| is_current), request.clone());
         let answered = self.spawned(|this| async move {
             let group = group.ok_or(Error::NoLeader)?;
-            let ask = encode(&Ask::Forward {
+            let ask = Ask::Forward {
                 group: this.groups.channel(group),
                 request,
-            })?;
+            };
             let route = this.groups.routes.get(group);
             let (result, index) = this
                 .locator
@@ -333,17 +332,11 @@ impl Peers for Router {
     ) -> Result<ReadOutput, core::Error> {
         read.context.bookmark = read.context.bookmark.max(self.bookmark(database));
         let id = self.groups.known().id(database);
-        let begun = self.spawned(|this| async move {
-            this.begin_read(id.ok_or(Error::NoLeader)?, &encode(&read)?)
-                .await
-        });
-        let (mut output, stream) = begun.await.map_err(|_| self.unavailable(database))?;
+        let begun = self
+            .spawned(|this| async move { this.begin_read(id.ok_or(Error::NoLeader)?, read).await });
+        let (mut output, call) = begun.await.map_err(|_| self.unavailable(database))?;
         if let Ok(ReadOutput::Pages(pages)) = &mut output {
-            *pages = Some(Box::new(RemotePages {
-                node: self.this.clone(),
-                stream: Some(stream),
-                has_more: true,
-            }));
+            *pages = Some(Box::new(RemotePages(Some(call))));
         }
         output
     }

@@ -1,7 +1,7 @@
 //! Reads of a database that this node does not have. Each has a stream to a node that does, for as long as it has more pages.
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use async_trait::async_trait;
@@ -9,12 +9,11 @@ use bonsaidb_core as core;
 use bonsaidb_core::connection::{AsyncPages, Page};
 use bonsaidb_core::permissions::Permissions;
 use bonsaidb_local::replication::LocalService;
-use serde::de::DeserializeOwned;
 use tokio::time::{sleep, timeout};
 
 use super::Router;
 use crate::Error;
-use crate::mesh::{Purpose, Stream, decode, encode};
+use crate::mesh::{Call, Responder, encode};
 use crate::protocol::Ask;
 use crate::route::{ForwardedRead, LeaderRequest, Peers, ReadOutput, Reader, lead, retryable};
 use crate::tasks::{LOOK, Offload, unless};
@@ -25,15 +24,6 @@ const QUEUED: Duration = Duration::from_secs(10);
 const WATCHED: Duration = Duration::from_secs(30);
 
 pub(crate) type Answer<T = ReadOutput> = Result<T, core::Error>;
-
-/// Sends a read, or the request for its next page.
-pub(crate) async fn exchange<T: DeserializeOwned>(
-    stream: &mut Stream,
-    message: &[u8],
-) -> Result<Answer<T>, Error> {
-    stream.write(message).await?;
-    Ok(decode(&stream.read().await?.ok_or(Error::NoLeader)?)?)
-}
 
 impl Router {
     /// Executes a forwarded request as the leader.
@@ -50,22 +40,24 @@ impl Router {
         Ok(encode(&(result, running.group.applied()?))?)
     }
 
-    pub async fn begin_read(&self, id: u64, read: &[u8]) -> Result<(Answer, Stream), Error> {
-        self.locator
-            .try_next(id, |node| async move {
-                let mut stream = self
-                    .node
-                    .mesh
-                    .open(node, Purpose::Read(self.groups.channel(id)))
-                    .await?;
-                Ok((exchange(&mut stream, read).await?, stream))
-            })
-            .await
+    pub async fn begin_read(&self, id: u64, read: ForwardedRead) -> Result<(Answer, Call), Error> {
+        let group = self.groups.channel(id);
+        let ask = Ask::Read { group, read };
+        let send = |node| async move {
+            let mut call = self.node.mesh.send(node, ask.lane(), encode(&ask)?).await?;
+            Ok((call.receive().await?, call))
+        };
+        self.locator.try_next(id, send).await
     }
 
-    pub async fn answer_read(&self, channel: u64, mut stream: Stream) -> Result<(), Error> {
+    /// Executes a forwarded read. Returns the last message of the response, and pushes those before it.
+    pub async fn answer_read(
+        &self,
+        channel: u64,
+        read: ForwardedRead,
+        responder: &Responder,
+    ) -> Result<Vec<u8>, Error> {
         let running = self.groups.on_channel(channel)?;
-        let read = decode::<ForwardedRead>(&stream.read().await?.unwrap_or_default())?;
         if !self.holds(&running) {
             self.locator.wake(&running).await; // It may be the only one that can lead.
             return Err(Error::NoLeader);
@@ -77,17 +69,19 @@ impl Router {
         let output = self.read_for_peer(&running.database, read).await;
         drop(turn);
         let output = output.transpose().ok_or(Error::NoLeader)?;
-        let encoded = encode(&output)?;
-        stream.write(&encoded).await?;
-        if let Ok(ReadOutput::Pages(Some(mut pages))) = output {
-            while stream.read().await?.is_some() {
-                let permit = self.forwarded_reads.acquire().await;
-                let page = pages.next_page().await;
-                drop(permit);
-                stream.write(&encode(&page)?).await?;
+        let mut message = encode(&output)?;
+        let Ok(ReadOutput::Pages(Some(mut pages))) = output else {
+            return Ok(message);
+        };
+        loop {
+            responder.push(message).await?;
+            let _permit = self.forwarded_reads.acquire().await;
+            let page = pages.next_page().await;
+            message = encode(&page)?;
+            if is_last(&page) {
+                return Ok(message);
             }
         }
-        Ok(())
     }
 
     /// Returns `None` if this node has no replica.
@@ -156,31 +150,25 @@ impl Router {
     }
 }
 
-/// The pages of a scan on another node.
-pub(crate) struct RemotePages {
-    pub node: Weak<Router>,
-    /// Lost if a read is cancelled, or fails.
-    pub stream: Option<Stream>,
-    pub has_more: bool,
+fn is_last(page: &Answer<Option<Page>>) -> bool {
+    !matches!(page, Ok(Some(Page { has_more: true, .. })))
 }
+
+/// The pages of a scan on another node. It is empty after the last one.
+pub(super) struct RemotePages(pub Option<Call>);
 
 #[async_trait]
 impl AsyncPages for RemotePages {
     async fn next_page(&mut self) -> Result<Option<Page>, core::Error> {
-        if !self.has_more {
+        let Some(call) = &mut self.0 else {
             return Ok(None);
+        };
+        let gone =
+            |_| core::Error::unavailable("the node that had the rest of this response is gone");
+        let page = call.receive().await.map_err(gone)?;
+        if is_last(&page) {
+            self.0 = None;
         }
-        let gone = || core::Error::unavailable("the node that had the rest of this answer is gone");
-        let (node, mut stream) = self
-            .node
-            .upgrade()
-            .zip(self.stream.take())
-            .ok_or_else(gone)?;
-        let next =
-            node.spawned(|_| async move { Ok((exchange(&mut stream, &[0]).await?, stream)) });
-        let (page, stream) = next.await.map_err(|_| gone())?;
-        self.has_more = matches!(page, Ok(Some(Page { has_more: true, .. })));
-        self.stream = self.has_more.then_some(stream);
         page
     }
 }
