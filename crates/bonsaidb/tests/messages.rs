@@ -733,7 +733,7 @@ fn clusters(page: &mut Page) {
     page.say("A removed node is started.", &NodeError::Removed);
     page.say(
         "A failover is forced without need.",
-        &NodeError::LeaderIsThere,
+        &NodeError::LeaderReachable,
     );
     page.text.push_str(
         "\nSee also [the errors of an unavailable cluster](../operations/cluster.md#clients), and [what shards refuse](../operations/shards.md#what-is-refused).\n",

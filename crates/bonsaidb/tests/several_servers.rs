@@ -230,7 +230,7 @@ async fn a_client_of_the_new_epoch_does_not_write_to_the_old_leader() {
         .unwrap();
     let database = client.database::<()>("test").await.unwrap();
     old.stop().await;
-    new.node().take_over().await.unwrap();
+    new.node().force_failover().await.unwrap();
     database.set_key("key", &1).await.unwrap();
     new.stop().await;
     old.start().await;

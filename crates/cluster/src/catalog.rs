@@ -29,7 +29,7 @@ const PLACEMENT: &[u8] = b"placement/";
 
 /// The layout as of one entry of `_admin`.
 #[derive(Default)]
-pub(crate) struct Known {
+pub(crate) struct Catalog {
     pub index: u64,
     /// How many writes of other leaders `_admin` had.
     pub writes_of_others: u64,
@@ -43,17 +43,17 @@ pub(crate) struct Known {
     pub is_in_force: AtomicBool,
 }
 
-impl Known {
+impl Catalog {
     /// Takes time in proportion to the number of databases.
     pub fn read(storage: &Storage) -> Result<Self, Error> {
         let admin = storage.store().database(ADMIN_DATABASE_NAME)?;
         let (writes_of_others, snapshot) = (admin.writes_of_others(), admin.snapshot()?);
-        let mut known = Self {
+        let mut catalog = Self {
             index: snapshot.index().as_u64(),
             writes_of_others,
             ..Self::default()
         };
-        let (layout, mut placements) = (&mut known.layout, BTreeMap::new());
+        let (layout, mut placements) = (&mut catalog.layout, BTreeMap::new());
         if let Some(table) = snapshot.find_table(TABLE, Scope::Replicated) {
             for row in snapshot.range(table, (Unbounded, Unbounded), Direction::Ascending)? {
                 let (key, value) = row?;
@@ -80,9 +80,9 @@ impl Known {
                 if placement.is_none() && !first.is_empty() {
                     placement = Some(from_row(first)?);
                 }
-                known.origins.insert(id, origin);
+                catalog.origins.insert(id, origin);
             }
-            known.ids.insert(listed.name.clone(), id);
+            catalog.ids.insert(listed.name.clone(), id);
             layout.databases.insert(
                 id,
                 Listing {
@@ -91,8 +91,8 @@ impl Known {
                 },
             );
         }
-        known.orphans = placements.into_keys().collect();
-        Ok(known)
+        catalog.orphans = placements.into_keys().collect();
+        Ok(catalog)
     }
 
     pub fn id(&self, database: &str) -> Option<u64> {
@@ -105,7 +105,7 @@ impl Known {
     }
 
     /// Whether a node is to have a replica.
-    pub fn is_for(&self, id: u64, node: NodeId) -> bool {
+    pub fn is_assigned(&self, id: u64, node: NodeId) -> bool {
         id == ADMIN_GROUP
             || !self.layout.is_leaving(node)
                 && self

@@ -56,7 +56,7 @@ pub enum Error {
     #[error(
         "the leader is reachable, and every database has a quorum: promote another node without `--leader-is-off`"
     )]
-    LeaderIsThere,
+    LeaderReachable,
     /// There is no such node.
     #[error("there is no node {0:016x}: `status` lists them")]
     UnknownNode(crate::NodeId),

@@ -12,14 +12,14 @@ use futures_util::future::{join, join_all};
 use tokio::time::{sleep, timeout, timeout_at};
 
 use crate::local_node::LocalNode;
-use crate::protocol::Ask;
+use crate::protocol::PeerRequest;
 use crate::read_index::ReadIndex;
 use crate::registry::{GroupRegistry, LEASE};
-use crate::tasks::RETRY;
+use crate::tasks::RETRY_INTERVAL;
 use crate::{Error, NodeId, lock};
 
 /// After renewals have failed for this long, no election is about to end.
-const HOPELESS: Duration = Duration::from_secs(4);
+const ISOLATED_AFTER: Duration = Duration::from_secs(4);
 
 /// The lease of this node, and those that it grants as the leader of `_admin`.
 pub(crate) struct Leases {
@@ -27,7 +27,7 @@ pub(crate) struct Leases {
     groups: Arc<GroupRegistry>,
     reads: Arc<ReadIndex>,
     /// The first of the failed renewals, if the last one failed.
-    cut_off_at: Mutex<Option<Instant>>,
+    isolated_since: Mutex<Option<Instant>>,
     /// The last grant to each node.
     granted: Mutex<BTreeMap<NodeId, Instant>>,
     /// A term in which this node leads, and a time after which no earlier leader has granted a lease.
@@ -44,20 +44,21 @@ impl Leases {
             node: Arc::clone(node),
             groups: Arc::clone(groups),
             reads: Arc::clone(reads),
-            cut_off_at: Mutex::default(),
+            isolated_since: Mutex::default(),
             granted: Mutex::default(),
             tenure: Mutex::default(),
         })
     }
 
-    pub fn is_cut_off(&self) -> bool {
-        lock(&self.cut_off_at).is_some()
+    pub fn is_isolated(&self) -> bool {
+        lock(&self.isolated_since).is_some()
     }
 
     /// Until when an operation waits for a leader. A node that has had none for long says so soon.
     pub fn limit(&self, deadline: Instant) -> Instant {
-        let is_hopeless = lock(&self.cut_off_at).is_some_and(|at| at.elapsed() > HOPELESS);
-        if is_hopeless {
+        let is_long_isolated =
+            lock(&self.isolated_since).is_some_and(|at| at.elapsed() > ISOLATED_AFTER);
+        if is_long_isolated {
             deadline.min(Instant::now() + LEASE / 4)
         } else {
             deadline
@@ -84,12 +85,12 @@ impl Leases {
                 .await
         };
         let is_renewed = matches!(timeout(LEASE, renewed).await, Ok(Ok(())));
-        let mut cut_off_at = lock(&self.cut_off_at);
-        *cut_off_at = (!is_renewed).then(|| cut_off_at.unwrap_or_else(Instant::now));
+        let mut isolated_since = lock(&self.isolated_since);
+        *isolated_since = (!is_renewed).then(|| isolated_since.unwrap_or_else(Instant::now));
     }
 
     /// Waits until each node has what `_admin` has here, or has no lease.
-    pub async fn spread_admin(&self) -> Result<(), Error> {
+    pub async fn await_admin_applied(&self) -> Result<(), Error> {
         let admin = self.groups.admin()?;
         let (index, term) = (admin.group.applied()?, admin.group.term());
         let others = admin
@@ -100,11 +101,16 @@ impl Leases {
             .filter(|node| *node != self.node.id);
         let applied = others.map(|node| {
             timeout_at(self.end(node, term).into(), async move {
-                while self.node.ask::<()>(node, &Ask::Apply(index)).await.is_err() {
-                    sleep(RETRY).await;
+                while self
+                    .node
+                    .call::<()>(node, &PeerRequest::Apply(index))
+                    .await
+                    .is_err()
+                {
+                    sleep(RETRY_INTERVAL).await;
                 }
             })
         });
-        join(self.groups.follow_list(), join_all(applied)).await.0
+        join(self.groups.sync_catalog(), join_all(applied)).await.0
     }
 }

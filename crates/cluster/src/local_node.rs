@@ -12,18 +12,18 @@ use bonsaidb_store::Store;
 use serde::de::DeserializeOwned;
 use tokio::runtime::Handle;
 
-use crate::catalog::Known;
+use crate::catalog::Catalog;
 use crate::epoch::EpochId;
 use crate::member::MemberList;
 use crate::mesh::Mesh;
-use crate::node_file::{NodeFile, State};
-use crate::protocol::Ask;
+use crate::node_file::{NodeFile, NodeState};
+use crate::protocol::PeerRequest;
 use crate::{Error, NodeId, lock, random};
 
 pub(crate) struct LocalNode {
     pub id: NodeId,
     /// A random number that distinguishes this start of the node from others.
-    pub run: u64,
+    pub incarnation: u64,
     pub started: Instant,
     pub storage: Storage,
     pub mesh: Arc<Mesh>,
@@ -46,7 +46,7 @@ impl LocalNode {
         })?;
         Ok(Arc::new(Self {
             id: file.identity.node_id(),
-            run: u64::from_le_bytes(random()?),
+            incarnation: u64::from_le_bytes(random()?),
             started: Instant::now(),
             storage: storage.clone(),
             mesh: Arc::new(mesh),
@@ -97,8 +97,10 @@ impl LocalNode {
     }
 
     /// The first term of the present generation of a group.
-    pub fn first_term(&self, known: &Known, id: u64) -> u64 {
-        let failover = known.placement(id).and_then(|placement| placement.failover);
+    pub fn first_term(&self, catalog: &Catalog, id: u64) -> u64 {
+        let failover = catalog
+            .placement(id)
+            .and_then(|placement| placement.failover);
         self.file()
             .state
             .lineage
@@ -107,24 +109,28 @@ impl LocalNode {
     }
 
     /// Changes the file of the node, durably or not at all.
-    pub fn update_file(&self, change: impl FnOnce(&mut State)) -> Result<(), Error> {
+    pub fn update_file(&self, change: impl FnOnce(&mut NodeState)) -> Result<(), Error> {
         let _writing = lock(&self.writing_file);
         let mut file = self.file().clone();
         change(&mut file.state);
         file.write(self.storage.path())?;
         *lock(&self.file) = file;
-        self.tell_mesh();
+        self.configure_mesh();
         Ok(())
     }
 
-    pub fn tell_mesh(&self) {
+    pub fn configure_mesh(&self) {
         let (file, mesh) = (self.file(), &self.mesh);
         mesh.set_epoch(file.state.lineage.id());
         mesh.set_members(file.state.members.list.clone());
         mesh.set_removed(file.state.removed.clone());
     }
 
-    pub async fn ask<A: DeserializeOwned>(&self, node: NodeId, ask: &Ask<'_>) -> Result<A, Error> {
-        Ok(self.mesh.call(node, ask.lane(), ask).await?)
+    pub async fn call<A: DeserializeOwned>(
+        &self,
+        node: NodeId,
+        request: &PeerRequest<'_>,
+    ) -> Result<A, Error> {
+        Ok(self.mesh.call(node, request.lane(), request).await?)
     }
 }

@@ -7,9 +7,9 @@ use serde::de::DeserializeOwned;
 use crate::catalog::ADMIN_GROUP;
 use crate::local_node::LocalNode;
 use crate::peers::PeerTable;
-use crate::protocol::Ask;
-use crate::registry::{GroupRegistry, Running};
-use crate::tasks::unless;
+use crate::protocol::PeerRequest;
+use crate::registry::{GroupRegistry, RunningGroup};
+use crate::tasks::abort_if;
 use crate::{Error, NodeId, lock};
 
 /// Sends requests to the leader of a group, or to any of its replicas.
@@ -33,7 +33,7 @@ impl Locator {
     }
 
     /// The leader that a group knows, unless it is missing.
-    fn live_leader(&self, running: &Running) -> Option<NodeId> {
+    fn live_leader(&self, running: &RunningGroup) -> Option<NodeId> {
         running
             .group
             .leader()
@@ -41,14 +41,14 @@ impl Locator {
     }
 
     /// Keeps a group awake. One that has slept through the loss of its leader elects this node at once.
-    pub async fn wake(&self, running: &Running) {
-        if running.group.note_use() && self.live_leader(running).is_none() {
+    pub async fn wake(&self, running: &RunningGroup) {
+        if running.group.touch() && self.live_leader(running).is_none() {
             running.group.campaign().await;
         }
     }
 
     /// The group that another node takes this one for the leader of.
-    pub async fn led(&self, channel: u64) -> Result<Arc<Running>, Error> {
+    pub async fn require_leader(&self, channel: u64) -> Result<Arc<RunningGroup>, Error> {
         let running = self.groups.on_channel(channel)?;
         self.wake(&running).await;
         Some(running)
@@ -57,12 +57,12 @@ impl Locator {
     }
 
     /// Asks another node that leads a group, and waits for as long as that one leads and answers greetings.
-    pub async fn ask_leader<A: DeserializeOwned>(
+    pub async fn call_leader<A: DeserializeOwned>(
         &self,
         id: u64,
-        ask: &Ask<'_>,
+        request: &PeerRequest<'_>,
     ) -> Result<A, Error> {
-        let call = |node| self.node.ask(node, ask);
+        let call = |node| self.node.call(node, request);
         let Ok(running) = self.groups.group(id) else {
             return self.try_next(id, call).await;
         };
@@ -73,40 +73,42 @@ impl Locator {
                 .and_then(|goal| goal.leader)
                 .is_none_or(|node| node == self.node.id || self.peers.is_down(node))
         };
-        if running.group.note_use() && leader.is_none() && is_preferred() {
+        if running.group.touch() && leader.is_none() && is_preferred() {
             running.group.campaign().await;
             return Err(Error::NoLeader);
         }
-        let asked = async {
+        let response = async {
             match leader {
                 Some(leader) if leader == self.node.id => Err(Error::NoLeader),
                 // A node that is being removed may not hear of the next one.
-                Some(leader) if self.groups.known().is_for(id, self.node.id) => call(leader).await,
+                Some(leader) if self.groups.catalog().is_assigned(id, self.node.id) => {
+                    call(leader).await
+                }
                 _ if id == ADMIN_GROUP => Err(Error::NoLeader),
                 _ => self.try_next(id, call).await,
             }
         };
         let has_changed = || {
-            running.group.note_use();
+            running.group.touch();
             // The first leader that it hears of is most often the node that is being asked.
             leader.is_some() && self.live_leader(&running) != leader
         };
-        unless(has_changed, asked).await
+        abort_if(has_changed, response).await
     }
 
     /// Asks one of the other nodes that may have a database. If that fails, the next call asks the next one.
-    pub async fn try_next<T, F>(&self, id: u64, ask: impl FnOnce(NodeId) -> F) -> Result<T, Error>
+    pub async fn try_next<T, F>(&self, id: u64, call: impl FnOnce(NodeId) -> F) -> Result<T, Error>
     where
         F: Future<Output = Result<T, Error>>,
     {
         let route = self.groups.routes.get(id);
-        let known = *lock(&route.next);
-        let node = known
+        let next = *lock(&route.next);
+        let node = next
             .or_else(|| self.candidates(id).first().copied())
             .ok_or(Error::NoLeader)?;
         lock(&route.next).get_or_insert(node);
-        let answer = unless(|| self.peers.is_down(node), ask(node)).await;
-        if answer.is_err() {
+        let response = abort_if(|| self.peers.is_down(node), call(node)).await;
+        if response.is_err() {
             let following = self
                 .candidates(id)
                 .into_iter()
@@ -117,18 +119,18 @@ impl Locator {
                 *next = following;
             }
         }
-        answer
+        response
     }
 
     /// The other nodes that may lead a group, the most likely first.
     fn candidates(&self, id: u64) -> Vec<NodeId> {
-        let (known, goal) = (
-            self.groups.known(),
+        let (catalog, goal) = (
+            self.groups.catalog(),
             self.groups.goal(id).unwrap_or_default(),
         );
         let mut nodes = goal.nodes;
-        nodes.extend(known.origins.get(&id).and_then(|origin| origin.source));
-        if let Some(listing) = known.layout.databases.get(&id) {
+        nodes.extend(catalog.origins.get(&id).and_then(|origin| origin.source));
+        if let Some(listing) = catalog.layout.databases.get(&id) {
             nodes.extend(self.peers.with_replica(&listing.name, |_| true));
         }
         nodes.retain(|node| *node != self.node.id && !self.peers.is_down(*node));

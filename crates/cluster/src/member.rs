@@ -52,7 +52,7 @@ impl fmt::Display for Mode {
 /// Who is to vote: the leader, then those who do already, then those that are `ready`. Unless one leader is wished for, that is an odd
 /// number as soon as there are three. A quorum that is down to two stays one: a single disk commits only when the operator says so.
 pub(crate) fn voters(
-    wish: Option<Mode>,
+    mode: Option<Mode>,
     leader: NodeId,
     present: &BTreeSet<NodeId>,
     ready: &BTreeSet<NodeId>,
@@ -63,7 +63,7 @@ pub(crate) fn voters(
         .chain(ready.difference(present));
     let others = others.copied().filter(|node| *node != leader);
     let candidates = std::iter::once(leader).chain(others).collect::<Vec<_>>();
-    let count = match (wish, candidates.len()) {
+    let count = match (mode, candidates.len()) {
         (Some(Mode::Leader), _) | (None, ..3) => 1,
         (Some(Mode::Quorum), ..3) => present.len().max(1),
         (_, count) => (count - 1 + count % 2).min(VOTERS_MAX),
@@ -122,9 +122,9 @@ mod tests {
 
     #[test]
     fn an_odd_number_votes_and_those_who_do_stay() {
-        let voters = |wish, ready: &[NodeId], present: &[NodeId]| {
+        let voters = |mode, ready: &[NodeId], present: &[NodeId]| {
             let set = |nodes: &[NodeId]| nodes.iter().copied().collect();
-            Vec::from_iter(super::voters(wish, present[0], &set(present), &set(ready)))
+            Vec::from_iter(super::voters(mode, present[0], &set(present), &set(ready)))
         };
         assert_eq!(voters(None, &[1], &[1]), [1]);
         assert_eq!(voters(None, &[1, 2], &[2, 1]), [2]);

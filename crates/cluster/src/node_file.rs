@@ -28,18 +28,18 @@ const FORMAT_SEALED: &[u8] = b"bonsaidb-node/4\n";
 /// The format before, which ends where `left` begins. One more zero is an empty map.
 const FORMAT_2: &[u8] = b"bonsaidb-node/2\n";
 /// All that it has in a folder with data that was set aside.
-const SET_ASIDE: &[u8] = b"set aside\n";
+const QUARANTINE_MARKER: &[u8] = b"set aside\n";
 
 #[derive(Clone)]
 pub(crate) struct NodeFile {
     pub identity: Arc<Identity>,
     /// The private key as it is stored, if that is encrypted.
     sealed_key: Option<Vec<u8>>,
-    pub state: State,
+    pub state: NodeState,
 }
 
 #[derive(Clone, Default, Serialize, Deserialize)]
-pub(crate) struct State {
+pub(crate) struct NodeState {
     /// Where others reach this node.
     pub address: String,
     pub members: Members,
@@ -67,7 +67,7 @@ pub(crate) enum Transition {
     /// The `_admin` of a new storage gives way to that of the cluster.
     Join,
     /// This node founds the last epoch of the lineage.
-    Found,
+    Bootstrap,
     /// The data is of this other lineage.
     Adopt(Lineage),
 }
@@ -78,7 +78,7 @@ pub fn is_node(folder: &Path) -> bool {
     folder.join(NAME).exists()
 }
 
-impl State {
+impl NodeState {
     pub fn was_in(&self, group: u64) -> bool {
         self.groups.contains(&group) || self.left.contains_key(&group)
     }
@@ -89,7 +89,7 @@ impl State {
     }
 
     /// Takes note of members, unless newer ones are known.
-    pub fn note_members(&mut self, members: Members) {
+    pub fn update_members(&mut self, members: Members) {
         if members.version > self.members.version {
             self.removed
                 .extend(self.members.list.values().map(|one| one.certificate));
@@ -109,13 +109,13 @@ impl NodeFile {
         }
         check_address(address).await?;
         let address = address.to_owned();
-        let identity = Identity::make()?;
+        let identity = Identity::generate()?;
         Ok(Self {
             sealed_key: seal(storage, &identity)?,
             identity: identity.into(),
-            state: State {
+            state: NodeState {
                 address,
-                ..State::default()
+                ..NodeState::default()
             },
         })
     }
@@ -169,7 +169,7 @@ impl NodeFile {
                     Ok(None)
                 };
             }
-            Ok(bytes) if bytes == SET_ASIDE => {
+            Ok(bytes) if bytes == QUARANTINE_MARKER => {
                 return Err(io::Error::other(
                     "this data was set aside by a node: `list`, `export` and `backup` read it",
                 ));
@@ -183,7 +183,7 @@ impl NodeFile {
             .and_then(|rest| rest.split_at_checked(SHA256_OUTPUT_LEN));
         let stored = stored.filter(|(hash, stored)| digest(&SHA256, stored).as_ref() == *hash);
         let Some(Ok(((certificate, key), state))) = stored
-            .map(|(_, stored)| decode::<((Vec<u8>, Vec<u8>), State)>(&[stored, &[0]].concat()))
+            .map(|(_, stored)| decode::<((Vec<u8>, Vec<u8>), NodeState)>(&[stored, &[0]].concat()))
         else {
             return Err(unusable("is damaged, or of another version"));
         };
@@ -229,8 +229,8 @@ pub(crate) async fn check_address(address: &str) -> Result<(), Error> {
 }
 
 /// Has commands read a folder as that of a stopped node, and no server run on it.
-pub(crate) fn mark_as_set_aside(folder: &Path) -> io::Result<()> {
-    write_secret(&folder.join(NAME), |file| file.write_all(SET_ASIDE))
+pub(crate) fn mark_as_quarantined(folder: &Path) -> io::Result<()> {
+    write_secret(&folder.join(NAME), |file| file.write_all(QUARANTINE_MARKER))
 }
 
 fn cipher(secret: &[u8]) -> Option<LessSafeKey> {
@@ -288,11 +288,11 @@ mod tests {
 
     #[test]
     fn only_a_newer_list_tells_who_was_removed() {
-        let mut state = State::default();
-        state.note_members(members(5, &[1, 2, 3]));
-        state.note_members(members(4, &[1]));
+        let mut state = NodeState::default();
+        state.update_members(members(5, &[1, 2, 3]));
+        state.update_members(members(4, &[1]));
         assert!(state.removed.is_empty());
-        state.note_members(members(6, &[1, 2]));
+        state.update_members(members(6, &[1, 2]));
         assert_eq!(state.removed, [[3; 32]].into());
     }
 
@@ -300,7 +300,7 @@ mod tests {
     fn files_of_formats_2_and_3_open_and_get_their_key_encrypted() {
         let folder = tempfile::tempdir().unwrap();
         let storage = Storage::open(StorageConfiguration::new(folder.path())).unwrap();
-        let (path, identity) = (folder.path().join(NAME), Identity::make().unwrap());
+        let (path, identity) = (folder.path().join(NAME), Identity::generate().unwrap());
         // The address; no members, removed nodes, epochs or transition; group 7.
         let state = b"\x03a:1\0\0\0\0\0\0\0\x01\x07";
         for (format, left) in [

@@ -12,13 +12,13 @@ use crate::epoch::{EpochId, Lineage};
 use crate::member::MemberList;
 use crate::node_file::Members;
 use crate::placement::Nodes;
-use crate::roster::{Changes, Roster};
+use crate::roster::{Roster, RosterDelta};
 use crate::{NodeId, NodeStatus, ReplicaStatus, lock};
 
 #[derive(Serialize, Deserialize)]
-pub(crate) struct Greeting {
+pub(crate) struct Heartbeat {
     pub node: NodeId,
-    pub run: u64,
+    pub incarnation: u64,
     pub lineage: Lineage,
     /// Without their list, if the other node has this version.
     pub members: Members,
@@ -28,7 +28,7 @@ pub(crate) struct Greeting {
     pub has: (u64, u64),
     /// In an answer: what has changed since.
     #[serde(serialize_with = "by_names", deserialize_with = "from_names")]
-    pub changes: Changes,
+    pub changes: RosterDelta,
 }
 
 /// A status travels with the names of its fields, so that a version with other fields can take part in a rolling upgrade.
@@ -40,21 +40,21 @@ fn from_names<'a, D: Deserializer<'a>, T: DeserializeOwned>(from: D) -> Result<T
     serialization::from_slice(<&[u8]>::deserialize(from)?).map_err(de::Error::custom)
 }
 
-struct Heard {
+struct PeerState {
     at: Instant,
-    greeting: Greeting,
+    heartbeat: Heartbeat,
     roster: Roster,
     is_up: bool,
 }
 
 /// What the other nodes have last said.
 #[derive(Default)]
-pub(crate) struct PeerTable(Mutex<BTreeMap<NodeId, Heard>>);
+pub(crate) struct PeerTable(Mutex<BTreeMap<NodeId, PeerState>>);
 
 impl PeerTable {
     pub fn newest_lineage(&self) -> Lineage {
         let peers = lock(&self.0);
-        let lineages = peers.values().map(|heard| &heard.greeting.lineage);
+        let lineages = peers.values().map(|peer| &peer.heartbeat.lineage);
         lineages
             .max_by_key(|lineage| lineage.id())
             .cloned()
@@ -63,7 +63,7 @@ impl PeerTable {
 
     pub fn newest_members(&self) -> Members {
         let peers = lock(&self.0);
-        let members = peers.values().map(|heard| &heard.greeting.members);
+        let members = peers.values().map(|peer| &peer.heartbeat.members);
         members
             .max_by_key(|members| members.version)
             .cloned()
@@ -72,7 +72,7 @@ impl PeerTable {
 
     /// Whether a node has failed to answer its last greeting.
     pub fn is_down(&self, node: NodeId) -> bool {
-        lock(&self.0).get(&node).is_some_and(|heard| !heard.is_up)
+        lock(&self.0).get(&node).is_some_and(|peer| !peer.is_up)
     }
 
     /// For how long a node has not answered, if it does not. This one listens since `started`.
@@ -80,19 +80,19 @@ impl PeerTable {
         let peers = lock(&self.0);
         peers
             .get(&node)
-            .map_or(Some(started), |heard| (!heard.is_up).then_some(heard.at))
+            .map_or(Some(started), |peer| (!peer.is_up).then_some(peer.at))
             .map(|at| at.elapsed())
     }
 
     /// Whether a node answers that has no lease of this epoch.
     pub fn is_any_starting(&self, epoch: EpochId) -> bool {
         !self
-            .up(|heard| !heard.greeting.status.is_fit || heard.greeting.lineage.id() != epoch)
+            .up(|peer| !peer.heartbeat.status.is_fit || peer.heartbeat.lineage.id() != epoch)
             .is_empty()
     }
 
     pub fn fit(&self) -> Nodes {
-        self.up(|heard| heard.greeting.status.is_fit)
+        self.up(|peer| peer.heartbeat.status.is_fit)
     }
 
     /// The nodes that answer, and have such a replica.
@@ -101,13 +101,13 @@ impl PeerTable {
         database: &str,
         is_wanted: impl Fn(&ReplicaStatus) -> bool,
     ) -> Nodes {
-        self.up(|heard| heard.roster.get(database).is_some_and(&is_wanted))
+        self.up(|peer| peer.roster.get(database).is_some_and(&is_wanted))
     }
 
-    fn up(&self, is_wanted: impl Fn(&Heard) -> bool) -> Nodes {
+    fn up(&self, is_wanted: impl Fn(&PeerState) -> bool) -> Nodes {
         lock(&self.0)
             .iter()
-            .filter(|(_, heard)| heard.is_up && is_wanted(heard))
+            .filter(|(_, peer)| peer.is_up && is_wanted(peer))
             .map(|(node, _)| *node)
             .collect()
     }
@@ -115,27 +115,30 @@ impl PeerTable {
     /// The incarnation and roster version of a peer, and the version of its member list.
     pub fn versions(&self, node: NodeId) -> Option<((u64, u64), (EpochId, u64))> {
         let peers = lock(&self.0);
-        let Heard {
-            greeting, roster, ..
+        let PeerState {
+            heartbeat, roster, ..
         } = peers.get(&node)?;
-        Some(((greeting.run, roster.version()), greeting.members.version))
+        Some((
+            (heartbeat.incarnation, roster.version()),
+            heartbeat.members.version,
+        ))
     }
 
     /// Marks a peer as down, unless it was seen after `since`. Returns whether that is a change.
     pub fn mark_down(&self, node: NodeId, since: Instant) -> bool {
         lock(&self.0)
             .get_mut(&node)
-            .is_some_and(|heard| heard.at < since && std::mem::take(&mut heard.is_up))
+            .is_some_and(|peer| peer.at < since && std::mem::take(&mut peer.is_up))
     }
 
     /// Returns whether the node was started anew.
-    pub fn record(&self, greeting: Greeting, is_answer: bool) -> bool {
-        let (node, run) = (greeting.node, greeting.run);
-        let before = self.note(greeting, is_answer);
-        if !before.as_ref().is_some_and(|heard| heard.is_up) {
+    pub fn record(&self, heartbeat: Heartbeat, is_response: bool) -> bool {
+        let (node, incarnation) = (heartbeat.node, heartbeat.incarnation);
+        let before = self.insert(heartbeat, is_response);
+        if !before.as_ref().is_some_and(|peer| peer.is_up) {
             tracing::info!(node = format!("{node:016x}"), "a node answers");
         }
-        before.is_some_and(|heard| heard.greeting.run != run)
+        before.is_some_and(|peer| peer.heartbeat.incarnation != incarnation)
     }
 
     pub fn retain(&self, members: &MemberList) {
@@ -143,22 +146,22 @@ impl PeerTable {
     }
 
     /// Only an answer has the roster, so only an answer makes a node fit: the roster of a fit node is trusted.
-    fn note(&self, mut greeting: Greeting, is_answer: bool) -> Option<Heard> {
+    fn insert(&self, mut heartbeat: Heartbeat, is_response: bool) -> Option<PeerState> {
         let mut peers = lock(&self.0);
-        let same_run = peers
-            .get_mut(&greeting.node)
-            .filter(|heard| heard.greeting.run == greeting.run);
-        let was_fit = |heard: &&mut Heard| heard.is_up && heard.greeting.status.is_fit;
-        greeting.status.is_fit &= is_answer || same_run.as_ref().is_some_and(was_fit);
-        let mut roster = same_run
-            .map(|heard| std::mem::take(&mut heard.roster))
+        let same_incarnation = peers
+            .get_mut(&heartbeat.node)
+            .filter(|peer| peer.heartbeat.incarnation == heartbeat.incarnation);
+        let was_fit = |peer: &&mut PeerState| peer.is_up && peer.heartbeat.status.is_fit;
+        heartbeat.status.is_fit &= is_response || same_incarnation.as_ref().is_some_and(was_fit);
+        let mut roster = same_incarnation
+            .map(|peer| std::mem::take(&mut peer.roster))
             .unwrap_or_default();
-        roster.apply(std::mem::take(&mut greeting.changes));
+        roster.apply(std::mem::take(&mut heartbeat.changes));
         peers.insert(
-            greeting.node,
-            Heard {
+            heartbeat.node,
+            PeerState {
                 at: Instant::now(),
-                greeting,
+                heartbeat,
                 roster,
                 is_up: true,
             },
@@ -168,11 +171,11 @@ impl PeerTable {
     pub fn status(&self, node: NodeId) -> NodeStatus {
         lock(&self.0)
             .get(&node)
-            .map_or_else(NodeStatus::default, |heard| NodeStatus {
-                is_up: heard.is_up,
-                silent_for: Some(heard.at.elapsed()),
-                replicas: heard.roster.all(),
-                ..heard.greeting.status.clone()
+            .map_or_else(NodeStatus::default, |peer| NodeStatus {
+                is_up: peer.is_up,
+                silent_for: Some(peer.at.elapsed()),
+                replicas: peer.roster.all(),
+                ..peer.heartbeat.status.clone()
             })
     }
 }
@@ -185,9 +188,9 @@ mod tests {
     /// A forced failover could overlook the newest replica of a node that had just started.
     #[test]
     fn a_node_is_fit_only_when_its_roster_has_come_with_that() {
-        let greeting = |run| Greeting {
+        let heartbeat = |incarnation| Heartbeat {
             node: 1,
-            run,
+            incarnation,
             lineage: Lineage::default(),
             members: Members::default(),
             status: NodeStatus {
@@ -195,23 +198,23 @@ mod tests {
                 ..NodeStatus::default()
             },
             has: (0, 0),
-            changes: Changes::default(),
+            changes: RosterDelta::default(),
         };
         let peers = PeerTable::default();
-        for (run, is_answer, is_fit) in [
+        for (incarnation, is_response, is_fit) in [
             (1, false, false),
             (1, true, true),
             (1, false, true),
             (2, false, false),
         ] {
-            peers.note(greeting(run), is_answer);
+            peers.insert(heartbeat(incarnation), is_response);
             assert_eq!(peers.fit().contains(&1), is_fit);
         }
     }
 
     /// One more field made nodes of two builds take each other for missing.
     #[test]
-    fn a_greeting_of_a_version_with_other_fields_is_understood() {
+    fn a_heartbeat_with_unknown_fields_is_decoded() {
         #[derive(Serialize)]
         struct Later {
             region: Vec<&'static str>,
@@ -229,9 +232,9 @@ mod tests {
             Members::default(),
             status,
             (0, 0),
-            serialization::to_vec(&Changes::default()).unwrap(),
+            serialization::to_vec(&RosterDelta::default()).unwrap(),
         ))
         .unwrap();
-        assert_eq!(decode::<Greeting>(&sent).unwrap().status.version, "9.0.0");
+        assert_eq!(decode::<Heartbeat>(&sent).unwrap().status.version, "9.0.0");
     }
 }

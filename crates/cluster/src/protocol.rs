@@ -10,12 +10,12 @@ use crate::mesh::Lane;
 use crate::node_file::Members;
 use crate::outbox::Batch;
 use crate::route::{ForwardedRead, LeaderRequest};
-use crate::{Labels, Member, Mode, NodeId, Plan, Settings, Wish};
+use crate::{Labels, Member, Mode, NodeId, PlacementPolicy, Plan, Settings};
 
 /// A request. A node that cannot answer it ends the stream. New kinds go to the end.
 /// A field `group` has the [channel](crate::epoch::channel).
 #[derive(Serialize, Deserialize)]
-pub(crate) enum Ask<'a> {
+pub(crate) enum PeerRequest<'a> {
     /// Answered with the read index of a group, and the time by the leader's clock.
     ReadIndex {
         group: u64,
@@ -50,7 +50,7 @@ pub(crate) enum Ask<'a> {
     },
 }
 
-impl Ask<'_> {
+impl PeerRequest<'_> {
     pub fn lane(&self) -> Lane {
         match self {
             Self::Forward { .. } | Self::Read { .. } | Self::Watch { .. } | Self::Deliver(_) => {
@@ -80,7 +80,7 @@ pub(crate) enum Change {
 /// A change of the layout.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) enum Decision {
-    Wish(String, Wish),
+    Policy(String, PlacementPolicy),
     Labels(NodeId, Labels),
     Settings(Settings),
     Apply(Plan),
@@ -93,7 +93,7 @@ pub(crate) enum Decision {
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Delivery {
     pub from: NodeId,
-    pub run: u64,
+    pub incarnation: u64,
     pub number: u64,
     /// For how long it has been sent in vain.
     pub delay: Duration,
@@ -101,14 +101,14 @@ pub(crate) struct Delivery {
 }
 
 #[derive(Serialize, Deserialize)]
-pub(crate) struct Application {
+pub(crate) struct JoinRequest {
     pub secret: [u8; 16],
     pub node: NodeId,
     pub address: String,
 }
 
 #[derive(Serialize, Deserialize)]
-pub(crate) enum Admission {
+pub(crate) enum JoinResponse {
     Admitted(Members, Lineage),
     NotInvited,
     AddressTaken(NodeId),

@@ -16,8 +16,8 @@ use tokio::time::sleep;
 use crate::local_node::LocalNode;
 use crate::outbox::{Batch, Outbox, Published};
 use crate::peers::PeerTable;
-use crate::protocol::{Ask, Delivery};
-use crate::tasks::LOOK;
+use crate::protocol::{Delivery, PeerRequest};
+use crate::tasks::POLL_INTERVAL;
 use crate::{NodeId, lock};
 
 /// How many tokens of delivered messages are remembered.
@@ -102,7 +102,7 @@ impl PubSub {
             let taken = Instant::now();
             let mut delivery = Delivery {
                 from: self.node.id,
-                run: self.node.run,
+                incarnation: self.node.incarnation,
                 number,
                 delay: Duration::ZERO,
                 batch,
@@ -110,11 +110,11 @@ impl PubSub {
             while self.peers.is_down(node)
                 || self
                     .node
-                    .ask::<()>(node, &Ask::Deliver(Cow::Borrowed(&delivery)))
+                    .call::<()>(node, &PeerRequest::Deliver(Cow::Borrowed(&delivery)))
                     .await
                     .is_err()
             {
-                sleep(LOOK).await;
+                sleep(POLL_INTERVAL).await;
                 delivery.delay = taken.elapsed();
             }
         }
@@ -123,10 +123,10 @@ impl PubSub {
     pub fn receive(&self, delivery: &Delivery) {
         let mut received = lock(&self.received);
         let last = received.entry(delivery.from).or_default();
-        if last.0 == delivery.run && last.1 >= delivery.number {
+        if last.0 == delivery.incarnation && last.1 >= delivery.number {
             return;
         }
-        *last = (delivery.run, delivery.number);
+        *last = (delivery.incarnation, delivery.number);
         // No subscriber here is older than the node.
         let uptime = self.node.started.elapsed().saturating_sub(delivery.delay);
         let mut messages = delivery

@@ -10,9 +10,9 @@ use crate::catalog::ADMIN_GROUP;
 use crate::epoch::channel;
 use crate::local_node::LocalNode;
 use crate::locator::Locator;
-use crate::protocol::Ask;
-use crate::registry::{GroupRegistry, Running};
-use crate::tasks::RETRY;
+use crate::protocol::PeerRequest;
+use crate::registry::{GroupRegistry, RunningGroup};
+use crate::tasks::RETRY_INTERVAL;
 use crate::{Error, lock};
 
 /// Advances the read barriers of groups.
@@ -39,15 +39,15 @@ impl ReadIndex {
     }
 
     /// Waits until this node has every write that was acknowledged before `since`. It fails only when the group does not run any more.
-    pub async fn confirm(&self, running: &Running, since: Instant) -> Result<(), Error> {
+    pub async fn confirm(&self, running: &RunningGroup, since: Instant) -> Result<(), Error> {
         let barrier = &running.barrier;
-        let _turn = barrier.lock().await;
+        let _guard = barrier.lock().await;
         while barrier.passed() <= Some(since) {
             let begun = Instant::now();
             if self.reach_read_index(running).await.is_ok() {
                 barrier.pass(begun);
             } else if std::ptr::eq(&raw const *self.groups.group(running.id)?, running) {
-                sleep(RETRY).await;
+                sleep(RETRY_INTERVAL).await;
             } else {
                 return Err(Error::NoLeader);
             }
@@ -55,21 +55,21 @@ impl ReadIndex {
         Ok(())
     }
 
-    pub async fn read_index(&self, running: &Running) -> Result<u64, Error> {
+    pub async fn read_index(&self, running: &RunningGroup) -> Result<u64, Error> {
         let (index, time) = if running.group.leader() == Some(self.node.id) {
             (running.group.read_index().await?, Timestamp::now())
         } else {
-            let ask = Ask::ReadIndex {
+            let request = PeerRequest::ReadIndex {
                 group: channel(running.id, running.floor.term),
                 from: self.node.id,
             };
-            self.locator.ask_leader(running.id, &ask).await?
+            self.locator.call_leader(running.id, &request).await?
         };
         *lock(&self.clock) = Some((time, Instant::now()));
         Ok(index)
     }
 
-    async fn reach_read_index(&self, running: &Running) -> Result<(), Error> {
+    async fn reach_read_index(&self, running: &RunningGroup) -> Result<(), Error> {
         let index = self.read_index(running).await?;
         running.group.wait_applied(index).await?;
         if running.id == ADMIN_GROUP {
@@ -78,7 +78,7 @@ impl ReadIndex {
         Ok(())
     }
 
-    pub fn leaders_time(&self) -> Timestamp {
+    pub fn leader_time(&self) -> Timestamp {
         lock(&self.clock).map_or_else(Timestamp::now, |(time, at)| time + at.elapsed())
     }
 }

@@ -17,7 +17,7 @@ pub(crate) struct Roster {
 
 /// What brings a copy from one version to another.
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Changes {
+pub(crate) struct RosterDelta {
     from: u64,
     to: u64,
     replicas: BTreeMap<String, ReplicaStatus>,
@@ -53,14 +53,14 @@ impl Roster {
         }
     }
 
-    pub fn since(&self, version: u64) -> Changes {
+    pub fn since(&self, version: u64) -> RosterDelta {
         let from = if version < self.removed_at {
             0
         } else {
             version
         };
         let changed = self.replicas.iter().filter(|(_, (at, _))| *at > from);
-        Changes {
+        RosterDelta {
             from,
             to: self.version,
             replicas: changed
@@ -70,7 +70,7 @@ impl Roster {
     }
 
     /// Changes that are late, or leave a gap, are ignored.
-    pub fn apply(&mut self, changes: Changes) {
+    pub fn apply(&mut self, changes: RosterDelta) {
         if (changes.from..changes.to).contains(&self.version) {
             if changes.from == 0 {
                 self.replicas.clear();

@@ -8,8 +8,8 @@ use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use serde::{Deserialize, Serialize};
 
 use crate::member::is_quorum;
-use crate::placement::{Actual, Nodes, Step};
-use crate::{Goal, Labels, Load, Mode, NodeId, Settings, Wish};
+use crate::placement::{GroupState, Nodes, Step};
+use crate::{Goal, Labels, Load, Mode, NodeId, PlacementPolicy, Settings};
 
 /// How a node sees the cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -40,10 +40,10 @@ pub struct Status {
 #[non_exhaustive]
 pub struct DatabaseStatus {
     /// What was asked for.
-    pub wish: Wish,
+    pub policy: PlacementPolicy,
     /// The nodes that were chosen.
     pub goal: Goal,
-    /// Why the nodes of the cluster cannot meet the wish, if so.
+    /// Why the nodes of the cluster cannot meet the policy, if so.
     pub unmet: Option<String>,
     /// Whether it has no nodes, leader or mode of its own.
     pub follows_cluster: bool,
@@ -174,7 +174,7 @@ impl Status {
         })
     }
 
-    /// The node that a database would go on from, if the node that was asked [took over](crate::Node::take_over). `None` if it is left alone.
+    /// The node that a database would go on from, if the node that was asked [took over](crate::Node::force_failover). `None` if it is left alone.
     pub fn source_of(&self, database: &str) -> Option<NodeId> {
         let has_it = self
             .replica(self.node, database)
@@ -246,10 +246,10 @@ impl Status {
             .filter_map(|(database, _)| {
                 let (_, leader) = self.leader_of(database)?;
                 // A new leader knows nothing of a node that is missing.
-                let told = self
+                let reported = self
                     .replica(node, database)
                     .map_or(0, |replica| replica.applied);
-                let at_most = leader.applied.saturating_sub(told);
+                let at_most = leader.applied.saturating_sub(reported);
                 Some(
                     leader
                         .lag
@@ -320,7 +320,7 @@ impl Status {
             .replicas_of(database)
             .find(|(node, _)| !nodes.contains(node));
         let is_changing = led.is_changing || self.is_changing && database == ADMIN_DATABASE_NAME;
-        let actual = Actual {
+        let actual = GroupState {
             leader,
             voters: led.voters.clone(),
             ready: &nodes & &up,
@@ -332,7 +332,7 @@ impl Status {
         Some(match actual.step(goal) {
             Some(Step::Add(_) | Step::Remove(_)) => "changing members".to_owned(),
             Some(Step::SetVoters(_) | Step::Finish) => "changing voters".to_owned(),
-            Some(Step::HandOver(_)) => "handing over the lead".to_owned(),
+            Some(Step::TransferLeadership(_)) => "handing over the lead".to_owned(),
             None => format!(
                 "deleting it on {:016x}, once no stream or backup reads it",
                 former?.0
@@ -373,7 +373,7 @@ impl Status {
             .collect()
     }
 
-    /// What keeps the cluster from being as it should be: no leader, a missing or failing node, a step that is under way, or a wish that cannot be met.
+    /// What keeps the cluster from being as it should be: no leader, a missing or failing node, a step that is under way, or a policy that cannot be met.
     pub fn problem(&self) -> Option<String> {
         if self.leader.is_none() {
             return Some("this node reaches no leader".to_owned());

@@ -9,23 +9,23 @@ use tokio::time::sleep;
 use crate::Error;
 
 /// How often a node looks whether there is something to do.
-pub(crate) const LOOK: Duration = Duration::from_millis(50);
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// When a request is sent again that has found no leader.
-pub(crate) const RETRY: Duration = Duration::from_millis(10);
+pub(crate) const RETRY_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Waits for an answer, unless there is no point in it any more.
-pub(crate) async fn unless<T>(
-    is_futile: impl Fn() -> bool,
+pub(crate) async fn abort_if<T>(
+    should_abort: impl Fn() -> bool,
     answer: impl Future<Output = Result<T, Error>>,
 ) -> Result<T, Error> {
-    let futile = async {
-        while !is_futile() {
-            sleep(RETRY * 2).await;
+    let aborted = async {
+        while !should_abort() {
+            sleep(RETRY_INTERVAL * 2).await;
         }
     };
     tokio::select! {
         biased;
-        () = futile => Err(Error::NoLeader),
+        () = aborted => Err(Error::NoLeader),
         answer = answer => answer.map_err(|_| Error::NoLeader),
     }
 }

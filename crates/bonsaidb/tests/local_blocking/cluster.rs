@@ -10,7 +10,7 @@ use bonsaidb::core::admin::{
 use bonsaidb::core::connection::StorageConnection;
 use bonsaidb::core::schema::SerializedCollection;
 use bonsaidb::local::{Database, Storage};
-use bonsaidb::server::cluster::{Labels, Mode, Node, NodeId, SelectNodes, Wish};
+use bonsaidb::server::cluster::{Labels, Mode, Node, NodeId, PlacementPolicy, SelectNodes};
 
 /// The role of the tested node for every database that a test creates.
 #[derive(Clone, Copy, PartialEq)]
@@ -35,8 +35,8 @@ pub struct Cluster {
 struct Fixed(Vec<NodeId>);
 
 impl SelectNodes for Fixed {
-    fn select_nodes(&self, _: &str, _: &BTreeMap<NodeId, Labels>) -> Wish {
-        Wish::default().with_nodes(self.0.clone())
+    fn select_nodes(&self, _: &str, _: &BTreeMap<NodeId, Labels>) -> PlacementPolicy {
+        PlacementPolicy::default().with_nodes(self.0.clone())
     }
 }
 
@@ -71,7 +71,11 @@ impl Cluster {
             Role::Follower => (vec![open("first"), tested.clone(), open("third")], 1),
             Role::Learner | Role::Elsewhere => (vec![open("first"), tested.clone()], 1),
         };
-        let mut nodes = vec![Node::found(&storages[0], &free_address()).await.unwrap()];
+        let mut nodes = vec![
+            Node::bootstrap(&storages[0], &free_address())
+                .await
+                .unwrap(),
+        ];
         for storage in &storages[1..] {
             let (host, invitation) = (nodes[0].address(), nodes[0].invite().unwrap());
             let address = free_address();
@@ -79,7 +83,7 @@ impl Cluster {
             nodes.push(node.await.unwrap());
         }
         if nodes.len() == 3 {
-            nodes[0].settle().await.unwrap();
+            nodes[0].wait_converged().await.unwrap();
             let status = nodes[0].status().await.unwrap();
             assert_eq!((status.mode, status.voters.len()), (Mode::Quorum, 3));
             assert!(nodes[0].is_leading());

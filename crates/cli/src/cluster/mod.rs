@@ -18,7 +18,9 @@ pub use self::progress::Waiting;
 use bonsaidb_server::Error;
 use bonsaidb_server::cluster::addresses::{self, client_port};
 use bonsaidb_server::cluster::socket::{Asked, ask};
-use bonsaidb_server::cluster::{Invitation, Mode, Node, NodeError, NodeId, Status, Wish};
+use bonsaidb_server::cluster::{
+    Invitation, Mode, Node, NodeError, NodeId, PlacementPolicy, Status,
+};
 
 /// Commands for servers that take over from each other.
 #[derive(Subcommand, Debug)]
@@ -144,15 +146,15 @@ impl Command {
                 force,
             } => {
                 let status = status(&folder).await?;
-                let is_meant = |name: &String, wish: &Wish| {
+                let is_meant = |name: &String, policy: &PlacementPolicy| {
                     database
                         .as_ref()
-                        .map_or(wish.mode.is_none(), |database| database == name)
+                        .map_or(policy.mode.is_none(), |database| database == name)
                 };
                 let mut meant = status
                     .placements
                     .iter()
-                    .filter(|(name, one)| is_meant(name, &one.wish));
+                    .filter(|(name, one)| is_meant(name, &one.policy));
                 if mode == Mode::Leader && !force && meant.any(|(_, one)| one.goal.voters.len() > 1)
                 {
                     return refuse(
@@ -160,8 +162,8 @@ impl Command {
                     );
                 }
                 if let Some(database) = database {
-                    let change = |wish: &mut Wish| wish.mode = Some(mode);
-                    return placement::change_wish(
+                    let change = |policy: &mut PlacementPolicy| policy.mode = Some(mode);
+                    return placement::change_policy(
                         &folder,
                         &database,
                         change,

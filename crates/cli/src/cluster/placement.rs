@@ -10,7 +10,9 @@ use clap::{Args, Subcommand};
 use super::{Waiting, parse_node, print, refuse, report, status};
 use bonsaidb_server::Error;
 use bonsaidb_server::cluster::socket::{Asked, ask};
-use bonsaidb_server::cluster::{Hours, Labels, NodeError, NodeId, Plan, Replicas, Status, Wish};
+use bonsaidb_server::cluster::{
+    Hours, Labels, NodeError, NodeId, PlacementPolicy, Plan, Replicas, Status,
+};
 
 /// With fewer replicas, the loss of one node stops a database.
 const SAFE_REPLICAS: usize = 3;
@@ -132,17 +134,17 @@ impl PlacementCommand {
                 force,
                 waiting,
             } => {
-                let change = |wish: &mut Wish| {
+                let change = |policy: &mut PlacementPolicy| {
                     if reset {
-                        *wish = Wish::default();
+                        *policy = PlacementPolicy::default();
                     }
-                    let pinned = std::mem::take(&mut wish.nodes).len();
-                    wish.replicas = replicas
+                    let pinned = std::mem::take(&mut policy.nodes).len();
+                    policy.replicas = replicas
                         .or((pinned > 0).then_some(Replicas::Count(pinned)))
-                        .or(wish.replicas);
-                    change_labels(&mut wish.labels, &labels);
+                        .or(policy.replicas);
+                    change_labels(&mut policy.labels, &labels);
                 };
-                change_wish(folder, &database, change, force, waiting).await
+                change_policy(folder, &database, change, force, waiting).await
             }
             Self::Move {
                 database,
@@ -150,10 +152,10 @@ impl PlacementCommand {
                 force,
                 waiting,
             } => {
-                change_wish(
+                change_policy(
                     folder,
                     &database,
-                    |wish| wish.nodes.clone_from(&to),
+                    |policy| policy.nodes.clone_from(&to),
                     force,
                     waiting,
                 )
@@ -182,10 +184,10 @@ impl PlacementCommand {
     }
 }
 
-pub(super) async fn change_wish(
+pub(super) async fn change_policy(
     folder: &Path,
     database: &str,
-    change: impl Fn(&mut Wish),
+    change: impl Fn(&mut PlacementPolicy),
     force: bool,
     waiting: Waiting,
 ) -> Result<(), Error> {
@@ -195,15 +197,15 @@ pub(super) async fn change_wish(
             "there is no database `{database}`: `cluster status` lists them"
         ));
     };
-    let mut wish = present.wish.clone();
-    change(&mut wish);
-    check_replicas(replicas(&status, &wish), present.goal.nodes.len(), force)?;
-    let asked = Asked::Place(database.to_owned(), wish.clone());
+    let mut policy = present.policy.clone();
+    change(&mut policy);
+    check_replicas(replicas(&status, &policy), present.goal.nodes.len(), force)?;
+    let asked = Asked::Place(database.to_owned(), policy.clone());
     let done = waiting
         .carry_out(folder, asked, |name| is_part_of(name, database))
         .await?;
     done.map_or(Ok(()), |status| match status.placements.get(database) {
-        Some(now) if now.wish == wish => print(&report::databases(&status)),
+        Some(now) if now.policy == policy => print(&report::databases(&status)),
         Some(_) => refuse(format!(
             "another command has placed database `{database}` meanwhile: see `cluster status`"
         )),
@@ -211,15 +213,15 @@ pub(super) async fn change_wish(
     })
 }
 
-/// How many replicas a wish comes to.
-fn replicas(status: &Status, wish: &Wish) -> usize {
+/// How many replicas a policy comes to.
+fn replicas(status: &Status, policy: &PlacementPolicy) -> usize {
     let fitting = status
         .nodes
         .values()
-        .filter(|node| wish.allows(&node.labels))
+        .filter(|node| policy.allows(&node.labels))
         .count();
-    match (wish.replicas, status.settings.replicas) {
-        _ if !wish.nodes.is_empty() => wish.nodes.len(),
+    match (policy.replicas, status.settings.replicas) {
+        _ if !policy.nodes.is_empty() => policy.nodes.len(),
         (Some(Replicas::Count(count)), _) | (None, Replicas::Count(count)) => count,
         _ => fitting,
     }
@@ -257,7 +259,11 @@ impl Set {
     async fn execute(self, folder: &Path) -> Result<(), Error> {
         let status = status(folder).await?;
         if let Some(Replicas::Count(count)) = self.replicas {
-            check_replicas(count, replicas(&status, &Wish::default()), self.force)?;
+            check_replicas(
+                count,
+                replicas(&status, &PlacementPolicy::default()),
+                self.force,
+            )?;
         }
         if let Some(label) = &self.spread_by
             && status

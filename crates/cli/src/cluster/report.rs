@@ -170,7 +170,7 @@ pub(super) fn databases(status: &Status) -> String {
         let stuck = match status.newest_of(name) {
             None => Some("no node with a replica answers"),
             _ if !status.has_quorum(name) => Some("no quorum"),
-            _ if one.unmet.is_some() => Some("too few nodes for its wish"),
+            _ if one.unmet.is_some() => Some("too few nodes for its policy"),
             _ => (!status.is_placed(name)).then_some("waiting for a missing node"),
         };
         [
@@ -185,13 +185,13 @@ pub(super) fn databases(status: &Status) -> String {
             } else {
                 ids(&one.goal.nodes)
             },
-            list(one.wish.to_string().split(' ').map(str::to_owned), ","),
+            list(one.policy.to_string().split(' ').map(str::to_owned), ","),
             or_dash(status.step(name).as_deref().or(stuck)),
         ]
     });
     table(
         [
-            "DATABASE", "LEADER", "VOTERS", "ENTRIES", "LAG", "SIZE", "NODES", "WISH", "STEP",
+            "DATABASE", "LEADER", "VOTERS", "ENTRIES", "LAG", "SIZE", "NODES", "POLICY", "STEP",
         ],
         rows,
     )

@@ -17,13 +17,13 @@ use crate::node_file::Transition;
 use crate::peers::PeerTable;
 use crate::protocol::Change;
 use crate::read_index::ReadIndex;
-use crate::registry::{GroupRegistry, Turn};
+use crate::registry::{GroupRegistry, LifecycleGuard};
 use crate::replica_files::ReplicaFiles;
-use crate::tasks::{LOOK, Offload};
+use crate::tasks::{Offload, POLL_INTERVAL};
 use crate::{Error, Status};
 
 /// For how long a leader may take to answer, an election included.
-const ANSWERED: Duration = Duration::from_secs(3);
+const LEADER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Begins and adopts epochs.
 pub(crate) struct Failover {
@@ -57,23 +57,23 @@ impl Failover {
         })
     }
 
-    pub async fn check_take_over(&self) -> Result<Status, Error> {
+    pub async fn check_failover(&self) -> Result<Status, Error> {
         // However far behind this node is.
         let admin = self.groups.admin()?;
-        let answered = async {
+        let confirmed = async {
             while self.reads.read_index(&admin).await.is_err() {
-                sleep(LOOK).await;
+                sleep(POLL_INTERVAL).await;
             }
         };
-        let has_leader = timeout(ANSWERED, answered).await.is_ok();
-        let mut status = self.monitor.survey().await;
+        let has_leader = timeout(LEADER_TIMEOUT, confirmed).await.is_ok();
+        let mut status = self.monitor.refresh_status().await;
         status.leader = has_leader.then(|| admin.group.leader().unwrap_or(self.node.id));
         if has_leader {
             let is_needed = status.databases().any(|name| !status.has_quorum(name));
             return if is_needed {
                 Ok(status)
             } else {
-                Err(Error::LeaderIsThere)
+                Err(Error::LeaderReachable)
             };
         }
         if self.groups.admin()?.group.applied()? == 0 || !self.groups.failed().is_empty() {
@@ -83,16 +83,20 @@ impl Failover {
         Ok(status)
     }
 
-    pub async fn take_over(self: &Arc<Self>) -> Result<(), Error> {
+    pub async fn force_failover(self: &Arc<Self>) -> Result<(), Error> {
         let lineage = self.node.file().state.lineage.clone();
-        let status = self.check_take_over().await?;
+        let status = self.check_failover().await?;
         if status.leader.is_none() {
-            let mut listing = self.groups.lock().await;
+            let mut guard = self.groups.lock().await;
             if self.peers.newest_lineage().id().max(self.node.epoch()) > lineage.id() {
-                return Err(Error::LeaderIsThere);
+                return Err(Error::LeaderReachable);
             }
-            self.enter_epoch(lineage.next(self.node.id), Transition::Found, &mut listing)
-                .await?;
+            self.enter_epoch(
+                lineage.next(self.node.id),
+                Transition::Bootstrap,
+                &mut guard,
+            )
+            .await?;
         }
         let stuck = status.databases().filter(|name| !status.has_quorum(name));
         let stuck = stuck.map(str::to_owned).collect::<Vec<_>>();
@@ -104,16 +108,16 @@ impl Failover {
                 .all(|name| status.leader_of(name).is_some() || !status.has_quorum(name))
         };
         let elected = async {
-            while !is_led(self.monitor.survey().await) {
-                sleep(LOOK).await;
+            while !is_led(self.monitor.refresh_status().await) {
+                sleep(POLL_INTERVAL).await;
             }
         };
-        let _ = timeout(ANSWERED, elected).await; // Those that sleep elect one when they are needed.
+        let _ = timeout(LEADER_TIMEOUT, elected).await; // Those that sleep elect one when they are needed.
         Ok(())
     }
 
     /// Adopts a higher epoch that another node has told of, if there is one.
-    pub async fn adopt_epoch(self: &Arc<Self>, listing: &mut Turn) -> Result<(), Error> {
+    pub async fn adopt_epoch(self: &Arc<Self>, guard: &mut LifecycleGuard) -> Result<(), Error> {
         if self.node.file().state.transition.is_some() {
             self.files.offload(ReplicaFiles::finish_transition).await?;
         }
@@ -124,7 +128,7 @@ impl Failover {
         if newest.id() <= own.id() {
             return Ok(());
         }
-        self.enter_epoch(newest, Transition::Adopt(own), listing)
+        self.enter_epoch(newest, Transition::Adopt(own), guard)
             .await
     }
 
@@ -132,7 +136,7 @@ impl Failover {
         self: &Arc<Self>,
         lineage: Lineage,
         transition: Transition,
-        listing: &mut Turn,
+        guard: &mut LifecycleGuard,
     ) -> Result<(), Error> {
         let id = lineage.id();
         tracing::warn!(
@@ -140,7 +144,7 @@ impl Failover {
             leader = format!("{:016x}", id.founder),
             "a failover was forced"
         );
-        self.groups.stop_groups(listing).await;
+        self.groups.stop_groups(guard).await;
         self.offload(|this| {
             this.node.update_file(|state| {
                 (state.lineage, state.transition) = (lineage, Some(transition));
@@ -148,7 +152,7 @@ impl Failover {
             this.files.finish_transition()
         })
         .await?;
-        let _ = self.groups.start_groups(listing).await; // A chore tries again.
+        let _ = self.groups.start_groups(guard).await; // A chore tries again.
         Ok(())
     }
 }

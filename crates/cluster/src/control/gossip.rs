@@ -11,15 +11,15 @@ use crate::local_node::LocalNode;
 use crate::member::MemberList;
 use crate::mesh::Lane;
 use crate::node_file::Members;
-use crate::peers::{Greeting, PeerTable};
-use crate::registry::{GroupRegistry, Running};
+use crate::peers::{Heartbeat, PeerTable};
+use crate::registry::{GroupRegistry, RunningGroup};
 use crate::replica_files::ReplicaFiles;
-use crate::roster::{Changes, Roster};
+use crate::roster::{Roster, RosterDelta};
 use crate::tasks::Offload;
 use crate::{NodeId, NodeStatus, ReplicaStatus, lock};
 
 /// For how long a node may take to answer a greeting.
-const ANSWERED: Duration = Duration::from_secs(1);
+const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Sends and serves heartbeats.
 pub(crate) struct Gossip {
@@ -46,7 +46,7 @@ impl Gossip {
         })
     }
 
-    fn greeting(&self, to: NodeId, changes: impl FnOnce() -> Changes) -> Greeting {
+    fn heartbeat(&self, to: NodeId, changes: impl FnOnce() -> RosterDelta) -> Heartbeat {
         let (has, its_members) = self.peers.versions(to).unzip();
         let (lineage, members) = {
             let state = &self.node.file().state;
@@ -64,44 +64,48 @@ impl Gossip {
             };
             (lineage, Members { version, list })
         };
-        Greeting {
+        Heartbeat {
             node: self.node.id,
-            run: self.node.run,
+            incarnation: self.node.incarnation,
             lineage,
             members,
-            status: self.own_status(),
+            status: self.local_status(),
             has: has.unwrap_or_default(),
             changes: changes(), // After the status: a node that is fit has started all its groups.
         }
     }
 
-    pub async fn greet(&self, node: NodeId) {
+    pub async fn send_heartbeat(&self, node: NodeId) {
         let begun = Instant::now();
-        let greeting = self.greeting(node, Changes::default);
-        let greeted = self.node.mesh.call(node, Lane::Gossip, &greeting);
-        if let Ok(Ok(greeting)) = timeout(ANSWERED, greeted).await {
-            self.peers.record(greeting, true);
+        let heartbeat = self.heartbeat(node, RosterDelta::default);
+        let response = self.node.mesh.call(node, Lane::Gossip, &heartbeat);
+        if let Ok(Ok(heartbeat)) = timeout(HEARTBEAT_TIMEOUT, response).await {
+            self.peers.record(heartbeat, true);
         } else if self.peers.mark_down(node, begun) {
             tracing::warn!(node = format!("{node:016x}"), "a node does not answer");
         }
     }
 
-    pub async fn greet_all(&self) {
-        join_all(self.node.others().map(|node| self.greet(node))).await;
+    pub async fn broadcast_heartbeat(&self) {
+        join_all(self.node.others().map(|node| self.send_heartbeat(node))).await;
     }
 
-    pub fn answer_greeting(&self, greeting: Greeting) -> Greeting {
-        let (node, (run, version)) = (greeting.node, greeting.has);
-        if self.peers.record(greeting, false) {
+    pub fn serve_heartbeat(&self, heartbeat: Heartbeat) -> Heartbeat {
+        let (node, (incarnation, version)) = (heartbeat.node, heartbeat.has);
+        if self.peers.record(heartbeat, false) {
             // The connection to its last process would take seconds to time out.
             self.node.mesh.disconnect(node);
         }
-        let known = if run == self.node.run { version } else { 0 };
-        self.greeting(node, || self.roster().since(known))
+        let since = if incarnation == self.node.incarnation {
+            version
+        } else {
+            0
+        };
+        self.heartbeat(node, || self.roster().since(since))
     }
 
     /// Takes note of the newest members that `_admin` or another node knows.
-    pub async fn note_members(&self) {
+    pub async fn update_members(&self) {
         let mut newest = self.peers.newest_members();
         if let Ok(admin) = self.groups.admin() {
             let (entry, list) = admin.group.committed_members();
@@ -113,7 +117,7 @@ impl Gossip {
         if newest.version > self.node.file().state.members.version {
             let noted = self
                 .node
-                .offload(|node| node.update_file(|state| state.note_members(newest)));
+                .offload(|node| node.update_file(|state| state.update_members(newest)));
             if let Err(error) = noted.await {
                 tracing::debug!(%error, "the members of the cluster are not noted");
             }
@@ -121,13 +125,13 @@ impl Gossip {
     }
 
     /// Without its replicas.
-    pub fn own_status(&self) -> NodeStatus {
+    pub fn local_status(&self) -> NodeStatus {
         NodeStatus {
             is_up: true,
             is_fit: self.groups.is_fit(),
             silent_for: Some(Duration::ZERO),
             version: env!("CARGO_PKG_VERSION").to_owned(),
-            set_aside: self.files.aside_folders(),
+            set_aside: self.files.quarantine_folders(),
             ..NodeStatus::default()
         }
     }
@@ -141,17 +145,17 @@ impl Gossip {
             .filter(|running| !failed.contains(&running.database))
         {
             let group = &running.group;
-            let is_unchanged = |told: &ReplicaStatus| {
-                told.is_asleep
-                    && told.has_copy
-                    && !told.has_failed
-                    && told.copied.is_none()
-                    && told.lag.values().all(|lag| *lag == 0)
-                    && told.applied == group.progress().0.index.as_u64()
-                    && told.is_leading == group.is_leading()
+            let is_unchanged = |last: &ReplicaStatus| {
+                last.is_asleep
+                    && last.has_copy
+                    && !last.has_failed
+                    && last.copied.is_none()
+                    && last.lag.values().all(|lag| *lag == 0)
+                    && last.applied == group.progress().0.index.as_u64()
+                    && last.is_leading == group.is_leading()
                     && group.received().is_none()
             };
-            if !(group.is_asleep() && roster.get(&running.database).is_some_and(is_unchanged)) {
+            if !(group.is_quiesced() && roster.get(&running.database).is_some_and(is_unchanged)) {
                 roster.set(&running.database, self.replica_status(running));
             }
         }
@@ -172,9 +176,9 @@ impl Gossip {
         roster
     }
 
-    fn replica_status(&self, running: &Running) -> ReplicaStatus {
+    fn replica_status(&self, running: &RunningGroup) -> ReplicaStatus {
         let group = &running.group;
-        let (is_asleep, (applied, last)) = (group.is_asleep(), group.progress());
+        let (is_asleep, (applied, last)) = (group.is_quiesced(), group.progress());
         let (applied, replicated) = (applied.index.as_u64(), group.replicated().into_iter());
         ReplicaStatus {
             voters: group.voters(),
@@ -182,8 +186,8 @@ impl Gossip {
             is_changing: group.is_changing(),
             is_leading: group.is_leading(),
             is_asleep,
-            has_copy: running.has_copy(self.node.id) && !running.is_arriving(),
-            has_failed: group.is_over() || lock(&running.copy_error).is_some(),
+            has_copy: running.has_copy(self.node.id) && !running.is_catching_up(),
+            has_failed: group.is_terminated() || lock(&running.snapshot_error).is_some(),
             bytes: group.replica().bytes(),
             copied: group.received(),
             term: last.term,

@@ -14,11 +14,11 @@ use super::gossip::Gossip;
 use super::membership::Membership;
 use crate::lease::Leases;
 use crate::local_node::LocalNode;
-use crate::protocol::{Admission, Application, Change};
+use crate::protocol::{Change, JoinRequest, JoinResponse};
 use crate::{Error, Invitation, Member, lock, random};
 
 /// For how long an invitation holds.
-const INVITED: Duration = Duration::from_secs(60 * 60);
+const INVITATION_TTL: Duration = Duration::from_secs(60 * 60);
 /// How many are kept.
 const INVITATIONS_MAX: usize = 100;
 
@@ -62,14 +62,14 @@ impl Invitations {
     }
 
     /// Adds a node that presents a valid invitation.
-    pub async fn admit(&self, certificate: [u8; 32], application: Application) -> Admission {
-        let Application {
+    pub async fn admit(&self, certificate: [u8; 32], request: JoinRequest) -> JoinResponse {
+        let JoinRequest {
             secret,
             node,
             address,
-        } = application;
+        } = request;
         let Some(invitation) = self.take_invitation(&secret) else {
-            return Admission::NotInvited;
+            return JoinResponse::NotInvited;
         };
         if let Some((other, _)) = self
             .node
@@ -78,7 +78,7 @@ impl Invitations {
             .find(|(_, one)| one.address == address)
         {
             lock(&self.secrets).push(invitation);
-            return Admission::AddressTaken(other);
+            return JoinResponse::AddressTaken(other);
         }
         if let Err(error) = self
             .membership
@@ -92,17 +92,17 @@ impl Invitations {
             .await
         {
             lock(&self.secrets).push(invitation);
-            return Admission::Refused(error.to_string());
+            return JoinResponse::Refused(error.to_string());
         }
         self.leases.renew_lease().await;
-        self.gossip.note_members().await;
+        self.gossip.update_members().await;
         let state = self.node.file().state.clone();
-        Admission::Admitted(state.members, state.lineage)
+        JoinResponse::Admitted(state.members, state.lineage)
     }
 
     fn take_invitation(&self, secret: &[u8; 16]) -> Option<([u8; 16], Instant)> {
         let mut invitations = lock(&self.secrets);
-        invitations.retain(|(_, made)| made.elapsed() < INVITED);
+        invitations.retain(|(_, made)| made.elapsed() < INVITATION_TTL);
         let place = invitations
             .iter()
             .position(|(one, _)| verify_slices_are_equal(one, secret).is_ok())?;

@@ -10,22 +10,22 @@ use futures_util::future::join_all;
 use tokio::time::{sleep, timeout};
 
 use super::gossip::Gossip;
-use super::monitor::{CHANGED, Monitor};
+use super::monitor::{CHANGE_TIMEOUT, Monitor};
 use super::placer::Placer;
-use crate::catalog::{ADMIN_GROUP, Known, Row};
+use crate::catalog::{ADMIN_GROUP, Catalog, Row};
 use crate::error::refused;
 use crate::local_node::LocalNode;
 use crate::locator::Locator;
 use crate::member::MemberList;
 use crate::node_file::check_address;
 use crate::peers::PeerTable;
-use crate::protocol::{Ask, Change, Decision};
-use crate::registry::{GroupRegistry, Running};
-use crate::tasks::{LOOK, Offload, RETRY};
+use crate::protocol::{Change, Decision, PeerRequest};
+use crate::registry::{GroupRegistry, RunningGroup};
+use crate::tasks::{Offload, POLL_INTERVAL, RETRY_INTERVAL};
 use crate::{Error, Mode, NodeId, Status};
 
 /// For how long a command waits for a leader, and for its change.
-const ELECTED: Duration = Duration::from_secs(5);
+const LEADER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Serializes all changes of the cluster on the leader of `_admin`.
 pub(crate) struct Membership {
@@ -65,7 +65,7 @@ impl Membership {
     /// Has the leader make a change, and waits until all groups have followed.
     pub async fn command(&self, change: Change) -> Result<(), Error> {
         self.request(&change).await?;
-        self.monitor.settle().await
+        self.monitor.wait_converged().await
     }
 
     /// Changes the host of a node that no other one has reached.
@@ -85,20 +85,22 @@ impl Membership {
     }
 
     pub async fn request(&self, change: &Change) -> Result<(), Error> {
-        let (begun, ask) = (Instant::now(), Ask::Change(change.clone()));
+        let (begun, request) = (Instant::now(), PeerRequest::Change(change.clone()));
         loop {
             let admin = self.groups.admin()?;
             let changed = if admin.group.is_leading() {
                 self.change(change).await
             } else {
-                let answer = self
+                let response = self
                     .locator
-                    .ask_leader::<Result<(), String>>(ADMIN_GROUP, &ask)
+                    .call_leader::<Result<(), String>>(ADMIN_GROUP, &request)
                     .await;
-                answer.and_then(|answer| answer.map_err(Error::Refused))
+                response.and_then(|response| response.map_err(Error::Refused))
             };
             match changed {
-                Err(Error::NoLeader) if begun.elapsed() < ELECTED => sleep(LOOK).await,
+                Err(Error::NoLeader) if begun.elapsed() < LEADER_TIMEOUT => {
+                    sleep(POLL_INTERVAL).await
+                }
                 changed => return changed,
             }
         }
@@ -113,16 +115,16 @@ impl Membership {
             .read_index()
             .await
             .map_err(|_| Error::NoLeader)?;
-        self.groups.follow_list().await?;
+        self.groups.sync_catalog().await?;
         let (mut members, present) = admin.group.members();
-        let changed = timeout(CHANGED, async {
+        let changed = timeout(CHANGE_TIMEOUT, async {
             match *change {
                 Change::Remove(node) | Change::Promote(node) if !members.contains_key(&node) => {
                     Err(Error::UnknownNode(node))
                 }
                 Change::Admit(node, ref member) => {
                     members.insert(node, member.clone());
-                    self.reach(&admin, &members, &present).await
+                    self.reconfigure(&admin, &members, &present).await
                 }
                 Change::Remove(node) => self.remove(&admin, node).await,
                 Change::Promote(node) => self.promote(&admin, node).await,
@@ -141,24 +143,24 @@ impl Membership {
             }
         });
         let changed = changed.await;
-        self.gossip.note_members().await;
+        self.gossip.update_members().await;
         changed.unwrap_or_else(|_| refused("a node is missing or far behind: see `cluster status`"))
     }
 
     /// The nodes that are ready for a vote. Those that have just come get a moment.
-    async fn ready(&self, admin: &Running) -> BTreeSet<NodeId> {
+    async fn ready(&self, admin: &RunningGroup) -> BTreeSet<NodeId> {
         let begun = Instant::now();
-        self.gossip.greet_all().await; // One that was killed a moment ago is not among them.
+        self.gossip.broadcast_heartbeat().await; // One that was killed a moment ago is not among them.
         while admin.group.ready().len() < self.node.members().len()
             && begun.elapsed() < Duration::from_secs(1)
         {
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
         let ready = admin.group.ready().into_iter();
         ready.filter(|node| !self.peers.is_down(*node)).collect()
     }
 
-    async fn remove(&self, admin: &Running, node: NodeId) -> Result<(), Error> {
+    async fn remove(&self, admin: &RunningGroup, node: NodeId) -> Result<(), Error> {
         if node == self.node.id {
             return refused(format!(
                 "node {node:016x} leads: `cluster promote` another one first"
@@ -177,43 +179,44 @@ impl Membership {
     }
 
     /// Removes a node that has left all other groups. They may have needed its vote for that.
-    async fn finish_removal(&self, known: &Known, status: &Status) -> Result<(), Error> {
+    async fn finish_removal(&self, catalog: &Catalog, status: &Status) -> Result<(), Error> {
         let admin = self.groups.admin()?;
         let (mut members, voters) = admin.group.members();
-        let mut leaving = known
+        let mut leaving = catalog
             .layout
             .nodes
             .keys()
-            .filter(|node| known.layout.is_leaving(**node));
+            .filter(|node| catalog.layout.is_leaving(**node));
         let Some(&node) =
             leaving.find(|node| !voters.contains(node) && status.left_on(**node) == 0)
         else {
             return Ok(());
         };
         members.remove(&node);
-        timeout(ELECTED, self.reach(&admin, &members, &voters))
+        timeout(LEADER_TIMEOUT, self.reconfigure(&admin, &members, &voters))
             .await
             .map_err(|_| Error::NoLeader)??;
-        let pinned = known
+        let pinned = catalog
             .layout
             .databases
             .iter()
-            .filter(|(_, one)| one.placement.wish.nodes.contains(&node));
+            .filter(|(_, one)| one.placement.policy.nodes.contains(&node));
         let rows = pinned.map(|(id, one)| {
             let mut placement = one.placement.clone();
-            placement.wish.nodes = placement.nodes.iter().flatten().copied().collect();
+            placement.policy.nodes = placement.nodes.iter().flatten().copied().collect();
             placement
-                .wish
+                .policy
                 .nodes
                 .sort_by_key(|node| Some(*node) != placement.leader);
             Row::Placement(*id, Some(placement))
         });
         let rows = rows.chain([Row::Node(node, None)]).collect();
-        self.placer.write_layout(known, rows).await
+        self.placer.write_layout(catalog, rows).await
     }
 
-    async fn promote(&self, admin: &Running, node: NodeId) -> Result<(), Error> {
-        if !self.ready(admin).await.contains(&node) || self.groups.known().layout.is_leaving(node) {
+    async fn promote(&self, admin: &RunningGroup, node: NodeId) -> Result<(), Error> {
+        if !self.ready(admin).await.contains(&node) || self.groups.catalog().layout.is_leaving(node)
+        {
             return refused(format!(
                 "node {node:016x} is missing, leaving or far behind: see `cluster status`"
             ));
@@ -227,14 +230,14 @@ impl Membership {
                 Some(_) => _ = admin.group.step_down_for(node, &self.node.members()).await,
                 None => {}
             }
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
     /// Takes steps until a group has these members.
-    async fn reach(
+    async fn reconfigure(
         &self,
-        running: &Running,
+        running: &RunningGroup,
         members: &MemberList,
         voters: &BTreeSet<NodeId>,
     ) -> Result<(), Error> {
@@ -244,20 +247,20 @@ impl Membership {
             {
                 return Err(Error::NoLeader);
             }
-            sleep(RETRY).await;
+            sleep(RETRY_INTERVAL).await;
         }
         Ok(())
     }
 
     /// Takes the next step in `_admin`, if this node leads it.
-    pub async fn steer_admin(&self) -> Result<(), Error> {
+    pub async fn reconcile_admin(&self) -> Result<(), Error> {
         let _changing = self.changing.lock().await;
         let group = &self.groups.admin()?.group;
         if !(group.is_leading() && self.groups.is_fit()) {
             return Ok(());
         }
-        self.groups.follow_list().await?;
-        let ((members, present), layout) = (group.members(), &self.groups.known().layout);
+        self.groups.sync_catalog().await?;
+        let ((members, present), layout) = (group.members(), &self.groups.catalog().layout);
         if layout.is_leaving(self.node.id)
             && let Some(next) = group
                 .ready()
@@ -281,7 +284,7 @@ impl Membership {
     /// Hands each group that this node leads to another voter, before the node stops. Those that sleep elect one when they wake.
     pub async fn resign(&self) {
         self.node.set_stopping();
-        let _ = timeout(LOOK * 2, self.gossip.greet_all()).await; // So that no node hands them back.
+        let _ = timeout(POLL_INTERVAL * 2, self.gossip.broadcast_heartbeat()).await; // So that no node hands them back.
         let _changing = self.changing.lock().await;
         let resigned = self.groups.running().into_iter().map(|running| async move {
             let group = &running.group;
@@ -290,9 +293,9 @@ impl Membership {
                     .voters()
                     .intersection(&group.ready())
                     .find(|node| **node != self.node.id)
-                && group.hand_over(next).await.is_ok()
+                && group.transfer_leadership(next).await.is_ok()
             {
-                sleep(RETRY * 2).await;
+                sleep(RETRY_INTERVAL * 2).await;
             }
         });
         join_all(resigned).await;
@@ -300,7 +303,7 @@ impl Membership {
 
     async fn set_mode(&self, mode: Option<Mode>) -> Result<(), Error> {
         self.placer
-            .write_layout(&self.groups.known(), vec![Row::Mode(mode)])
+            .write_layout(&self.groups.catalog(), vec![Row::Mode(mode)])
             .await
     }
 
@@ -310,9 +313,9 @@ impl Membership {
         if !(self.groups.admin()?.group.is_leading() && self.groups.is_fit()) {
             return Ok(());
         }
-        self.groups.follow_list().await?;
-        let (known, status) = (self.groups.known(), self.monitor.status());
-        self.finish_removal(&known, &status).await?;
+        self.groups.sync_catalog().await?;
+        let (catalog, status) = (self.groups.catalog(), self.monitor.status());
+        self.finish_removal(&catalog, &status).await?;
         self.placer.repair(status).await
     }
 }

@@ -16,10 +16,10 @@ use crate::member::voters;
 use crate::peers::PeerTable;
 use crate::placement::{AdminGroup, Health, Layout, Nodes, Placement, Planner};
 use crate::registry::GroupRegistry;
-use crate::tasks::LOOK;
+use crate::tasks::POLL_INTERVAL;
 use crate::{DatabaseStatus, Error, Goal, Mode, NodeId, NodeStatus, Settings, Status};
 
-pub(crate) const CHANGED: Duration = Duration::from_secs(30);
+pub(crate) const CHANGE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Derives the status of the cluster.
 pub(crate) struct Monitor {
@@ -48,21 +48,21 @@ impl Monitor {
     }
 
     /// Asks all nodes how they are.
-    pub async fn survey(&self) -> Status {
-        join(self.leases.renew_lease(), self.gossip.greet_all()).await;
-        self.gossip.note_members().await;
+    pub async fn refresh_status(&self) -> Status {
+        join(self.leases.renew_lease(), self.gossip.broadcast_heartbeat()).await;
+        self.gossip.update_members().await;
         self.status()
     }
 
     pub fn status(&self) -> Status {
-        let (known, admin) = (self.groups.known(), self.groups.admin_group());
-        let layout = &known.layout;
+        let (catalog, admin) = (self.groups.catalog(), self.groups.admin_group());
+        let layout = &catalog.layout;
         let nodes = self.node.members().into_iter().map(|(id, member)| {
             let status = if id == self.node.id {
                 let replicas = self.gossip.roster().all();
                 NodeStatus {
                     replicas,
-                    ..self.gossip.own_status()
+                    ..self.gossip.local_status()
                 }
             } else {
                 self.peers.status(id)
@@ -78,7 +78,7 @@ impl Monitor {
             )
         });
         let nodes = nodes.collect::<BTreeMap<_, _>>();
-        let leader = admin.leader.filter(|_| !self.leases.is_cut_off());
+        let leader = admin.leader.filter(|_| !self.leases.is_isolated());
         let up = nodes
             .iter()
             .filter(|(_, node)| node.is_up)
@@ -104,21 +104,26 @@ impl Monitor {
     }
 
     /// Waits until no step is under way, for as long as any makes progress.
-    pub async fn settle(&self) -> Result<(), Error> {
+    pub async fn wait_converged(&self) -> Result<(), Error> {
         let (mut last, mut since) = (Vec::new(), Instant::now());
         loop {
-            let steps = self.survey().await.steps();
+            let steps = self.refresh_status().await.steps();
             match steps.first() {
                 None => return Ok(()),
                 Some(_) if steps != last => (last, since) = (steps, Instant::now()),
-                Some(step) if since.elapsed() > CHANGED => {
+                Some(step) if since.elapsed() > CHANGE_TIMEOUT => {
                     return refused(format!(
                         "the change is stored, but makes no progress ({step}): see `cluster status`"
                     ));
                 }
                 Some(_) => {}
             }
-            sleep(if last.len() > 20 { LOOK * 10 } else { LOOK }).await;
+            sleep(if last.len() > 20 {
+                POLL_INTERVAL * 10
+            } else {
+                POLL_INTERVAL
+            })
+            .await;
         }
     }
 
@@ -136,7 +141,7 @@ impl Monitor {
 
     /// Who is to vote in `_admin`. A node that leaves does not, nor a dead one that another can replace. They are in different zones if they can be.
     pub fn wanted_voters(&self, leader: NodeId, mut present: Nodes, mut ready: Nodes) -> Nodes {
-        let layout = &self.groups.known().layout;
+        let layout = &self.groups.catalog().layout;
         for nodes in [&mut present, &mut ready] {
             nodes.retain(|node| *node == leader || !layout.is_leaving(*node));
         }
@@ -160,15 +165,15 @@ fn placements(layout: &Layout, admin: AdminGroup) -> BTreeMap<String, DatabaseSt
     };
     let planner = Planner::new(nodes, admin.clone(), |_| Health::Up, BTreeMap::new());
     let databases = layout.databases.values().map(|one| {
-        let (wish, goal) = (
-            one.placement.wish.clone(),
+        let (policy, goal) = (
+            one.placement.policy.clone(),
             layout.goal(&one.placement, &admin),
         );
         (
             one.name.clone(),
             DatabaseStatus {
-                unmet: planner.check(&one.name, &wish).err(),
-                wish,
+                unmet: planner.check(&one.name, &policy).err(),
+                policy,
                 goal,
                 follows_cluster: one.placement == Placement::default(),
             },

@@ -11,17 +11,17 @@ use bonsaidb_store::Scope;
 use tokio::time::sleep;
 
 use super::monitor::Monitor;
-use crate::catalog::{Known, Origin, Row, TABLE};
+use crate::catalog::{Catalog, Origin, Row, TABLE};
 use crate::epoch::{Fork, next_generation};
 use crate::error::refused;
 use crate::lease::Leases;
 use crate::local_node::LocalNode;
 use crate::peers::PeerTable;
 use crate::placement::{FailoverRecord, Health, Placement, Planner};
-use crate::protocol::{Ask, Decision};
+use crate::protocol::{Decision, PeerRequest};
 use crate::registry::GroupRegistry;
-use crate::tasks::{LOOK, Offload};
-use crate::{Error, NodeId, Replicas, SelectNodes, Status, Wish, lock};
+use crate::tasks::{Offload, POLL_INTERVAL};
+use crate::{Error, NodeId, PlacementPolicy, Replicas, SelectNodes, Status, lock};
 
 const COPY_BYTES_PER_SECOND_MIN: u64 = 1_000_000;
 
@@ -53,8 +53,8 @@ impl Placer {
         })
     }
 
-    pub fn planner(&self, known: &Known, status: &Status) -> Planner {
-        let databases = known.layout.databases.iter();
+    pub fn planner(&self, catalog: &Catalog, status: &Status) -> Planner {
+        let databases = catalog.layout.databases.iter();
         let bytes = databases.filter_map(|(id, listing)| {
             Some((
                 *id,
@@ -63,12 +63,12 @@ impl Placer {
                     .filter(|_| status.has_quorum(&listing.name))?,
             ))
         });
-        let health = |node| match self.monitor.health(node, &known.layout.settings) {
+        let health = |node| match self.monitor.health(node, &catalog.layout.settings) {
             Health::Up if status.failed_on(node).is_some() => Health::Failing,
             health => health,
         };
         Planner::new(
-            known.layout.clone(),
+            catalog.layout.clone(),
             self.groups.admin_group(),
             health,
             bytes.collect(),
@@ -77,31 +77,31 @@ impl Placer {
 
     /// Chooses the nodes of each part of a new database.
     pub fn place_new(&self, name: &str, parts: usize) -> Result<Vec<Placement>, Error> {
-        let (known, admin, selector) = (
-            self.groups.known(),
+        let (catalog, admin, selector) = (
+            self.groups.catalog(),
             self.groups.admin_group(),
             lock(&self.selector).clone(),
         );
-        let layout = &known.layout;
-        let wish =
-            selector
-                .filter(|_| !name.starts_with('_'))
-                .map_or_else(Wish::default, |selector| {
-                    let nodes = admin.nodes.iter().filter(|node| !layout.is_leaving(**node));
-                    selector.select_nodes(
-                        name,
-                        &nodes
-                            .map(|node| (*node, layout.labels(*node).clone()))
-                            .collect::<BTreeMap<_, _>>(),
-                    )
-                });
-        if wish == Wish::default() && layout.replicas(name, &wish) == Replicas::All {
+        let layout = &catalog.layout;
+        let policy = selector.filter(|_| !name.starts_with('_')).map_or_else(
+            PlacementPolicy::default,
+            |selector| {
+                let nodes = admin.nodes.iter().filter(|node| !layout.is_leaving(**node));
+                selector.select_nodes(
+                    name,
+                    &nodes
+                        .map(|node| (*node, layout.labels(*node).clone()))
+                        .collect::<BTreeMap<_, _>>(),
+                )
+            },
+        );
+        if policy == PlacementPolicy::default() && layout.replicas(name, &policy) == Replicas::All {
             return Ok(vec![Placement::default(); parts]);
         }
-        let mut planner = self.planner(&known, &self.monitor.status());
-        planner.check(name, &wish).or_else(refused)?;
+        let mut planner = self.planner(&catalog, &self.monitor.status());
+        planner.check(name, &policy).or_else(refused)?;
         Ok((0..parts)
-            .map(|_| planner.choose_for_new(name, wish.clone()))
+            .map(|_| planner.choose_for_new(name, policy.clone()))
             .collect())
     }
 
@@ -114,7 +114,7 @@ impl Placer {
     ) -> Result<Vec<u8>, Error> {
         let mut goal = self
             .groups
-            .known()
+            .catalog()
             .layout
             .goal(placement, &self.groups.admin_group());
         if goal.voters.is_empty() {
@@ -136,20 +136,20 @@ impl Placer {
 
     /// Stores a decision and the placements that follow from it, on the leader.
     pub async fn decide(self: &Arc<Self>, decision: Decision) -> Result<(), Error> {
-        let status = self.monitor.survey().await;
-        let known = self.groups.known();
-        let mut planner = self.planner(&known, &status);
-        let row = take(decision, &known, &mut planner)?;
+        let status = self.monitor.refresh_status().await;
+        let catalog = self.groups.catalog();
+        let mut planner = self.planner(&catalog, &status);
+        let row = apply_decision(decision, &catalog, &mut planner)?;
         planner.repair();
-        self.write_layout(&known, rows(&planner).chain(row).collect())
+        self.write_layout(&catalog, rows(&planner).chain(row).collect())
             .await
     }
 
     /// Replaces dead and leaving nodes, and balances in maintenance hours. The caller holds the change lock.
     pub async fn repair(self: &Arc<Self>, status: Status) -> Result<(), Error> {
-        let known = self.groups.known();
-        let hours = known.layout.settings.maintenance;
-        let mut planner = self.planner(&known, &status);
+        let catalog = self.groups.catalog();
+        let hours = catalog.layout.settings.maintenance;
+        let mut planner = self.planner(&catalog, &status);
         let decided = self.offload(move |_| {
             planner.repair();
             let is_calm = || {
@@ -167,8 +167,8 @@ impl Placer {
         if !rows.is_empty() {
             tracing::info!(count = rows.len(), "databases get other nodes or leaders");
         }
-        rows.extend(known.orphans.iter().map(|id| Row::Placement(*id, None)));
-        self.write_layout(&known, rows).await
+        rows.extend(catalog.orphans.iter().map(|id| Row::Placement(*id, None)));
+        self.write_layout(&catalog, rows).await
     }
 
     pub fn set_selector(&self, selector: Arc<dyn SelectNodes>) {
@@ -180,21 +180,21 @@ impl Placer {
         // A node that is starting its groups does not show all its replicas yet.
         let status = loop {
             let was_any_starting = self.peers.is_any_starting(self.node.epoch());
-            let status = self.monitor.survey().await;
+            let status = self.monitor.refresh_status().await;
             if !was_any_starting && !self.peers.is_any_starting(self.node.epoch()) {
                 break status;
             }
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         };
-        let known = self.groups.known();
-        let mut planner = self.planner(&known, &status);
+        let catalog = self.groups.catalog();
+        let mut planner = self.planner(&catalog, &status);
         for name in databases.iter().filter(|name| !status.has_quorum(name)) {
-            let Some((&id, (source, _))) = known.ids.get(name).zip(status.newest_of(name)) else {
+            let Some((&id, (source, _))) = catalog.ids.get(name).zip(status.newest_of(name)) else {
                 continue;
             };
             let Some(first_term) = next_generation(
                 self.node
-                    .first_term(&known, id)
+                    .first_term(&catalog, id)
                     .max(self.node.epoch().first_term()),
             ) else {
                 return refused(format!(
@@ -210,7 +210,7 @@ impl Placer {
                 (placement.failover, placement.leader) = (Some(failover), Some(source));
             });
         }
-        self.write_layout(&known, rows(&planner).collect()).await
+        self.write_layout(&catalog, rows(&planner).collect()).await
     }
 
     async fn fork_on(&self, node: NodeId, id: u64) -> Fork {
@@ -218,10 +218,10 @@ impl Placer {
             match if node == self.node.id {
                 self.groups.fork(id)
             } else {
-                self.node.ask(node, &Ask::Fork(id)).await
+                self.node.call(node, &PeerRequest::Fork(id)).await
             } {
                 Ok(fork) => return fork,
-                Err(_) => sleep(LOOK).await,
+                Err(_) => sleep(POLL_INTERVAL).await,
             }
         }
     }
@@ -229,13 +229,13 @@ impl Placer {
     /// Stores what the leader has decided from `known`, unless another leader has written since. The caller holds `changing`.
     pub async fn write_layout(
         self: &Arc<Self>,
-        known: &Known,
+        catalog: &Catalog,
         rows: Vec<Row>,
     ) -> Result<(), Error> {
         if rows.is_empty() {
             return Ok(());
         }
-        let writes_of_others = known.writes_of_others;
+        let writes_of_others = catalog.writes_of_others;
         let written = self.offload(move |this| {
             let admin = this.node.store().database(ADMIN_DATABASE_NAME)?;
             admin.transact(|plan| {
@@ -253,7 +253,7 @@ impl Placer {
             })
         });
         written.await.map_err(|_| Error::NoLeader)?;
-        self.leases.spread_admin().await
+        self.leases.await_admin_applied().await
     }
 }
 
@@ -264,10 +264,14 @@ pub(crate) fn rows(planner: &Planner) -> impl Iterator<Item = Row> {
 }
 
 /// Changes the layout of a planner. Returns the row to store beside its placements.
-fn take(decision: Decision, known: &Known, planner: &mut Planner) -> Result<Option<Row>, Error> {
-    let id_of = |name: &str| match known.ids.get(name) {
+fn apply_decision(
+    decision: Decision,
+    catalog: &Catalog,
+    planner: &mut Planner,
+) -> Result<Option<Row>, Error> {
+    let id_of = |name: &str| match catalog.ids.get(name) {
         Some(id) => Ok(*id),
-        None if known.id(name).is_some() => refused(format!(
+        None if catalog.id(name).is_some() => refused(format!(
             "database `{name}` is on every node, and has the mode of the cluster"
         )),
         None => refused(format!(
@@ -305,15 +309,15 @@ fn take(decision: Decision, known: &Known, planner: &mut Planner) -> Result<Opti
             planner.layout.settings = settings.clone();
             return Ok(Some(Row::Settings(settings)));
         }
-        Decision::Wish(name, wish) => {
+        Decision::Policy(name, policy) => {
             id_of(&name)?;
-            for (id, _) in known
+            for (id, _) in catalog
                 .layout
                 .databases
                 .iter()
                 .filter(|(_, one)| is_part_of(&one.name, &name))
             {
-                planner.set_wish(*id, wish.clone()).or_else(refused)?;
+                planner.set_policy(*id, policy.clone()).or_else(refused)?;
             }
         }
         Decision::Apply(plan) => {

@@ -12,7 +12,7 @@ use super::Group;
 use crate::raft::{blocking, entry_id};
 
 /// For how long the library may take to note what is applied. It purges no further.
-const NOTED: Duration = Duration::from_millis(100);
+const SNAPSHOT_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// How many bytes of entries a group keeps at most.
 #[derive(Clone, Copy)]
@@ -20,30 +20,30 @@ pub(crate) struct Retention {
     /// Those that no follower is known to lack.
     pub spare_bytes: usize,
     /// For a silent follower.
-    pub silent_bytes: usize,
+    pub unresponsive_bytes: usize,
     /// For a follower that answers. It needs all that is written while it receives a copy, or it would need the next copy.
-    pub answering_bytes: usize,
+    pub responsive_bytes: usize,
     /// After this time without an answer, a follower is silent.
     pub silence: Duration,
 }
 
 const RETENTION: Retention = Retention {
     spare_bytes: 16 << 20,
-    silent_bytes: 64 << 20,
-    answering_bytes: 1 << 30,
+    unresponsive_bytes: 64 << 20,
+    responsive_bytes: 1 << 30,
     silence: Duration::from_secs(10),
 };
 
 impl Group {
     /// Frees memory and segments of the log. Call it about once a second, on every node, also for an idle group.
-    pub async fn give_up(&self) -> io::Result<()> {
+    pub async fn purge_log(&self) -> io::Result<()> {
         self.retain(RETENTION).await
     }
 
     /// The same with other limits.
     pub async fn retain(&self, retention: Retention) -> io::Result<()> {
-        let replica = self.current.get();
-        let given_up = replica.entries().purged().index.as_u64();
+        let replica = self.handle.get();
+        let purged_in_store = replica.entries().purged().index.as_u64();
         let purged = self.raft.data_metrics().borrow_watched().purged;
         // The file may not have had them when the library purged them.
         let purged = entry_id(purged.as_ref()).index;
@@ -53,12 +53,12 @@ impl Group {
         })
         .await?;
         let last = self.last_unneeded(retention);
-        if last <= given_up.max(purged.as_u64()) {
+        if last <= purged_in_store.max(purged.as_u64()) {
             return Ok(());
         }
         let trigger = self.raft.trigger();
         trigger.snapshot().await.map_err(io::Error::other)?;
-        let wait = self.raft.wait(Some(NOTED));
+        let wait = self.raft.wait(Some(SNAPSHOT_TIMEOUT));
         let noted = wait.metrics(
             |now| entry_id(now.snapshot.as_ref()).index.as_u64() >= last,
             "snapshot",
@@ -68,27 +68,29 @@ impl Group {
     }
 
     fn last_unneeded(&self, retention: Retention) -> u64 {
-        let replica = self.current.get();
+        let replica = self.handle.get();
         let entries = replica.entries();
         let released = entries.released().index;
         let mut last = entries
             .before_last(retention.spare_bytes)
             .max(released)
             .as_u64();
-        let silent = self.silent();
-        for (node, has) in self.replicated() {
-            if has >= last {
+        let silent = self.ack_ages();
+        for (node, matched) in self.replicated() {
+            if matched >= last {
                 continue;
             }
             let limit = if silent
                 .get(&node)
                 .is_some_and(|time| *time > retention.silence)
             {
-                entries.before_last(retention.silent_bytes).max(released)
+                entries
+                    .before_last(retention.unresponsive_bytes)
+                    .max(released)
             } else {
-                entries.before_last(retention.answering_bytes)
+                entries.before_last(retention.responsive_bytes)
             };
-            last = last.min(has.max(limit.as_u64()));
+            last = last.min(matched.max(limit.as_u64()));
         }
         last
     }

@@ -33,30 +33,30 @@ use crate::epoch::EpochId;
 use crate::{Member, NodeId, lock};
 
 /// For how long a node may take to answer a new connection.
-const CONNECT: Duration = Duration::from_secs(2);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// For how long a node may be connected that was not a member when it came.
-const STRANGER: Duration = Duration::from_secs(60);
+const NON_MEMBER_TIMEOUT: Duration = Duration::from_secs(60);
 /// How many of those may be connected. Each has one stream, which buffers up to 1.25 MB.
-const STRANGERS_MAX: usize = 64;
+const NON_MEMBERS_MAX: usize = 64;
 /// How many handshakes may be under way. When one more comes, the oldest ends.
 const HANDSHAKES_MAX: usize = 256;
 /// How soon one that has become a member gets its streams.
-const RECOGNIZED: Duration = Duration::from_millis(20);
+const MEMBERSHIP_POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// How many streams a member may open.
-const STREAMS: VarInt = VarInt::from_u32(10_000);
+const STREAMS_MAX: VarInt = VarInt::from_u32(10_000);
 /// For how long others may take to hear that this node stops.
-const CLOSED: Duration = Duration::from_millis(300);
+const CLOSE_TIMEOUT: Duration = Duration::from_millis(300);
 /// What closed connections say: that this one wants nothing of the other, or that the other was removed from the cluster.
 const NOT_A_MEMBER: VarInt = VarInt::from_u32(1);
 const REMOVED: VarInt = VarInt::from_u32(2);
 
 /// What a stream is for. It is the first message of each.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Purpose {
+pub(crate) enum StreamKind {
     /// Messages of this Raft group.
-    Group(u64),
+    Raft(u64),
     /// A copy of the database of this group.
-    Copy(u64),
+    Snapshot(u64),
     /// Multiplexed requests.
     Rpc(Lane),
 }
@@ -83,7 +83,7 @@ pub(crate) struct Mesh {
     removed: Mutex<BTreeSet<[u8; 32]>>,
     /// Whether another node has said that this one was removed.
     is_removed: Arc<AtomicBool>,
-    strangers: Mutex<VecDeque<Connection>>,
+    non_members: Mutex<VecDeque<Connection>>,
     connections: Mutex<HashMap<NodeId, Slot<Connection>>>,
     clients: Mutex<HashMap<(NodeId, Lane), ClientSlot>>,
 }
@@ -101,7 +101,7 @@ impl Mesh {
             members: Mutex::default(),
             removed: Mutex::default(),
             is_removed: Arc::default(),
-            strangers: Mutex::default(),
+            non_members: Mutex::default(),
             connections: Mutex::default(),
             clients: Mutex::default(),
         })
@@ -120,8 +120,8 @@ impl Mesh {
     /// Ends the connection to a node. The next stream makes another one.
     pub fn disconnect(&self, node: NodeId) {
         lock(&self.clients).retain(|(peer, _), _| *peer != node);
-        if let Some(place) = lock(&self.connections).remove(&node)
-            && let Ok(mut connection) = place.try_lock()
+        if let Some(slot) = lock(&self.connections).remove(&node)
+            && let Ok(mut connection) = slot.try_lock()
             && let Some(connection) = connection.take()
         {
             connection.close(NOT_A_MEMBER, b"not needed any more");
@@ -144,31 +144,31 @@ impl Mesh {
     }
 
     /// Opens a stream to a node.
-    pub async fn open(&self, node: NodeId, purpose: Purpose) -> io::Result<Stream> {
+    pub async fn open(&self, node: NodeId, kind: StreamKind) -> io::Result<Stream> {
         let epoch = *lock(&self.epoch);
-        self.open_in(epoch, node, purpose).await
+        self.open_in(epoch, node, kind).await
     }
 
     /// Callers read `epoch` before they wait for anything: a message of one epoch must not arrive in the next.
-    async fn open_in(&self, epoch: EpochId, node: NodeId, purpose: Purpose) -> io::Result<Stream> {
-        let place = Arc::clone(lock(&self.connections).entry(node).or_default());
-        let mut place = place.lock().await;
-        let present = place.as_ref();
+    async fn open_in(&self, epoch: EpochId, node: NodeId, kind: StreamKind) -> io::Result<Stream> {
+        let slot = Arc::clone(lock(&self.connections).entry(node).or_default());
+        let mut slot = slot.lock().await;
+        let present = slot.as_ref();
         let present = present.filter(|connection| connection.close_reason().is_none());
         let connection = if let Some(connection) = present {
             connection.clone()
         } else {
-            let connection = timeout(CONNECT, self.connect(node)).await;
+            let connection = timeout(CONNECT_TIMEOUT, self.connect(node)).await;
             let connection = connection.map_err(|_| io::ErrorKind::TimedOut)??;
-            place.insert(connection).clone()
+            slot.insert(connection).clone()
         };
-        drop(place);
+        drop(slot);
         let (send, receive) = connection.open_bi().await?;
-        if matches!(purpose, Purpose::Copy(_)) {
+        if matches!(kind, StreamKind::Snapshot(_)) {
             send.set_priority(-1)?; // Below all other streams.
         }
         let mut stream = Stream { send, receive };
-        stream.write(&encode(&(epoch, purpose))?).await?;
+        stream.write(&encode(&(epoch, kind))?).await?;
         Ok(stream)
     }
 
@@ -193,7 +193,7 @@ impl Mesh {
         let client = match &*slot {
             Some((opened_in, client)) if *opened_in == epoch && client.is_open() => client,
             _ => {
-                let stream = Box::pin(self.open_in(epoch, node, Purpose::Rpc(lane))).await?;
+                let stream = Box::pin(self.open_in(epoch, node, StreamKind::Rpc(lane))).await?;
                 &slot
                     .insert((epoch, Client::connect(stream.into_io()).await?))
                     .1
@@ -210,7 +210,7 @@ impl Mesh {
         stream: Stream,
         handle: impl Fn(Vec<u8>, Responder) + Sync,
     ) {
-        let is_admitted = || self.admits(caller, Purpose::Rpc(lane));
+        let is_admitted = || self.admits(caller, StreamKind::Rpc(lane));
         rpc::serve(stream.into_io(), lane, is_admitted, handle).await;
     }
 
@@ -239,7 +239,7 @@ impl Mesh {
     /// Hands streams of other nodes to `take`, with the certificate of the node, until the endpoint is [closed](Self::close).
     pub async fn serve(
         self: Arc<Self>,
-        take: impl Fn(Caller, Purpose, Stream) + Send + Sync + 'static,
+        take: impl Fn(Caller, StreamKind, Stream) + Send + Sync + 'static,
     ) {
         let take = Arc::new(take);
         let mut handshakes = VecDeque::<AbortHandle>::new();
@@ -264,10 +264,10 @@ impl Mesh {
         }
     }
 
-    fn admits(&self, Caller { certificate, epoch }: Caller, purpose: Purpose) -> bool {
-        match purpose {
-            Purpose::Rpc(Lane::Join) => true,
-            Purpose::Rpc(Lane::Gossip) => self.is_member(certificate),
+    fn admits(&self, Caller { certificate, epoch }: Caller, kind: StreamKind) -> bool {
+        match kind {
+            StreamKind::Rpc(Lane::Join) => true,
+            StreamKind::Rpc(Lane::Gossip) => self.is_member(certificate),
             _ => self.is_member(certificate) && epoch == *lock(&self.epoch),
         }
     }
@@ -280,15 +280,15 @@ impl Mesh {
     async fn serve_connection(
         self: &Arc<Self>,
         connection: Connection,
-        take: Arc<impl Fn(Caller, Purpose, Stream) + Send + Sync + 'static>,
+        take: Arc<impl Fn(Caller, StreamKind, Stream) + Send + Sync + 'static>,
     ) -> io::Result<()> {
         let certificate =
             tls::certificate_of(&connection).ok_or(io::ErrorKind::PermissionDenied)?;
         if self.is_member(certificate) {
-            connection.set_max_concurrent_bi_streams(STREAMS);
+            connection.set_max_concurrent_bi_streams(STREAMS_MAX);
         } else {
-            self.add_stranger(connection.clone());
-            tokio::spawn(Arc::clone(self).watch_stranger(connection.clone(), certificate));
+            self.add_non_member(connection.clone());
+            tokio::spawn(Arc::clone(self).watch_non_member(connection.clone(), certificate));
         }
         loop {
             let (send, receive) = connection.accept_bi().await?;
@@ -299,54 +299,54 @@ impl Mesh {
             let (mesh, take) = (Arc::clone(self), Arc::clone(&take));
             tokio::spawn(async move {
                 let mut stream = Stream { send, receive };
-                if let Ok(Some(purpose)) = stream.read_short().await
-                    && let Ok((epoch, purpose)) = decode(&purpose)
+                if let Ok(Some(kind)) = stream.read_header().await
+                    && let Ok((epoch, kind)) = decode(&kind)
                     && let caller = (Caller { certificate, epoch })
-                    && mesh.admits(caller, purpose)
+                    && mesh.admits(caller, kind)
                 {
-                    take(caller, purpose, stream);
+                    take(caller, kind, stream);
                 }
             });
         }
     }
 
     /// Gives a stranger a place. If all are taken, the oldest connection of the address that has the most is closed.
-    fn add_stranger(&self, connection: Connection) {
-        let mut strangers = lock(&self.strangers);
-        if strangers.len() >= STRANGERS_MAX {
-            let addresses = strangers
+    fn add_non_member(&self, connection: Connection) {
+        let mut non_members = lock(&self.non_members);
+        if non_members.len() >= NON_MEMBERS_MAX {
+            let addresses = non_members
                 .iter()
                 .map(|one| one.remote_address().ip())
                 .collect::<Vec<_>>();
-            let count = |place: &usize| {
+            let count = |slot: &usize| {
                 addresses
                     .iter()
-                    .filter(|address| **address == addresses[*place])
+                    .filter(|address| **address == addresses[*slot])
                     .count()
             };
             if let Some(oldest) = (0..addresses.len())
                 .rev()
                 .max_by_key(count)
-                .and_then(|place| strangers.remove(place))
+                .and_then(|slot| non_members.remove(slot))
             {
                 oldest.close(NOT_A_MEMBER, b"too many strangers are connected");
             }
         }
-        strangers.push_back(connection);
+        non_members.push_back(connection);
     }
 
     /// Gives a stranger time to become a member: it may have an invitation.
-    async fn watch_stranger(self: Arc<Self>, connection: Connection, certificate: [u8; 32]) {
+    async fn watch_non_member(self: Arc<Self>, connection: Connection, certificate: [u8; 32]) {
         let admitted = async {
             while !self.is_member(certificate) {
-                sleep(RECOGNIZED).await;
+                sleep(MEMBERSHIP_POLL_INTERVAL).await;
             }
         };
         tokio::select! {
-            () = admitted => connection.set_max_concurrent_bi_streams(STREAMS),
-            _ = timeout(STRANGER, connection.closed()) => connection.close(NOT_A_MEMBER, b"not a member"),
+            () = admitted => connection.set_max_concurrent_bi_streams(STREAMS_MAX),
+            _ = timeout(NON_MEMBER_TIMEOUT, connection.closed()) => connection.close(NOT_A_MEMBER, b"not a member"),
         }
-        lock(&self.strangers).retain(|other| other.stable_id() != connection.stable_id());
+        lock(&self.non_members).retain(|other| other.stable_id() != connection.stable_id());
     }
 
     /// Ends all connections.
@@ -356,7 +356,7 @@ impl Mesh {
 
     /// Waits until others know of that, and gives up the port.
     pub async fn wait_closed(&self) {
-        let _ = timeout(CLOSED, self.endpoint.wait_idle()).await;
+        let _ = timeout(CLOSE_TIMEOUT, self.endpoint.wait_idle()).await;
         // The endpoint itself ends with the last of its users, in the background. It keeps the last socket beside the present one.
         for _ in 0..2 {
             if let Ok(other) = UdpSocket::bind((Ipv6Addr::UNSPECIFIED, 0)) {

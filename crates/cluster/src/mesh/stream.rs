@@ -8,7 +8,7 @@ use quinn::{ReadExactError, RecvStream, SendStream};
 const PIECE_BYTES: usize = 64 << 10;
 
 /// How long a message of a stranger may be.
-const SHORT_BYTES: usize = 4 << 10;
+const HEADER_BYTES_MAX: usize = 4 << 10;
 
 /// Messages to and from another node, in order.
 #[derive(Debug)]
@@ -37,8 +37,8 @@ impl Stream {
     }
 
     /// Returns the next message from a node that may not be a member.
-    pub(super) async fn read_short(&mut self) -> io::Result<Option<Vec<u8>>> {
-        self.read_up_to(SHORT_BYTES).await
+    pub(super) async fn read_header(&mut self) -> io::Result<Option<Vec<u8>>> {
+        self.read_up_to(HEADER_BYTES_MAX).await
     }
 
     async fn read_up_to(&mut self, bytes_max: usize) -> io::Result<Option<Vec<u8>>> {

@@ -7,7 +7,7 @@ use tokio::sync::mpsc;
 use super::*;
 
 fn listen() -> (Arc<Mesh>, Member) {
-    let identity = Identity::make().unwrap();
+    let identity = Identity::generate().unwrap();
     let mesh = Arc::new(Mesh::listen(&identity, "127.0.0.1:0".parse().unwrap()).unwrap());
     let member = Member {
         address: mesh.endpoint.local_addr().unwrap().to_string(),
@@ -23,10 +23,10 @@ fn node() -> (Arc<Mesh>, Member) {
 }
 
 #[tokio::test]
-async fn a_stranger_has_one_stream_until_it_is_a_member() {
-    let ((host, known), (stranger, new)) = (node(), node());
-    stranger.set_members([(1, known)].into());
-    let connection = stranger.connect(1).await.unwrap();
+async fn a_non_member_has_only_one_stream() {
+    let ((host, known), (non_member, new)) = (node(), node());
+    non_member.set_members([(1, known)].into());
+    let connection = non_member.connect(1).await.unwrap();
     let _first = connection.open_bi().await.unwrap();
     assert!(connection.open_bi().now_or_never().is_none());
     host.set_members([(2, new)].into());
@@ -34,16 +34,16 @@ async fn a_stranger_has_one_stream_until_it_is_a_member() {
 }
 
 #[tokio::test]
-async fn the_oldest_stranger_makes_room_for_a_new_one() {
-    let ((_host, known), (stranger, _)) = (node(), node());
-    stranger.set_members([(1, known)].into());
+async fn the_oldest_non_member_is_evicted() {
+    let ((_host, known), (non_member, _)) = (node(), node());
+    non_member.set_members([(1, known)].into());
     let mut connections = Vec::new();
-    for _ in 0..=STRANGERS_MAX {
-        connections.push(stranger.connect(1).await.unwrap());
+    for _ in 0..=NON_MEMBERS_MAX {
+        connections.push(non_member.connect(1).await.unwrap());
     }
     let (_, closed, _) = select_all(connections.iter().map(|one| one.closed().boxed())).await;
-    assert!(closed < STRANGERS_MAX / 2, "{closed}");
-    assert!(connections[STRANGERS_MAX].close_reason().is_none());
+    assert!(closed < NON_MEMBERS_MAX / 2, "{closed}");
+    assert!(connections[NON_MEMBERS_MAX].close_reason().is_none());
 }
 
 /// Two members. The test serves the requests that the client sends to node 1.
@@ -59,10 +59,10 @@ impl Pair {
         client.set_members([(1, first)].into());
         server.set_members([(2, second)].into());
         let ((sender, requests), mesh) = (mpsc::unbounded_channel(), Arc::clone(&server));
-        tokio::spawn(Arc::clone(&server).serve(move |caller, purpose, stream| {
+        tokio::spawn(Arc::clone(&server).serve(move |caller, kind, stream| {
             let (mesh, sender) = (Arc::clone(&mesh), sender.clone());
             let handle = move |request, responder| _ = sender.send((request, responder));
-            if let Purpose::Rpc(lane) = purpose {
+            if let StreamKind::Rpc(lane) = kind {
                 tokio::spawn(
                     async move { mesh.serve_requests(caller, lane, stream, handle).await },
                 );

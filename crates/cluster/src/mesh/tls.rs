@@ -20,7 +20,7 @@ use crate::sha256::hash;
 pub(super) const NAME: &str = "bonsaidb-node";
 const PROTOCOL: &[u8] = b"bonsaidb-cluster/5";
 /// After this time without a sound, a connection has ended.
-const SILENCE: Duration = Duration::from_secs(4);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// The certificate of a node, with its key.
 #[derive(Debug)]
@@ -31,7 +31,7 @@ pub(crate) struct Identity {
 
 impl Identity {
     /// Makes a new one.
-    pub fn make() -> io::Result<Self> {
+    pub fn generate() -> io::Result<Self> {
         let made = rcgen::generate_simple_self_signed([NAME.to_owned()]);
         let made = made.map_err(io::Error::other)?;
         Ok(Self {
@@ -100,8 +100,8 @@ impl Identity {
             .send_window(64 << 20)
             // A node that is back is found soon.
             .initial_rtt(Duration::from_millis(20))
-            .max_idle_timeout(IdleTimeout::try_from(SILENCE).ok())
-            .keep_alive_interval(Some(SILENCE / 4));
+            .max_idle_timeout(IdleTimeout::try_from(IDLE_TIMEOUT).ok())
+            .keep_alive_interval(Some(IDLE_TIMEOUT / 4));
         let transport = Arc::new(transport);
         server.transport_config(Arc::clone(&transport));
         client.transport_config(transport);

@@ -8,7 +8,7 @@ use super::Node;
 use crate::error::refused;
 use crate::protocol::{Change, Decision};
 use crate::tasks::Offload;
-use crate::{Error, Labels, Mode, NodeId, Plan, SelectNodes, Settings, Status, Wish};
+use crate::{Error, Labels, Mode, NodeId, PlacementPolicy, Plan, SelectNodes, Settings, Status};
 
 impl Node {
     /// Has another node lead the cluster and all databases that it has, without losing a write.
@@ -26,11 +26,11 @@ impl Node {
     ///
     /// # Errors
     ///
-    /// Those of [`begin_removal`](Self::begin_removal) and [`settle`](Self::settle).
+    /// Those of [`begin_removal`](Self::begin_removal) and [`wait_converged`](Self::wait_converged).
     #[boxed]
     pub async fn remove(&self, node: NodeId) -> Result<(), Error> {
         self.begin_removal(node).await?;
-        self.settle().await
+        self.wait_converged().await
     }
 
     /// The same without waiting.
@@ -64,12 +64,12 @@ impl Node {
     ///
     /// [`Error::Refused`] if none has made progress for 30 seconds. The cluster keeps trying.
     #[boxed]
-    pub async fn settle(&self) -> Result<(), Error> {
-        self.run(|services| async move { services.monitor.settle().await })
+    pub async fn wait_converged(&self) -> Result<(), Error> {
+        self.run(|services| async move { services.monitor.wait_converged().await })
             .await
     }
 
-    /// Changes the mode of all databases that have none [of their own](crate::Wish::mode), while writes go on. Until this is called, a cluster has a quorum from its third node on.
+    /// Changes the mode of all databases that have none [of their own](crate::PlacementPolicy::mode), while writes go on. Until this is called, a cluster has a quorum from its third node on.
     ///
     /// # Errors
     ///
@@ -80,14 +80,14 @@ impl Node {
             .await
     }
 
-    /// Returns what there is to know before [`take_over`](Self::take_over): how far each node is, or was when it was last heard.
+    /// Returns what there is to know before [`force_failover`](Self::force_failover): how far each node is, or was when it was last heard.
     ///
     /// # Errors
     ///
-    /// Those of [`take_over`](Self::take_over).
+    /// Those of [`force_failover`](Self::force_failover).
     #[boxed]
-    pub async fn check_take_over(&self) -> Result<Status, Error> {
-        self.run(|services| async move { services.failover.check_take_over().await })
+    pub async fn check_failover(&self) -> Result<Status, Error> {
+        self.run(|services| async move { services.failover.check_failover().await })
             .await
     }
 
@@ -99,10 +99,10 @@ impl Node {
     ///
     /// # Errors
     ///
-    /// [`Error::LeaderIsThere`], [`Error::Refused`] if this node has no copy yet, and those of writing.
+    /// [`Error::LeaderReachable`], [`Error::Refused`] if this node has no copy yet, and those of writing.
     #[boxed]
-    pub async fn take_over(&self) -> Result<(), Error> {
-        self.run(|services| async move { services.failover.take_over().await })
+    pub async fn force_failover(&self) -> Result<(), Error> {
+        self.run(|services| async move { services.failover.force_failover().await })
             .await
     }
 
@@ -110,10 +110,11 @@ impl Node {
     ///
     /// # Errors
     ///
-    /// [`Error::NoLeader`], and [`Error::Refused`] if there is no such database, or the nodes cannot meet the wish.
+    /// [`Error::NoLeader`], and [`Error::Refused`] if there is no such database, or the nodes cannot meet the policy.
     #[boxed]
-    pub async fn place(&self, database: &str, wish: Wish) -> Result<(), Error> {
-        self.decide(Decision::Wish(database.to_owned(), wish)).await
+    pub async fn place(&self, database: &str, policy: PlacementPolicy) -> Result<(), Error> {
+        self.decide(Decision::Policy(database.to_owned(), policy))
+            .await
     }
 
     /// Replaces the labels of a node.
@@ -144,13 +145,13 @@ impl Node {
     #[boxed]
     pub async fn plan_balance(&self) -> Result<Plan, Error> {
         self.run(|services| async move {
-            let status = services.monitor.survey().await;
+            let status = services.monitor.refresh_status().await;
             status.leader.ok_or(Error::NoLeader)?;
             services
                 .offload(move |services| {
                     Ok(services
                         .placer
-                        .planner(&services.groups.known(), &status)
+                        .planner(&services.groups.catalog(), &status)
                         .balance())
                 })
                 .await

@@ -9,37 +9,40 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use super::services::Services;
-use crate::registry::{GroupRegistry, LEASE, Running};
-use crate::tasks::{LOOK, Offload};
+use crate::registry::{GroupRegistry, LEASE, RunningGroup};
+use crate::tasks::{Offload, POLL_INTERVAL};
 use crate::{Error, lock};
 
-const GREET: Duration = Duration::from_millis(500);
+const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(500);
 /// About how many sleeping groups a chore looks at each time.
-const SLEEPERS_AT_ONCE: usize = 64;
+const QUIESCED_PER_ROUND: usize = 64;
 const SECOND: Duration = Duration::from_secs(1);
 
 impl Services {
-    pub fn keep(self: &Arc<Self>) {
+    pub fn spawn_background_tasks(self: &Arc<Self>) {
         self.every(LEASE / 4, "renewing the lease", |services| async move {
             services.leases.renew_lease().await;
             Ok(())
         });
-        self.every(LOOK, "changing members", |services| async move {
+        self.every(POLL_INTERVAL, "changing members", |services| async move {
             // A step waits for its quorum, which may be gone.
-            timeout(SECOND * 5, services.membership.steer_admin())
+            timeout(SECOND * 5, services.membership.reconcile_admin())
                 .await
                 .unwrap_or(Ok(()))
         });
-        self.every(LOOK, "adopting an epoch", |services| async move {
+        self.every(POLL_INTERVAL, "adopting an epoch", |services| async move {
             services
                 .failover
                 .adopt_epoch(&mut *services.groups.lock().await)
                 .await
         });
         self.every(SECOND, "starting groups", |services| async move {
-            let mut turn = services.groups.lock().await;
-            services.groups.start_groups(&mut turn).await?;
-            services.groups.offload(GroupRegistry::note_elsewhere).await
+            let mut guard = services.groups.lock().await;
+            services.groups.start_groups(&mut guard).await?;
+            services
+                .groups
+                .offload(GroupRegistry::write_elsewhere_file)
+                .await
         });
         self.every(SECOND, "placing databases", |services| async move {
             services.membership.maintain_layout().await
@@ -47,7 +50,7 @@ impl Services {
         self.every(SECOND, "giving up entries", |services| async move {
             let mut result = Ok(());
             for running in services.due(SECOND) {
-                result = result.and(running.group.give_up().await);
+                result = result.and(running.group.purge_log().await);
             }
             Ok(result?)
         });
@@ -55,15 +58,15 @@ impl Services {
             services.offload(Self::tend).await
         });
         let mut tasks = lock(&self.tasks);
-        tasks.spawn(Arc::clone(&self.reconciler).steer());
-        tasks.spawn(Arc::clone(self).keep_peers());
+        tasks.spawn(Arc::clone(&self.reconciler).run());
+        tasks.spawn(Arc::clone(self).run_peer_tasks());
         tasks.spawn(Arc::clone(self).watch_leader());
     }
 
     fn every<F>(
         self: &Arc<Self>,
         pause: Duration,
-        chore: &'static str,
+        task: &'static str,
         work: impl Fn(Arc<Self>) -> F + Send + 'static,
     ) where
         F: Future<Output = Result<(), Error>> + Send,
@@ -72,7 +75,7 @@ impl Services {
         lock(&self.tasks).spawn(async move {
             loop {
                 if let Err(error) = work(Arc::clone(&services)).await {
-                    tracing::debug!(%error, chore, "a chore is tried again");
+                    tracing::debug!(%error, task, "a chore is tried again");
                 }
                 sleep(pause).await;
             }
@@ -80,14 +83,14 @@ impl Services {
     }
 
     /// The groups that a chore with this pause sees to now: those that are awake, and the others in turns.
-    fn due(&self, pause: Duration) -> Vec<Arc<Running>> {
+    fn due(&self, pause: Duration) -> Vec<Arc<RunningGroup>> {
         let (mut groups, round) = (
             self.groups.running(),
             self.node.started.elapsed().as_millis() / pause.as_millis(),
         );
-        let turns = groups.len().div_ceil(SLEEPERS_AT_ONCE) as u128;
+        let rounds = groups.len().div_ceil(QUIESCED_PER_ROUND) as u128;
         groups.retain(|one| {
-            !one.group.is_asleep() || (u128::from(one.id) + round).is_multiple_of(turns)
+            !one.group.is_quiesced() || (u128::from(one.id) + round).is_multiple_of(rounds)
         });
         groups
     }
@@ -111,44 +114,46 @@ impl Services {
     }
 
     /// Greets each member and sends it messages, for as long as it is one.
-    async fn keep_peers(self: Arc<Self>) {
+    async fn run_peer_tasks(self: Arc<Self>) {
         let mut peers = BTreeMap::new();
         loop {
-            self.gossip.note_members().await;
+            self.gossip.update_members().await;
             let members = self.node.members();
             self.peers.retain(&members);
             peers.retain(|node, _| members.contains_key(node));
             for node in self.node.others() {
                 peers.entry(node).or_insert_with(|| {
-                    let (mut tasks, sender, greeter) =
+                    let (mut tasks, sender, gossiper) =
                         (JoinSet::new(), Arc::clone(&self), Arc::clone(&self));
                     tasks.spawn(async move { sender.pubsub.send_messages(node).await });
                     tasks.spawn(async move {
                         loop {
-                            greeter.gossip.greet(node).await;
-                            sleep(GREET).await;
+                            gossiper.gossip.send_heartbeat(node).await;
+                            sleep(HEARTBEAT_INTERVAL).await;
                         }
                     });
                     tasks
                 });
             }
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
     /// Logs each new leader, and then removes what the cluster has deleted while this node was away.
     async fn watch_leader(self: Arc<Self>) {
-        let mut known = None;
+        let mut last_leader = None;
         loop {
-            sleep(LOOK).await;
-            let _listing = self.groups.lock().await;
+            sleep(POLL_INTERVAL).await;
+            let _guard = self.groups.lock().await;
             let leader = self
                 .groups
                 .admin()
                 .ok()
                 .and_then(|admin| admin.group.leader());
-            if let Some(node) = leader.filter(|_| leader != known && self.groups.holds_lease()) {
-                known = leader;
+            if let Some(node) =
+                leader.filter(|_| leader != last_leader && self.groups.holds_lease())
+            {
+                last_leader = leader;
                 tracing::info!(
                     node = format!("{node:016x}"),
                     is_this_one = node == self.node.id,

@@ -8,40 +8,46 @@ use tokio::time::timeout;
 use super::services::Services;
 use crate::Error;
 use crate::catalog::ADMIN_GROUP;
-use crate::mesh::{Caller, Lane, Purpose, Responder, Stream, decode, encode};
-use crate::protocol::Ask;
+use crate::mesh::{Caller, Lane, Responder, Stream, StreamKind, decode, encode};
+use crate::protocol::PeerRequest;
 use crate::registry::LEASE;
 
 impl Services {
     /// Answers other nodes until this one stops.
     pub async fn serve(self: Arc<Self>) {
         let this = Arc::downgrade(&self);
-        let serve = Arc::clone(&self.node.mesh).serve(move |caller, purpose, stream| {
+        let serve = Arc::clone(&self.node.mesh).serve(move |caller, kind, stream| {
             let Some(services) = this.upgrade() else {
                 return;
             };
             tokio::spawn(async move {
-                if let Err(error) = services.answer(caller, purpose, stream).await {
-                    tracing::debug!(%error, ?purpose, "another node got no answer");
+                if let Err(error) = services.serve_stream(caller, kind, stream).await {
+                    tracing::debug!(%error, ?kind, "another node got no answer");
                 }
             });
         });
         serve.await;
     }
 
-    async fn answer(
+    async fn serve_stream(
         self: &Arc<Self>,
         caller: Caller,
-        purpose: Purpose,
+        kind: StreamKind,
         stream: Stream,
     ) -> Result<(), Error> {
-        match purpose {
-            Purpose::Copy(channel) => self.groups.called(channel).await?.receive(stream).await?,
-            Purpose::Group(channel) => {
-                let running = self.groups.called(channel).await?;
-                running.group.answer(purpose, stream).await?;
+        match kind {
+            StreamKind::Snapshot(channel) => {
+                self.groups
+                    .start_on_demand(channel)
+                    .await?
+                    .receive(stream)
+                    .await?
             }
-            Purpose::Rpc(lane) => {
+            StreamKind::Raft(channel) => {
+                let running = self.groups.start_on_demand(channel).await?;
+                running.group.serve(kind, stream).await?;
+            }
+            StreamKind::Rpc(lane) => {
                 let handle = |request, responder| {
                     tokio::spawn(Arc::clone(self).serve_request(caller, lane, request, responder));
                 };
@@ -68,11 +74,11 @@ impl Services {
                         .admit(caller.certificate, decode(&request)?);
                     Ok(encode(&Box::pin(admitted).await)?)
                 }
-                Lane::Gossip => Ok(encode(&self.gossip.answer_greeting(decode(&request)?))?),
+                Lane::Gossip => Ok(encode(&self.gossip.serve_heartbeat(decode(&request)?))?),
                 Lane::Control | Lane::Data => {
                     let decoded = decode(&request)?;
                     drop(request);
-                    self.reply(decoded, &responder).await
+                    self.dispatch(decoded, &responder).await
                 }
             }
         };
@@ -82,35 +88,47 @@ impl Services {
         }
     }
 
-    async fn reply(&self, ask: Ask<'static>, responder: &Responder) -> Result<Vec<u8>, Error> {
-        Ok(match ask {
-            Ask::Read { group, read } => self.router.answer_read(group, read, responder).await?,
-            Ask::ReadIndex { group, from } => {
-                let running = self.locator.led(group).await?;
+    async fn dispatch(
+        &self,
+        request: PeerRequest<'static>,
+        responder: &Responder,
+    ) -> Result<Vec<u8>, Error> {
+        Ok(match request {
+            PeerRequest::Read { group, read } => {
+                self.router.serve_read(group, read, responder).await?
+            }
+            PeerRequest::ReadIndex { group, from } => {
+                let running = self.locator.require_leader(group).await?;
                 if running.id == ADMIN_GROUP {
                     self.leases.grant(from);
                 }
-                running.group.hurry();
+                running.group.expedite();
                 let index = running.group.read_index().await?;
                 encode(&(index, Timestamp::now()))?
             }
-            Ask::Forward { group, request } => self.router.serve_write(group, request).await?,
-            Ask::Apply(index) => {
+            PeerRequest::Forward { group, request } => {
+                self.router.serve_write(group, request).await?
+            }
+            PeerRequest::Apply(index) => {
                 let admin = self.groups.admin()?;
                 timeout(LEASE * 2, admin.group.wait_applied(index))
                     .await
                     .map_err(|_| Error::NoLeader)??;
-                self.groups.follow_list().await?;
+                self.groups.sync_catalog().await?;
                 Vec::new()
             }
-            Ask::Change(change) => match Box::pin(self.membership.change(&change)).await {
+            PeerRequest::Change(change) => match Box::pin(self.membership.change(&change)).await {
                 Err(Error::NoLeader) => return Err(Error::NoLeader),
                 changed => encode(&changed.map_err(|error| error.to_string()))?,
             },
-            Ask::Release { group, from } => self.reconciler.answer_release(group, from).await?,
-            Ask::Watch { group, after } => encode(&self.router.answer_watch(group, after).await?)?,
-            Ask::Fork(group) => encode(&self.groups.fork(group)?)?,
-            Ask::Deliver(delivery) => {
+            PeerRequest::Release { group, from } => {
+                self.reconciler.serve_release(group, from).await?
+            }
+            PeerRequest::Watch { group, after } => {
+                encode(&self.router.serve_watch(group, after).await?)?
+            }
+            PeerRequest::Fork(group) => encode(&self.groups.fork(group)?)?,
+            PeerRequest::Deliver(delivery) => {
                 self.pubsub.receive(&delivery);
                 Vec::new()
             }

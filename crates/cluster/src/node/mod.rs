@@ -19,9 +19,9 @@ use futures_util::future::BoxFuture;
 use tokio::runtime::{Builder, Runtime};
 use tokio::time::sleep;
 
-use self::services::{REACHED, Services};
+use self::services::{JOIN_TIMEOUT, Services};
 use crate::node_file::NodeFile;
-use crate::tasks::LOOK;
+use crate::tasks::POLL_INTERVAL;
 use crate::{Error, Invitation, Member, NodeId, Status, lock};
 
 /// A node of a cluster, which replicates all databases of a storage. Dropping it is a crash to the others; [`stop`](Self::stop) is not.
@@ -38,7 +38,7 @@ impl Node {
     ///
     /// [`Error::IsMember`], [`Error::Io`] if the host is unknown or the port is taken, and those of writing.
     #[boxed]
-    pub async fn found(storage: &Storage, address: &str) -> Result<Self, Error> {
+    pub async fn bootstrap(storage: &Storage, address: &str) -> Result<Self, Error> {
         let mut file = NodeFile::new(storage, address).await?;
         let id = file.identity.node_id();
         file.state.lineage = file.state.lineage.next(id);
@@ -48,7 +48,7 @@ impl Node {
         node.run(Services::start).await?;
         // The storage needs its node from here on, also if one database cannot be replicated.
         if let Err(error) = node
-            .run(|services| async move { services.monitor.settle().await })
+            .run(|services| async move { services.monitor.wait_converged().await })
             .await
         {
             tracing::warn!(%error, "the cluster is founded");
@@ -109,7 +109,7 @@ impl Node {
                 )));
             }
             for running in services.groups.running() {
-                if let Some(error) = &*lock(&running.copy_error) {
+                if let Some(error) = &*lock(&running.snapshot_error) {
                     let name = &running.database;
                     return Err(Error::Refused(format!(
                         "the copy of database `{name}` cannot be written: {error}. `serve` tries again"
@@ -117,24 +117,24 @@ impl Node {
                 }
             }
             if services.groups.holds_lease() {
-                let known = services.groups.known();
-                let mut wanted = known
+                let catalog = services.groups.catalog();
+                let mut wanted = catalog
                     .ids
                     .values()
-                    .filter(|id| known.is_for(**id, services.node.id));
+                    .filter(|id| catalog.is_assigned(**id, services.node.id));
                 if wanted.all(|id| {
                     services
                         .groups
                         .group(*id)
-                        .is_ok_and(|running| services.router.holds(&running))
+                        .is_ok_and(|running| services.router.serves_reads(&running))
                 }) {
                     return Ok(());
                 }
                 heard = Instant::now();
-            } else if heard.elapsed() > REACHED {
+            } else if heard.elapsed() > JOIN_TIMEOUT {
                 return Err(Error::NoLeader);
             }
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
@@ -221,14 +221,14 @@ impl Node {
     /// The node that leads, if this one reaches it. Unlike a [`Status`], it costs the same with any number of databases.
     pub fn leader(&self) -> Option<NodeId> {
         let leader = self.services.groups.admin().ok()?.group.leader();
-        leader.filter(|_| !self.services.leases.is_cut_off())
+        leader.filter(|_| !self.services.leases.is_isolated())
     }
 
     /// Whether every database is to be on every node.
     pub fn has_full_replication(&self) -> bool {
         self.services
             .groups
-            .known()
+            .catalog()
             .layout
             .databases
             .values()
@@ -247,7 +247,7 @@ impl Node {
     /// [`Error::Stopped`].
     #[boxed]
     pub async fn status(&self) -> Result<Status, Error> {
-        self.run(|services| async move { Ok(services.monitor.survey().await) })
+        self.run(|services| async move { Ok(services.monitor.refresh_status().await) })
             .await
     }
 
@@ -260,7 +260,7 @@ impl Node {
     #[boxed]
     pub async fn removed(&self) {
         while !self.services.node.mesh.is_removed() {
-            sleep(LOOK * 4).await;
+            sleep(POLL_INTERVAL * 4).await;
         }
     }
 

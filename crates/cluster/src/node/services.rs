@@ -20,9 +20,9 @@ use crate::locator::Locator;
 use crate::mesh::Lane;
 use crate::node_file::{NodeFile, Transition};
 use crate::peers::PeerTable;
-use crate::protocol::{Admission, Application};
+use crate::protocol::{JoinRequest, JoinResponse};
 use crate::pubsub::PubSub;
-use crate::raft::Writer;
+use crate::raft::LogSyncer;
 use crate::read_index::ReadIndex;
 use crate::registry::GroupRegistry;
 use crate::replica_files::ReplicaFiles;
@@ -31,7 +31,7 @@ use crate::tasks::Offload;
 use crate::{Error, Member, group, lock};
 
 /// For how long the leader may take to reach a new node.
-pub(crate) const REACHED: Duration = Duration::from_secs(30);
+pub(crate) const JOIN_TIMEOUT: Duration = Duration::from_secs(30);
 
 pub(crate) struct Services {
     pub node: Arc<LocalNode>,
@@ -57,12 +57,12 @@ impl Services {
     pub fn new(storage: &Storage, file: NodeFile, runtime: &Handle) -> Result<Arc<Self>, Error> {
         let _runtime = runtime.enter();
         let (node, peers) = (LocalNode::listen(storage, file)?, Arc::default());
-        let context = group::Shared {
+        let context = group::GroupContext {
             node: node.id,
             store: node.store().clone(),
             mesh: Arc::clone(&node.mesh),
-            writer: Writer::start()?,
-            own: Arc::new(note_entry),
+            writer: LogSyncer::start()?,
+            local_effects: Arc::new(note_entry),
             throttle: Arc::default(),
         };
         let files = ReplicaFiles::new(&node);
@@ -112,32 +112,35 @@ impl Services {
     }
 
     pub async fn start(self: Arc<Self>) -> Result<(), Error> {
-        self.node.tell_mesh();
-        let mut listing = self.groups.lock().await;
+        self.node.configure_mesh();
+        let mut guard = self.groups.lock().await;
         self.node
             .storage
             .set_cluster(Arc::downgrade(&self.router) as Weak<dyn Cluster>);
         self.files.offload(ReplicaFiles::finish_transition).await?;
         lock(&self.tasks).spawn(Arc::clone(&self).serve());
         // Before any write is taken: there may have been a failover while this node was off.
-        self.gossip.greet_all().await;
+        self.gossip.broadcast_heartbeat().await;
         if self.node.mesh.is_removed() {
             return Err(Error::Removed);
         }
-        self.failover.adopt_epoch(&mut listing).await?;
-        let _ = self.groups.start_groups(&mut listing).await; // A chore tries again.
-        self.keep();
+        self.failover.adopt_epoch(&mut guard).await?;
+        let _ = self.groups.start_groups(&mut guard).await; // A chore tries again.
+        self.spawn_background_tasks();
         Ok(())
     }
 
     pub async fn stop(self: Arc<Self>) -> Result<(), Error> {
         let _ = timeout(Duration::from_secs(2), self.membership.resign()).await; // Otherwise there is an election.
         self.node.set_stopped();
-        let mut listing = self.groups.lock().await;
+        let mut guard = self.groups.lock().await;
         let mut tasks = std::mem::take(&mut *lock(&self.tasks));
         tasks.shutdown().await;
-        let _ = self.groups.offload(GroupRegistry::note_elsewhere).await; // Otherwise commands take a new database for a lost one.
-        self.groups.stop_groups(&mut listing).await;
+        let _ = self
+            .groups
+            .offload(GroupRegistry::write_elsewhere_file)
+            .await; // Otherwise commands take a new database for a lost one.
+        self.groups.stop_groups(&mut guard).await;
         self.node.mesh.close();
         self.node.mesh.wait_closed().await;
         Ok(())
@@ -146,14 +149,14 @@ impl Services {
     pub async fn join(self: Arc<Self>, host: Member, secret: [u8; 16]) -> Result<(), Error> {
         self.offload(Self::check_is_new).await?;
         let address = self.node.file().state.address.clone();
-        let application = Application {
+        let request = JoinRequest {
             secret,
             node: self.node.id,
             address: address.clone(),
         };
         self.node.mesh.set_members([(0, host.clone())].into());
-        let answer = self.node.mesh
-            .call(0, Lane::Join, &application)
+        let response = self.node.mesh
+            .call(0, Lane::Join, &request)
             .await
             .map_err(|error| {
                 let text = format!(
@@ -162,11 +165,11 @@ impl Services {
                 );
                 io::Error::new(error.kind(), text)
             })?;
-        let (members, lineage) = match answer {
-            Admission::Admitted(members, lineage) => (members, lineage),
-            Admission::NotInvited => return Err(Error::UsedInvitation),
-            Admission::AddressTaken(node) => return Err(Error::AddressTaken { address, node }),
-            Admission::Refused(text) => return Err(Error::Refused(text)),
+        let (members, lineage) = match response {
+            JoinResponse::Admitted(members, lineage) => (members, lineage),
+            JoinResponse::NotInvited => return Err(Error::UsedInvitation),
+            JoinResponse::AddressTaken(node) => return Err(Error::AddressTaken { address, node }),
+            JoinResponse::Refused(text) => return Err(Error::Refused(text)),
         };
         self.node.update_file(|state| {
             (state.members, state.lineage) = (members, lineage);
@@ -174,7 +177,7 @@ impl Services {
         })?;
         Arc::clone(&self).start().await?;
         let admin = self.groups.admin()?;
-        timeout(REACHED, self.reads.confirm(&admin, Instant::now())).await.map_err(|_| {
+        timeout(JOIN_TIMEOUT, self.reads.confirm(&admin, Instant::now())).await.map_err(|_| {
             Error::Refused(format!(
                 "the leader does not reach this node at {address} (UDP): open that port and `serve`, or `cluster remove {:016x}` and join with a new folder",
                 self.node.id

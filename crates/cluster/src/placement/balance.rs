@@ -60,7 +60,7 @@ impl Planner {
         self.repair();
         let is_free = |id: &u64| {
             let placement = self.placement(*id);
-            placement.wish.nodes.is_empty()
+            placement.policy.nodes.is_empty()
                 && placement
                     .nodes
                     .iter()
@@ -138,7 +138,7 @@ impl Planner {
         let neighbours_max = self.layout.neighbours(from, &others).checked_sub(fewer)?;
         nodes.map(|(_, node)| *node).find(|node| {
             !placement.includes(*node)
-                && self.fits(*node, &placement.wish)
+                && self.fits(*node, &placement.policy)
                 && self.layout.neighbours(*node, &others) <= neighbours_max
         })
     }

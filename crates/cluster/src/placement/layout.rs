@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Labels, Nodes, Replicas, Settings, Wish};
+use super::{Labels, Nodes, PlacementPolicy, Replicas, Settings};
 use crate::epoch::Fork;
 use crate::member::VOTERS_MAX;
 use crate::{Mode, NodeId};
@@ -37,7 +37,8 @@ pub(crate) struct Listing {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Placement {
-    pub wish: Wish,
+    #[serde(rename = "wish")] // the name on disk
+    pub policy: PlacementPolicy,
     /// `None` for all.
     pub nodes: Option<Nodes>,
     pub leader: Option<NodeId>,
@@ -83,7 +84,7 @@ impl Placement {
 
     /// Whether the voters are those of `_admin`.
     pub fn has_admins_voters(&self) -> bool {
-        self.nodes.is_none() && self.wish.mode.is_none()
+        self.nodes.is_none() && self.policy.mode.is_none()
     }
 }
 
@@ -128,9 +129,9 @@ impl Layout {
     }
 
     /// How many replicas a database is to have.
-    pub fn replicas(&self, name: &str, wish: &Wish) -> Replicas {
-        match wish.replicas {
-            _ if !wish.nodes.is_empty() => Replicas::Count(wish.nodes.len()),
+    pub fn replicas(&self, name: &str, policy: &PlacementPolicy) -> Replicas {
+        match policy.replicas {
+            _ if !policy.nodes.is_empty() => Replicas::Count(policy.nodes.len()),
             Some(replicas) => replicas,
             // Every server needs its own databases.
             None if name.starts_with('_') => Replicas::All,
@@ -162,7 +163,7 @@ impl Layout {
                 voters,
             };
         }
-        let count = match (placement.wish.mode.or(self.mode), nodes.len()) {
+        let count = match (placement.policy.mode.or(self.mode), nodes.len()) {
             (Some(Mode::Leader), _) | (None, ..3) => 1,
             // Four are as safe as three, and then any of them may lead.
             (_, count) => count.min(VOTERS_MAX),

@@ -1,8 +1,8 @@
-//! Chooses nodes for wishes. It moves as little as it can: a replica stays where it is for as long as it may.
+//! Chooses nodes for policies. It moves as little as it can: a replica stays where it is for as long as it may.
 
 use std::collections::BTreeMap;
 
-use super::{AdminGroup, Layout, Listing, Load, Nodes, Placement, Replicas, Wish};
+use super::{AdminGroup, Layout, Listing, Load, Nodes, Placement, PlacementPolicy, Replicas};
 use crate::NodeId;
 use crate::member::VOTERS_MAX;
 
@@ -22,11 +22,11 @@ pub(crate) enum Health {
 /// Why a node may get a replica, the best reason first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Claim {
-    Named,
-    HasIt,
+    Pinned,
+    Holder,
     Fits,
     /// It should give it up, and no other node can take it.
-    HasItStill,
+    UnreplaceableHolder,
     FitsWhenBack,
 }
 
@@ -118,14 +118,14 @@ impl Planner {
             .max(REPLICA_BYTES_MIN)
     }
 
-    /// Whether a node may have a database with this wish.
-    pub fn fits(&self, node: NodeId, wish: &Wish) -> bool {
+    /// Whether a node may have a database with this policy.
+    pub fn fits(&self, node: NodeId, policy: &PlacementPolicy) -> bool {
         self.admin.nodes.contains(&node)
             && !self.layout.is_leaving(node)
-            && wish.allows(self.layout.labels(node))
+            && policy.allows(self.layout.labels(node))
     }
 
-    /// Gives other nodes to each database whose wish is not met, as far as there are any.
+    /// Gives other nodes to each database whose policy is not met, as far as there are any.
     pub fn repair(&mut self) {
         for id in self.bytes.keys().copied().collect::<Vec<_>>() {
             self.place(id);
@@ -141,11 +141,11 @@ impl Planner {
     }
 
     /// The next call prefers other nodes, however full they are: shards are made to be apart.
-    pub fn choose_for_new(&mut self, name: &str, wish: Wish) -> Placement {
+    pub fn choose_for_new(&mut self, name: &str, policy: PlacementPolicy) -> Placement {
         let placement = self.choose(
             name,
             &Placement {
-                wish,
+                policy,
                 nodes: Some(Nodes::new()),
                 ..Placement::default()
             },
@@ -162,15 +162,15 @@ impl Planner {
     }
 
     fn choose(&self, name: &str, present: &Placement) -> Placement {
-        let (wish, mut chosen) = (&present.wish, present.clone());
-        chosen.nodes = match self.layout.replicas(name, wish) {
-            Replicas::All if wish.labels.is_empty() => None,
+        let (policy, mut chosen) = (&present.policy, present.clone());
+        chosen.nodes = match self.layout.replicas(name, policy) {
+            Replicas::All if policy.labels.is_empty() => None,
             Replicas::All => Some(
                 self.admin
                     .nodes
                     .iter()
                     .copied()
-                    .filter(|node| self.fits(*node, wish))
+                    .filter(|node| self.fits(*node, policy))
                     .collect(),
             ),
             Replicas::Count(count) => Some(self.choose_nodes(present, count)),
@@ -196,7 +196,7 @@ impl Planner {
         let mut leader = present
             .leader
             .into_iter()
-            .chain(wish.nodes.first().copied())
+            .chain(policy.nodes.first().copied())
             .find(may_lead);
         if leader.is_none() && !chosen.has_admins_voters() {
             let nodes = self.admin.nodes.iter().copied().filter(may_lead);
@@ -212,10 +212,10 @@ impl Planner {
     }
 
     fn choose_nodes(&self, present: &Placement, count: usize) -> Nodes {
-        let best = if present.wish.nodes.is_empty() {
-            Claim::HasIt
+        let best = if present.policy.nodes.is_empty() {
+            Claim::Holder
         } else {
-            Claim::Named
+            Claim::Pinned
         };
         if let Some(nodes) = &present.nodes
             && nodes.len() == count
@@ -247,18 +247,18 @@ impl Planner {
     }
 
     fn claim(&self, node: NodeId, present: &Placement) -> Option<Claim> {
-        let (has_it, fits) = (present.includes(node), self.fits(node, &present.wish));
+        let (has_it, fits) = (present.includes(node), self.fits(node, &present.policy));
         let health = *self.health.get(&node)?;
-        let is_named = present.wish.nodes.contains(&node);
+        let is_named = present.policy.nodes.contains(&node);
         match (fits && health != Health::Dead, has_it) {
             (true, _)
                 if is_named && (has_it || health == Health::Up || present.leader.is_none()) =>
             {
-                Some(Claim::Named)
+                Some(Claim::Pinned)
             }
-            (true, true) => Some(Claim::HasIt),
+            (true, true) => Some(Claim::Holder),
             (true, false) if health == Health::Up => Some(Claim::Fits),
-            (_, true) if !self.layout.is_leaving(node) => Some(Claim::HasItStill),
+            (_, true) if !self.layout.is_leaving(node) => Some(Claim::UnreplaceableHolder),
             _ => fits.then_some(Claim::FitsWhenBack),
         }
     }

@@ -16,7 +16,7 @@ const DAY_MINUTES: u64 = 24 * 60;
 #[non_exhaustive]
 #[serde(default)]
 pub struct Settings {
-    /// How many nodes have a database whose [wish](crate::Wish) does not say, and whose name does not begin with `_`. Defaults to all.
+    /// How many nodes have a database whose [policy](crate::PlacementPolicy) does not say, and whose name does not begin with `_`. Defaults to all.
     pub replicas: Replicas,
     /// The label of nodes that fail together. The replicas of a database get different values of it, where there are enough. Defaults to `zone`.
     pub spread_by: String,

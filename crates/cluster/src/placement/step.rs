@@ -10,7 +10,7 @@ use crate::NodeId;
 
 /// A group, as its leader sees it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Actual {
+pub(crate) struct GroupState {
     pub leader: NodeId,
     pub nodes: Nodes,
     pub voters: Nodes,
@@ -29,13 +29,13 @@ pub(crate) enum Step {
     /// These nodes begin to get a replica, without a vote.
     Add(Nodes),
     SetVoters(Nodes),
-    HandOver(NodeId),
+    TransferLeadership(NodeId),
     Remove(Nodes),
     /// The change that is half done.
     Finish,
 }
 
-impl Actual {
+impl GroupState {
     /// Returns `None` at the goal, and while a node has to be waited for.
     pub fn step(&self, goal: &Goal) -> Option<Step> {
         if self.is_changing {
@@ -61,7 +61,7 @@ impl Actual {
         }
         let mut leaders = goal.leader.iter().chain([&self.leader]).chain(&goal.voters);
         let next = *leaders.find(|node| goal.voters.contains(node) && self.ready.contains(node))?;
-        (next != self.leader).then_some(Step::HandOver(next))
+        (next != self.leader).then_some(Step::TransferLeadership(next))
     }
 }
 
@@ -72,7 +72,7 @@ mod tests {
     use super::*;
 
     /// A group, and the nodes that have a whole replica.
-    type State = (Actual, Nodes);
+    type State = (GroupState, Nodes);
 
     fn stepped((actual, whole): &State, goal: &Goal) -> Option<State> {
         let (mut next, mut whole) = (actual.clone(), whole.clone());
@@ -82,7 +82,7 @@ mod tests {
             Step::Finish => next.is_changing = false,
             Step::Add(nodes) => next.nodes.extend(nodes),
             Step::SetVoters(voters) => next.voters = voters,
-            Step::HandOver(node) => next.leader = node,
+            Step::TransferLeadership(node) => next.leader = node,
             Step::Remove(nodes) => (next.nodes, whole) = (&next.nodes - &nodes, &whole - &nodes),
         }
         (next.ready, next.empty) = Default::default();
@@ -106,7 +106,7 @@ mod tests {
             leader: Some(nodes[0]),
         });
         let nodes = goals[0].nodes.clone();
-        let first = Actual {
+        let first = GroupState {
             leader: 1,
             nodes: nodes.clone(),
             voters: nodes.clone(),
@@ -130,7 +130,7 @@ mod tests {
                 open.push((next.clone(), whole | &one));
                 if node != actual.leader {
                     open.push((
-                        Actual {
+                        GroupState {
                             up: &all - &one,
                             ..actual.clone()
                         },
@@ -146,7 +146,8 @@ mod tests {
         assert!(seen.len() > 1_000);
         for (actual, _) in seen.iter().filter(|(actual, _)| actual.up == all) {
             for goal in &goals {
-                let next = |now: &Actual| Some(stepped(&(now.clone(), now.nodes.clone()), goal)?.0);
+                let next =
+                    |now: &GroupState| Some(stepped(&(now.clone(), now.nodes.clone()), goal)?.0);
                 let end = std::iter::successors(Some(actual.clone()), next)
                     .take(8)
                     .last()

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use super::{AdminGroup, Health, Layout, Listing, Nodes, Placement, Planner, Replicas, Wish};
+use super::{
+    AdminGroup, Health, Layout, Listing, Nodes, Placement, PlacementPolicy, Planner, Replicas,
+};
 use crate::{Mode, NodeId};
 
 /// A cluster on paper, with three replicas of each database.
@@ -148,10 +150,10 @@ fn a_dead_node_keeps_what_no_other_can_take() {
 fn balancing_keeps_to_labels_and_named_nodes() {
     let mut fleet = Fleet::new(6, 2, sizes());
     for (id, one) in &mut fleet.layout.databases {
-        one.placement.wish = if id % 2 == 0 {
-            Wish::default().with_label("zone", "0")
+        one.placement.policy = if id % 2 == 0 {
+            PlacementPolicy::default().with_label("zone", "0")
         } else {
-            Wish::default().with_nodes([0, 1])
+            PlacementPolicy::default().with_nodes([0, 1])
         };
     }
     fleet.apply(Planner::balance);
@@ -162,24 +164,24 @@ fn balancing_keeps_to_labels_and_named_nodes() {
 }
 
 #[test]
-fn wishes_that_cannot_be_met_say_why() {
-    let (mut fleet, wish) = (Fleet::new(4, 2, []), Wish::default);
-    for (wish, reason) in [
-        (wish().with_label("zone", "9"), "no node with zone=9"),
+fn policies_that_cannot_be_met_say_why() {
+    let (mut fleet, policy) = (Fleet::new(4, 2, []), PlacementPolicy::default);
+    for (policy, reason) in [
+        (policy().with_label("zone", "9"), "no node with zone=9"),
         (
-            wish().with_label("zone", "1").with_replicas(3),
+            policy().with_label("zone", "1").with_replicas(3),
             "nodes with zone=1 is 2",
         ),
-        (wish().with_replicas(0), "one replica at least"),
-        (wish().with_nodes([1, 1]), "twice"),
-        (wish().with_nodes([9]), "no node 0000000000000009"),
+        (policy().with_replicas(0), "one replica at least"),
+        (policy().with_nodes([1, 1]), "twice"),
+        (policy().with_nodes([9]), "no node 0000000000000009"),
         (
-            wish().with_replicas(2).with_mode(Mode::Quorum),
+            policy().with_replicas(2).with_mode(Mode::Quorum),
             "three replicas",
         ),
     ] {
         let error = fleet
-            .apply(|planner| planner.check("a", &wish))
+            .apply(|planner| planner.check("a", &policy))
             .unwrap_err();
         assert!(error.contains(reason), "{error}");
     }
@@ -190,7 +192,7 @@ fn a_dead_node_gives_its_vote_to_a_read_replica() {
     let mut fleet = Fleet::new(7, 1, [1]);
     fleet.layout.settings.replicas = Replicas::All;
     fleet
-        .apply(|planner| planner.set_wish(0, Wish::default().with_label("zone", "0")))
+        .apply(|planner| planner.set_policy(0, PlacementPolicy::default().with_label("zone", "0")))
         .unwrap();
     fleet.health.extend([(0, Health::Dead), (1, Health::Dead)]);
     fleet.repair();
@@ -203,7 +205,7 @@ fn a_mistyped_label_deletes_no_third_replica() {
     let mut fleet = Fleet::new(3, 1, [1]);
     fleet.layout.settings.replicas = Replicas::All;
     fleet
-        .apply(|planner| planner.set_wish(0, Wish::default().with_label("zone", "0")))
+        .apply(|planner| planner.set_policy(0, PlacementPolicy::default().with_label("zone", "0")))
         .unwrap();
     fleet
         .apply(|planner| planner.set_labels(1, BTreeMap::new()))

@@ -12,7 +12,7 @@ use tokio::time::{Instant, timeout};
 use crate::lock;
 
 /// When a group that sleeps tries a node again that it has not reached.
-const PROBE: Duration = Duration::from_secs(60);
+const PROBE_INTERVAL: Duration = Duration::from_secs(60);
 
 /// A group begins asleep.
 #[derive(Default)]
@@ -26,7 +26,7 @@ pub(crate) struct Activity {
 
 impl Activity {
     /// Takes note of a use. Returns whether that has woken the group.
-    pub fn note(&self) -> bool {
+    pub fn touch(&self) -> bool {
         let was_asleep = lock(&self.used_at).replace(Instant::now()).is_none();
         if was_asleep {
             self.woken.notify_waiters();
@@ -34,12 +34,12 @@ impl Activity {
         was_asleep
     }
 
-    pub fn is_asleep(&self) -> bool {
+    pub fn is_quiesced(&self) -> bool {
         lock(&self.used_at).is_none()
     }
 
     /// Has the group sleep if it was idle for so long. Returns whether it does.
-    pub fn sleep_after(&self, idle: Duration) -> bool {
+    pub fn quiesce_after(&self, idle: Duration) -> bool {
         let mut used_at = lock(&self.used_at);
         used_at.take_if(|at| at.elapsed() >= idle);
         used_at.is_none()
@@ -47,14 +47,14 @@ impl Activity {
 
     pub async fn awake(&self) {
         let woken = self.woken.notified();
-        if self.is_asleep() {
+        if self.is_quiesced() {
             woken.await;
         }
     }
 
     /// Waits after a message has failed. Otherwise a thousand idle groups would keep calling a dead node.
     pub(super) async fn back_off(&self) {
-        let _ = timeout(PROBE, self.awake()).await;
+        let _ = timeout(PROBE_INTERVAL, self.awake()).await;
     }
 
     pub fn set_muted(&self, is_muted: bool) {

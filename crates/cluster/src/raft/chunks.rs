@@ -7,17 +7,17 @@ use bonsaidb_store::{KEY_BYTES_MAX, VALUE_BYTES_MAX};
 use tokio::time::timeout;
 
 use super::throttle::Bucket;
-use super::transport::Messages;
+use super::transport::MessageStream;
 
 /// A shorter chunk, which may be empty, ends its message.
 const CHUNK_BYTES: usize = 64 << 10;
 /// More than a part with the longest row has.
 const MESSAGE_BYTES_MAX: usize = VALUE_BYTES_MAX + 4 * KEY_BYTES_MAX;
 /// For how long a chunk may take. The connection notices a dead node much sooner; this is for one whose disk hangs.
-const STALLED: Duration = Duration::from_secs(300);
+const CHUNK_TIMEOUT: Duration = Duration::from_secs(300);
 
 pub(super) struct Chunks<'a> {
-    pub stream: &'a mut dyn Messages,
+    pub stream: &'a mut dyn MessageStream,
     pub bucket: &'a Bucket,
 }
 
@@ -26,7 +26,7 @@ impl Chunks<'_> {
         for start in (0..=message.len()).step_by(CHUNK_BYTES) {
             let chunk = &message[start..message.len().min(start + CHUNK_BYTES)];
             self.bucket.take(chunk.len()).await;
-            timeout(STALLED, self.stream.write(chunk)).await??;
+            timeout(CHUNK_TIMEOUT, self.stream.write(chunk)).await??;
         }
         Ok(())
     }
@@ -34,7 +34,7 @@ impl Chunks<'_> {
     pub async fn read(&mut self) -> io::Result<Vec<u8>> {
         let mut message = Vec::new();
         while message.len() <= MESSAGE_BYTES_MAX {
-            let chunk = timeout(STALLED, self.stream.read()).await??;
+            let chunk = timeout(CHUNK_TIMEOUT, self.stream.read()).await??;
             let chunk = chunk.ok_or(io::ErrorKind::UnexpectedEof)?;
             self.bucket.take(chunk.len()).await;
             message.extend_from_slice(&chunk);
@@ -54,7 +54,7 @@ mod tests {
     use crate::raft::Throttle;
     use crate::raft::transport::Io;
 
-    impl Messages for VecDeque<Vec<u8>> {
+    impl MessageStream for VecDeque<Vec<u8>> {
         fn write<'a>(&'a mut self, message: &'a [u8]) -> Io<'a, ()> {
             self.push_back(message.to_vec());
             Box::pin(async { Ok(()) })

@@ -11,34 +11,34 @@ use openraft::raft::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::log::StoredVote;
-use super::{Data, LogId, RaftEntry, Types, encode_members, entry_id, log_id, raft_entry};
+use super::log_store::StoredVote;
+use super::{LogId, Payload, RaftEntry, Types, encode_members, entry_id, log_id, raft_entry};
 use crate::NodeId;
 use crate::mesh::encode;
 
 /// Term and index of an entry; zeros where there is none.
-type Place = (u64, u64);
+type Position = (u64, u64);
 
-pub(super) fn place(id: Option<&LogId>) -> Place {
+pub(super) fn position(id: Option<&LogId>) -> Position {
     let EntryId { term, index } = entry_id(id);
     (term, index.as_u64())
 }
 
-pub(super) fn id_at((term, index): Place) -> Option<LogId> {
+pub(super) fn id_at((term, index): Position) -> Option<LogId> {
     let index = LogIndex::from(index);
     log_id(EntryId { term, index })
 }
 
 #[derive(Serialize, Deserialize)]
-enum Asked {
+enum Header {
     Append(Append),
     Vote(Candidate),
     /// Whether a vote would be given.
     PreVote(Candidate),
-    TakeLead {
+    TransferLeader {
         from: StoredVote,
         to: NodeId,
-        last: Place,
+        last: Position,
     },
 }
 
@@ -46,14 +46,14 @@ enum Asked {
 struct Append {
     leader: StoredVote,
     /// The entry before these.
-    before: Place,
-    committed: Place,
-    entries: Vec<Head>,
+    before: Position,
+    committed: Position,
+    entries: Vec<EntryHeader>,
 }
 
 #[derive(Serialize, Deserialize)]
-struct Head {
-    place: Place,
+struct EntryHeader {
+    position: Position,
     kind: Kind,
     /// How long the content is.
     length: u32,
@@ -69,8 +69,8 @@ enum Kind {
 #[derive(Serialize, Deserialize)]
 struct Candidate {
     vote: StoredVote,
-    last: Place,
-    is_handed_over: bool,
+    last: Position,
+    is_transfer: bool,
 }
 
 /// What one node asks another.
@@ -78,65 +78,65 @@ pub(super) enum Request {
     Append(AppendEntriesRequest<Types>),
     Vote(VoteRequest<Types>),
     PreVote(VoteRequest<Types>),
-    TakeLead(TransferLeaderRequest<Types>),
+    TransferLeader(TransferLeaderRequest<Types>),
 }
 
 impl Request {
     pub fn encode(self) -> io::Result<Vec<u8>> {
         let mut contents = Vec::new();
-        let asked = match self {
+        let header = match self {
             Self::Append(request) => {
                 let mut entries = Vec::with_capacity(request.entries.len());
                 for entry in request.entries {
                     entries.push(push_entry(entry, &mut contents)?);
                 }
-                Asked::Append(Append {
+                Header::Append(Append {
                     leader: (&request.vote).into(),
-                    before: place(request.prev_log_id.as_ref()),
-                    committed: place(request.leader_commit.as_ref()),
+                    before: position(request.prev_log_id.as_ref()),
+                    committed: position(request.leader_commit.as_ref()),
                     entries,
                 })
             }
-            Self::Vote(request) => Asked::Vote(candidate(&request)),
-            Self::PreVote(request) => Asked::PreVote(candidate(&request)),
-            Self::TakeLead(request) => Asked::TakeLead {
+            Self::Vote(request) => Header::Vote(candidate(&request)),
+            Self::PreVote(request) => Header::PreVote(candidate(&request)),
+            Self::TransferLeader(request) => Header::TransferLeader {
                 from: request.from_leader().into(),
                 to: *request.to_node_id(),
-                last: place(request.last_log_id()),
+                last: position(request.last_log_id()),
             },
         };
-        let mut message = encode(&asked)?;
+        let mut message = encode(&header)?;
         message.append(&mut contents);
         Ok(message)
     }
 
     pub fn decode(message: &[u8]) -> io::Result<Self> {
-        let taken = postcard::take_from_bytes::<Asked>(message);
-        let (asked, mut contents) = taken.map_err(io::Error::other)?;
-        Ok(match asked {
-            Asked::Append(asked) => {
-                let entries = asked.entries.into_iter();
+        let taken = postcard::take_from_bytes::<Header>(message);
+        let (header, mut contents) = taken.map_err(io::Error::other)?;
+        Ok(match header {
+            Header::Append(header) => {
+                let entries = header.entries.into_iter();
                 let entries = entries.map(|head| take_entry(&head, &mut contents));
                 Self::Append(AppendEntriesRequest {
-                    vote: asked.leader.into(),
-                    prev_log_id: id_at(asked.before),
+                    vote: header.leader.into(),
+                    prev_log_id: id_at(header.before),
                     entries: entries.collect::<io::Result<_>>()?,
-                    leader_commit: id_at(asked.committed),
+                    leader_commit: id_at(header.committed),
                 })
             }
-            Asked::Vote(candidate) => Self::Vote(candidate.into()),
-            Asked::PreVote(candidate) => Self::PreVote(candidate.into()),
-            Asked::TakeLead { from, to, last } => {
-                Self::TakeLead(TransferLeaderRequest::new(from.into(), to, id_at(last)))
+            Header::Vote(candidate) => Self::Vote(candidate.into()),
+            Header::PreVote(candidate) => Self::PreVote(candidate.into()),
+            Header::TransferLeader { from, to, last } => {
+                Self::TransferLeader(TransferLeaderRequest::new(from.into(), to, id_at(last)))
             }
         })
     }
 }
 
-fn push_entry(entry: RaftEntry, contents: &mut Vec<u8>) -> io::Result<Head> {
+fn push_entry(entry: RaftEntry, contents: &mut Vec<u8>) -> io::Result<EntryHeader> {
     let begin = contents.len();
     let kind = match entry.payload {
-        openraft::EntryPayload::Normal(Data::Known(set)) => {
+        openraft::EntryPayload::Normal(Payload::Logged(set)) => {
             contents.extend_from_slice(&set.to_bytes());
             Kind::Writes
         }
@@ -144,26 +144,26 @@ fn push_entry(entry: RaftEntry, contents: &mut Vec<u8>) -> io::Result<Head> {
             contents.extend_from_slice(&encode_members(&members)?);
             Kind::Members
         }
-        openraft::EntryPayload::Blank | openraft::EntryPayload::Normal(Data::Barrier) => {
+        openraft::EntryPayload::Blank | openraft::EntryPayload::Normal(Payload::Barrier) => {
             Kind::Empty
         }
-        openraft::EntryPayload::Normal(Data::Proposed(_)) => {
+        openraft::EntryPayload::Normal(Payload::Proposed(_)) => {
             return Err(io::Error::other("an entry that has no place yet"));
         }
     };
-    Ok(Head {
-        place: place(Some(&entry.log_id)),
+    Ok(EntryHeader {
+        position: position(Some(&entry.log_id)),
         kind,
         length: u32::try_from(contents.len() - begin).map_err(io::Error::other)?,
     })
 }
 
-fn take_entry(head: &Head, contents: &mut &[u8]) -> io::Result<RaftEntry> {
+fn take_entry(head: &EntryHeader, contents: &mut &[u8]) -> io::Result<RaftEntry> {
     let damaged = || io::Error::other("an entry that cannot be read");
     let taken = contents.split_at_checked(head.length as usize);
     let (content, rest) = taken.ok_or_else(damaged)?;
     *contents = rest;
-    let (term, index) = head.place;
+    let (term, index) = head.position;
     raft_entry(Entry {
         id: EntryId {
             term,
@@ -180,73 +180,73 @@ fn take_entry(head: &Head, contents: &mut &[u8]) -> io::Result<RaftEntry> {
 fn candidate(request: &VoteRequest<Types>) -> Candidate {
     Candidate {
         vote: (&request.vote).into(),
-        last: place(request.last_log_id.as_ref()),
-        is_handed_over: request.leadership_transfer,
+        last: position(request.last_log_id.as_ref()),
+        is_transfer: request.leadership_transfer,
     }
 }
 
 impl From<Candidate> for VoteRequest<Types> {
     fn from(candidate: Candidate) -> Self {
         let mut request = Self::new(candidate.vote.into(), id_at(candidate.last));
-        request.leadership_transfer = candidate.is_handed_over;
+        request.leadership_transfer = candidate.is_transfer;
         request
     }
 }
 
 /// What a node answers when it was sent entries.
 #[derive(Serialize, Deserialize)]
-pub(super) enum Appended {
+pub(super) enum AppendResult {
     All,
     /// Up to here.
-    Some(Place),
+    Some(Position),
     /// It does not have the entry before.
     Conflict,
     /// There is another leader.
     Higher(StoredVote),
 }
 
-impl From<AppendEntriesResponse<Types>> for Appended {
+impl From<AppendEntriesResponse<Types>> for AppendResult {
     fn from(response: AppendEntriesResponse<Types>) -> Self {
         match response {
             AppendEntriesResponse::Success => Self::All,
-            AppendEntriesResponse::PartialSuccess(last) => Self::Some(place(last.as_ref())),
+            AppendEntriesResponse::PartialSuccess(last) => Self::Some(position(last.as_ref())),
             AppendEntriesResponse::Conflict => Self::Conflict,
             AppendEntriesResponse::HigherVote(vote) => Self::Higher((&vote).into()),
         }
     }
 }
 
-impl From<Appended> for AppendEntriesResponse<Types> {
-    fn from(appended: Appended) -> Self {
+impl From<AppendResult> for AppendEntriesResponse<Types> {
+    fn from(appended: AppendResult) -> Self {
         match appended {
-            Appended::All => Self::Success,
-            Appended::Some(last) => Self::PartialSuccess(id_at(last)),
-            Appended::Conflict => Self::Conflict,
-            Appended::Higher(vote) => Self::HigherVote(vote.into()),
+            AppendResult::All => Self::Success,
+            AppendResult::Some(last) => Self::PartialSuccess(id_at(last)),
+            AppendResult::Conflict => Self::Conflict,
+            AppendResult::Higher(vote) => Self::HigherVote(vote.into()),
         }
     }
 }
 
 /// What a node answers a candidate.
 #[derive(Serialize, Deserialize)]
-pub(super) struct Voted {
+pub(super) struct VoteResult {
     vote: StoredVote,
     is_granted: bool,
-    last: Place,
+    last: Position,
 }
 
-impl From<VoteResponse<Types>> for Voted {
+impl From<VoteResponse<Types>> for VoteResult {
     fn from(response: VoteResponse<Types>) -> Self {
         Self {
             vote: (&response.vote).into(),
             is_granted: response.vote_granted,
-            last: place(response.last_log_id.as_ref()),
+            last: position(response.last_log_id.as_ref()),
         }
     }
 }
 
-impl From<Voted> for VoteResponse<Types> {
-    fn from(voted: Voted) -> Self {
+impl From<VoteResult> for VoteResponse<Types> {
+    fn from(voted: VoteResult) -> Self {
         let vote: super::Vote = voted.vote.into();
         Self::new(vote, id_at(voted.last), voted.is_granted)
     }

@@ -4,12 +4,12 @@
 
 mod activity;
 mod chunks;
-mod copy;
-mod log;
-mod machine;
+mod log_store;
 mod message;
 mod network;
 mod pacing;
+mod snapshot;
+mod state_machine;
 #[cfg(test)]
 mod tests;
 mod throttle;
@@ -27,11 +27,13 @@ use serde::{Deserialize, Serialize};
 use {openraft::TokioRuntime as Runtime, tokio::task::spawn_blocking};
 
 pub(crate) use self::activity::Activity;
-pub(crate) use self::copy::Copies;
-pub(crate) use self::log::{LogStore, Writer, claim, forget_vote, found, group_of, term_of};
-pub(crate) use self::machine::{Current, Machine, Own};
-pub(crate) use self::network::{Network, answer};
+pub(crate) use self::log_store::{
+    LogStore, LogSyncer, bootstrap, claim, forget_vote, group_of, term_of,
+};
+pub(crate) use self::network::{Network, serve};
 pub(crate) use self::pacing::Pacing;
+pub(crate) use self::snapshot::SnapshotTransfer;
+pub(crate) use self::state_machine::{LocalEffects, ReplicaHandle, StateMachine};
 pub(crate) use self::throttle::Throttle;
 use crate::mesh::{decode, encode};
 #[cfg(test)]
@@ -41,7 +43,7 @@ use crate::{Member, NodeId};
 openraft::declare_raft_types!(
     /// The types of a group.
     pub(crate) Types:
-        D = Data,
+        D = Payload,
         R = (),
         NodeId = NodeId,
         Node = Member,
@@ -51,7 +53,7 @@ openraft::declare_raft_types!(
         AsyncRuntime = Runtime,
 );
 
-pub(crate) type Raft = openraft::Raft<Types, Machine>;
+pub(crate) type Raft = openraft::Raft<Types, StateMachine>;
 pub(crate) type Members = openraft::Membership<NodeId, Member>;
 type LogId = openraft::alias::LogIdOf<Types>;
 type Vote = openraft::alias::VoteOf<Types>;
@@ -60,16 +62,16 @@ type StoredMembers = openraft::alias::StoredMembershipOf<Types>;
 
 /// A write set on its way through the library.
 #[derive(Clone, Debug)]
-pub(crate) enum Data {
+pub(crate) enum Payload {
     /// This node has planned it.
     Proposed(Proposal),
     /// The leader has it.
-    Known(WriteSet),
+    Logged(WriteSet),
     /// An empty entry. When it is applied, all earlier proposals are decided.
     Barrier,
 }
 
-impl fmt::Display for Data {
+impl fmt::Display for Payload {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("a write set")
     }
@@ -98,9 +100,9 @@ pub(crate) fn entry_id(id: Option<&LogId>) -> EntryId {
 /// What a node appends for an entry of the library's.
 fn step(entry: RaftEntry) -> io::Result<(EntryId, Step)> {
     let step = match entry.payload {
-        EntryPayload::Normal(Data::Proposed(proposal)) => Step::Proposed(proposal),
-        EntryPayload::Normal(Data::Known(set)) => Step::Known(Content::Writes(set)),
-        EntryPayload::Blank | EntryPayload::Normal(Data::Barrier) => Step::Known(Content::Empty),
+        EntryPayload::Normal(Payload::Proposed(proposal)) => Step::Proposed(proposal),
+        EntryPayload::Normal(Payload::Logged(set)) => Step::Known(Content::Writes(set)),
+        EntryPayload::Blank | EntryPayload::Normal(Payload::Barrier) => Step::Known(Content::Empty),
         EntryPayload::Membership(members) => {
             Step::Known(Content::Members(encode_members(&members)?.into()))
         }
@@ -111,7 +113,7 @@ fn step(entry: RaftEntry) -> io::Result<(EntryId, Step)> {
 /// The library's entry for one that is there.
 fn raft_entry(entry: Entry) -> io::Result<RaftEntry> {
     let payload = match entry.content {
-        Content::Writes(set) => EntryPayload::Normal(Data::Known(set)),
+        Content::Writes(set) => EntryPayload::Normal(Payload::Logged(set)),
         Content::Members(members) => EntryPayload::Membership(decode_members(&members)?),
         _ => EntryPayload::Blank,
     };
@@ -121,21 +123,21 @@ fn raft_entry(entry: Entry) -> io::Result<RaftEntry> {
 
 /// Who is in a group, as it is stored. While voters change there are two sets of them, of which each has to agree.
 #[derive(Serialize, Deserialize)]
-struct Stored {
+struct StoredConfig {
     voters: Vec<BTreeSet<NodeId>>,
     nodes: BTreeMap<NodeId, Member>,
 }
 
 pub(crate) fn encode_members(members: &Members) -> io::Result<Vec<u8>> {
     let nodes = members.nodes();
-    encode(&Stored {
+    encode(&StoredConfig {
         voters: members.get_joint_config().clone(),
         nodes: nodes.map(|(id, node)| (*id, node.clone())).collect(),
     })
 }
 
 fn decode_members(members: &[u8]) -> io::Result<Members> {
-    let Stored { voters, nodes } = decode(members)?;
+    let StoredConfig { voters, nodes } = decode(members)?;
     Members::new(voters, nodes).map_err(io::Error::other)
 }
 

@@ -18,26 +18,26 @@ use openraft::{RaftNetworkFactory, RaftNetworkV2};
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 
-use super::log::StoredVote;
-use super::machine::Copied;
-use super::message::{Appended, Request, Voted, id_at, place};
-use super::transport::{Messages, Transport};
-use super::{Activity, Copies, Pacing, Raft, Types, Vote, entry_id};
-use crate::mesh::{Purpose, decode, encode};
+use super::log_store::StoredVote;
+use super::message::{AppendResult, Request, VoteResult, id_at, position};
+use super::state_machine::SnapshotData;
+use super::transport::{MessageStream, Transport};
+use super::{Activity, Pacing, Raft, SnapshotTransfer, Types, Vote, entry_id};
+use crate::mesh::{StreamKind, decode, encode};
 use crate::{Member, NodeId};
 
-type Snapshot = openraft::alias::SnapshotOf<Types, Copied>;
-type Sent<T> = Result<T, RPCError<Types>>;
+type Snapshot = openraft::alias::SnapshotOf<Types, SnapshotData>;
+type RpcResult<T> = Result<T, RPCError<Types>>;
 
 /// For how long an answer may take that needs no disk.
-const QUICK: Duration = Duration::from_millis(250);
+const RPC_TIMEOUT: Duration = Duration::from_millis(250);
 /// For how long it may take to write entries.
-const WRITTEN: Duration = Duration::from_secs(10);
+const APPEND_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The other nodes of a group.
 pub(crate) struct Network {
     pub mesh: Arc<dyn Transport>,
-    pub copies: Arc<Copies>,
+    pub snapshots: Arc<SnapshotTransfer>,
     pub group: u64,
     pub pacing: Arc<Pacing>,
     pub activity: Arc<Activity>,
@@ -46,12 +46,12 @@ pub(crate) struct Network {
 /// The way to one of them.
 pub(crate) struct Peer {
     mesh: Arc<dyn Transport>,
-    copies: Arc<Copies>,
+    snapshots: Arc<SnapshotTransfer>,
     group: u64,
     node: NodeId,
     pacing: Arc<Pacing>,
     activity: Arc<Activity>,
-    stream: Option<Box<dyn Messages>>,
+    stream: Option<Box<dyn MessageStream>>,
 }
 
 impl RaftNetworkFactory<Types> for Network {
@@ -60,7 +60,7 @@ impl RaftNetworkFactory<Types> for Network {
     async fn new_client(&mut self, node: NodeId, _: &Member) -> Peer {
         Peer {
             mesh: Arc::clone(&self.mesh),
-            copies: Arc::clone(&self.copies),
+            snapshots: Arc::clone(&self.snapshots),
             group: self.group,
             node,
             pacing: Arc::clone(&self.pacing),
@@ -71,36 +71,36 @@ impl RaftNetworkFactory<Types> for Network {
 }
 
 impl Peer {
-    async fn ask<A: for<'a> Deserialize<'a>>(
+    async fn call<A: for<'a> Deserialize<'a>>(
         &mut self,
         request: Request,
         time: Duration,
     ) -> Result<A, RPCError<Types>> {
-        let answer = async {
+        let response = async {
             let message = request.encode()?;
             // One that is not put back has an answer on its way that would be taken for the next one.
             let mut stream = match self.stream.take() {
                 Some(stream) => stream,
                 None => {
                     self.mesh
-                        .open(self.node, Purpose::Group(self.group))
+                        .open(self.node, StreamKind::Raft(self.group))
                         .await?
                 }
             };
             stream.write(&message).await?;
-            let answer = stream.read().await?;
-            let answer = answer.ok_or(io::ErrorKind::UnexpectedEof)?;
+            let response = stream.read().await?;
+            let response = response.ok_or(io::ErrorKind::UnexpectedEof)?;
             self.stream = Some(stream);
-            decode(&answer)
+            decode(&response)
         };
-        let answer = timeout(time, answer).await;
-        let answer = answer.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
-        answer.map_err(|error| RPCError::Unreachable(Unreachable::new(&error)))
+        let response = timeout(time, response).await;
+        let response = response.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
+        response.map_err(|error| RPCError::Unreachable(Unreachable::new(&error)))
     }
 }
 
 impl RaftNetworkV2<Types> for Peer {
-    type SnapshotData = Copied;
+    type SnapshotData = SnapshotData;
 
     async fn append_entries(
         &mut self,
@@ -113,12 +113,18 @@ impl RaftNetworkV2<Types> for Peer {
                 "no quorum answers",
             ))));
         }
-        let time = if has_entries { WRITTEN } else { QUICK };
-        let appended = self.ask::<Appended>(Request::Append(request), time).await;
+        let time = if has_entries {
+            APPEND_TIMEOUT
+        } else {
+            RPC_TIMEOUT
+        };
+        let appended = self
+            .call::<AppendResult>(Request::Append(request), time)
+            .await;
         if appended.is_err() {
             self.activity.back_off().await;
         } else if has_entries {
-            self.activity.note(); // The follower expects heartbeats now.
+            self.activity.touch(); // The follower expects heartbeats now.
         }
         Ok(appended?.into())
     }
@@ -127,7 +133,7 @@ impl RaftNetworkV2<Types> for Peer {
         &mut self,
         requests: S,
         option: RPCOption,
-    ) -> BoxFuture<'_, Sent<BoxStream<'_, Sent<StreamAppendResult<Types>>>>>
+    ) -> BoxFuture<'_, RpcResult<BoxStream<'_, RpcResult<StreamAppendResult<Types>>>>>
     where
         S: Stream<Item = AppendEntriesRequest<Types>> + Send + Unpin + 'static,
     {
@@ -140,7 +146,9 @@ impl RaftNetworkV2<Types> for Peer {
         request: VoteRequest<Types>,
         _: RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
-        let voted = self.ask::<Voted>(Request::Vote(request), QUICK * 2).await?;
+        let voted = self
+            .call::<VoteResult>(Request::Vote(request), RPC_TIMEOUT * 2)
+            .await?;
         Ok(voted.into())
     }
 
@@ -149,7 +157,9 @@ impl RaftNetworkV2<Types> for Peer {
         request: VoteRequest<Types>,
         _: RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
-        let voted = self.ask::<Voted>(Request::PreVote(request), QUICK).await?;
+        let voted = self
+            .call::<VoteResult>(Request::PreVote(request), RPC_TIMEOUT)
+            .await?;
         Ok(voted.into())
     }
 
@@ -161,8 +171,11 @@ impl RaftNetworkV2<Types> for Peer {
         _: RPCOption,
     ) -> Result<SnapshotResponse<Types>, StreamingError<Types>> {
         let sent = async {
-            let mut stream = self.mesh.open(self.node, Purpose::Copy(self.group)).await?;
-            self.copies.send(vote, snapshot, &mut *stream).await
+            let mut stream = self
+                .mesh
+                .open(self.node, StreamKind::Snapshot(self.group))
+                .await?;
+            self.snapshots.send(vote, snapshot, &mut *stream).await
         };
         let sent = tokio::select! {
             biased;
@@ -181,14 +194,16 @@ impl RaftNetworkV2<Types> for Peer {
         request: TransferLeaderRequest<Types>,
         _: RPCOption,
     ) -> Result<TransferLeaderResponse<Types>, RPCError<Types>> {
-        let handed = self.ask::<Taken>(Request::TakeLead(request), QUICK).await?;
+        let handed = self
+            .call::<TransferResult>(Request::TransferLeader(request), RPC_TIMEOUT)
+            .await?;
         Ok(handed.into())
     }
 }
 
 /// What a node answers that is to take the lead.
 #[derive(Serialize, Deserialize)]
-enum Taken {
+enum TransferResult {
     Yes,
     /// There was another vote than this one since.
     VoteChanged(StoredVote, StoredVote),
@@ -196,7 +211,7 @@ enum Taken {
     Behind((u64, u64), (u64, u64)),
 }
 
-impl From<TransferLeaderResponse<Types>> for Taken {
+impl From<TransferLeaderResponse<Types>> for TransferResult {
     fn from(response: TransferLeaderResponse<Types>) -> Self {
         match response {
             Ok(()) => Self::Yes,
@@ -204,21 +219,23 @@ impl From<TransferLeaderResponse<Types>> for Taken {
                 Self::VoteChanged((&expected).into(), (&actual).into())
             }
             Err(TransferLeaderError::LogNotFlushed { expected, actual }) => {
-                Self::Behind(place(expected.as_ref()), place(actual.as_ref()))
+                Self::Behind(position(expected.as_ref()), position(actual.as_ref()))
             }
         }
     }
 }
 
-impl From<Taken> for TransferLeaderResponse<Types> {
-    fn from(taken: Taken) -> Self {
+impl From<TransferResult> for TransferLeaderResponse<Types> {
+    fn from(taken: TransferResult) -> Self {
         match taken {
-            Taken::Yes => Ok(()),
-            Taken::VoteChanged(expected, actual) => Err(TransferLeaderError::VoteChanged {
-                expected: expected.into(),
-                actual: actual.into(),
-            }),
-            Taken::Behind(expected, actual) => Err(TransferLeaderError::LogNotFlushed {
+            TransferResult::Yes => Ok(()),
+            TransferResult::VoteChanged(expected, actual) => {
+                Err(TransferLeaderError::VoteChanged {
+                    expected: expected.into(),
+                    actual: actual.into(),
+                })
+            }
+            TransferResult::Behind(expected, actual) => Err(TransferLeaderError::LogNotFlushed {
                 expected: id_at(expected),
                 actual: id_at(actual),
             }),
@@ -227,19 +244,19 @@ impl From<Taken> for TransferLeaderResponse<Types> {
 }
 
 /// Answers the messages of another node, until it has no more.
-pub(crate) async fn answer(
+pub(crate) async fn serve(
     raft: &Raft,
     activity: &Activity,
     floor: EntryId,
     may_campaign: impl Fn() -> bool,
-    mut stream: impl Messages,
+    mut stream: impl MessageStream,
 ) -> io::Result<()> {
     while let Some(message) = stream.read().await? {
         let request = Request::decode(&message)?;
         if !matches!(&request, Request::Append(append) if append.entries.is_empty()) {
-            activity.note();
+            activity.touch();
         }
-        let answer = match request {
+        let response = match request {
             Request::Vote(request) | Request::PreVote(request)
                 if entry_id(request.last_log_id.as_ref()) < floor =>
             {
@@ -247,26 +264,26 @@ pub(crate) async fn answer(
             }
             Request::Append(request) => {
                 let appended = raft.append_entries(request).await;
-                encode(&Appended::from(appended.map_err(io::Error::other)?))?
+                encode(&AppendResult::from(appended.map_err(io::Error::other)?))?
             }
             Request::Vote(request) => {
                 let voted = raft.vote(request).await;
-                encode(&Voted::from(voted.map_err(io::Error::other)?))?
+                encode(&VoteResult::from(voted.map_err(io::Error::other)?))?
             }
             Request::PreVote(request) => {
                 let voted = raft.pre_vote(request).await;
-                encode(&Voted::from(voted.map_err(io::Error::other)?))?
+                encode(&VoteResult::from(voted.map_err(io::Error::other)?))?
             }
             // The library would campaign although elections are disabled.
-            Request::TakeLead(_) if !may_campaign() => {
+            Request::TransferLeader(_) if !may_campaign() => {
                 return Err(io::Error::other("this node must not lead yet"));
             }
-            Request::TakeLead(request) => {
+            Request::TransferLeader(request) => {
                 let taken = raft.handle_transfer_leader(request).await;
-                encode(&Taken::from(taken.map_err(io::Error::other)?))?
+                encode(&TransferResult::from(taken.map_err(io::Error::other)?))?
             }
         };
-        stream.write(&answer).await?;
+        stream.write(&response).await?;
     }
     Ok(())
 }

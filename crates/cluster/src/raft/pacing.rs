@@ -17,7 +17,7 @@ use crate::lock;
 /// For how long a message may wait. Timers add up to a millisecond.
 const LINGER: Duration = Duration::from_millis(2);
 /// For how long none does after a follower has asked for a read index.
-const HURRY: Duration = Duration::from_millis(500);
+const EXPEDITE_PERIOD: Duration = Duration::from_millis(500);
 
 type Request = AppendEntriesRequest<Types>;
 
@@ -33,12 +33,12 @@ impl Pacing {
     }
 
     /// Takes note that a follower has a reader.
-    pub fn hurry(&self) {
+    pub fn expedite(&self) {
         *lock(&self.read_at) = Some(Instant::now());
     }
 
     fn may_linger(&self) -> bool {
-        lock(&self.read_at).is_none_or(|at| at.elapsed() > HURRY)
+        lock(&self.read_at).is_none_or(|at| at.elapsed() > EXPEDITE_PERIOD)
     }
 
     /// Returns the requests that are sent to one follower.

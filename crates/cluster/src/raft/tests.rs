@@ -10,26 +10,26 @@ use bonsaidb_testkit::disk::FaultyFolder;
 use openraft::StorageError;
 use openraft::testing::log::{StoreBuilder, Suite};
 
-use super::{Current, LogStore, Machine, Types, Writer};
+use super::{LogStore, LogSyncer, ReplicaHandle, StateMachine, Types};
 
-type Cases = Suite<Types, LogStore, Machine, EmptyReplica, ()>;
+type Cases = Suite<Types, LogStore, StateMachine, EmptyReplica, ()>;
 
 struct EmptyReplica;
 
-impl StoreBuilder<Types, LogStore, Machine> for EmptyReplica {
-    async fn build(&self) -> Result<((), LogStore, Machine), StorageError<Types>> {
+impl StoreBuilder<Types, LogStore, StateMachine> for EmptyReplica {
+    async fn build(&self) -> Result<((), LogStore, StateMachine), StorageError<Types>> {
         let options = Options::default().memory_bytes(1 << 20);
         let store = Store::open(Arc::new(FaultyFolder::new(0)), options).unwrap();
         store.replicate("test", None).unwrap();
-        let current = Current::open(&store, "test", |_| ()).unwrap();
+        let handle = ReplicaHandle::open(&store, "test", |_| ()).unwrap();
         let log = LogStore {
             group: 1,
-            current: current.clone(),
-            writer: Writer::new(|flush| flush()),
+            handle: handle.clone(),
+            writer: LogSyncer::new(|flush| flush()),
         };
-        let machine = Machine {
-            current,
-            own: Arc::new(|_, _| Ok(())),
+        let machine = StateMachine {
+            handle,
+            local_effects: Arc::new(|_, _| Ok(())),
             interrupted: Arc::default(),
         };
         Ok(((), log, machine))

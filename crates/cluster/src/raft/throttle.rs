@@ -91,13 +91,13 @@ mod tests {
         throttle.set_rate(2_000_000);
         sleep(Duration::from_secs(100)).await;
         let begin = Instant::now();
-        let copies = (0..24).map(|_| async {
+        let snapshots = (0..24).map(|_| async {
             for _ in 0..20 {
                 throttle.sending.take(50_000).await;
             }
             begin.elapsed().as_secs()
         });
-        assert_eq!(join_all(copies).await, [11; 24]);
+        assert_eq!(join_all(snapshots).await, [11; 24]);
     }
 
     #[tokio::test(start_paused = true)]

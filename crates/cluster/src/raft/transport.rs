@@ -4,18 +4,18 @@ use std::io;
 use std::pin::Pin;
 
 use crate::NodeId;
-use crate::mesh::{Mesh, Purpose, Stream};
+use crate::mesh::{Mesh, Stream, StreamKind};
 
 /// An operation on the network.
 pub(crate) type Io<'a, T> = Pin<Box<dyn Future<Output = io::Result<T>> + Send + 'a>>;
 
 /// Opens streams to other nodes.
 pub(crate) trait Transport: Send + Sync + 'static {
-    fn open(&self, node: NodeId, purpose: Purpose) -> Io<'_, Box<dyn Messages>>;
+    fn open(&self, node: NodeId, kind: StreamKind) -> Io<'_, Box<dyn MessageStream>>;
 }
 
 /// A stream: messages arrive in order, until it breaks.
-pub(crate) trait Messages: Send + Sync + 'static {
+pub(crate) trait MessageStream: Send + Sync + 'static {
     fn write<'a>(&'a mut self, message: &'a [u8]) -> Io<'a, ()>;
 
     /// Returns `None` when the other node has ended the stream.
@@ -23,12 +23,12 @@ pub(crate) trait Messages: Send + Sync + 'static {
 }
 
 impl Transport for Mesh {
-    fn open(&self, node: NodeId, purpose: Purpose) -> Io<'_, Box<dyn Messages>> {
-        Box::pin(async move { Ok(Box::new(Self::open(self, node, purpose).await?) as _) })
+    fn open(&self, node: NodeId, kind: StreamKind) -> Io<'_, Box<dyn MessageStream>> {
+        Box::pin(async move { Ok(Box::new(Self::open(self, node, kind).await?) as _) })
     }
 }
 
-impl Messages for Stream {
+impl MessageStream for Stream {
     fn write<'a>(&'a mut self, message: &'a [u8]) -> Io<'a, ()> {
         Box::pin(Self::write(self, message))
     }

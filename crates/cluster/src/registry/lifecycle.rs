@@ -12,12 +12,12 @@ use bonsaidb_local::replication::ELSEWHERE_FILE;
 use bonsaidb_store::{EntryId, write_secret};
 use tokio::time::sleep;
 
-use super::running::Running;
-use super::{GroupRegistry, NOT_FOLLOWED, Turn, group_on};
-use crate::catalog::{ADMIN_GROUP, Known};
+use super::running_group::RunningGroup;
+use super::{GroupRegistry, LifecycleGuard, NOT_SYNCED, group_on};
+use crate::catalog::{ADMIN_GROUP, Catalog};
 use crate::epoch::generation;
 use crate::group::Group;
-use crate::tasks::{LOOK, Offload};
+use crate::tasks::{Offload, POLL_INTERVAL};
 use crate::{Error, lock};
 
 /// The most forwarded reads of one database that run at once.
@@ -25,8 +25,8 @@ const FORWARDED_READS_MAX: usize = 32;
 
 impl GroupRegistry {
     /// Brings the groups in line with the list, if that may have changed.
-    pub async fn follow_list(self: &Arc<Self>) -> Result<(), Error> {
-        if self.followed.load(Ordering::Acquire) != self.admin()?.group.applied()? {
+    pub async fn sync_catalog(self: &Arc<Self>) -> Result<(), Error> {
+        if self.synced.load(Ordering::Acquire) != self.admin()?.group.applied()? {
             let this = Arc::clone(self);
             // In a task, so that a caller who gives up leaves no group half started.
             tokio::spawn(async move { this.start_groups(&mut *this.lock().await).await }).await??;
@@ -38,15 +38,15 @@ impl GroupRegistry {
     pub async fn await_layout(self: &Arc<Self>, index: u64) -> Result<(), Error> {
         let in_force = async {
             loop {
-                sleep(LOOK * 2).await;
-                let known = self.known();
-                if known.is_in_force.load(Ordering::Acquire)
-                    && (known.index >= index
+                sleep(POLL_INTERVAL * 2).await;
+                let catalog = self.catalog();
+                if catalog.is_in_force.load(Ordering::Acquire)
+                    && (catalog.index >= index
                         || self
-                            .offload(|this| Known::read(&this.node.storage))
+                            .offload(|this| Catalog::read(&this.node.storage))
                             .await?
                             .layout
-                            == known.layout)
+                            == catalog.layout)
                 {
                     return Ok::<_, Error>(());
                 }
@@ -54,77 +54,78 @@ impl GroupRegistry {
         };
         tokio::select! {
             biased;
-            followed = self.follow_list() => followed,
+            synced = self.sync_catalog() => synced,
             result = in_force => result,
         }
     }
 
     /// Starts the groups that are new or have failed, and removes those of deleted databases. What fails is tried again by the next call.
     /// It returns an error only if the layout cannot be read.
-    pub async fn start_groups(self: &Arc<Self>, turn: &mut Turn) -> Result<(), Error> {
-        self.start_group(ADMIN_GROUP, turn).await;
-        if let Err(error) = self.read_list(turn).await {
+    pub async fn start_groups(self: &Arc<Self>, guard: &mut LifecycleGuard) -> Result<(), Error> {
+        self.start_group(ADMIN_GROUP, guard).await;
+        if let Err(error) = self.reload_catalog(guard).await {
             // A new node has nothing to read yet.
             if self.admin()?.has_copy(self.node.id)
-                && !std::mem::replace(&mut turn.is_reported, true)
+                && !std::mem::replace(&mut guard.is_reported, true)
             {
                 tracing::error!(%error, "this node cannot read the list of databases, and takes no writes until it can");
             }
             return Err(error);
         }
-        turn.is_reported = false;
-        let (known, first_origin) = (self.known(), self.files.first_origin());
-        for &id in known.layout.databases.keys() {
+        guard.is_reported = false;
+        let (catalog, first_origin) = (self.catalog(), self.files.first_origin());
+        for &id in catalog.layout.databases.keys() {
             let is_founder = self
                 .files
-                .is_founder(known.origins.get(&id).unwrap_or(&first_origin));
+                .is_founder(catalog.origins.get(&id).unwrap_or(&first_origin));
             let takes_part = {
                 let state = &self.node.file().state;
                 state.groups.contains(&id) || is_founder && !state.was_in(id)
             };
             // A founder that has failed is tried again as well.
-            if takes_part || self.failed().contains(&known.layout.databases[&id].name) {
-                self.start_group(id, turn).await;
+            if takes_part || self.failed().contains(&catalog.layout.databases[&id].name) {
+                self.start_group(id, guard).await;
             }
         }
-        known.is_in_force.store(true, Ordering::Release);
-        self.followed.store(known.index, Ordering::Release);
+        catalog.is_in_force.store(true, Ordering::Release);
+        self.synced.store(catalog.index, Ordering::Release);
         Ok(())
     }
 
-    async fn read_list(self: &Arc<Self>, _: &mut Turn) -> Result<(), Error> {
-        if self.followed.load(Ordering::Acquire) == self.admin()?.group.applied()? {
+    async fn reload_catalog(self: &Arc<Self>, _: &mut LifecycleGuard) -> Result<(), Error> {
+        if self.synced.load(Ordering::Acquire) == self.admin()?.group.applied()? {
             return Ok(());
         }
-        let known = Arc::new(self.offload(|this| Known::read(&this.node.storage)).await?);
-        let former = std::mem::replace(&mut *lock(&self.known), Arc::clone(&known));
+        let catalog = Arc::new(
+            self.offload(|this| Catalog::read(&this.node.storage))
+                .await?,
+        );
+        let former = std::mem::replace(&mut *lock(&self.catalog), Arc::clone(&catalog));
         self.context
             .throttle
-            .set_rate(known.layout.settings.copy_bytes_per_second);
+            .set_rate(catalog.layout.settings.copy_bytes_per_second);
         // A node without a lease starts all its groups first: others trust the roster of a node that has one.
         let mut is_in_force = self.holds_lease();
-        for &id in
-            known.layout.databases.keys().filter(|id| {
-                self.node.first_term(&former, **id) != self.node.first_term(&known, **id)
-            })
-        {
+        for &id in catalog.layout.databases.keys().filter(|id| {
+            self.node.first_term(&former, **id) != self.node.first_term(&catalog, **id)
+        }) {
             self.routes.forget(id); // Its indexes count anew.
             is_in_force = false; // The old generation still runs.
         }
         let mut deleted = Vec::from_iter(&former.layout.databases);
-        deleted.retain(|(id, _)| known.placement(**id).is_none());
+        deleted.retain(|(id, _)| catalog.placement(**id).is_none());
         for &(&id, listing) in &deleted {
             self.stop_group(id).await;
             self.routes.forget(id);
             lock(&self.failed).remove(&listing.name);
             // Its files must not pass for those of the next database of this name.
-            is_in_force &= !known.ids.contains_key(&listing.name);
+            is_in_force &= !catalog.ids.contains_key(&listing.name);
         }
-        known.is_in_force.store(is_in_force, Ordering::Release);
+        catalog.is_in_force.store(is_in_force, Ordering::Release);
         for (&id, listing) in deleted {
             let name = listing.name.clone();
             if let Err(error) = self
-                .offload(move |this| this.files.delete(&this.known(), id, &name))
+                .offload(move |this| this.files.delete(&this.catalog(), id, &name))
                 .await
             {
                 tracing::warn!(db.namespace = listing.name, %error, "the files of a deleted database stay");
@@ -133,13 +134,13 @@ impl GroupRegistry {
         Ok(())
     }
 
-    pub async fn stop_groups(&self, _: &mut Turn) {
-        self.followed.store(NOT_FOLLOWED, Ordering::Release);
+    pub async fn stop_groups(&self, _: &mut LifecycleGuard) {
+        self.synced.store(NOT_SYNCED, Ordering::Release);
         let groups = std::mem::take(&mut *lock(&self.groups));
         for running in groups.into_values() {
             running.group.stop().await;
         }
-        *lock(&self.known) = Arc::default();
+        *lock(&self.catalog) = Arc::default();
         self.routes.clear();
     }
 
@@ -151,22 +152,22 @@ impl GroupRegistry {
     }
 
     /// The group that another node calls. It is started if this node is to have a replica.
-    pub async fn called(self: &Arc<Self>, on: u64) -> Result<Arc<Running>, Error> {
+    pub async fn start_on_demand(self: &Arc<Self>, on: u64) -> Result<Arc<RunningGroup>, Error> {
         let id = group_on(on);
-        let is_wanted = || self.group(id).is_err() && self.known().is_for(id, self.node.id);
+        let is_wanted = || self.group(id).is_err() && self.catalog().is_assigned(id, self.node.id);
         // While the node starts, thousands of calls would wait here.
-        if self.followed.load(Ordering::Acquire) != NOT_FOLLOWED && is_wanted() {
-            let mut turn = self.lock().await;
+        if self.synced.load(Ordering::Acquire) != NOT_SYNCED && is_wanted() {
+            let mut guard = self.lock().await;
             if is_wanted() {
-                self.start_group(id, &mut turn).await;
+                self.start_group(id, &mut guard).await;
             }
         }
         self.on_channel(on)
     }
 
-    pub async fn start_group(self: &Arc<Self>, id: u64, _: &mut Turn) {
-        let known = self.known();
-        let database = match known.layout.databases.get(&id) {
+    pub async fn start_group(self: &Arc<Self>, id: u64, _: &mut LifecycleGuard) {
+        let catalog = self.catalog();
+        let database = match catalog.layout.databases.get(&id) {
             _ if self.node.is_stopped() || self.node.file().state.transition.is_some() => return,
             Some(listing) => &listing.name,
             None if id == ADMIN_GROUP => ADMIN_DATABASE_NAME,
@@ -175,9 +176,10 @@ impl GroupRegistry {
         let left_at = self.node.file().state.left.get(&id).copied();
         let (term, index) = left_at
             .unwrap_or_default()
-            .max((self.node.first_term(&known, id), 0));
+            .max((self.node.first_term(&catalog, id), 0));
         if let Ok(running) = self.group(id) {
-            if !running.group.is_over() && generation(running.floor.term) == generation(term) {
+            if !running.group.is_terminated() && generation(running.floor.term) == generation(term)
+            {
                 return;
             }
             if let Some(error) = running.group.failure()
@@ -215,23 +217,23 @@ impl GroupRegistry {
         id: u64,
         database: &str,
         floor: EntryId,
-    ) -> Result<Running, Error> {
+    ) -> Result<RunningGroup, Error> {
         let name = database.to_owned();
         self.offload(move |this| {
-            let known = this.known();
-            this.files.make_replica(&known, id, &name)?;
+            let catalog = this.catalog();
+            this.files.ensure_replica(&catalog, id, &name)?;
             if !this.node.file().state.groups.contains(&id) {
                 this.node.update_file(|state| _ = state.groups.insert(id))?;
             }
-            this.files.enter_generation(&known, id, &name)
+            this.files.enter_generation(&catalog, id, &name)
         })
         .await?;
         let group = Group::start(&self.context, id, database, floor, id != ADMIN_GROUP).await?;
         if group.voters().iter().eq([&self.node.id]) {
             group.campaign().await; // Instead of waiting for a timer.
         }
-        let (barrier, copy_error) = Default::default();
-        Ok(Running {
+        let (barrier, snapshot_error) = Default::default();
+        Ok(RunningGroup {
             id,
             database: database.to_owned(),
             epoch: self.node.epoch(),
@@ -241,14 +243,14 @@ impl GroupRegistry {
             group,
             barrier,
             forwarded_reads: tokio::sync::Semaphore::new(FORWARDED_READS_MAX),
-            copy_error,
+            snapshot_error,
         })
     }
 
     /// Brings the [`ELSEWHERE_FILE`] up to date. The caller holds `listing`.
-    pub fn note_elsewhere(&self) -> Result<(), Error> {
-        let (known, groups) = (self.known(), self.node.file().state.groups.clone());
-        let elsewhere = known
+    pub fn write_elsewhere_file(&self) -> Result<(), Error> {
+        let (catalog, groups) = (self.catalog(), self.node.file().state.groups.clone());
+        let elsewhere = catalog
             .layout
             .databases
             .iter()
@@ -257,7 +259,7 @@ impl GroupRegistry {
             .flat_map(|(_, one)| [&one.name, "\n"])
             .collect::<String>();
         let path = self.node.storage.path().join(ELSEWHERE_FILE);
-        if known.index > 0 && std::fs::read_to_string(&path).unwrap_or_default() != names {
+        if catalog.index > 0 && std::fs::read_to_string(&path).unwrap_or_default() != names {
             write_secret(&path, |file| file.write_all(names.as_bytes()))?;
         }
         Ok(())
@@ -265,11 +267,11 @@ impl GroupRegistry {
 
     /// Removes the replicas of deleted databases that a crash has left. The caller holds `listing` and a lease.
     pub fn remove_deleted(&self) -> Result<(), Error> {
-        let known = Known::read(&self.node.storage)?;
+        let catalog = Catalog::read(&self.node.storage)?;
         for (id, name, _) in self.files.replicas()? {
             let runs = self.group(id).is_ok_and(|running| running.database == name);
-            if id != ADMIN_GROUP && !runs && known.id(&name) != Some(id) {
-                self.files.delete(&self.known(), id, &name)?;
+            if id != ADMIN_GROUP && !runs && catalog.id(&name) != Some(id) {
+                self.files.delete(&self.catalog(), id, &name)?;
             }
         }
         Ok(())

@@ -2,7 +2,7 @@
 
 mod lifecycle;
 mod routes;
-mod running;
+mod running_group;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Deref;
@@ -11,8 +11,8 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use self::routes::Routes;
-pub(crate) use self::running::Running;
-use crate::catalog::{ADMIN_GROUP, Known};
+pub(crate) use self::running_group::RunningGroup;
+use crate::catalog::{ADMIN_GROUP, Catalog};
 use crate::epoch::{Fork, channel};
 use crate::local_node::LocalNode;
 use crate::placement::AdminGroup;
@@ -23,26 +23,26 @@ pub(crate) const LEASE: Duration = Duration::from_secs(1);
 
 /// Shows that the caller holds `listing`, and may start and stop groups.
 #[derive(Default)]
-pub(crate) struct Turn {
+pub(crate) struct LifecycleGuard {
     /// Whether the log already says that the layout cannot be read.
     is_reported: bool,
 }
 
 /// In place of an index: the groups follow no list yet.
-pub(crate) const NOT_FOLLOWED: u64 = u64::MAX;
+pub(crate) const NOT_SYNCED: u64 = u64::MAX;
 
 /// The Raft groups of this node, and the catalog that they follow.
 pub(crate) struct GroupRegistry {
     node: Arc<LocalNode>,
     files: Arc<ReplicaFiles>,
-    context: group::Shared,
-    groups: Mutex<BTreeMap<u64, Arc<Running>>>,
+    context: group::GroupContext,
+    groups: Mutex<BTreeMap<u64, Arc<RunningGroup>>>,
     /// The databases whose groups cannot be started.
     failed: Mutex<BTreeSet<String>>,
-    lifecycle: tokio::sync::Mutex<Turn>,
+    lifecycle: tokio::sync::Mutex<LifecycleGuard>,
     /// The index of `_admin` whose catalog the groups follow.
-    followed: AtomicU64,
-    known: Mutex<Arc<Known>>,
+    synced: AtomicU64,
+    catalog: Mutex<Arc<Catalog>>,
     pub routes: Routes,
 }
 
@@ -50,7 +50,7 @@ impl GroupRegistry {
     pub fn new(
         node: &Arc<LocalNode>,
         files: &Arc<ReplicaFiles>,
-        context: group::Shared,
+        context: group::GroupContext,
     ) -> Arc<Self> {
         Arc::new(Self {
             node: Arc::clone(node),
@@ -59,14 +59,14 @@ impl GroupRegistry {
             groups: Mutex::default(),
             failed: Mutex::default(),
             lifecycle: tokio::sync::Mutex::default(),
-            followed: AtomicU64::new(NOT_FOLLOWED),
-            known: Mutex::default(),
+            synced: AtomicU64::new(NOT_SYNCED),
+            catalog: Mutex::default(),
             routes: Routes::default(),
         })
     }
 
     /// Takes the lifecycle lock, under which groups start and stop and their files change.
-    pub async fn lock(&self) -> tokio::sync::MutexGuard<'_, Turn> {
+    pub async fn lock(&self) -> tokio::sync::MutexGuard<'_, LifecycleGuard> {
         self.lifecycle.lock().await
     }
 
@@ -76,36 +76,36 @@ impl GroupRegistry {
     }
 
     /// All groups, `_admin` last.
-    pub fn running(&self) -> Vec<Arc<Running>> {
+    pub fn running(&self) -> Vec<Arc<RunningGroup>> {
         lock(&self.groups).values().cloned().collect()
     }
 
-    pub fn group(&self, id: u64) -> Result<Arc<Running>, Error> {
+    pub fn group(&self, id: u64) -> Result<Arc<RunningGroup>, Error> {
         lock(&self.groups).get(&id).cloned().ok_or(Error::NoLeader)
     }
 
-    pub fn admin(&self) -> Result<Arc<Running>, Error> {
+    pub fn admin(&self) -> Result<Arc<RunningGroup>, Error> {
         self.group(ADMIN_GROUP)
     }
 
-    pub fn named(&self, database: &str) -> Option<Arc<Running>> {
-        self.group(self.known().id(database)?).ok()
+    pub fn named(&self, database: &str) -> Option<Arc<RunningGroup>> {
+        self.group(self.catalog().id(database)?).ok()
     }
 
     /// What this node calls a group by.
     pub fn channel(&self, id: u64) -> u64 {
-        channel(id, self.node.first_term(&self.known(), id))
+        channel(id, self.node.first_term(&self.catalog(), id))
     }
 
     /// The group that another node calls, if it runs here in the same generation.
-    pub fn on_channel(&self, on: u64) -> Result<Arc<Running>, Error> {
+    pub fn on_channel(&self, on: u64) -> Result<Arc<RunningGroup>, Error> {
         Some(self.group(group_on(on))?)
             .filter(|running| channel(running.id, running.floor.term) == on)
             .ok_or(Error::NoLeader)
     }
 
-    pub fn known(&self) -> Arc<Known> {
-        Arc::clone(&lock(&self.known))
+    pub fn catalog(&self) -> Arc<Catalog> {
+        Arc::clone(&lock(&self.catalog))
     }
 
     pub fn admin_group(&self) -> AdminGroup {
@@ -118,8 +118,12 @@ impl GroupRegistry {
     }
 
     pub fn goal(&self, id: u64) -> Option<Goal> {
-        let known = self.known();
-        Some(known.layout.goal(known.placement(id)?, &self.admin_group()))
+        let catalog = self.catalog();
+        Some(
+            catalog
+                .layout
+                .goal(catalog.placement(id)?, &self.admin_group()),
+        )
     }
 
     pub fn holds_lease(&self) -> bool {

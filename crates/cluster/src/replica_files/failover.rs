@@ -13,11 +13,11 @@ use bonsaidb_store::Replica;
 
 use super::ReplicaFiles;
 use crate::Error;
-use crate::catalog::{ADMIN_GROUP, Known};
+use crate::catalog::{ADMIN_GROUP, Catalog};
 use crate::epoch::{Fork, Lineage};
 use crate::node_file::Transition;
 use crate::placement::{FailoverRecord, Placement};
-use crate::raft::{forget_vote, found, term_of};
+use crate::raft::{bootstrap, forget_vote, term_of};
 
 impl ReplicaFiles {
     pub fn finish_transition(&self) -> Result<(), Error> {
@@ -25,13 +25,13 @@ impl ReplicaFiles {
         match &state.transition {
             None => return Ok(()),
             Some(Transition::Join) => self.empty(ADMIN_DATABASE_NAME)?,
-            Some(Transition::Found) => self.found_epoch(state.lineage)?,
+            Some(Transition::Bootstrap) => self.bootstrap_epoch(state.lineage)?,
             Some(Transition::Adopt(former)) => self.leave_epoch(former, &state.lineage)?,
         }
         self.node.update_file(|state| state.transition = None)
     }
 
-    fn found_epoch(&self, mut lineage: Lineage) -> Result<(), Error> {
+    fn bootstrap_epoch(&self, mut lineage: Lineage) -> Result<(), Error> {
         let mut epoch = lineage.0.pop().ok_or(Error::Stopped)?;
         if epoch.forks.is_empty() {
             epoch.forks = self.forks(&lineage)?;
@@ -45,7 +45,7 @@ impl ReplicaFiles {
             .into_iter()
             .filter(|(id, ..)| is_taken_over(id))
         {
-            found(
+            bootstrap(
                 &replica,
                 id,
                 self.node.epoch().first_term(),
@@ -58,8 +58,8 @@ impl ReplicaFiles {
 
     fn forks(&self, former: &Lineage) -> Result<BTreeMap<u64, Fork>, Error> {
         self.apply_all(&self.node.store().replica(ADMIN_DATABASE_NAME)?)?;
-        let known = Known::read(&self.node.storage)?;
-        let kept = known.layout.databases.iter().map(|(id, one)| {
+        let catalog = Catalog::read(&self.node.storage)?;
+        let kept = catalog.layout.databases.iter().map(|(id, one)| {
             let own = one
                 .placement
                 .failover
@@ -68,7 +68,7 @@ impl ReplicaFiles {
         });
         let mut forks = kept.collect::<BTreeMap<_, _>>();
         for (id, _, replica) in self.replicas()? {
-            let follows_admin = known.placement(id) == Some(&Placement::default())
+            let follows_admin = catalog.placement(id) == Some(&Placement::default())
                 && replica.entries().last().index.as_u64() > 0;
             if id == ADMIN_GROUP || follows_admin {
                 self.apply_all(&replica)?;
@@ -103,7 +103,7 @@ impl ReplicaFiles {
         {
             return Ok(());
         }
-        let folder = self.aside_folder(&format!(
+        let folder = self.quarantine_folder(&format!(
             "epoch-{}-{:016x}",
             former.id().number,
             former.id().founder
@@ -115,7 +115,7 @@ impl ReplicaFiles {
                 .unwrap_or(0)
         })?;
         for (id, name, _) in &replicas {
-            self.set_aside(name, &folder)?;
+            self.quarantine(name, &folder)?;
             forget_vote(&self.node.store().replica(name)?, *id)?;
         }
         // The new epoch may give the same ids to other databases.
@@ -125,17 +125,17 @@ impl ReplicaFiles {
     }
 
     /// Brings a replica whose group does not run into the present generation. It can be repeated after a crash.
-    pub fn enter_generation(&self, known: &Known, id: u64, name: &str) -> Result<(), Error> {
+    pub fn enter_generation(&self, catalog: &Catalog, id: u64, name: &str) -> Result<(), Error> {
         let replica = self.node.store().replica(name)?;
         let is_due = |failover: &FailoverRecord| {
-            failover.first_term == self.node.first_term(known, id)
+            failover.first_term == self.node.first_term(catalog, id)
                 && term_of(&replica) < failover.first_term
         };
         let Some(FailoverRecord {
             first_term,
             source,
             fork,
-        }) = known
+        }) = catalog
             .placement(id)
             .and_then(|placement| placement.failover)
             .filter(is_due)
@@ -151,7 +151,7 @@ impl ReplicaFiles {
             let mut members = self.node.members();
             members.retain(|node, _| *node == source);
             self.apply_all(&replica)?;
-            found(
+            bootstrap(
                 &replica,
                 id,
                 first_term,
@@ -159,11 +159,11 @@ impl ReplicaFiles {
                 &note_entry,
             )?;
         } else if last.index.as_u64() > 0 && !fork.has(last) {
-            let folder = self.aside_folder(&format!("failover-{id}-{first_term:x}"))?;
+            let folder = self.quarantine_folder(&format!("failover-{id}-{first_term:x}"))?;
             self.export_lost(&folder, &[(id, name.to_owned(), replica)], |_| {
                 fork.transaction
             })?;
-            self.set_aside(name, &folder)?;
+            self.quarantine(name, &folder)?;
         }
         Ok(())
     }

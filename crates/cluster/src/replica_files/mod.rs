@@ -16,9 +16,9 @@ use bonsaidb_local::replication::note_entry;
 use bonsaidb_store::Replica;
 
 use crate::Error;
-use crate::catalog::{Known, Origin};
+use crate::catalog::{Catalog, Origin};
 use crate::local_node::LocalNode;
-use crate::raft::{claim, found, group_of};
+use crate::raft::{bootstrap, claim, group_of};
 
 /// Creates, quarantines and deletes replicas. All methods block, and callers hold the lifecycle lock of the registry.
 pub(crate) struct ReplicaFiles {
@@ -33,7 +33,7 @@ impl ReplicaFiles {
     }
 
     /// Sees to it that this node has a replica that belongs to the group. The caller holds `listing`.
-    pub fn make_replica(&self, known: &Known, id: u64, name: &str) -> Result<(), Error> {
+    pub fn ensure_replica(&self, catalog: &Catalog, id: u64, name: &str) -> Result<(), Error> {
         let was_member = self.node.file().state.was_in(id);
         match self.replica(name)? {
             Some((group, _)) if group == id => Ok(()),
@@ -46,11 +46,11 @@ impl ReplicaFiles {
             }
             former => {
                 // The cluster has deleted that one, and another database has the name by now.
-                former.map_or(Ok(()), |(group, _)| self.delete(known, group, name))?;
-                self.begin_replica(
+                former.map_or(Ok(()), |(group, _)| self.delete(catalog, group, name))?;
+                self.create_replica(
                     id,
                     name,
-                    known.origins.get(&id).unwrap_or(&self.first_origin()),
+                    catalog.origins.get(&id).unwrap_or(&self.first_origin()),
                 )
             }
         }
@@ -81,7 +81,7 @@ impl ReplicaFiles {
         }
     }
 
-    fn begin_replica(&self, id: u64, name: &str, origin: &Origin) -> Result<(), Error> {
+    fn create_replica(&self, id: u64, name: &str, origin: &Origin) -> Result<(), Error> {
         let store = self.node.store();
         let is_founder = self.is_founder(origin);
         if is_founder && origin.source.is_some() {
@@ -92,13 +92,13 @@ impl ReplicaFiles {
             let database =
                 store.database_or_create(name, origin.is_encrypted, |_| Ok::<_, Error>(()))?;
             if database.snapshot()?.index().as_u64() > 0 {
-                self.set_aside(name, &self.aside_folder(&format!("before-{id}"))?)?;
+                self.quarantine(name, &self.quarantine_folder(&format!("before-{id}"))?)?;
             }
         }
         store.replicate(name, None)?;
         let replica = store.replica(name)?;
         if is_founder {
-            found(
+            bootstrap(
                 &replica,
                 id,
                 origin.epoch.first_term(),
@@ -112,13 +112,13 @@ impl ReplicaFiles {
     }
 
     /// Deletes what this node has of a database that is off the list.
-    pub fn delete(&self, known: &Known, id: u64, name: &str) -> Result<(), Error> {
+    pub fn delete(&self, catalog: &Catalog, id: u64, name: &str) -> Result<(), Error> {
         if self.replica(name)?.is_some_and(|(group, _)| group == id) {
             // A crash must not take back that it is off the list.
             self.node.store().database(ADMIN_DATABASE_NAME)?.flush()?;
             self.node.storage.delete_replica(name)?;
         }
-        if self.node.file().state.was_in(id) && known.placement(id).is_none() {
+        if self.node.file().state.was_in(id) && catalog.placement(id).is_none() {
             self.node
                 .update_file(|state| state.retain_groups(|group| group != id))?;
         }

@@ -10,7 +10,7 @@ use bonsaidb_store::{DiskFolder, Folder, RaftSnapshotMeta, Replica, write_secret
 
 use super::ReplicaFiles;
 use crate::Error;
-use crate::node_file::mark_as_set_aside;
+use crate::node_file::mark_as_quarantined;
 
 const LOST: &str = "_lost";
 const DATA_FILE: &str = "data.redb";
@@ -42,7 +42,7 @@ impl ReplicaFiles {
         })
     }
 
-    pub fn aside_folder(&self, name: &str) -> io::Result<PathBuf> {
+    pub fn quarantine_folder(&self, name: &str) -> io::Result<PathBuf> {
         let storage = self.node.storage.path();
         let folder = storage.join(LOST).join(name);
         // For its owner alone, like the folders that the files come from.
@@ -50,7 +50,7 @@ impl ReplicaFiles {
         for file in STORAGE_FILES {
             copy(&storage.join(file), &folder.join(file))?;
         }
-        mark_as_set_aside(&folder)?;
+        mark_as_quarantined(&folder)?;
         folder
             .ancestors()
             .take(3)
@@ -58,7 +58,7 @@ impl ReplicaFiles {
         Ok(folder)
     }
 
-    pub fn aside_folders(&self) -> Vec<PathBuf> {
+    pub fn quarantine_folders(&self) -> Vec<PathBuf> {
         let folders = fs::read_dir(self.node.storage.path().join(LOST))
             .into_iter()
             .flatten();
@@ -66,7 +66,7 @@ impl ReplicaFiles {
     }
 
     /// Moves a database to a folder, and leaves an empty replica. It takes no space, and can be repeated after a crash.
-    pub fn set_aside(&self, name: &str, folder: &Path) -> Result<(), Error> {
+    pub fn quarantine(&self, name: &str, folder: &Path) -> Result<(), Error> {
         self.node.store().replicate(name, None)?;
         self.node.store().replica(name)?.complete_file()?;
         let kept = folder.join(name).join(DATA_FILE);

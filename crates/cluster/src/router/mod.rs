@@ -28,20 +28,20 @@ use crate::local_node::LocalNode;
 use crate::locator::Locator;
 use crate::outbox::Published;
 use crate::peers::PeerTable;
-use crate::protocol::Ask;
+use crate::protocol::PeerRequest;
 use crate::pubsub::PubSub;
 use crate::read_index::ReadIndex;
-use crate::registry::{GroupRegistry, Running};
+use crate::registry::{GroupRegistry, RunningGroup};
 use crate::replica_files::ReplicaFiles;
 use crate::route::{
     ForwardedRead, LeaderRequest, Peers, ReadOutput, Tokens, WriteResult, deadline,
 };
-use crate::tasks::{RETRY, unless};
+use crate::tasks::{RETRY_INTERVAL, abort_if};
 
 /// The most forwarded reads that run at once. Each may occupy one of the 512 blocking threads.
 const FORWARDED_READS_MAX: usize = 128;
 /// For how long a read waits for a leader that it can do without.
-const SEEDED: Duration = Duration::from_secs(1);
+const SEED_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Decides whether this node serves a request, and forwards it otherwise.
 pub(crate) struct Router {
@@ -89,24 +89,25 @@ impl Router {
     }
 
     /// Whether reads are answered here. Otherwise they go to another node.
-    pub fn holds(&self, running: &Running) -> bool {
-        let has_arrived = !running.is_arriving() || self.leases.is_cut_off();
+    pub fn serves_reads(&self, running: &RunningGroup) -> bool {
+        let has_arrived = !running.is_catching_up() || self.leases.is_isolated();
         running.id == ADMIN_GROUP
-            || running.group.leader() == Some(self.node.id) && !running.group.is_over()
+            || running.group.leader() == Some(self.node.id) && !running.group.is_terminated()
             || has_arrived
-                && self.groups.known().is_for(running.id, self.node.id)
+                && self.groups.catalog().is_assigned(running.id, self.node.id)
                 && running.has_copy(self.node.id)
     }
 
     /// Whether a read needs no word from the leader.
-    fn may_read(&self, running: &Running, call: &RequestContext) -> bool {
-        if running.group.voters().iter().eq([&self.node.id]) && !running.group.is_over() {
+    fn may_read(&self, running: &RunningGroup, context: &RequestContext) -> bool {
+        if running.group.voters().iter().eq([&self.node.id]) && !running.group.is_terminated() {
             // No other node can lead. But after a start, this one has not applied all that it has acknowledged.
             return running.group.is_leading();
         }
-        match call.level.unwrap_or_else(|| running.level()) {
+        match context.level.unwrap_or_else(|| running.level()) {
             ReadLevel::OwnWrites => {
-                let brought = Some(call.bookmark).filter(|mark| mark.epoch == running.epoch.into());
+                let brought =
+                    Some(context.bookmark).filter(|mark| mark.epoch == running.epoch.into());
                 let needed = self
                     .groups
                     .routes
@@ -116,7 +117,7 @@ impl Router {
                     .max(brought.map_or(0, |mark| mark.index));
                 // Which writes went through this node before it started, only the leader knows.
                 (running.barrier.passed().is_some()
-                    || self.leases.is_cut_off()
+                    || self.leases.is_isolated()
                     || running
                         .group
                         .voters()
@@ -156,15 +157,18 @@ impl Router {
     /// Gives up when the read of `call` needs it no more.
     async fn confirm_until(
         &self,
-        running: Arc<Running>,
-        call: Option<RequestContext>,
+        running: Arc<RunningGroup>,
+        context: Option<RequestContext>,
         since: Instant,
         deadline: Instant,
     ) -> bool {
         let confirmed = self.spawned(|this| async move {
-            let is_needless =
-                || call.is_some_and(|call| !this.holds(&running) || this.may_read(&running, &call));
-            let confirmed = unless(is_needless, this.reads.confirm(&running, since));
+            let is_needless = || {
+                context.is_some_and(|context| {
+                    !this.serves_reads(&running) || this.may_read(&running, &context)
+                })
+            };
+            let confirmed = abort_if(is_needless, this.reads.confirm(&running, since));
             timeout_at(deadline.into(), confirmed)
                 .await
                 .map_err(|_| Error::NoLeader)?
@@ -183,15 +187,17 @@ impl Router {
             .peers
             .with_replica(database, |replica| replica.is_leading)
         {
-            let answer = self.spawned(|this| async move {
-                let ask = Ask::ReadIndex {
+            let response = self.spawned(|this| async move {
+                let request = PeerRequest::ReadIndex {
                     group: this.groups.channel(id),
                     from: this.node.id,
                 };
-                let asked = this.node.ask::<(u64, Timestamp)>(leader, &ask);
-                timeout(SEEDED, asked).await.map_err(|_| Error::NoLeader)?
+                let response = this.node.call::<(u64, Timestamp)>(leader, &request);
+                timeout(SEED_TIMEOUT, response)
+                    .await
+                    .map_err(|_| Error::NoLeader)?
             });
-            if let Ok((index, _)) = answer.await {
+            if let Ok((index, _)) = response.await {
                 route.written.fetch_max(index, Ordering::AcqRel);
                 route.is_seeded.store(true, Ordering::Release);
                 return;
@@ -204,14 +210,14 @@ impl Router {
         if self.node.is_stopped() || Instant::now() >= deadline {
             return Err(self.unavailable(database));
         }
-        self.sleep(RETRY).await
+        self.sleep(RETRY_INTERVAL).await
     }
 
     fn unavailable(&self, database: &str) -> core::Error {
         let has_failed = self
             .groups
             .named(database)
-            .is_some_and(|running| running.group.is_over());
+            .is_some_and(|running| running.group.is_terminated());
         core::Error::unavailable(if self.node.is_stopped() {
             Error::Stopped.to_string()
         } else if has_failed || self.groups.failed().contains(database) {
@@ -238,7 +244,7 @@ impl Router {
     fn has_copy(&self, database: &str) -> bool {
         self.groups
             .named(database)
-            .is_some_and(|running| running.has_copy(self.node.id) && !running.is_arriving())
+            .is_some_and(|running| running.has_copy(self.node.id) && !running.is_catching_up())
     }
 }
 
@@ -252,7 +258,7 @@ impl Peers for Router {
                     self.confirm_until(admin, None, since, deadline).await
                 } else {
                     // The renewal in the background succeeds or fails soon.
-                    self.leases.is_cut_off() && admin.has_copy(self.node.id)
+                    self.leases.is_isolated() && admin.has_copy(self.node.id)
                 };
                 if is_done {
                     break;
@@ -264,14 +270,14 @@ impl Peers for Router {
     }
 
     async fn await_admin_applied(&self) -> Result<(), core::Error> {
-        let spread = self.spawned(|this| async move { this.leases.spread_admin().await });
+        let spread = self.spawned(|this| async move { this.leases.await_admin_applied().await });
         spread.await.map_err(core::Error::unavailable)
     }
 
     async fn catch_up(
         &self,
         database: &str,
-        call: &RequestContext,
+        context: &RequestContext,
         deadline: Instant,
     ) -> Result<bool, core::Error> {
         let (since, deadline) = (Instant::now(), self.leases.limit(deadline));
@@ -279,17 +285,17 @@ impl Peers for Router {
             if let Some(running) = self
                 .groups
                 .named(database)
-                .filter(|running| self.holds(running))
+                .filter(|running| self.serves_reads(running))
             {
-                if self.may_read(&running, call)
+                if self.may_read(&running, context)
                     || self
-                        .confirm_until(running, Some(*call), since, deadline)
+                        .confirm_until(running, Some(*context), since, deadline)
                         .await
                 {
                     return Ok(true);
                 }
-            } else if let Some(&id) = self.groups.known().ids.get(database) {
-                if matches!(call.level, None | Some(ReadLevel::OwnWrites)) {
+            } else if let Some(&id) = self.groups.catalog().ids.get(database) {
+                if matches!(context.level, None | Some(ReadLevel::OwnWrites)) {
                     self.seed_route(id, database).await;
                 }
                 return Ok(false);
@@ -301,26 +307,26 @@ impl Peers for Router {
     }
 
     async fn forward(&self, database: &str, request: &LeaderRequest) -> WriteResult {
-        let known = self.groups.known();
+        let catalog = self.groups.catalog();
         // Until then, the handle may be that of a deleted database of this name.
         let is_current =
-            database == ADMIN_DATABASE_NAME || known.is_in_force.load(Ordering::Acquire);
-        let (group, request) = (known.id(database).filter(|_| is_current), request.clone());
-        let answered = self.spawned(|this| async move {
+            database == ADMIN_DATABASE_NAME || catalog.is_in_force.load(Ordering::Acquire);
+        let (group, request) = (catalog.id(database).filter(|_| is_current), request.clone());
+        let response = self.spawned(|this| async move {
             let group = group.ok_or(Error::NoLeader)?;
-            let ask = Ask::Forward {
+            let request = PeerRequest::Forward {
                 group: this.groups.channel(group),
                 request,
             };
             let route = this.groups.routes.get(group);
             let (result, index) = this
                 .locator
-                .ask_leader::<(WriteResult, u64)>(group, &ask)
+                .call_leader::<(WriteResult, u64)>(group, &request)
                 .await?;
             route.written.fetch_max(index, Ordering::AcqRel);
             Ok(result)
         });
-        answered
+        response
             .await
             .unwrap_or_else(|_| Err(self.unavailable(database)))
     }
@@ -331,7 +337,7 @@ impl Peers for Router {
         mut read: ForwardedRead,
     ) -> Result<ReadOutput, core::Error> {
         read.context.bookmark = read.context.bookmark.max(self.bookmark(database));
-        let id = self.groups.known().id(database);
+        let id = self.groups.catalog().id(database);
         let begun = self
             .spawned(|this| async move { this.begin_read(id.ok_or(Error::NoLeader)?, read).await });
         let (mut output, call) = begun.await.map_err(|_| self.unavailable(database))?;
@@ -353,8 +359,8 @@ impl Peers for Router {
         if !self
             .groups
             .named(database)
-            .is_some_and(|running| self.holds(&running))
-            && let Some((this, id)) = self.this.upgrade().zip(self.groups.known().id(database))
+            .is_some_and(|running| self.serves_reads(&running))
+            && let Some((this, id)) = self.this.upgrade().zip(self.groups.catalog().id(database))
         {
             this.watch_elsewhere(id, database.to_owned());
         }
@@ -376,7 +382,7 @@ impl Peers for Router {
     }
 
     fn now(&self) -> Timestamp {
-        self.reads.leaders_time()
+        self.reads.leader_time()
     }
 
     fn tokens(&self) -> &Tokens {

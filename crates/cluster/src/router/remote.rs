@@ -14,23 +14,23 @@ use tokio::time::{sleep, timeout};
 use super::Router;
 use crate::Error;
 use crate::mesh::{Call, Responder, encode};
-use crate::protocol::Ask;
+use crate::protocol::PeerRequest;
 use crate::route::{ForwardedRead, LeaderRequest, Peers, ReadOutput, Reader, lead, retryable};
-use crate::tasks::{LOOK, Offload, unless};
+use crate::tasks::{Offload, POLL_INTERVAL, abort_if};
 
 /// For how long a forwarded read or write waits for its turn.
-const QUEUED: Duration = Duration::from_secs(10);
+const QUEUE_TIMEOUT: Duration = Duration::from_secs(10);
 /// For how long a node waits for the next commit on behalf of another.
-const WATCHED: Duration = Duration::from_secs(30);
+const WATCH_TIMEOUT: Duration = Duration::from_secs(30);
 
-pub(crate) type Answer<T = ReadOutput> = Result<T, core::Error>;
+pub(crate) type ReadResult<T = ReadOutput> = Result<T, core::Error>;
 
 impl Router {
     /// Executes a forwarded request as the leader.
     pub async fn serve_write(&self, group: u64, request: LeaderRequest) -> Result<Vec<u8>, Error> {
-        let running = self.locator.led(group).await?;
+        let running = self.locator.require_leader(group).await?;
         let local = LocalService::open(self.node.storage.clone(), &running.database).await;
-        if running.group.is_over() {
+        if running.group.is_terminated() {
             return Err(Error::NoLeader); // Another database may have its name by now.
         }
         let result = match local {
@@ -40,34 +40,42 @@ impl Router {
         Ok(encode(&(result, running.group.applied()?))?)
     }
 
-    pub async fn begin_read(&self, id: u64, read: ForwardedRead) -> Result<(Answer, Call), Error> {
+    pub async fn begin_read(
+        &self,
+        id: u64,
+        read: ForwardedRead,
+    ) -> Result<(ReadResult, Call), Error> {
         let group = self.groups.channel(id);
-        let ask = Ask::Read { group, read };
+        let request = PeerRequest::Read { group, read };
         let send = |node| async move {
-            let mut call = self.node.mesh.send(node, ask.lane(), encode(&ask)?).await?;
+            let mut call = self
+                .node
+                .mesh
+                .send(node, request.lane(), encode(&request)?)
+                .await?;
             Ok((call.receive().await?, call))
         };
         self.locator.try_next(id, send).await
     }
 
     /// Executes a forwarded read. Returns the last message of the response, and pushes those before it.
-    pub async fn answer_read(
+    pub async fn serve_read(
         &self,
         channel: u64,
         read: ForwardedRead,
         responder: &Responder,
     ) -> Result<Vec<u8>, Error> {
         let running = self.groups.on_channel(channel)?;
-        if !self.holds(&running) {
+        if !self.serves_reads(&running) {
             self.locator.wake(&running).await; // It may be the only one that can lead.
             return Err(Error::NoLeader);
         }
         // Reads that wait for a quorum of this database leave turns for the others.
-        let turn = timeout(QUEUED, running.forwarded_reads.acquire())
+        let permit = timeout(QUEUE_TIMEOUT, running.forwarded_reads.acquire())
             .await
             .map_err(|_| Error::NoLeader)?;
         let output = self.read_for_peer(&running.database, read).await;
-        drop(turn);
+        drop(permit);
         let output = output.transpose().ok_or(Error::NoLeader)?;
         let mut message = encode(&output)?;
         let Ok(ReadOutput::Pages(Some(mut pages))) = output else {
@@ -89,7 +97,7 @@ impl Router {
         &self,
         database: &str,
         read: ForwardedRead,
-    ) -> Answer<Option<ReadOutput>> {
+    ) -> ReadResult<Option<ReadOutput>> {
         let _permit = self.forwarded_reads.acquire().await;
         // The other node has authorized it. A session only brings the size limit.
         let limited = read.is_limited.then(|| {
@@ -121,17 +129,17 @@ impl Router {
             return;
         }
         self.node.runtime.clone().spawn(async move {
-            let ask = Ask::Watch {
+            let request = PeerRequest::Watch {
                 group: self.groups.channel(id),
                 after,
             };
             match self
                 .locator
-                .try_next(id, |node| self.node.ask(node, &ask))
+                .try_next(id, |node| self.node.call(node, &request))
                 .await
             {
                 Ok(index) => _ = route.written.fetch_max(index, Ordering::AcqRel),
-                Err(_) => sleep(LOOK).await,
+                Err(_) => sleep(POLL_INTERVAL).await,
             }
             route.is_watched.store(false, Ordering::Release);
             let _ = self
@@ -140,17 +148,17 @@ impl Router {
         });
     }
 
-    pub async fn answer_watch(&self, channel: u64, after: u64) -> Result<u64, Error> {
+    pub async fn serve_watch(&self, channel: u64, after: u64) -> Result<u64, Error> {
         let running = self.groups.on_channel(channel)?;
-        let next = unless(|| !self.holds(&running), async {
+        let next = abort_if(|| !self.serves_reads(&running), async {
             Ok(running.group.wait_applied(after + 1).await?)
         });
-        timeout(WATCHED, next).await.unwrap_or(Ok(()))?;
+        timeout(WATCH_TIMEOUT, next).await.unwrap_or(Ok(()))?;
         Ok(running.group.applied()?)
     }
 }
 
-fn is_last(page: &Answer<Option<Page>>) -> bool {
+fn is_last(page: &ReadResult<Option<Page>>) -> bool {
     !matches!(page, Ok(Some(Page { has_more: true, .. })))
 }
 

@@ -75,27 +75,27 @@ impl Cluster for Router {
     fn provide(&self, database: &str) -> Result<(), core::Error> {
         let name = database.to_owned();
         let provided = self.spawned(|this| async move {
-            this.groups.follow_list().await?;
-            let _turn = this.groups.lock().await;
-            let known = this.groups.known();
-            let id = known.id(&name).ok_or(Error::NoLeader)?;
-            this.offload(move |this| this.files.make_replica(&known, id, &name))
+            this.groups.sync_catalog().await?;
+            let _guard = this.groups.lock().await;
+            let catalog = this.groups.catalog();
+            let id = catalog.id(&name).ok_or(Error::NoLeader)?;
+            this.offload(move |this| this.files.ensure_replica(&catalog, id, &name))
                 .await
         });
         block_on(provided).map_err(core::Error::unavailable)
     }
 
     fn is_elsewhere(&self, database: &str) -> bool {
-        let known = self.groups.known();
-        let placement = known.id(database).and_then(|id| known.placement(id));
+        let catalog = self.groups.catalog();
+        let placement = catalog.id(database).and_then(|id| catalog.placement(id));
         placement.is_some_and(|placement| {
-            placement.nodes.is_some() || known.layout.is_leaving(self.node.id)
+            placement.nodes.is_some() || catalog.layout.is_leaving(self.node.id)
         }) && !self.groups.failed().contains(database)
             && !self.has_copy(database)
     }
 
     fn bookmark(&self, database: &str) -> Bookmark {
-        let (epoch, id) = (self.node.epoch().into(), self.groups.known().id(database));
+        let (epoch, id) = (self.node.epoch().into(), self.groups.catalog().id(database));
         let applied = id.and_then(|id| self.groups.group(id).ok()?.group.applied().ok());
         let written = id.map(|id| self.groups.routes.get(id).written.load(Ordering::Acquire));
         Bookmark {

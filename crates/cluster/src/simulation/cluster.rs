@@ -61,7 +61,7 @@ impl Cluster {
     /// Each node has a request.
     fn wake(&self) {
         for group in self.nodes.iter().filter_map(Node::group) {
-            group.note_use();
+            group.touch();
         }
     }
 
@@ -158,7 +158,7 @@ impl Cluster {
         let (begin, last_mark) = (Instant::now(), self.history.last_mark);
         loop {
             let has_written = self.history.acknowledged.last() > Some(&last_mark);
-            if has_written && self.is_settled() {
+            if has_written && self.is_converged() {
                 break;
             }
             assert!(
@@ -193,14 +193,14 @@ impl Cluster {
         }
     }
 
-    fn is_settled(&self) -> bool {
+    fn is_converged(&self) -> bool {
         let last = self.nodes[0].replica().entries().last();
         self.nodes.iter().all(|node| {
             let replica = node.replica();
             let is_idle = node
                 .up
                 .iter()
-                .all(|up| up.waiting.is_empty() && !up.groups[0].is_over());
+                .all(|up| up.waiting.is_empty() && !up.groups[0].is_terminated());
             is_idle && replica.entries().last() == last && replica.applied().ok() == Some(last)
         })
     }
@@ -210,7 +210,7 @@ impl Cluster {
             let group = node.group()?;
             Some(format!(
                 "  node {}: leader {:?}, admits {}, over {}, voters {:?}, applied {:?}, replicated {:?}",
-                node.id, group.leader(), group.is_leading(), group.is_over(), group.members().1, group.applied(), group.replicated(),
+                node.id, group.leader(), group.is_leading(), group.is_terminated(), group.members().1, group.applied(), group.replicated(),
             ))
         });
         lines.collect::<Vec<_>>().join("\n")

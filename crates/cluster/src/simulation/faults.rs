@@ -26,7 +26,7 @@ enum Fault {
     Lapse,
     BadNetwork,
     ChangeMembers,
-    HandOver,
+    TransferLeadership,
 }
 
 const FAULTS: [Fault; 12] = [
@@ -41,7 +41,7 @@ const FAULTS: [Fault; 12] = [
     Fault::Lapse,
     Fault::BadNetwork,
     Fault::ChangeMembers,
-    Fault::HandOver,
+    Fault::TransferLeadership,
 ];
 
 /// Runs a history with so many faults, and checks it. A seed that is replayed prints its course.
@@ -142,14 +142,14 @@ impl Cluster {
                 voters.retain(|id| *id == self.nodes[node].id || chance(60));
                 self.change_members(voters);
             }
-            Fault::HandOver => {
+            Fault::TransferLeadership => {
                 if let Some(leader) = self.leader()
                     && let Some(up) = &mut self.nodes[leader].up
                 {
                     up.has_handed_over = true;
                     let group = up.groups[0].clone();
                     let to = pick(&Vec::from_iter(group.members().1));
-                    tokio::spawn(async move { group.hand_over(to).await });
+                    tokio::spawn(async move { group.transfer_leadership(to).await });
                 }
             }
         }

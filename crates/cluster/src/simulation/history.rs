@@ -104,7 +104,7 @@ pub(super) fn transact(plan: &mut Plan<'_>, mark: u64) -> Result<(), Error> {
 }
 
 /// Notes the mark of an entry that another node has planned.
-pub(super) fn own(plan: &mut Plan<'_>, entry: &Entry) -> Result<(), Error> {
+pub(super) fn local_effects(plan: &mut Plan<'_>, entry: &Entry) -> Result<(), Error> {
     let marks = plan.find_table("marks", Scope::Replicated);
     let mut mark = None;
     entry.visit(|table, _, value| {

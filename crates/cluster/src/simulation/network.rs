@@ -12,8 +12,8 @@ use tokio::time::{Instant, sleep, sleep_until};
 use super::runtime::{chance, up_to_ms};
 use crate::NodeId;
 use crate::group::Group;
-use crate::mesh::Purpose;
-use crate::raft::transport::{Io, Messages, Transport};
+use crate::mesh::StreamKind;
+use crate::raft::transport::{Io, MessageStream, Transport};
 
 /// For how long a broken stream stays unnoticed at most.
 const UNNOTICED_MS: u64 = 1_000;
@@ -35,7 +35,7 @@ pub(super) struct Links {
     /// Whether the message behind the parts of a copy is lost.
     pub loses_copy_ends: bool,
     /// How often a receiver has asked for the rest of a copy.
-    pub copies: usize,
+    pub snapshots: usize,
     /// Of all messages, in their order.
     pub digest: DefaultHasher,
 }
@@ -57,15 +57,15 @@ impl Network {
 pub(super) struct Port(pub Network, pub NodeId);
 
 impl Transport for Port {
-    fn open(&self, to: NodeId, purpose: Purpose) -> Io<'_, Box<dyn Messages>> {
-        let (Purpose::Group(group) | Purpose::Copy(group)) = purpose else {
+    fn open(&self, to: NodeId, kind: StreamKind) -> Io<'_, Box<dyn MessageStream>> {
+        let (StreamKind::Raft(group) | StreamKind::Snapshot(group)) = kind else {
             unreachable!("groups open no other streams");
         };
         let [there, back] = [(); 2].map(|()| mpsc::unbounded_channel());
         let end = |link, sender, receiver| End {
             network: self.0.clone(),
             link,
-            is_copy: matches!(purpose, Purpose::Copy(_)),
+            is_copy: matches!(kind, StreamKind::Snapshot(_)),
             is_answering: link.0 == to,
             sender,
             receiver,
@@ -81,7 +81,7 @@ impl Transport for Port {
             .get(&(to, group))
             .and_then(Weak::upgrade);
         if let Some(group) = group {
-            tokio::spawn(async move { group.answer(purpose, far).await });
+            tokio::spawn(async move { group.serve(kind, far).await });
         }
         Box::pin(async { Ok(Box::new(near) as _) })
     }
@@ -100,7 +100,7 @@ struct End {
     receiver: mpsc::UnboundedReceiver<Sent>,
 }
 
-impl Messages for End {
+impl MessageStream for End {
     fn write<'a>(&'a mut self, message: &'a [u8]) -> Io<'a, ()> {
         let mut links = self.network.links();
         let mut is_lost = links.cuts.contains(&self.link) || chance(links.loss_percent);
@@ -109,7 +109,7 @@ impl Messages for End {
         if self.is_copy {
             delay += links.copy_delay;
             is_lost |= links.loses_copy_ends && !self.is_answering && message.is_empty();
-            links.copies += usize::from(self.is_answering && message.is_empty());
+            links.snapshots += usize::from(self.is_answering && message.is_empty());
         }
         (self.link, delay, message).hash(&mut links.digest);
         let _ = self

@@ -14,8 +14,8 @@ use super::history::{self, History, Write};
 use super::network::{Network, Port};
 use super::runtime::{number, pick};
 use crate::group::retention::Retention;
-use crate::group::{Group, Shared};
-use crate::raft::{Members, Writer, encode_members};
+use crate::group::{Group, GroupContext};
+use crate::raft::{LogSyncer, Members, encode_members};
 use crate::{Member, NodeId};
 
 /// The databases, by the numbers of their groups. Writers use the first.
@@ -28,8 +28,8 @@ const MEMTABLE_BYTES: usize = 24_000;
 /// So little that followers soon need copies.
 const RETENTION: Retention = Retention {
     spare_bytes: 500,
-    silent_bytes: 1_000,
-    answering_bytes: 1 << 20,
+    unresponsive_bytes: 1_000,
+    responsive_bytes: 1 << 20,
     silence: Duration::from_millis(500),
 };
 
@@ -73,7 +73,7 @@ pub(super) struct Node {
 }
 
 pub(super) struct Up {
-    pub shared: Shared<Port>,
+    pub shared: GroupContext<Port>,
     pub groups: Vec<Arc<Group>>,
     pub waiting: Vec<Write>,
     had_disk_fault: bool,
@@ -105,12 +105,12 @@ impl Node {
             return;
         }
         let (sender, mut flushes) = mpsc::unbounded_channel();
-        let shared = Shared {
+        let shared = GroupContext {
             node: self.id,
             store: open(&self.folder),
             mesh: Arc::new(Port(network.clone(), self.id)),
-            writer: Writer::new(move |flush| _ = sender.send(flush)),
-            own: Arc::new(history::own),
+            writer: LogSyncer::new(move |flush| _ = sender.send(flush)),
+            local_effects: Arc::new(history::local_effects),
             throttle: Arc::default(),
         };
         let sync_time = self.sync_time;
@@ -207,7 +207,7 @@ impl Node {
             return;
         };
         for (id, group) in up.groups.iter_mut().enumerate() {
-            if group.is_over() {
+            if group.is_terminated() {
                 assert!(
                     up.had_disk_fault || (up.has_handed_over && group.members().1.len() == 1),
                     "5: a group of node {} has failed",
@@ -249,7 +249,7 @@ impl Up {
 }
 
 async fn start_group(
-    shared: &Shared<Port>,
+    shared: &GroupContext<Port>,
     id: usize,
     first_term: u64,
 ) -> std::io::Result<Arc<Group>> {
@@ -258,7 +258,7 @@ async fn start_group(
         index: 0.into(),
     };
     let group = Arc::new(Group::start(shared, id as u64, DATABASES[id], floor, true).await?);
-    group.note_use();
+    group.touch();
     let mut links = shared.mesh.0.links();
     links
         .groups

@@ -20,12 +20,12 @@ fn replicas_agree_and_keep_acknowledged_writes_through_all_faults() {
         let Cluster {
             history, network, ..
         } = simulate(seed, faults::run(faults));
-        let copies = network.links().copies;
+        let snapshots = network.links().snapshots;
         [
             history.acknowledged.len(),
             history.refused.len(),
             history.undecided.len(),
-            copies,
+            snapshots,
         ]
     });
     let sums = [0, 1, 2, 3].map(|place| counts.iter().map(|counts| counts[place]).sum::<usize>());
@@ -69,7 +69,7 @@ fn a_new_leader_admits_writes_within_two_seconds_of_a_crash() {
 }
 
 #[test]
-fn writers_on_a_leader_that_is_cut_off_are_told_together_that_it_is_undecided() {
+fn all_writes_on_an_isolated_leader_become_undecided_together() {
     simulate(0, async {
         let mut cluster = Cluster::start(|_| ()).await;
         let leader = cluster.wait_for_leader().await;
@@ -114,7 +114,11 @@ fn a_node_neither_leads_nor_votes_below_its_floor() {
             Cluster::start(|node| node.first_term = if node.id == 3 { 1 << 20 } else { 0 }).await;
         cluster.load(2, 1).await;
         let leader = cluster.wait_for_leader().await;
-        let _ = cluster.nodes[leader].group().unwrap().hand_over(3).await;
+        let _ = cluster.nodes[leader]
+            .group()
+            .unwrap()
+            .transfer_leadership(3)
+            .await;
         cluster.crash(leader).await;
         cluster.load(50, 0).await;
         assert_eq!(cluster.leader(), None);
@@ -156,7 +160,7 @@ fn an_idle_group_sends_nothing_and_wakes_without_an_election_or_a_refusal() {
 }
 
 #[test]
-fn a_leader_that_is_heard_and_hears_nothing_does_not_prevent_elections() {
+fn an_asymmetric_partition_does_not_prevent_elections() {
     simulate(0, async {
         let mut cluster = Cluster::start(|_| ()).await;
         cluster.load(3, 1).await;
@@ -211,7 +215,7 @@ fn log_and_memory_stay_bounded_with_an_idle_group_and_a_dead_follower() {
 }
 
 #[test]
-fn one_slow_copy_is_enough_under_steady_load() {
+fn one_slow_snapshot_is_enough_under_steady_load() {
     simulate(0, async {
         let mut cluster = Cluster::start(|_| ()).await;
         let follower = (cluster.wait_for_leader().await + 1) % 3;
@@ -222,12 +226,12 @@ fn one_slow_copy_is_enough_under_steady_load() {
         cluster.load(70, 2).await;
         assert!(cluster.nodes[follower].group().unwrap().applied().unwrap() > 190);
         cluster.finish().await;
-        assert_eq!(cluster.network.links().copies, 1);
+        assert_eq!(cluster.network.links().snapshots, 1);
     });
 }
 
 #[test]
-fn a_copy_reports_progress_and_is_resumed_after_a_crash_of_both_nodes() {
+fn a_snapshot_reports_progress_and_resumes_after_both_nodes_crash() {
     simulate(0, async {
         let mut cluster = Cluster::start(|_| ()).await;
         let leader = cluster.wait_for_leader().await;
@@ -250,14 +254,14 @@ fn a_copy_reports_progress_and_is_resumed_after_a_crash_of_both_nodes() {
         cluster.load(5, 2).await;
         cluster.crash(leader).await;
         cluster.network.links().loses_copy_ends = false;
-        let copies = cluster.network.links().copies;
+        let snapshots = cluster.network.links().snapshots;
         cluster.heal().await;
         while !has_begun(&cluster) {
             cluster.load(1, 1).await;
         }
         assert_eq!(
-            cluster.network.links().copies,
-            copies,
+            cluster.network.links().snapshots,
+            snapshots,
             "it has started over"
         );
         cluster.finish().await;
@@ -279,7 +283,7 @@ fn a_full_disk_stops_one_group_until_there_is_room() {
         cluster.nodes[full].set_faults(full_disk);
         cluster.load(30, 1).await;
         let groups = &cluster.nodes[full].up.as_ref().unwrap().groups;
-        assert!(groups[0].is_over() && !groups[1].is_over());
+        assert!(groups[0].is_terminated() && !groups[1].is_terminated());
         assert!(groups[0].failure().is_some() && groups[1].failure().is_none());
         assert!(!database.takes_writes() && cluster.leader().is_some());
         cluster

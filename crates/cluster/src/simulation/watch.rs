@@ -44,8 +44,8 @@ impl<T: OptionalSend + OptionalSync> WatchSender<OrderedWatch, T> for Sender<T> 
         if Arc::strong_count(&self.0) == self.0.senders.load(SeqCst) {
             return Err(SendError(value));
         }
-        self.send_if_modified(|current| {
-            *current = value;
+        self.send_if_modified(|handle| {
+            *handle = value;
             true
         });
         Ok(())

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use bonsaidb_cluster::{Error, Mode, Wish};
+use bonsaidb_cluster::{Error, Mode, PlacementPolicy};
 use bonsaidb_core::connection::StorageConnection;
 use bonsaidb_core::keyvalue::KeyValue;
 use bonsaidb_core::schema::SerializedCollection;
@@ -17,7 +17,7 @@ fn follow(machine: &Machine, leader: &Machine) {
             .then_some(())
             .ok_or("another node leads")
     });
-    leader.settle();
+    leader.wait_converged();
 }
 
 fn lost_writes(machine: &Machine) -> String {
@@ -26,11 +26,11 @@ fn lost_writes(machine: &Machine) -> String {
 }
 
 #[test]
-fn an_old_leader_sets_its_lost_writes_aside_and_follows() {
+fn an_old_leader_quarantines_its_lost_writes_and_follows() {
     let [mut old, mut new] = cluster(Mode::Leader);
     assert!(matches!(
-        run(new.node().take_over()),
-        Err(Error::LeaderIsThere)
+        run(new.node().force_failover()),
+        Err(Error::LeaderReachable)
     ));
     old.push(0..3);
     new.expect(0..3);
@@ -39,7 +39,7 @@ fn an_old_leader_sets_its_lost_writes_aside_and_follows() {
     old.notes().set_key("lost", &"value").execute().unwrap();
     old.kill();
     new.start().unwrap();
-    run(new.node().take_over()).unwrap();
+    run(new.node().force_failover()).unwrap();
     new.push(3..6);
 
     // It goes on for a while, since it reaches no node that knows better.
@@ -85,7 +85,7 @@ fn replicas_that_have_nothing_more_keep_their_data() {
     new.expect(0..3);
     replica.expect(0..3);
     old.kill();
-    run(new.node().take_over()).unwrap();
+    run(new.node().force_failover()).unwrap();
     replica.push([3]);
     old.start().unwrap();
     follow(&old, &new);
@@ -109,14 +109,14 @@ fn of_two_nodes_that_were_promoted_one_gives_way() {
         .for_each(Machine::kill);
     for (machine, number) in [(&mut low, 1), (&mut high, 2)] {
         machine.start().unwrap();
-        run(machine.node().take_over()).unwrap();
+        run(machine.node().force_failover()).unwrap();
         machine.push([number]);
         machine.kill();
     }
     for machine in [&mut low, &mut old, &mut high] {
         machine.start().unwrap();
     }
-    high.settle();
+    high.wait_converged();
     for machine in [&old, &low, &high] {
         machine.expect([2]);
     }
@@ -127,11 +127,11 @@ fn of_two_nodes_that_were_promoted_one_gives_way() {
 #[test]
 fn one_database_fails_over_while_the_cluster_goes_on() {
     let [first, mut old, mut new] = cluster(Mode::Quorum);
-    let wish = Wish::default()
+    let policy = PlacementPolicy::default()
         .with_nodes([old.id(), new.id()])
         .with_mode(Mode::Leader);
-    run(first.node().place("notes", wish)).unwrap();
-    first.settle();
+    run(first.node().place("notes", policy)).unwrap();
+    first.wait_converged();
     first.push(0..3);
     new.expect(0..3);
     new.kill();
@@ -139,10 +139,10 @@ fn one_database_fails_over_while_the_cluster_goes_on() {
     old.kill();
     new.start().unwrap();
     wait(|| first.status().leader.ok_or("no leader"));
-    run(first.node().take_over()).unwrap();
+    run(first.node().force_failover()).unwrap();
     first.push(3..6);
     old.start().unwrap();
-    first.settle();
+    first.wait_converged();
     old.expect(0..6);
     assert_eq!(old.status().epoch, 0);
     assert!(old.has("notes") && lost_writes(&old).contains(r#""number":100"#));
@@ -164,7 +164,7 @@ fn a_new_epoch_keeps_databases_that_its_founder_does_not_have() {
         old.storage.create_user("lost").unwrap();
         old.kill();
         new.start().unwrap();
-        run(new.node().take_over()).unwrap();
+        run(new.node().force_failover()).unwrap();
         new.push([3]);
         old.start().unwrap();
         follow(&old, &new);

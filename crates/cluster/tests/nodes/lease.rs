@@ -12,7 +12,7 @@ use crate::machines::{Machine, Note, until};
 
 #[test]
 fn a_node_that_cannot_read_the_layout_has_no_lease() {
-    let machine = Machine::new().found();
+    let machine = Machine::new().bootstrap();
     let admin = machine.storage.store().database("_admin").unwrap();
     let damaged = admin.transact(|plan| {
         let table = plan.table("cluster", Scope::Replicated)?;
@@ -44,7 +44,7 @@ fn the_lease_is_renewed_while_the_files_of_a_database_are_deleted() {
         hooks: SlowRemoval::default(),
     });
     let machine =
-        Machine::with(|configuration| configuration.on_folder(Arc::clone(&disk) as _)).found();
+        Machine::with(|configuration| configuration.on_folder(Arc::clone(&disk) as _)).bootstrap();
     machine
         .storage
         .create_database::<Note>("large", false)

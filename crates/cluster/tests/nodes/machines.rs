@@ -92,9 +92,9 @@ impl Machine {
         self.folder.path().to_owned()
     }
 
-    pub fn found(mut self) -> Self {
+    pub fn bootstrap(mut self) -> Self {
         self.storage.create_database::<Note>("notes", true).unwrap();
-        self.node = Some(run(Node::found(&self.storage, &self.address)).unwrap());
+        self.node = Some(run(Node::bootstrap(&self.storage, &self.address)).unwrap());
         self
     }
 
@@ -167,7 +167,7 @@ impl Machine {
 
     /// Waits until all nodes are there, and no step is under way.
     #[track_caller]
-    pub fn settle(&self) {
+    pub fn wait_converged(&self) {
         wait(|| {
             let status = self.status();
             status
@@ -200,14 +200,14 @@ impl Machine {
 
 /// A cluster with the database `notes`. The first machine leads.
 pub fn cluster<const N: usize>(mode: Mode) -> [Machine; N] {
-    let mut machines = vec![Machine::new().found()];
+    let mut machines = vec![Machine::new().bootstrap()];
     if mode == Mode::Leader {
         run(machines[0].node().set_mode(mode)).unwrap();
     }
     for _ in 1..N {
         machines.push(Machine::new().join(machines.last().unwrap()));
     }
-    machines.iter().for_each(Machine::settle);
+    machines.iter().for_each(Machine::wait_converged);
     machines.sort_by_key(|machine| !machine.node().is_leading());
     assert_eq!(machines[0].status().mode, mode);
     machines.try_into().ok().unwrap()

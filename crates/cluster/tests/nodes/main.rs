@@ -1,10 +1,10 @@
 //! Storages that replicate their databases, over real connections.
 
-mod accidents;
-mod any_node;
 mod failover;
+mod faults;
 mod lease;
 mod machines;
 mod modes;
 mod placement;
+mod routing;
 mod shards;

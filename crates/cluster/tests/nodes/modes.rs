@@ -56,7 +56,7 @@ fn a_node_is_replaced_without_leaving_the_quorum() {
     run(second.node().remove(lost)).unwrap();
     assert_eq!(first.status().voters.len(), 2);
     let fourth = Machine::new().join(&second);
-    fourth.settle();
+    fourth.wait_converged();
     assert_eq!(fourth.status().voters.len(), 3);
     fourth.expect(0..5);
     match third.start() {

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bonsaidb_cluster::{Labels, Mode, NodeId, Replicas, SelectNodes, Settings, Wish};
+use bonsaidb_cluster::{Labels, Mode, NodeId, PlacementPolicy, Replicas, SelectNodes, Settings};
 use bonsaidb_core::connection::{Connection, Range, Sort, StorageConnection};
 use bonsaidb_core::keyvalue::KeyValue;
 use bonsaidb_core::schema::{Collection, SerializedCollection};
@@ -33,14 +33,14 @@ impl Machine {
     pub fn begin_move(&self, to: &[&Self]) {
         run(self.node().place(
             "notes",
-            Wish::default().with_nodes(to.iter().map(|machine| machine.id())),
+            PlacementPolicy::default().with_nodes(to.iter().map(|machine| machine.id())),
         ))
         .unwrap();
     }
 
     pub fn move_notes(&self, to: &[&Self]) {
         self.begin_move(to);
-        self.settle();
+        self.wait_converged();
         until(|| to.iter().all(|machine| machine.has("notes")));
     }
 
@@ -127,7 +127,7 @@ fn a_move_waits_for_its_target_and_goes_on_after_all_nodes_have_crashed() {
     for machine in &mut machines {
         machine.start().unwrap();
     }
-    machines[0].settle();
+    machines[0].wait_converged();
     until(|| !machines[0].has("notes"));
     machines[3].expect(0..6);
 }
@@ -183,8 +183,8 @@ fn streams_and_followers_of_changes_outlast_a_move() {
 fn a_program_keeps_databases_in_their_region() {
     struct ByName;
     impl SelectNodes for ByName {
-        fn select_nodes(&self, database: &str, _: &BTreeMap<NodeId, Labels>) -> Wish {
-            Wish::default().with_label("region", database)
+        fn select_nodes(&self, database: &str, _: &BTreeMap<NodeId, Labels>) -> PlacementPolicy {
+            PlacementPolicy::default().with_label("region", database)
         }
     }
     let [a, b, c] = &cluster(Mode::Quorum);
@@ -225,7 +225,7 @@ fn the_cluster_goes_on_when_the_zone_of_its_first_voters_is_lost() {
         let labels = [("zone".to_owned(), zone.to_owned())].into();
         run(a.node().set_labels(machine.id(), labels)).unwrap();
     }
-    a.settle();
+    a.wait_converged();
     assert!(a.status().voters.contains(&d.id()));
     b.kill();
     c.kill();
@@ -239,12 +239,12 @@ fn a_new_node_fills_up_and_a_removed_one_empties_first() {
     a.configure(|settings| settings.replicas = Replicas::Count(3));
     b.create(0..7);
     let d = Machine::new().join(a);
-    d.settle();
+    d.wait_converged();
     let load = || d.status().nodes[&d.id()].load();
     let plan = run(d.node().plan_balance()).unwrap();
     assert_eq!(load().replicas, 0);
     run(d.node().apply(plan.clone())).unwrap();
-    d.settle();
+    d.wait_converged();
     assert!(
         load().replicas >= 5 && load().leaders == plan.after[&d.id()].leaders,
         "{plan:?}"
@@ -273,7 +273,10 @@ fn maintenance_hours_even_out_leaders() {
 fn a_dead_node_is_replaced_and_gives_up_its_replica_when_it_is_back() {
     let [mut a, b, c, d] = cluster(Mode::Quorum);
     a.move_notes(&[&a, &b, &c]);
-    run(a.node().place("notes", Wish::default().with_replicas(3))).unwrap();
+    run(a
+        .node()
+        .place("notes", PlacementPolicy::default().with_replicas(3)))
+    .unwrap();
     a.configure(|settings| settings.replace_after = Some(Duration::from_secs(3)));
     a.push(0..3);
     a.kill();
@@ -286,7 +289,7 @@ fn a_dead_node_is_replaced_and_gives_up_its_replica_when_it_is_back() {
 }
 
 #[test]
-fn a_database_that_has_slept_through_the_loss_of_its_leader_takes_writes() {
+fn a_quiesced_database_replaces_its_dead_leader_on_a_write() {
     let [a, mut b, c, d] = cluster(Mode::Quorum);
     a.move_notes(&[&b, &c, &d]);
     a.push([0]);
@@ -300,7 +303,7 @@ fn a_database_that_has_slept_through_the_loss_of_its_leader_takes_writes() {
     b.kill();
     a.push([1]);
     b.start().unwrap();
-    a.settle();
+    a.wait_converged();
     assert_eq!(a.status().leader_of("notes").unwrap().0, b.id());
     b.expect(0..2);
 }
@@ -316,7 +319,7 @@ fn a_leaving_node_with_the_only_replica_stays_while_it_is_missing() {
     b.kill();
     assert_eq!(a.status().left_on(leaving), 1);
     b.start().unwrap();
-    a.settle();
+    a.wait_converged();
     assert_eq!(a.status().nodes.len(), 1);
     a.expect(0..5);
 }
@@ -341,7 +344,7 @@ fn shards_go_to_different_nodes_whose_backups_are_restored_together() {
     for id in 0..20 {
         Reading(id).insert_into(&id, &readings).unwrap();
     }
-    a.settle();
+    a.wait_converged();
     let folder = tempfile::tempdir().unwrap();
     let [first, second] = [a, b].map(|machine| {
         let path = folder.path().join(machine.id().to_string());
@@ -369,7 +372,7 @@ fn shards_go_to_different_nodes_whose_backups_are_restored_together() {
 
 /// Without the backup of its node, a database was left out and restoring succeeded.
 #[test]
-fn a_database_that_no_series_has_is_named_when_they_are_restored_together() {
+fn a_combined_restore_reports_a_database_that_no_backup_has() {
     use bonsaidb_local::{BackupSeries, Error, RestoreOptions};
 
     #[derive(Debug, serde::Serialize, serde::Deserialize, Collection)]
@@ -383,7 +386,7 @@ fn a_database_that_no_series_has_is_named_when_they_are_restored_together() {
     a.configure(|settings| settings.replicas = Replicas::Count(1));
     let readings = a.storage.create_database::<Reading>("readings", false);
     Reading(1).push_into(&readings.unwrap()).unwrap();
-    a.settle();
+    a.wait_converged();
     let without = [a, b].into_iter().find(|machine| {
         let elsewhere = machine.storage.databases_elsewhere().unwrap();
         elsewhere.contains("readings")
@@ -422,7 +425,7 @@ fn what_was_deleted_before_the_newest_backup_is_not_restored() {
     };
     a.storage.create_database::<Note>("gone", false).unwrap();
     a.push([0]);
-    a.settle();
+    a.wait_converged();
     let older = back_up(b);
     for name in ["gone", "notes"] {
         a.storage.delete_database(name).unwrap();

@@ -18,8 +18,8 @@ use std::time::Duration;
 
 pub use bonsaidb_cluster::{
     DatabaseStatus, Error as NodeError, Goal, Hours, Invitation, Labels, Load, Mode, Move, Node,
-    NodeId, NodeStatus, Plan, ReplicaStatus, Replicas, SelectNodes, Settings, Status, Wish,
-    is_node,
+    NodeId, NodeStatus, PlacementPolicy, Plan, ReplicaStatus, Replicas, SelectNodes, Settings,
+    Status, is_node,
 };
 use bonsaidb_core as core;
 use bonsaidb_core::boxed;
@@ -146,7 +146,7 @@ impl Cluster {
     /// Bootstraps a cluster with this server as its only node.
     pub async fn bootstrap(&self, storage: &AsyncStorage, address: &str) -> Result<&Node, Error> {
         self.place
-            .fill(Node::found(storage.as_blocking(), address).await?);
+            .fill(Node::bootstrap(storage.as_blocking(), address).await?);
         Ok(self.place.node.wait().await)
     }
 

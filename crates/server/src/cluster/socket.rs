@@ -15,7 +15,9 @@ use tokio::task::JoinSet;
 
 use super::addresses;
 use crate::Error;
-use crate::cluster::{Labels, Mode, Node, NodeError, NodeId, Place, Plan, Settings, Status, Wish};
+use crate::cluster::{
+    Labels, Mode, Node, NodeError, NodeId, Place, PlacementPolicy, Plan, Settings, Status,
+};
 use crate::internal::bind_socket;
 
 /// The socket in the folder of a storage.
@@ -33,7 +35,7 @@ pub enum Asked {
     TakeOver,
     Mode(Mode),
     CancelRemoval(NodeId),
-    Place(String, Wish),
+    Place(String, PlacementPolicy),
     Label(NodeId, Labels),
     Configure(Settings),
     PlanBalance,
@@ -120,7 +122,7 @@ async fn answer(asked: Asked, storage: &AsyncStorage, place: &Place) -> Result<V
                 "run this with the folder of the node that is to lead",
             ));
         }
-        Asked::CheckTakeOver(_) => return Ok(json!(node()?.check_take_over().await?)),
+        Asked::CheckTakeOver(_) => return Ok(json!(node()?.check_failover().await?)),
         Asked::Init(_) | Asked::Add if !place.allows_invitations.load(Ordering::Relaxed) => {
             return Err(refused(
                 "a new node would get all data without the vault key: restart this server with `serve --allow-invitations`",
@@ -136,7 +138,7 @@ async fn answer(asked: Asked, storage: &AsyncStorage, place: &Place) -> Result<V
                 .into_iter()
                 .next()
                 .ok_or_else(addresses::none_free)?;
-            place.fill(Node::found(storage.as_blocking(), &address).await?);
+            place.fill(Node::bootstrap(storage.as_blocking(), &address).await?);
             founded(&address)
         }
         Asked::Add => {
@@ -148,8 +150,8 @@ async fn answer(asked: Asked, storage: &AsyncStorage, place: &Place) -> Result<V
         }
         Asked::Remove(other) => return node()?.begin_removal(other).await.map(Value::from),
         Asked::CancelRemoval(other) => return node()?.cancel_removal(other).await.map(Value::from),
-        Asked::Place(database, wish) => {
-            return node()?.place(&database, wish).await.map(Value::from);
+        Asked::Place(database, policy) => {
+            return node()?.place(&database, policy).await.map(Value::from);
         }
         Asked::Label(other, labels) => {
             return node()?.set_labels(other, labels).await.map(Value::from);
@@ -162,7 +164,7 @@ async fn answer(asked: Asked, storage: &AsyncStorage, place: &Place) -> Result<V
             format!("Node {other:016x} leads.")
         }
         Asked::TakeOver => {
-            node()?.take_over().await?;
+            node()?.force_failover().await?;
             return Ok(json!(node()?.status().await?));
         }
         Asked::Mode(mode) => {

@@ -20,7 +20,7 @@ impl<B: Backend> CustomServer<B> {
     ///
     /// # Errors
     ///
-    /// Those of [`Node::found`]. No session may do it.
+    /// Those of [`Node::bootstrap`]. No session may do it.
     pub async fn init_cluster(&self, address: &str) -> Result<&Node, Error> {
         if self.session().is_some() {
             let action = BonsaiAction::Server(ServerAction::CreateDatabase);

@@ -12,7 +12,7 @@ use anyhow::{Context, Result, ensure};
 use super::etcd_client::EtcdClient;
 use super::measure::{Sample, measure};
 use super::workload::Workload;
-use crate::cluster::{PATIENCE, free_address, output, retry};
+use crate::cluster::{RETRY_TIMEOUT, free_address, output, retry};
 
 /// The processes, and where clients reach them. Dropping it kills them.
 pub struct Etcd(Vec<(Child, SocketAddr)>);
@@ -59,7 +59,7 @@ impl Etcd {
         let mut leader = None;
         for (member, (_, address)) in self.0.iter().enumerate() {
             let mut stream = TcpStream::connect(address)?;
-            stream.set_read_timeout(Some(PATIENCE))?;
+            stream.set_read_timeout(Some(RETRY_TIMEOUT))?;
             stream.write_all(b"GET /metrics HTTP/1.0\r\n\r\n")?;
             let metrics = io::read_to_string(stream)?;
             ensure!(

@@ -13,7 +13,7 @@ use super::measure::VALUE_BYTES;
 use super::scenario::{Document, client, concurrently, wait_until_caught_up, with_cluster};
 use super::usage::Usage;
 use super::{Blob, latencies};
-use crate::cluster::{Cluster, PATIENCE};
+use crate::cluster::{Cluster, RETRY_TIMEOUT};
 
 /// After this time without requests, databases sleep.
 const REST: Duration = Duration::from_secs(8);
@@ -101,7 +101,7 @@ async fn write_all(
     let inserts = databases.iter().cloned().map(|database| async move {
         let (asked, mut failed) = (Instant::now(), 0_u32);
         while let Err(error) = Document::insert(database.clone(), VALUE_BYTES).await {
-            if asked.elapsed() > 2 * PATIENCE {
+            if asked.elapsed() > 2 * RETRY_TIMEOUT {
                 return Err(error);
             }
             failed += 1;

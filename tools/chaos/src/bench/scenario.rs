@@ -9,7 +9,7 @@ use bonsaidb::core::connection::AsyncConnection;
 use tokio::task::JoinSet;
 
 use super::Blob;
-use crate::cluster::{Cluster, PATIENCE, Server};
+use crate::cluster::{Cluster, RETRY_TIMEOUT, Server};
 
 /// How long a node may take to catch up.
 const CATCH_UP: Duration = Duration::from_secs(600);
@@ -52,7 +52,7 @@ pub fn wait_until_caught_up(cluster: &mut Cluster) -> Result<usize> {
 pub fn client(cluster: &Cluster, node: usize) -> Result<AsyncClient> {
     let servers = &cluster.servers;
     let url = |offset: usize| servers[(node + offset) % servers.len()].url("ws");
-    let mut client = AsyncClient::build(url(0)?).with_request_timeout(PATIENCE);
+    let mut client = AsyncClient::build(url(0)?).with_request_timeout(RETRY_TIMEOUT);
     for offset in 1..servers.len() {
         client = client.with_url(url(offset)?);
     }

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 
 /// How long a cluster without faults may take for any step.
-pub const PATIENCE: Duration = Duration::from_secs(30);
+pub const RETRY_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Runs a command and returns what it prints. Fails when the command does.
 pub fn output(command: &mut Command) -> Result<String> {
@@ -20,13 +20,13 @@ pub fn output(command: &mut Command) -> Result<String> {
     Ok(printed.into_owned())
 }
 
-/// Repeats an attempt until it succeeds, for at most [`PATIENCE`].
+/// Repeats an attempt until it succeeds, for at most [`RETRY_TIMEOUT`].
 pub fn retry<T>(mut attempt: impl FnMut() -> Result<T>) -> Result<T> {
     let begin = Instant::now();
     loop {
         match attempt() {
-            Err(_) if begin.elapsed() < PATIENCE => sleep(Duration::from_millis(100)),
-            result => return result.with_context(|| format!("gave up after {PATIENCE:?}")),
+            Err(_) if begin.elapsed() < RETRY_TIMEOUT => sleep(Duration::from_millis(100)),
+            result => return result.with_context(|| format!("gave up after {RETRY_TIMEOUT:?}")),
         }
     }
 }

@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use anyhow::{Context, Result};
 
-pub use self::command::{PATIENCE, output, retry};
+pub use self::command::{RETRY_TIMEOUT, output, retry};
 pub use self::network::Network;
 pub use self::server::Server;
 

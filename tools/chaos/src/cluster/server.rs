@@ -8,7 +8,7 @@ use std::process::{Child, Command, Stdio};
 use anyhow::{Context, Result, bail, ensure};
 use bonsaidb::client::url::Url;
 
-use super::command::{PATIENCE, output, retry};
+use super::command::{RETRY_TIMEOUT, output, retry};
 
 /// A server, running or not. Dropping it kills the process.
 pub struct Server {
@@ -34,7 +34,7 @@ impl Server {
     /// Runs a command on its folder, and returns what that prints.
     pub fn run(&self, arguments: &str) -> Result<String> {
         let mut command = Command::new("timeout");
-        command.args(["--signal=KILL", &PATIENCE.as_secs().to_string()]);
+        command.args(["--signal=KILL", &RETRY_TIMEOUT.as_secs().to_string()]);
         self.enter_namespace(&mut command);
         self.name_program(&mut command);
         output(command.arg(&self.folder).args(arguments.split_whitespace()))

@@ -10,14 +10,14 @@ use bonsaidb::core::schema::{SerializedCollection, SerializedView};
 use super::client::Client;
 use super::history::{Call, History, Kind};
 use super::load::connect;
-use crate::cluster::{PATIENCE, Server};
+use crate::cluster::{RETRY_TIMEOUT, Server};
 use crate::schema::{Item, NewEagerSums, NewLazySums, Sums};
 
 /// Reads every object once more, so that the history shows the loss of a last write too.
 pub async fn read_all(servers: &[Server], history: &Arc<History>) -> Result<String> {
     let client = Client {
         pinned: None,
-        database: connect(servers, "ws", PATIENCE).await?,
+        database: connect(servers, "ws", RETRY_TIMEOUT).await?,
         history: Arc::clone(history),
     };
     let objects = history
@@ -60,7 +60,7 @@ pub async fn check_views(servers: &[Server]) -> Result<String> {
     }
     for node in 0..servers.len() {
         let check = async {
-            let database = connect(&servers[node..=node], "ws", PATIENCE).await?;
+            let database = connect(&servers[node..=node], "ws", RETRY_TIMEOUT).await?;
             check_view::<Sums>(&database, &expected).await?;
             if servers.iter().all(|server| server.release > 1) {
                 check_view::<NewLazySums>(&database, &expected).await?;
@@ -87,7 +87,7 @@ async fn check_view<V: SerializedView<Key = u64, Value = u64>>(
 }
 
 async fn items(servers: &[Server]) -> Result<Vec<Item>> {
-    let database = connect(servers, "ws", PATIENCE).await?;
+    let database = connect(servers, "ws", RETRY_TIMEOUT).await?;
     let items = Item::all_async(&database).await?;
     Ok(items.iter().map(|item| item.contents).collect())
 }

@@ -19,7 +19,7 @@ use tokio::time::sleep;
 
 use super::client::Client;
 use super::history::{History, Kind, Object};
-use crate::cluster::{PATIENCE, Server};
+use crate::cluster::{RETRY_TIMEOUT, Server};
 use crate::schema::{DATABASE, Release};
 
 /// How many objects of each kind are in use at a time.
@@ -46,7 +46,7 @@ impl Load {
         history: &Arc<History>,
         mut random: Rng,
     ) -> Result<Self> {
-        let client = build(servers, "ws", PATIENCE)?;
+        let client = build(servers, "ws", RETRY_TIMEOUT)?;
         client.create_database::<Release<2>>(DATABASE, true).await?;
         let mut load = Self {
             progress: Arc::default(),
@@ -56,7 +56,7 @@ impl Load {
         for (pinned, scheme) in pinned.chain([(None, "ws"), (None, "bonsaidb")]) {
             let database = match pinned {
                 Some(node) => connect(&servers[node..=node], scheme, PINNED_TIMEOUT).await?,
-                None => connect(servers, scheme, PATIENCE).await?,
+                None => connect(servers, scheme, RETRY_TIMEOUT).await?,
             };
             let client = Client {
                 pinned,

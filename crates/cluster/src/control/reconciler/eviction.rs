@@ -14,17 +14,17 @@ use tokio::time::{sleep, timeout};
 
 use super::Reconciler;
 use crate::mesh::encode;
-use crate::protocol::Ask;
-use crate::registry::Running;
-use crate::tasks::{LOOK, Offload};
+use crate::protocol::PeerRequest;
+use crate::registry::RunningGroup;
+use crate::tasks::{Offload, POLL_INTERVAL};
 use crate::{Error, NodeId};
 
 /// For how long streams and backups may go on reading a replica that has moved.
-const READERS: Duration = Duration::from_secs(60 * 60);
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(60 * 60);
 const RELEASE_TIMEOUT: Duration = Duration::from_millis(500);
 
 impl Reconciler {
-    pub async fn leave(self: &Arc<Self>, running: &Running) -> Result<(), Error> {
+    pub async fn evict(self: &Arc<Self>, running: &RunningGroup) -> Result<(), Error> {
         let (id, begun) = (running.id, Instant::now());
         loop {
             let (replica, name) = (running.group.replica(), running.database.clone());
@@ -32,15 +32,15 @@ impl Reconciler {
                 let _ = this.node.storage.wake_readers(&name); // They ask another node from here on.
                 Ok(replica.is_read())
             });
-            if self.groups.known().is_for(id, self.node.id) {
+            if self.groups.catalog().is_assigned(id, self.node.id) {
                 return Ok(());
-            } else if !is_read.await? || begun.elapsed() > READERS {
+            } else if !is_read.await? || begun.elapsed() > DRAIN_TIMEOUT {
                 break;
             }
-            sleep(LOOK * 4).await;
+            sleep(POLL_INTERVAL * 4).await;
         }
-        self.ask_release(id).await?;
-        let mut turn = self.groups.lock().await;
+        self.request_release(id).await?;
+        let mut guard = self.groups.lock().await;
         if !std::ptr::eq(&raw const *self.groups.group(id)?, running) {
             return Ok(());
         }
@@ -51,7 +51,7 @@ impl Reconciler {
             .fetch_max(running.group.applied()?, Ordering::AcqRel);
         self.groups.stop_group(id).await;
         let left = async {
-            let (entry, name) = (self.ask_release(id).await?, running.database.clone());
+            let (entry, name) = (self.request_release(id).await?, running.database.clone());
             route.written.fetch_max(entry.1, Ordering::AcqRel);
             let replica = running.group.replica();
             self.offload(move |this| {
@@ -67,26 +67,26 @@ impl Reconciler {
         };
         let left = left.await;
         if left.is_err() {
-            self.groups.start_group(id, &mut turn).await;
+            self.groups.start_group(id, &mut guard).await;
         }
         left
     }
 
-    async fn ask_release(&self, group: u64) -> Result<(u64, u64), Error> {
-        let ask = Ask::Release {
+    async fn request_release(&self, group: u64) -> Result<(u64, u64), Error> {
+        let request = PeerRequest::Release {
             group: self.groups.channel(group),
             from: self.node.id,
         };
-        let asked = self
+        let response = self
             .locator
-            .try_next(group, |node| self.node.ask(node, &ask));
-        timeout(RELEASE_TIMEOUT, asked)
+            .try_next(group, |node| self.node.call(node, &request));
+        timeout(RELEASE_TIMEOUT, response)
             .await
             .map_err(|_| Error::NoLeader)?
     }
 
-    pub async fn answer_release(&self, channel: u64, node: NodeId) -> Result<Vec<u8>, Error> {
-        let group = &self.locator.led(channel).await?.group;
+    pub async fn serve_release(&self, channel: u64, node: NodeId) -> Result<Vec<u8>, Error> {
+        let group = &self.locator.require_leader(channel).await?.group;
         group.read_index().await?;
         if group.members().0.contains_key(&node) || group.is_changing() || group.is_member(node) {
             return Err(Error::NoLeader);

@@ -12,28 +12,28 @@ use tokio::sync::Semaphore;
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{sleep, timeout};
 
-use crate::catalog::Known;
+use crate::catalog::Catalog;
 use crate::local_node::LocalNode;
 use crate::locator::Locator;
 use crate::member::is_quorum;
 use crate::peers::PeerTable;
-use crate::placement::{Actual, AdminGroup, COPIES_MAX, Nodes, Step};
+use crate::placement::{AdminGroup, GroupState, Nodes, SNAPSHOTS_MAX, Step};
 use crate::read_index::ReadIndex;
-use crate::registry::{GroupRegistry, Running};
+use crate::registry::{GroupRegistry, RunningGroup};
 use crate::replica_files::ReplicaFiles;
-use crate::tasks::{LOOK, Offload, RETRY};
+use crate::tasks::{Offload, POLL_INTERVAL, RETRY_INTERVAL};
 use crate::{Error, Goal, NodeId};
 
 /// The pause between two groups that are woken. It is ten times as long while so many are awake.
 const WAKE_PAUSE: Duration = Duration::from_millis(10);
 const AWAKE_MAX: usize = 128;
 /// How often sleeping groups are looked at while the cluster stays as it is.
-const SCAN: Duration = Duration::from_secs(1);
+const SCAN_INTERVAL: Duration = Duration::from_secs(1);
 /// For how long a step may wait for a quorum.
-const STEP: Duration = Duration::from_secs(5);
+const STEP_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Debug)]
-enum Need {
+enum Action {
     /// This step, once the nodes that run have caught up.
     Step(Step),
     /// No node leads, or a follower lacks entries.
@@ -42,23 +42,23 @@ enum Need {
     WakeLater,
     /// A new replica builds its views, and gets what was written meanwhile.
     CatchUp,
-    Leave,
+    Evict,
 }
 
 /// What all groups are steered by.
-struct Situation {
-    known: Arc<Known>,
+struct ClusterView {
+    catalog: Arc<Catalog>,
     admin: AdminGroup,
     /// The nodes that answer, have a lease, and are not about to stop.
     fit: Nodes,
 }
 
-impl Situation {
-    fn goal(&self, running: &Running) -> Option<Goal> {
+impl ClusterView {
+    fn goal(&self, running: &RunningGroup) -> Option<Goal> {
         Some(
-            self.known
+            self.catalog
                 .layout
-                .goal(self.known.placement(running.id)?, &self.admin),
+                .goal(self.catalog.placement(running.id)?, &self.admin),
         )
     }
 }
@@ -92,92 +92,99 @@ impl Reconciler {
             groups: Arc::clone(groups),
             locator: Arc::clone(locator),
             reads: Arc::clone(reads),
-            copies: Semaphore::new(COPIES_MAX),
+            copies: Semaphore::new(SNAPSHOTS_MAX),
             waking: tokio::sync::Mutex::default(),
         })
     }
 
-    pub async fn steer(self: Arc<Self>) {
-        let (mut tasks, mut attended) = (JoinSet::new(), BTreeMap::<u64, AbortHandle>::new());
+    pub async fn run(self: Arc<Self>) {
+        let (mut tasks, mut active) = (JoinSet::new(), BTreeMap::<u64, AbortHandle>::new());
         let (mut scanned, mut last) = (Instant::now(), None);
         loop {
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
             while tasks.try_join_next().is_some() {}
-            attended.retain(|_, task| !task.is_finished());
-            let Some(situation) = self.situation() else {
+            active.retain(|_, task| !task.is_finished());
+            let Some(view) = self.view() else {
                 continue;
             };
-            let now = Some((situation.known.index, situation.fit.clone()));
-            let is_full = scanned.elapsed() > if now == last { SCAN } else { SCAN / 5 };
+            let now = Some((view.catalog.index, view.fit.clone()));
+            let is_full = scanned.elapsed()
+                > if now == last {
+                    SCAN_INTERVAL
+                } else {
+                    SCAN_INTERVAL / 5
+                };
             if is_full {
                 (scanned, last) = (Instant::now(), now);
             }
             for running in self.groups.running() {
-                if (is_full || !running.group.is_asleep())
-                    && !attended.contains_key(&running.id)
-                    && self.need(&running, &situation).is_some()
+                if (is_full || !running.group.is_quiesced())
+                    && !active.contains_key(&running.id)
+                    && self.next_action(&running, &view).is_some()
                 {
-                    attended.insert(running.id, tasks.spawn(Arc::clone(&self).attend(running)));
+                    active.insert(
+                        running.id,
+                        tasks.spawn(Arc::clone(&self).reconcile(running)),
+                    );
                 }
             }
         }
     }
 
     /// `None` while this node may have an old layout.
-    fn situation(&self) -> Option<Situation> {
+    fn view(&self) -> Option<ClusterView> {
         let (admin, mut fit) = (self.groups.admin_group(), self.peers.fit());
         fit.insert(self.node.id);
-        (self.groups.is_fit() && admin.leader.is_some()).then(|| Situation {
-            known: self.groups.known(),
+        (self.groups.is_fit() && admin.leader.is_some()).then(|| ClusterView {
+            catalog: self.groups.catalog(),
             admin,
             fit,
         })
     }
 
-    fn need(&self, running: &Running, situation: &Situation) -> Option<Need> {
+    fn next_action(&self, running: &RunningGroup, view: &ClusterView) -> Option<Action> {
         let (group, name) = (&running.group, &running.database);
-        let goal = situation.goal(running).filter(|_| !group.is_over())?;
+        let goal = view.goal(running).filter(|_| !group.is_terminated())?;
         let (applied, voters) = (group.progress().0.index.as_u64(), group.voters());
-        let up = &situation.fit - &self.peers.with_replica(name, |replica| replica.has_failed);
+        let up = &view.fit - &self.peers.with_replica(name, |replica| replica.has_failed);
         let has_quorum = is_quorum(&up, &group.voter_sets());
         let released = self.peers.with_replica(name, |replica| {
             replica.is_leading && !replica.lag.contains_key(&self.node.id)
         });
         if !goal.nodes.contains(&self.node.id) && !released.is_empty() {
-            return Some(Need::Leave);
+            return Some(Action::Evict);
         }
         if group.is_leading() {
-            let actual = self.actual(running, situation, &up);
+            let actual = self.actual(running, view, &up);
             let level = self.peers.with_replica(name, |replica| {
                 replica.applied == applied && !replica.is_leading
             });
             let is_behind = |node: &NodeId| *node != self.node.id && !level.contains(node);
-            let need = match actual.step(&goal) {
-                Some(step) => Some(Need::Step(step)),
-                None if running.is_arriving() => Some(Need::CatchUp),
+            let next_action = match actual.step(&goal) {
+                Some(step) => Some(Action::Step(step)),
+                None if running.is_catching_up() => Some(Action::CatchUp),
                 // A copy is under way, and keeps its turn.
                 None if group
                     .replicated()
                     .iter()
                     .any(|(node, has)| *has == 0 && up.contains(node)) =>
                 {
-                    Some(Need::Wake)
+                    Some(Action::Wake)
                 }
-                None => {
-                    (group.is_asleep() && actual.ready.iter().any(is_behind)).then_some(Need::Wake)
-                }
+                None => (group.is_quiesced() && actual.ready.iter().any(is_behind))
+                    .then_some(Action::Wake),
             };
-            return need.filter(|_| has_quorum);
+            return next_action.filter(|_| has_quorum);
         }
         if running.has_copy(self.node.id)
-            && running.is_arriving()
+            && running.is_catching_up()
             && has_quorum
             && goal.nodes.contains(&self.node.id)
         {
-            return Some(Need::CatchUp);
+            return Some(Action::CatchUp);
         }
         // The other founders may not have started yet.
-        let is_leaderless = running.started.elapsed() > SCAN / 2
+        let is_leaderless = running.started.elapsed() > SCAN_INTERVAL / 2
             && self
                 .peers
                 .with_replica(name, |replica| replica.is_leading)
@@ -187,30 +194,30 @@ impl Reconciler {
             .iter()
             .chain(&voters)
             .find(|node| voters.contains(node) && up.contains(node));
-        (is_leaderless && has_quorum && group.is_asleep() && voters.contains(&self.node.id)).then(
+        (is_leaderless && has_quorum && group.is_quiesced() && voters.contains(&self.node.id)).then(
             || {
                 if first == Some(&self.node.id) {
-                    Need::Wake
+                    Action::Wake
                 } else {
-                    Need::WakeLater
+                    Action::WakeLater
                 }
             },
         )
     }
 
     /// A group that this node leads, in which `ready` have caught up.
-    fn actual(&self, running: &Running, situation: &Situation, ready: &Nodes) -> Actual {
+    fn actual(&self, running: &RunningGroup, view: &ClusterView, ready: &Nodes) -> GroupState {
         let (replicated, name) = (running.group.replicated(), &running.database);
         let nodes = replicated.keys().copied().collect::<Nodes>();
-        let up = &situation.fit - &self.peers.with_replica(name, |replica| replica.has_failed);
+        let up = &view.fit - &self.peers.with_replica(name, |replica| replica.has_failed);
         let with_data = self.peers.with_replica(name, |replica| replica.last > 0);
         let is_empty = |node: &NodeId| {
-            let is_given_up = situation.known.layout.is_leaving(*node) && !up.contains(node);
+            let is_abandoned = view.catalog.layout.is_leaving(*node) && !up.contains(node);
             let has_nothing =
-                situation.fit.contains(node) && replicated[node] == 0 && !with_data.contains(node);
-            is_given_up || has_nothing || !situation.admin.nodes.contains(node)
+                view.fit.contains(node) && replicated[node] == 0 && !with_data.contains(node);
+            is_abandoned || has_nothing || !view.admin.nodes.contains(node)
         };
-        Actual {
+        GroupState {
             leader: self.node.id,
             voters: running.group.voters(),
             ready: &(ready & &up) & &nodes,
@@ -222,82 +229,88 @@ impl Reconciler {
     }
 
     /// Sees to a group until it needs nothing.
-    async fn attend(self: Arc<Self>, running: Arc<Running>) {
+    async fn reconcile(self: Arc<Self>, running: Arc<RunningGroup>) {
         let (mut copying, mut has_waited) = (None, false);
-        let need = || self.need(&running, &self.situation()?);
-        while let Some(next) = need() {
+        let next_action = || self.next_action(&running, &self.view()?);
+        while let Some(next) = next_action() {
             match next {
-                Need::Step(Step::Add(_)) if copying.is_none() => {
+                Action::Step(Step::Add(_)) if copying.is_none() => {
                     // The group may need something else before its turn comes.
-                    let Ok(turn) = timeout(SCAN, self.copies.acquire()).await else {
+                    let Ok(permit) = timeout(SCAN_INTERVAL, self.copies.acquire()).await else {
                         continue;
                     };
-                    copying = turn.ok();
+                    copying = permit.ok();
                 }
-                Need::WakeLater if !std::mem::replace(&mut has_waited, true) => sleep(STEP).await,
+                Action::WakeLater if !std::mem::replace(&mut has_waited, true) => {
+                    sleep(STEP_TIMEOUT).await
+                }
                 _ => {}
             }
-            if running.group.is_asleep() {
-                let _turn = self.waking.lock().await;
-                if need().is_some() {
+            if running.group.is_quiesced() {
+                let _guard = self.waking.lock().await;
+                if next_action().is_some() {
                     let awake = self
                         .groups
                         .running()
                         .iter()
-                        .filter(|one| !one.group.is_asleep())
+                        .filter(|one| !one.group.is_quiesced())
                         .count();
                     sleep(WAKE_PAUSE * if awake < AWAKE_MAX { 1 } else { 10 }).await;
                 }
             }
-            if let Some(need) = need()
-                && let Err(error) = self.meet(&running, &need).await
+            if let Some(next_action) = next_action()
+                && let Err(error) = self.perform(&running, &next_action).await
             {
-                tracing::debug!(db.namespace = running.database, ?need, %error, "it is tried again");
+                tracing::debug!(db.namespace = running.database, ?next_action, %error, "it is tried again");
             }
-            sleep(RETRY * 2).await;
+            sleep(RETRY_INTERVAL * 2).await;
         }
     }
 
-    async fn meet(self: &Arc<Self>, running: &Running, need: &Need) -> Result<(), Error> {
-        match need {
-            Need::Leave => self.leave(running).await,
-            Need::Wake | Need::WakeLater => {
+    async fn perform(
+        self: &Arc<Self>,
+        running: &RunningGroup,
+        next_action: &Action,
+    ) -> Result<(), Error> {
+        match next_action {
+            Action::Evict => self.evict(running).await,
+            Action::Wake | Action::WakeLater => {
                 self.locator.wake(running).await;
                 Ok(())
             }
-            Need::CatchUp => {
+            Action::CatchUp => {
                 let name = running.database.clone();
                 // A program that lacks the schema can hold a replica all the same.
                 let _ = self
                     .offload(move |this| Ok(this.node.storage.build_lazy_views(&name)?))
                     .await;
-                timeout(SCAN, self.reads.confirm(running, running.started))
+                timeout(SCAN_INTERVAL, self.reads.confirm(running, running.started))
                     .await
                     .unwrap_or(Ok(()))
             }
-            Need::Step(_) => timeout(STEP, self.take_step(running))
+            Action::Step(_) => timeout(STEP_TIMEOUT, self.take_step(running))
                 .await
                 .unwrap_or(Ok(())),
         }
     }
 
     /// Takes a step, if the nodes have caught up that it needs.
-    async fn take_step(&self, running: &Running) -> Result<(), Error> {
+    async fn take_step(&self, running: &RunningGroup) -> Result<(), Error> {
         let group = &running.group;
         group.wake().await;
-        let situation = self.situation().ok_or(Error::NoLeader)?;
-        let goal = situation.goal(running).ok_or(Error::NoLeader)?;
+        let view = self.view().ok_or(Error::NoLeader)?;
+        let goal = view.goal(running).ok_or(Error::NoLeader)?;
         let (mut members, mut voters) = group.members();
         let arrived = &voters
             | &self
                 .peers
                 .with_replica(&running.database, |replica| replica.has_copy);
         match self
-            .actual(running, &situation, &(&group.ready() & &arrived))
+            .actual(running, &view, &(&group.ready() & &arrived))
             .step(&goal)
         {
             None => return Ok(()),
-            Some(Step::HandOver(next)) => group.hand_over(next).await?,
+            Some(Step::TransferLeadership(next)) => group.transfer_leadership(next).await?,
             Some(Step::Add(nodes)) => members.extend(
                 self.node
                     .members()
@@ -311,7 +324,7 @@ impl Reconciler {
         group.step(&members, &voters).await?;
         // A change of members interrupts the leader for a moment.
         while group.leader() == Some(self.node.id) && !group.is_leading() {
-            sleep(RETRY / 5).await;
+            sleep(RETRY_INTERVAL / 5).await;
         }
         Ok(())
     }

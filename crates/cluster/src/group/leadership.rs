@@ -4,7 +4,7 @@
 //! 1. Proposals reach the library in the order in which the store has admitted them.
 //! 2. When a proposal is refused, the store stops admitting, since later ones rest on it.
 //! 3. The store begins to admit behind a *barrier*: an empty entry that follows all earlier proposals. Applying it undoes the refused ones.
-//! 4. Writers wait for a decision only while this node has a quorum, and for [`QUORUM_LOST`] longer.
+//! 4. Writers wait for a decision only while this node has a quorum, and for [`QUORUM_TIMEOUT`] longer.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -17,63 +17,63 @@ use openraft::async_runtime::WatchReceiver;
 use tokio::sync::{Notify, mpsc};
 use tokio::time::{Instant, sleep};
 
-use crate::raft::{Activity, Current, Data, Pacing, Raft};
+use crate::raft::{Activity, Pacing, Payload, Raft, ReplicaHandle};
 
 /// After this time without an answer from a quorum, writers are told that their writes are undecided.
-const QUORUM_LOST: Duration = Duration::from_secs(2);
+const QUORUM_TIMEOUT: Duration = Duration::from_secs(2);
 /// For how long followers grant no vote after a heartbeat.
-pub(super) const LEASE: Duration = Duration::from_millis(600);
+pub(super) const LEADER_LEASE: Duration = Duration::from_millis(600);
 /// How often a quorum is checked, and a refused barrier is proposed again.
-const CHECK: Duration = Duration::from_millis(100);
+const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 /// The same right after an election: the library refuses the barrier until a quorum has answered the new leader.
-const FIRST_CHECKS: Duration = Duration::from_millis(5);
+const FIRST_CHECK_INTERVAL: Duration = Duration::from_millis(5);
 /// After so many refused barriers in a row, the group of a sole voter fails, so that it is started again. The library refuses all writes after
 /// a transfer of the lead until the next election, and there is no other voter to begin one.
 const REFUSALS_MAX: usize = 10;
 /// How many write sets go to the library at once.
-const BATCH: usize = 1_024;
+const BATCH_MAX: usize = 1_024;
 
 /// Has the store admit writes while this node leads.
-pub(super) struct Lead {
+pub(super) struct Leadership {
     pub raft: Raft,
-    pub current: Current,
+    pub handle: ReplicaHandle,
     /// The queue that the store proposes to.
-    pub proposals: mpsc::UnboundedSender<Data>,
+    pub proposals: mpsc::UnboundedSender<Payload>,
     /// Told when the store has stopped admitting.
     pub interrupted: Arc<Notify>,
     pub floor: EntryId,
     pub activity: Arc<Activity>,
-    pub may_sleep: bool,
+    pub may_quiesce: bool,
     /// Whether the lease of a leader has run out in its sleep.
-    pub has_slept: AtomicBool,
+    pub was_quiesced: AtomicBool,
     pub pacing: Arc<Pacing>,
     /// Whether a barrier was proposed and is not decided yet.
     pub has_barrier: AtomicBool,
     /// Whether the group has failed or was stopped.
-    pub is_over: AtomicBool,
+    pub is_terminated: AtomicBool,
 }
 
-pub(super) fn may_campaign(current: &Current, floor: EntryId) -> bool {
-    current.with(|replica| replica.entries().last() >= floor)
+pub(super) fn may_campaign(handle: &ReplicaHandle, floor: EntryId) -> bool {
+    handle.with(|replica| replica.entries().last() >= floor)
 }
 
 /// Whether a leader that has heard no quorum for so long holds back its heartbeats. If it is still heard, they prevent elections.
 fn is_muted(silence: Duration) -> bool {
     silence
-        .checked_sub(LEASE)
-        .is_some_and(|time| (time.as_millis() / QUORUM_LOST.as_millis()).is_multiple_of(2))
+        .checked_sub(LEADER_LEASE)
+        .is_some_and(|time| (time.as_millis() / QUORUM_TIMEOUT.as_millis()).is_multiple_of(2))
 }
 
-impl Lead {
+impl Leadership {
     /// Hands proposals to the library, and watches for refusals.
-    pub async fn propose(self: Arc<Self>, mut proposals: mpsc::UnboundedReceiver<Data>) {
+    pub async fn propose(self: Arc<Self>, mut proposals: mpsc::UnboundedReceiver<Payload>) {
         let (sender, mut outcomes) = mpsc::unbounded_channel();
         let send = async {
             let mut batch = Vec::new();
-            while proposals.recv_many(&mut batch, BATCH).await > 0 {
+            while proposals.recv_many(&mut batch, BATCH_MAX).await > 0 {
                 // Nothing is admitted behind a barrier until it is decided.
-                let has_barrier = matches!(batch.last(), Some(Data::Barrier));
-                if !has_barrier || batch.len() > 1 || self.has_slept.load(Ordering::Acquire) {
+                let has_barrier = matches!(batch.last(), Some(Payload::Barrier));
+                if !has_barrier || batch.len() > 1 || self.was_quiesced.load(Ordering::Acquire) {
                     self.wake().await;
                 }
                 let Ok(results) = self.raft.client_write_many(batch.drain(..)).await else {
@@ -91,8 +91,8 @@ impl Lead {
                         Ok(Ok(applied)) => Some(applied.log_id.leader_id.term),
                         _ => None,
                     };
-                    if term.is_none() && self.current.with(Replica::is_leading) {
-                        self.current.with(Replica::follow);
+                    if term.is_none() && self.handle.with(Replica::is_leading) {
+                        self.handle.with(Replica::follow);
                         self.interrupted.notify_one();
                     }
                 }
@@ -112,9 +112,9 @@ impl Lead {
     /// Begins to admit writes if the barrier was committed, in this term.
     fn pass_barrier(&self, term: Option<u64>) {
         if let Some(term) = term {
-            self.current.with(|replica| replica.lead(term));
+            self.handle.with(|replica| replica.lead(term));
         }
-        if self.is_over.load(Ordering::Acquire) {
+        if self.is_terminated.load(Ordering::Acquire) {
             self.end();
         }
         self.has_barrier.store(false, Ordering::Release);
@@ -128,12 +128,12 @@ impl Lead {
     pub async fn watch(self: Arc<Self>) {
         let mut server = self.raft.server_metrics();
         let data = self.raft.data_metrics();
-        let (mut acknowledged, mut heard) = (None, Instant::now());
+        let (mut acknowledged, mut last_ack) = (None, Instant::now());
         let (mut elected, mut timers_from) = (None, Some(Instant::now()));
-        while !self.is_over.load(Ordering::Acquire) {
-            if self.falls_asleep(heard.elapsed() < QUORUM_LOST) {
+        while !self.is_terminated.load(Ordering::Acquire) {
+            if self.try_quiesce(last_ack.elapsed() < QUORUM_TIMEOUT) {
                 timers_from = Some(self.sleep().await);
-                heard = Instant::now();
+                last_ack = Instant::now();
             }
             let is_leader = self.is_leader();
             if timers_from
@@ -143,28 +143,28 @@ impl Lead {
                 self.raft.runtime_config().tick(true);
             }
             if is_leader != elected.is_some() {
-                self.activity.note();
+                self.activity.touch();
             }
             elected = is_leader.then(|| elected.unwrap_or_else(Instant::now));
-            let is_new = elected.is_some_and(|elected| elected.elapsed() < CHECK);
+            let is_new = elected.is_some_and(|elected| elected.elapsed() < CHECK_INTERVAL);
             // The library tells when a message was sent. A slow quorum counts from when it answers.
             let latest = data.borrow_watched().last_quorum_acked;
-            let is_answered = latest.is_some() && latest != acknowledged;
+            let is_acked = latest.is_some() && latest != acknowledged;
             acknowledged = latest;
             self.pacing.set_sole_voter(self.is_sole_voter());
-            if is_answered || is_new || self.is_sole_voter() {
-                heard = Instant::now();
+            if is_acked || is_new || self.is_sole_voter() {
+                last_ack = Instant::now();
             }
             self.activity
-                .set_muted(is_leader && is_muted(heard.elapsed()));
-            self.update(heard.elapsed() < QUORUM_LOST);
+                .set_muted(is_leader && is_muted(last_ack.elapsed()));
+            self.update(last_ack.elapsed() < QUORUM_TIMEOUT);
             tokio::select! {
                 biased;
                 changed = server.changed() => if changed.is_err() {
                     return self.end();
                 },
                 () = self.interrupted.notified() => {}
-                () = sleep(if is_new { FIRST_CHECKS } else { CHECK }) => {}
+                () = sleep(if is_new { FIRST_CHECK_INTERVAL } else { CHECK_INTERVAL }) => {}
             }
         }
     }
@@ -187,9 +187,9 @@ impl Lead {
             (server.state, server.current_leader)
         };
         let is_leader = state == ServerState::Leader;
-        let may_campaign = may_campaign(&self.current, self.floor);
+        let may_campaign = may_campaign(&self.handle, self.floor);
         self.raft.runtime_config().elect(may_campaign);
-        let replica = self.current.get();
+        let replica = self.handle.get();
         let is_founder = state != ServerState::Learner && replica.entries().last().term == 0;
         let will_win = may_campaign && leader.is_none() && (is_founder || self.is_sole_voter());
         replica.expect_lead(will_win || (is_leader && has_quorum));
@@ -200,15 +200,15 @@ impl Lead {
         }
         if is_leader && !self.has_barrier.load(Ordering::Acquire) && !replica.is_leading() {
             self.has_barrier.store(true, Ordering::Release);
-            let _ = self.proposals.send(Data::Barrier);
+            let _ = self.proposals.send(Payload::Barrier);
         }
     }
 
     /// Lets no writer wait for this group any more.
     pub fn end(&self) {
-        self.is_over.store(true, Ordering::Release);
-        self.activity.note(); // Messages that wait for it end.
-        let replica = self.current.get();
+        self.is_terminated.store(true, Ordering::Release);
+        self.activity.touch(); // Messages that wait for it end.
+        let replica = self.handle.get();
         replica.expect_lead(false);
         replica.abandon();
     }

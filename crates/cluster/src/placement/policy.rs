@@ -14,15 +14,15 @@ pub type Labels = BTreeMap<String, String>;
 /// Where a database is to be. The default follows the [settings](crate::Settings) of the cluster.
 ///
 /// ```
-/// # use bonsaidb_cluster::Wish;
-/// let wish = Wish::default().with_replicas(3).with_label("region", "eu");
-/// assert_eq!(wish.to_string(), "replicas=3 region=eu");
+/// # use bonsaidb_cluster::PlacementPolicy;
+/// let policy = PlacementPolicy::default().with_replicas(3).with_label("region", "eu");
+/// assert_eq!(policy.to_string(), "replicas=3 region=eu");
 /// ```
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 #[serde(default)]
 #[must_use]
-pub struct Wish {
+pub struct PlacementPolicy {
     /// How many nodes have it.
     pub replicas: Option<Replicas>,
     /// Only nodes with all these labels get it.
@@ -33,7 +33,7 @@ pub struct Wish {
     pub mode: Option<Mode>,
 }
 
-impl Wish {
+impl PlacementPolicy {
     /// Sets [`replicas`](Self::replicas).
     pub fn with_replicas(mut self, count: usize) -> Self {
         self.replicas = Some(Replicas::Count(count));
@@ -66,7 +66,7 @@ impl Wish {
     }
 }
 
-impl fmt::Display for Wish {
+impl fmt::Display for PlacementPolicy {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut parts = Vec::new();
         if self.nodes.is_empty() {
@@ -120,22 +120,22 @@ impl FromStr for Replicas {
 ///
 /// ```
 /// # use std::collections::BTreeMap;
-/// # use bonsaidb_cluster::{Labels, NodeId, SelectNodes, Wish};
+/// # use bonsaidb_cluster::{Labels, NodeId, SelectNodes, PlacementPolicy};
 /// /// Keeps `eu.customer-7` in the region `eu`.
 /// struct ByRegion;
 ///
 /// impl SelectNodes for ByRegion {
-///     fn select_nodes(&self, database: &str, _nodes: &BTreeMap<NodeId, Labels>) -> Wish {
+///     fn select_nodes(&self, database: &str, _nodes: &BTreeMap<NodeId, Labels>) -> PlacementPolicy {
 ///         match database.split_once('.') {
-///             Some((region, _)) => Wish::default().with_replicas(3).with_label("region", region),
-///             None => Wish::default(),
+///             Some((region, _)) => PlacementPolicy::default().with_replicas(3).with_label("region", region),
+///             None => PlacementPolicy::default(),
 ///         }
 ///     }
 /// }
 /// ```
 pub trait SelectNodes: Send + Sync + 'static {
-    /// Returns where a database is to be. It is not created if these nodes cannot meet the wish.
-    fn select_nodes(&self, database: &str, nodes: &BTreeMap<NodeId, Labels>) -> Wish;
+    /// Returns where a database is to be. It is not created if these nodes cannot meet the policy.
+    fn select_nodes(&self, database: &str, nodes: &BTreeMap<NodeId, Labels>) -> PlacementPolicy;
 }
 
 impl fmt::Debug for dyn SelectNodes {

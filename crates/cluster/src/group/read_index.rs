@@ -14,15 +14,15 @@ impl Group {
     /// Has a quorum confirm that this node leads. Returns an index that every acknowledged write is at or before. No clock is trusted.
     #[boxed]
     pub async fn read_index(&self) -> io::Result<u64> {
-        self.note_use();
+        self.touch();
         let confirmed = self.raft.ensure_linearizable(ReadPolicy::ReadIndex).await;
         confirmed.map_err(io::Error::other)?;
         self.applied().map_err(io::Error::other)
     }
 
     /// Has followers hear of commits at once for a while: one of them has a reader.
-    pub fn hurry(&self) {
-        self.lead.pacing.hurry();
+    pub fn expedite(&self) {
+        self.lead.pacing.expedite();
     }
 
     /// Waits until readers see the entries up to an index.
@@ -57,6 +57,6 @@ impl Group {
     }
 
     pub fn replica(&self) -> bonsaidb_store::Replica {
-        self.current.get()
+        self.handle.get()
     }
 }

@@ -21,26 +21,26 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
 
 use super::chunks::Chunks;
-use super::log::StoredVote;
-use super::machine::Copied;
-use super::message::{id_at, place};
-use super::transport::Messages;
+use super::log_store::StoredVote;
+use super::message::{id_at, position};
+use super::state_machine::SnapshotData;
+use super::transport::MessageStream;
 use super::{
-    Current, Raft, Throttle, Types, Vote, blocking, encode_members, entry_id, stored_members,
+    Raft, ReplicaHandle, Throttle, Types, Vote, blocking, encode_members, entry_id, stored_members,
 };
 use crate::lock;
 use crate::mesh::{decode, encode};
 use crate::sha256::hash;
 
-type Snapshot = openraft::alias::SnapshotOf<Types, Copied>;
+type Snapshot = openraft::alias::SnapshotOf<Types, SnapshotData>;
 type Meta = openraft::alias::SnapshotMetaOf<Types>;
 
 /// What the throttle counts for one message of digests. Rows that are only read and hashed count a quarter.
 const COMPARISON_BYTES: usize = SnapshotReceiver::COMPARED_BYTES / 4;
 
 /// The copies that one group sends and receives on this node.
-pub(crate) struct Copies {
-    current: Current,
+pub(crate) struct SnapshotTransfer {
+    handle: ReplicaHandle,
     throttle: Arc<Throttle>,
     /// Ends a transfer when another one begins: its sender may be gone.
     superseded: Notify,
@@ -55,7 +55,7 @@ struct Progress {
 
 /// What is said before the parts of a copy.
 #[derive(Serialize, Deserialize)]
-struct Begin {
+struct SnapshotHeader {
     leader: StoredVote,
     last: (u64, u64),
     sequence: u64,
@@ -65,10 +65,10 @@ struct Begin {
     estimated_bytes: u64,
 }
 
-impl Copies {
-    pub fn new(current: Current, throttle: Arc<Throttle>) -> Self {
+impl SnapshotTransfer {
+    pub fn new(handle: ReplicaHandle, throttle: Arc<Throttle>) -> Self {
         Self {
-            current,
+            handle,
             throttle,
             superseded: Notify::new(),
             progress: Mutex::default(),
@@ -87,19 +87,19 @@ impl Copies {
         &self,
         vote: Vote,
         snapshot: Snapshot,
-        stream: &mut dyn Messages,
+        stream: &mut dyn MessageStream,
     ) -> io::Result<Vote> {
-        let Copied::Read(mut copy) = snapshot.snapshot else {
+        let SnapshotData::Outgoing(mut copy) = snapshot.snapshot else {
             return Err(io::Error::other("a copy that cannot be read"));
         };
-        let (members, replica) = (&snapshot.meta.last_membership, self.current.get());
-        let begin = Begin {
+        let (members, replica) = (&snapshot.meta.last_membership, self.handle.get());
+        let begin = SnapshotHeader {
             leader: (&vote).into(),
-            last: place(snapshot.meta.last_log_id.as_ref()),
+            last: position(snapshot.meta.last_log_id.as_ref()),
             sequence: copy.state().sequence.as_u64(),
             is_encrypted: copy.state().is_encrypted,
             members: (
-                place(members.log_id().as_ref()),
+                position(members.log_id().as_ref()),
                 encode_members(members.membership())?,
             ),
             estimated_bytes: blocking(move || Ok(replica.bytes())).await?,
@@ -133,12 +133,12 @@ impl Copies {
     }
 
     /// Takes in a copy that another node sends.
-    pub async fn receive(&self, raft: &Raft, mut stream: impl Messages) -> io::Result<()> {
+    pub async fn receive(&self, raft: &Raft, mut stream: impl MessageStream) -> io::Result<()> {
         let mut stream = Chunks {
             stream: &mut stream,
             bucket: &self.throttle.receiving,
         };
-        let begin = decode::<Begin>(&stream.read().await?)?;
+        let begin = decode::<SnapshotHeader>(&stream.read().await?)?;
         if begin.leader.term < raft.server_metrics().borrow_watched().vote.leader_id.term {
             return Err(io::Error::other("a copy from a former leader"));
         }
@@ -149,8 +149,8 @@ impl Copies {
             sequence: Sequence::from(begin.sequence),
             is_encrypted: begin.is_encrypted,
         };
-        let current = self.current.clone();
-        let copy = blocking(move || current.receive(state)).await?;
+        let handle = self.handle.clone();
+        let copy = blocking(move || handle.receive(state)).await?;
         let progress = Arc::new(Progress {
             done_bytes: AtomicU64::new(0),
             estimated_bytes: begin.estimated_bytes,
@@ -192,7 +192,7 @@ async fn fill(
 }
 
 /// Hands a whole copy to the library, and returns the vote of this node.
-async fn install(raft: &Raft, begin: Begin, copy: SnapshotReceiver) -> io::Result<Vote> {
+async fn install(raft: &Raft, begin: SnapshotHeader, copy: SnapshotReceiver) -> io::Result<Vote> {
     let last = id_at(begin.last);
     let ((term, index), members) = begin.members;
     let index = LogIndex::from(index);
@@ -202,7 +202,7 @@ async fn install(raft: &Raft, begin: Begin, copy: SnapshotReceiver) -> io::Resul
             last_log_id: last,
             last_membership: stored_members(members)?,
         },
-        snapshot: Copied::Received(Box::new(copy)),
+        snapshot: SnapshotData::Incoming(Box::new(copy)),
     };
     // The library's progress would go backwards with a copy that ends before the entries of this node. If the node has the last entry of
     // the copy, this commits it, and the library ignores the copy.

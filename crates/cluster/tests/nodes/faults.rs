@@ -14,9 +14,9 @@ use crate::machines::{Machine, Note, cluster, run, until, wait};
 fn a_leader_with_a_full_disk_gives_way_and_is_back_when_there_is_room() {
     let disk = Arc::new(FaultyFolder::new(1));
     let first =
-        Machine::with(|configuration| configuration.on_folder(Arc::clone(&disk) as _)).found();
+        Machine::with(|configuration| configuration.on_folder(Arc::clone(&disk) as _)).bootstrap();
     let others = [(); 2].map(|()| Machine::new().join(&first));
-    first.settle();
+    first.wait_converged();
     disk.set_faults(Faults {
         room_bytes: Some(0),
         full_files: Some(".log"),
@@ -34,7 +34,7 @@ fn a_leader_with_a_full_disk_gives_way_and_is_back_when_there_is_room() {
         others[1].push([1 << 40]);
     });
     disk.set_faults(Faults::default());
-    first.settle();
+    first.wait_converged();
     first.expect((0..count).chain([1 << 40]));
 }
 
@@ -75,7 +75,7 @@ fn a_node_that_has_lost_files_does_not_vote_again() {
 fn the_private_key_of_a_node_is_encrypted_and_survives_new_vault_and_master_keys() {
     // What stands before a private key of P-256 in DER.
     const PRIVATE_KEY: [u8; 5] = [2, 1, 1, 4, 32];
-    let mut machine = Machine::new().found();
+    let mut machine = Machine::new().bootstrap();
     let file = fs::read(machine.path().join("cluster-node")).unwrap();
     assert!(!file.windows(5).any(|bytes| bytes == PRIVATE_KEY));
     machine.storage.change_vault_key().unwrap();
@@ -90,7 +90,7 @@ fn a_copy_of_the_master_keys_from_before_the_cluster_opens_the_node() {
     let machine = Machine::new();
     let path = machine.path().join("master-keys");
     let copy = fs::read(&path).unwrap();
-    let mut machine = machine.found();
+    let mut machine = machine.bootstrap();
     machine.kill();
     fs::write(&path, copy).unwrap();
     machine.start().unwrap();
@@ -98,14 +98,14 @@ fn a_copy_of_the_master_keys_from_before_the_cluster_opens_the_node() {
 
 #[test]
 fn reads_through_a_restarted_node_without_a_replica_wait_for_its_earlier_writes() {
-    let first = Machine::new().found();
+    let first = Machine::new().bootstrap();
     first.move_notes(&[&first]);
     let mut second = Machine::new().join(&first);
     second.push([0]);
     let written = second.storage.bookmark("notes").unwrap().index;
     second.kill();
     second.start().unwrap();
-    second.settle();
+    second.wait_converged();
     assert_eq!(Note::all(&second.notes()).count().unwrap(), 1);
     // Forwarded reads carry this bookmark.
     assert!(second.storage.bookmark("notes").unwrap().index >= written);
@@ -113,7 +113,7 @@ fn reads_through_a_restarted_node_without_a_replica_wait_for_its_earlier_writes(
 
 #[test]
 fn an_invitation_admits_one_new_storage() {
-    let host = Machine::new().found();
+    let host = Machine::new().bootstrap();
     let invitation = host.node().invite().unwrap();
     let join = |machine: &Machine| {
         run(Node::join(
@@ -129,13 +129,13 @@ fn an_invitation_admits_one_new_storage() {
     let _node = join(&new).unwrap();
     assert!(matches!(join(&new), Err(Error::IsMember)));
     assert!(matches!(join(&late), Err(Error::UsedInvitation)));
-    late.join(&host).settle();
+    late.join(&host).wait_converged();
 }
 
 /// The copy began again and again, and nothing said why.
 #[test]
-fn a_copy_without_room_is_reported() {
-    let first = Machine::new().found();
+fn a_snapshot_on_a_full_disk_is_reported() {
+    let first = Machine::new().bootstrap();
     let disk = Arc::new(FaultyFolder::new(1));
     let second = Machine::with(|configuration| configuration.on_folder(Arc::clone(&disk) as _));
     disk.set_faults(Faults {
@@ -166,7 +166,7 @@ fn the_first_node_corrects_its_address() {
     let mut first = Machine::new();
     let right = first.address.clone();
     first.address = right.replace("127.0.0.1", "192.0.2.1");
-    let mut first = first.found();
+    let mut first = first.bootstrap();
     run(first.node().set_host("127.0.0.1")).unwrap();
     first.address = right;
     Machine::new().join(&first).push([0]);

@@ -1,26 +1,26 @@
 //! What an operator asks of the planner. A refusal says why.
 
-use super::{Health, Labels, Move, Nodes, Planner, Replicas, Wish};
+use super::{Health, Labels, Move, Nodes, PlacementPolicy, Planner, Replicas};
 use crate::{Mode, NodeId};
 
 impl Planner {
-    pub fn set_wish(&mut self, id: u64, wish: Wish) -> Result<(), String> {
-        self.check(&self.layout.databases[&id].name, &wish)?;
+    pub fn set_policy(&mut self, id: u64, policy: PlacementPolicy) -> Result<(), String> {
+        self.check(&self.layout.databases[&id].name, &policy)?;
         let present = self.placement(id);
-        if let Some(node) = wish
+        if let Some(node) = policy
             .nodes
             .iter()
             .find(|node| !self.is_up(**node) && !present.includes(**node))
         {
             return Err(format!("node {node:016x} is missing: see `cluster status`"));
         }
-        let leader = wish
+        let leader = policy
             .nodes
             .first()
             .copied()
             .or(self.layout.goal(present, &self.admin).leader);
         self.change(id, |placement| {
-            (placement.wish, placement.leader) = (wish, leader);
+            (placement.policy, placement.leader) = (policy, leader);
         });
         self.place(id);
         if self.placement(id).has_admins_voters() {
@@ -69,7 +69,7 @@ impl Planner {
                     "database `{name}` has no quorum: bring its nodes back, force a failover, or delete it"
                 ));
             }
-            let is_counted = self.layout.replicas(name, &placement.wish) != Replicas::All
+            let is_counted = self.layout.replicas(name, &placement.policy) != Replicas::All
                 && self.health[&node] < Health::Missing;
             if placement.nodes.is_some() && count(self) <= if is_counted { others } else { 0 } {
                 return Err(format!(
@@ -98,7 +98,7 @@ impl Planner {
         if !is_current
             || !(&one.to.nodes - &nodes)
                 .iter()
-                .all(|node| self.fits(*node, &placement.wish))
+                .all(|node| self.fits(*node, &placement.policy))
         {
             return Err(format!(
                 "the plan for database `{}` is out of date: make another one",
@@ -112,25 +112,25 @@ impl Planner {
         Ok(())
     }
 
-    /// Says why the nodes cannot meet a wish.
-    pub fn check(&self, name: &str, wish: &Wish) -> Result<(), String> {
-        let labels = Wish {
-            labels: wish.labels.clone(),
-            ..Wish::default()
+    /// Says why the nodes cannot meet a policy.
+    pub fn check(&self, name: &str, policy: &PlacementPolicy) -> Result<(), String> {
+        let labels = PlacementPolicy {
+            labels: policy.labels.clone(),
+            ..PlacementPolicy::default()
         };
-        let such = if wish.labels.is_empty() {
+        let such = if policy.labels.is_empty() {
             String::new()
         } else {
             format!(" with {labels}")
         };
-        if let Some(node) = wish.nodes.iter().find(|node| {
-            self.admin.nodes.contains(node) && !wish.allows(self.layout.labels(**node))
+        if let Some(node) = policy.nodes.iter().find(|node| {
+            self.admin.nodes.contains(node) && !policy.allows(self.layout.labels(**node))
         }) {
             return Err(format!(
                 "database `{name}` is for nodes{such}, and {node:016x} is none: `cluster place` changes that"
             ));
         }
-        if let Some(node) = wish.nodes.iter().find(|node| !self.fits(**node, wish)) {
+        if let Some(node) = policy.nodes.iter().find(|node| !self.fits(**node, policy)) {
             return Err(format!(
                 "there is no node {node:016x}, or it is leaving: `cluster status` lists them"
             ));
@@ -139,10 +139,12 @@ impl Planner {
             .admin
             .nodes
             .iter()
-            .filter(|node| self.fits(**node, wish))
+            .filter(|node| self.fits(**node, policy))
             .count();
-        let count = match self.layout.replicas(name, wish) {
-            Replicas::Count(count) if wish.replicas.is_some() || !wish.labels.is_empty() => count,
+        let count = match self.layout.replicas(name, policy) {
+            Replicas::Count(count) if policy.replicas.is_some() || !policy.labels.is_empty() => {
+                count
+            }
             Replicas::Count(count) => count.min(fitting),
             Replicas::All => fitting,
         };
@@ -150,14 +152,14 @@ impl Planner {
             _ if fitting == 0 => format!(
                 "there is no node{such} for database `{name}`: `cluster label` gives labels"
             ),
-            _ if wish.nodes.iter().copied().collect::<Nodes>().len() < wish.nodes.len() => {
+            _ if policy.nodes.iter().copied().collect::<Nodes>().len() < policy.nodes.len() => {
                 "a node is named twice".to_owned()
             }
             0 => format!("database `{name}` needs one replica at least"),
             _ if count > fitting => format!(
                 "database `{name}` cannot have {count} replicas: the number of nodes{such} is {fitting}"
             ),
-            1 | 2 if wish.mode == Some(Mode::Quorum) => {
+            1 | 2 if policy.mode == Some(Mode::Quorum) => {
                 format!("a quorum takes three replicas, and database `{name}` would have {count}")
             }
             _ => return Ok(()),

@@ -11,15 +11,15 @@ use openraft::raft::ReadPolicy;
 use tokio::time::Instant;
 
 use super::Group;
-use super::lead::{LEASE, Lead};
+use super::leadership::{LEADER_LEASE, Leadership};
 
 /// A follower stays awake until it would have begun an election.
 const FOLLOWER_IDLE: Duration = Duration::from_millis(1_500);
 const LEADER_IDLE: Duration = Duration::from_secs(2);
 
 impl Group {
-    pub fn is_asleep(&self) -> bool {
-        self.lead.activity.is_asleep()
+    pub fn is_quiesced(&self) -> bool {
+        self.lead.activity.is_quiesced()
     }
 
     /// Keeps the group awake, and has a leader that has slept hear its followers.
@@ -28,40 +28,40 @@ impl Group {
     }
 
     /// Keeps the group awake. Returns whether it was asleep.
-    pub fn note_use(&self) -> bool {
-        self.lead.activity.note()
+    pub fn touch(&self) -> bool {
+        self.lead.activity.touch()
     }
 }
 
-impl Lead {
+impl Leadership {
     /// Keeps the group awake. After a sleep it takes one round trip: the library refuses writes until a quorum has answered.
     pub async fn wake(&self) {
-        self.activity.note();
-        if self.has_slept.load(Ordering::Acquire) {
+        self.activity.touch();
+        if self.was_quiesced.load(Ordering::Acquire) {
             let _ = self.raft.ensure_linearizable(ReadPolicy::ReadIndex).await; // Otherwise the write is refused.
-            self.has_slept.store(false, Ordering::Release);
+            self.was_quiesced.store(false, Ordering::Release);
         }
     }
 
-    pub fn falls_asleep(&self, has_quorum: bool) -> bool {
+    pub fn try_quiesce(&self, has_quorum: bool) -> bool {
         let is_busy = if self.is_leader() {
             let data = self.raft.data_metrics();
             let data = data.borrow_watched();
             has_quorum && data.last_log != data.last_applied
         } else {
-            self.is_sole_voter() && super::may_campaign(&self.current, self.floor)
+            self.is_sole_voter() && super::may_campaign(&self.handle, self.floor)
         };
-        if is_busy || !self.may_sleep {
-            self.activity.note();
+        if is_busy || !self.may_quiesce {
+            self.activity.touch();
         }
-        let is_asleep = self.activity.sleep_after(if self.is_leader() {
+        let is_asleep = self.activity.quiesce_after(if self.is_leader() {
             LEADER_IDLE
         } else {
             FOLLOWER_IDLE
         });
         if is_asleep {
             // No timer would release a writer that waits.
-            let replica = self.current.get();
+            let replica = self.handle.get();
             replica.expect_lead(false);
             if !(has_quorum && self.is_leader()) {
                 replica.abandon();
@@ -75,14 +75,14 @@ impl Lead {
         self.raft.runtime_config().tick(false);
         self.activity.set_muted(false);
         let (mut server, was_leader) = (self.raft.server_metrics(), self.is_leader());
-        self.has_slept.store(was_leader, Ordering::Release);
+        self.was_quiesced.store(was_leader, Ordering::Release);
         let changed =
             async { while server.changed().await.is_ok() && self.is_leader() == was_leader {} };
         tokio::select! {
             biased;
             () = self.activity.awake() => {}
-            () = changed => { self.activity.note(); }
+            () = changed => { self.activity.touch(); }
         }
-        Instant::now() + LEASE
+        Instant::now() + LEADER_LEASE
     }
 }

@@ -10,13 +10,13 @@ use tokio::time::sleep;
 
 use crate::epoch::EpochId;
 use crate::group::Group;
-use crate::mesh::{Purpose, Stream};
+use crate::mesh::{Stream, StreamKind};
 use crate::{NodeId, lock};
 
 /// The delay before the next snapshot is accepted, after one could not be written.
-const COPY_AGAIN: Duration = Duration::from_secs(15);
+const SNAPSHOT_RETRY_DELAY: Duration = Duration::from_secs(15);
 
-pub(crate) struct Running {
+pub(crate) struct RunningGroup {
     pub id: u64,
     pub database: String,
     pub epoch: EpochId,
@@ -30,21 +30,24 @@ pub(crate) struct Running {
     /// Turns for the reads of other nodes.
     pub forwarded_reads: tokio::sync::Semaphore,
     /// Why the last copy could not be written.
-    pub copy_error: Mutex<Option<String>>,
+    pub snapshot_error: Mutex<Option<String>>,
 }
 
-impl Running {
+impl RunningGroup {
     /// Takes in a copy from the leader.
     pub async fn receive(&self, stream: Stream) -> io::Result<()> {
-        if lock(&self.copy_error).is_some() {
-            sleep(COPY_AGAIN).await;
+        if lock(&self.snapshot_error).is_some() {
+            sleep(SNAPSHOT_RETRY_DELAY).await;
         }
-        let received = self.group.answer(Purpose::Copy(self.id), stream).await;
+        let received = self
+            .group
+            .serve(StreamKind::Snapshot(self.id), stream)
+            .await;
         let cause = received
             .as_ref()
             .err()
             .and_then(|error| error.get_ref()?.downcast_ref());
-        *lock(&self.copy_error) = match cause {
+        *lock(&self.snapshot_error) = match cause {
             None | Some(bonsaidb_store::Error::SnapshotInProgress { .. }) => None,
             Some(error) => {
                 let error = if error.is_disk_full() {
@@ -69,7 +72,7 @@ impl Running {
     }
 
     /// Whether a new replica still lacks what was written while it was copied.
-    pub fn is_arriving(&self) -> bool {
+    pub fn is_catching_up(&self) -> bool {
         self.is_new && self.barrier.passed().is_none()
     }
 
@@ -88,12 +91,12 @@ pub(crate) struct Barrier {
     /// This node has every write that was acknowledged before this time.
     passed: Mutex<Option<Instant>>,
     /// Held by the reader that asks the leader.
-    turn: tokio::sync::Mutex<()>,
+    guard: tokio::sync::Mutex<()>,
 }
 
 impl Barrier {
     pub async fn lock(&self) -> tokio::sync::MutexGuard<'_, ()> {
-        self.turn.lock().await
+        self.guard.lock().await
     }
 
     pub fn pass(&self, begun: Instant) {

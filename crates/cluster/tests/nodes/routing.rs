@@ -26,7 +26,7 @@ fn a_storage_in_use_becomes_a_cluster_with_its_handles_and_unwritten_keys() {
         .unwrap();
     first.push(0..5);
     notes.set_numeric_key("count", 7_u64).execute().unwrap();
-    let first = first.found();
+    let first = first.bootstrap();
     let second = Machine::new().join(&first);
     second.push(5..10);
     assert_eq!(
@@ -94,7 +94,7 @@ fn a_replica_without_a_leader_answers_only_what_the_level_allows() {
 }
 
 #[test]
-fn a_leader_without_a_quorum_tells_of_no_conflict() {
+fn a_leader_without_a_quorum_reports_no_conflict() {
     let [leader, second, third] = cluster(Mode::Quorum);
     leader.push([0]);
     let notes = leader.notes();
@@ -104,7 +104,7 @@ fn a_leader_without_a_quorum_tells_of_no_conflict() {
 }
 
 #[test]
-fn a_repeated_write_has_one_outcome_on_all_nodes() {
+fn a_retried_write_is_idempotent_on_all_nodes() {
     let [first, second] = cluster(Mode::Leader);
     let attempt = |machine: &Machine, number, is_retry| {
         let token = Some(WriteToken {
@@ -241,7 +241,7 @@ fn a_database_of_the_same_name_is_another_one_also_for_a_node_that_was_away() {
     ));
     first.push([7]);
     third.start().unwrap();
-    third.settle();
+    third.wait_converged();
     third.expect([7]);
 }
 
@@ -261,7 +261,7 @@ fn a_backup_that_a_follower_restores_has_its_views_on_all_nodes() {
         .storage
         .restore(&backup.path().to_owned())
         .unwrap();
-    machines[1].settle();
+    machines[1].wait_converged();
     machines
         .iter()
         .rev()
@@ -271,7 +271,7 @@ fn a_backup_that_a_follower_restores_has_its_views_on_all_nodes() {
 /// A handle that was opened before its tables found the next database of the name.
 #[test]
 fn a_handle_does_not_outlive_its_database() {
-    let machine = Machine::new().found();
+    let machine = Machine::new().bootstrap();
     let create = || {
         machine
             .storage
@@ -289,8 +289,8 @@ fn a_handle_does_not_outlive_its_database() {
 }
 
 #[test]
-fn a_write_to_the_list_deletes_no_database() {
-    let machine = Machine::new().found();
+fn a_write_to_the_catalog_deletes_no_database() {
+    let machine = Machine::new().bootstrap();
     let admin = machine.storage.admin();
     let listed = bonsaidb_core::admin::Database::all(&admin).query().unwrap();
     listed[0].delete(&admin).unwrap_err();

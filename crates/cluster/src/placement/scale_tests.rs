@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use super::tests::Fleet;
 use super::{Health, Nodes, Placement, Planner};
 use crate::NodeId;
-use crate::placement::COPIES_MAX;
+use crate::placement::SNAPSHOTS_MAX;
 
 /// What a copy has reached under load, at the default limit.
 const COPY_BYTES_PER_SECOND: u64 = 38_000_000;
@@ -92,7 +92,7 @@ fn seconds(mut transfers: Vec<Transfer>) -> u64 {
         let mut active = Vec::new();
         for one in &mut transfers {
             let count = sent.entry(one.from).or_default();
-            if *count < COPIES_MAX as u64 {
+            if *count < SNAPSHOTS_MAX as u64 {
                 *count += 1;
                 *received.entry(one.to).or_default() += 1;
                 active.push(one);

@@ -14,16 +14,17 @@ use tokio::sync::{Mutex, MutexGuard, Notify};
 use super::{LogId, StoredMembers, Types, blocking, entry_id, log_id, stored_members};
 
 type Meta = openraft::alias::SnapshotMetaOf<Types>;
-type Snapshot = openraft::alias::SnapshotOf<Types, Copied>;
+type Snapshot = openraft::alias::SnapshotOf<Types, SnapshotData>;
 
 /// What a node adds to entries of others in tables of its own.
-pub(crate) type Own = Arc<dyn Fn(&mut Plan<'_>, &Entry) -> Result<(), Error> + Send + Sync>;
+pub(crate) type LocalEffects =
+    Arc<dyn Fn(&mut Plan<'_>, &Entry) -> Result<(), Error> + Send + Sync>;
 
 type Propose = Arc<dyn Fn(Proposal) + Send + Sync>;
 
 /// The replica of a group on this node. When a copy takes its place it is opened anew.
 #[derive(Clone)]
-pub(crate) struct Current {
+pub(crate) struct ReplicaHandle {
     replica: Arc<RwLock<Replica>>,
     store: Store,
     name: Arc<str>,
@@ -32,7 +33,7 @@ pub(crate) struct Current {
     is_stopped: Arc<Mutex<bool>>,
 }
 
-impl Current {
+impl ReplicaHandle {
     pub fn open(
         store: &Store,
         name: &str,
@@ -97,31 +98,33 @@ impl Current {
 
 /// A copy, on either of its ends.
 #[derive(Debug)]
-pub(crate) enum Copied {
+pub(crate) enum SnapshotData {
     /// To be read.
-    Read(Box<RaftSnapshot>),
+    Outgoing(Box<RaftSnapshot>),
     /// To be installed.
-    Received(Box<SnapshotReceiver>),
+    Incoming(Box<SnapshotReceiver>),
 }
 
-pub(crate) struct Machine {
-    pub current: Current,
-    pub own: Own,
+pub(crate) struct StateMachine {
+    pub handle: ReplicaHandle,
+    pub local_effects: LocalEffects,
     /// Told when an entry has made the store stop admitting writes.
     pub interrupted: Arc<Notify>,
 }
 
-impl Machine {
+impl StateMachine {
     async fn apply_up_to(&self, last: LogId) -> io::Result<()> {
-        let _running = self.current.lock_running().await?;
-        let replica = self.current.get();
+        let _running = self.handle.lock_running().await?;
+        let replica = self.handle.get();
         let index = entry_id(Some(&last)).index;
         if !replica.is_leading() {
-            let own = Arc::clone(&self.own);
-            return blocking(move || replica.apply(index, &*own)).await;
+            let local_effects = Arc::clone(&self.local_effects);
+            return blocking(move || replica.apply(index, &*local_effects)).await;
         }
         // That is quick: the rows are in memory.
-        replica.apply(index, &*self.own).map_err(io::Error::other)?;
+        replica
+            .apply(index, &*self.local_effects)
+            .map_err(io::Error::other)?;
         if !replica.is_leading() {
             self.interrupted.notify_one();
         }
@@ -136,14 +139,14 @@ fn snapshot(copy: RaftSnapshot) -> io::Result<Snapshot> {
             last_log_id: log_id(copy.state().last),
             last_membership: stored_members(members)?,
         },
-        snapshot: Copied::Read(Box::new(copy)),
+        snapshot: SnapshotData::Outgoing(Box::new(copy)),
     })
 }
 
-pub(crate) struct Builder(Current);
+pub(crate) struct SnapshotBuilder(ReplicaHandle);
 
-impl RaftSnapshotBuilder<Types> for Builder {
-    type SnapshotData = Copied;
+impl RaftSnapshotBuilder<Types> for SnapshotBuilder {
+    type SnapshotData = SnapshotData;
 
     /// Costs next to nothing: a copy is read when it is sent.
     async fn build_snapshot(&mut self) -> io::Result<Snapshot> {
@@ -151,12 +154,12 @@ impl RaftSnapshotBuilder<Types> for Builder {
     }
 }
 
-impl RaftStateMachine<Types> for Machine {
-    type SnapshotData = Copied;
-    type SnapshotBuilder = Builder;
+impl RaftStateMachine<Types> for StateMachine {
+    type SnapshotData = SnapshotData;
+    type SnapshotBuilder = SnapshotBuilder;
 
     async fn applied_state(&mut self) -> io::Result<(Option<LogId>, StoredMembers)> {
-        let replica = self.current.get();
+        let replica = self.handle.get();
         let applied = replica.applied().map_err(io::Error::other)?;
         let members = replica.members().map_err(io::Error::other)?;
         Ok((log_id(applied), stored_members(members)?))
@@ -181,27 +184,27 @@ impl RaftStateMachine<Types> for Machine {
         Ok(())
     }
 
-    async fn get_snapshot_builder(&mut self) -> Builder {
-        Builder(self.current.clone())
+    async fn get_snapshot_builder(&mut self) -> SnapshotBuilder {
+        SnapshotBuilder(self.handle.clone())
     }
 
-    async fn install_snapshot(&mut self, meta: &Meta, copied: Copied) -> io::Result<()> {
-        let Copied::Received(copy) = copied else {
+    async fn install_snapshot(&mut self, meta: &Meta, copied: SnapshotData) -> io::Result<()> {
+        let SnapshotData::Incoming(copy) = copied else {
             return Err(io::Error::other("a copy that was not received"));
         };
         if let Some(last) = meta.last_log_id
-            && self.current.get().entries().contains(entry_id(Some(&last)))
+            && self.handle.get().entries().contains(entry_id(Some(&last)))
         {
             // Installing would drop the entries behind the copy, which this node may have acknowledged.
             return self.apply_up_to(last).await;
         }
-        let _running = self.current.lock_running().await?;
-        let current = self.current.clone();
-        blocking(move || current.install(*copy)).await
+        let _running = self.handle.lock_running().await?;
+        let handle = self.handle.clone();
+        blocking(move || handle.install(*copy)).await
     }
 
     async fn get_current_snapshot(&mut self) -> io::Result<Option<Snapshot>> {
-        let copy = self.current.get().snapshot().map_err(io::Error::other)?;
+        let copy = self.handle.get().snapshot().map_err(io::Error::other)?;
         let has_any = copy.state().last.index.as_u64() > 0;
         has_any.then(|| snapshot(copy)).transpose()
     }

@@ -15,16 +15,16 @@ use crate::{NodeId, raft};
 
 /// How many entries a node may lack when it gets a vote or the lead, and for how long it may have been silent.
 const LAG_MAX: u64 = 1_000;
-const SILENCE_MAX: Duration = Duration::from_millis(600);
+const ACK_AGE_MAX: Duration = Duration::from_millis(600);
 
 impl Group {
     /// The nodes that writes would not have to wait for, if this one leads.
     pub fn ready(&self) -> BTreeSet<NodeId> {
-        let (silent, applied) = (self.silent(), self.progress().0.index.as_u64());
-        let ready = self.replicated().into_iter().filter(|(node, has)| {
-            *has > 0
-                && has + LAG_MAX >= applied
-                && silent.get(node).is_some_and(|silent| *silent < SILENCE_MAX)
+        let (silent, applied) = (self.ack_ages(), self.progress().0.index.as_u64());
+        let ready = self.replicated().into_iter().filter(|(node, matched)| {
+            *matched > 0
+                && matched + LAG_MAX >= applied
+                && silent.get(node).is_some_and(|silent| *silent < ACK_AGE_MAX)
         });
         ready
             .map(|(node, _)| node)
@@ -57,12 +57,12 @@ impl Group {
     /// Takes the next step towards these members and voters, if it is safe now. Returns whether the group has them already.
     #[boxed]
     pub async fn step(&self, members: &MemberList, voters: &BTreeSet<NodeId>) -> io::Result<bool> {
-        let (known, present) = self.members();
+        let (nodes, present) = self.members();
         let change = if let Some(next) = self.voter_sets().into_iter().nth(1) {
             ChangeMembers::ReplaceAllVoters(next)
         } else if members
             .iter()
-            .any(|(node, member)| known.get(node) != Some(member))
+            .any(|(node, member)| nodes.get(node) != Some(member))
         {
             // A certificate stays with its node, so a new address leads to no other one.
             ChangeMembers::SetNodes(members.clone())
@@ -73,9 +73,9 @@ impl Group {
                 return Ok(false);
             }
             ChangeMembers::ReplaceAllVoters(voters.clone())
-        } else if known.len() > members.len() {
+        } else if nodes.len() > members.len() {
             ChangeMembers::RemoveNodes(
-                known
+                nodes
                     .into_keys()
                     .filter(|node| !members.contains_key(node))
                     .collect(),
@@ -128,15 +128,15 @@ impl Group {
         members.extend(others.get(&next).map(|member| (next, member.clone())));
         voters.insert(next);
         if self.step(&members, &voters).await? && self.ready().contains(&next) {
-            self.hand_over(next).await?;
+            self.transfer_leadership(next).await?;
         }
         Ok(())
     }
 
     /// Has another voter take the lead.
     #[boxed]
-    pub async fn hand_over(&self, to: NodeId) -> io::Result<()> {
-        self.note_use();
+    pub async fn transfer_leadership(&self, to: NodeId) -> io::Result<()> {
+        self.touch();
         let handed = self.raft.trigger().transfer_leader(to).await;
         handed.map_err(io::Error::other)
     }
@@ -144,7 +144,7 @@ impl Group {
     /// Begins an election without waiting for a timeout, where the group has no leader.
     #[boxed]
     pub async fn campaign(&self) {
-        if super::may_campaign(&self.current, self.lead.floor) {
+        if super::may_campaign(&self.handle, self.lead.floor) {
             let _ = self.raft.trigger().elect(true).await; // One that has failed is started again.
         }
     }

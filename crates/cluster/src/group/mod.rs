@@ -1,10 +1,10 @@
 //! One replicated database on this node.
 
-mod lead;
-mod members;
-mod reads;
+mod leadership;
+mod membership;
+mod quiescence;
+mod read_index;
 pub(crate) mod retention;
-mod sleep;
 
 use std::collections::BTreeMap;
 use std::io;
@@ -20,44 +20,45 @@ use openraft::{Config, Instant, SnapshotPolicy};
 use tokio::sync::{Mutex, Notify, mpsc};
 use tokio::task::JoinSet;
 
-use self::lead::{Lead, may_campaign};
+use self::leadership::{Leadership, may_campaign};
 use crate::NodeId;
 use crate::member::GroupMembers;
-use crate::mesh::{Mesh, Purpose};
-use crate::raft::transport::{Messages, Transport};
+use crate::mesh::{Mesh, StreamKind};
+use crate::raft::transport::{MessageStream, Transport};
 use crate::raft::{
-    self, Copies, Current, Data, LogStore, Machine, Network, Own, Raft, Throttle, Writer,
+    self, LocalEffects, LogStore, LogSyncer, Network, Payload, Raft, ReplicaHandle,
+    SnapshotTransfer, StateMachine, Throttle,
 };
 
 /// A group that this node is in.
 pub(crate) struct Group {
     raft: Raft,
-    current: Current,
-    lead: Arc<Lead>,
+    handle: ReplicaHandle,
+    lead: Arc<Leadership>,
     tasks: Mutex<JoinSet<()>>,
     /// Ends the streams that are being answered.
     stopped: Notify,
-    copies: Arc<Copies>,
+    snapshots: Arc<SnapshotTransfer>,
 }
 
 /// What all groups of a node have in common.
-pub(crate) struct Shared<T = Mesh> {
+pub(crate) struct GroupContext<T = Mesh> {
     pub node: NodeId,
     pub store: Store,
     pub mesh: Arc<T>,
-    pub writer: Writer,
-    pub own: Own,
+    pub writer: LogSyncer,
+    pub local_effects: LocalEffects,
     pub throttle: Arc<Throttle>,
 }
 
-impl<T> Clone for Shared<T> {
+impl<T> Clone for GroupContext<T> {
     fn clone(&self) -> Self {
         Self {
             node: self.node,
             store: self.store.clone(),
             mesh: Arc::clone(&self.mesh),
             writer: self.writer.clone(),
-            own: Arc::clone(&self.own),
+            local_effects: Arc::clone(&self.local_effects),
             throttle: Arc::clone(&self.throttle),
         }
     }
@@ -78,7 +79,7 @@ fn config(may_campaign: bool) -> io::Result<Arc<Config>> {
         replication_lag_threshold: u64::MAX,
         max_payload_entries: 1_024,
         enable_pre_vote: Some(true),
-        // `Lead` does this. The library would take a leader that has slept for one that has lost its quorum.
+        // `Leadership` does this. The library would take a leader that has slept for one that has lost its quorum.
         quorum_loss_probe_interval: None,
         enable_tick: false,
         // It could answer from an old state after a restart.
@@ -98,60 +99,63 @@ impl Group {
     /// Fails as long as the disk has no room for what an earlier run of the group has left.
     #[boxed]
     pub async fn start(
-        shared: &Shared<impl Transport>,
+        context: &GroupContext<impl Transport>,
         id: u64,
         database: &str,
         floor: EntryId,
-        may_sleep: bool,
+        may_quiesce: bool,
     ) -> io::Result<Self> {
         let (proposals, proposed) = mpsc::unbounded_channel();
         let sender = proposals.clone();
-        let propose = move |proposal| _ = sender.send(Data::Proposed(proposal));
-        let (store, database) = (shared.store.clone(), database.to_owned());
-        let current = raft::blocking(move || {
-            let current = Current::open(&store, &database, propose)?;
-            current.with(Replica::resume).map(|()| current)
+        let propose = move |proposal| _ = sender.send(Payload::Proposed(proposal));
+        let (store, database) = (context.store.clone(), database.to_owned());
+        let handle = raft::blocking(move || {
+            let handle = ReplicaHandle::open(&store, &database, propose)?;
+            handle.with(Replica::resume).map(|()| handle)
         });
-        let current = current.await?;
+        let handle = handle.await?;
         let interrupted = Arc::new(Notify::new());
-        let machine = Machine {
-            current: current.clone(),
-            own: Arc::clone(&shared.own),
+        let machine = StateMachine {
+            handle: handle.clone(),
+            local_effects: Arc::clone(&context.local_effects),
             interrupted: Arc::clone(&interrupted),
         };
         let log = LogStore {
             group: id,
-            current: current.clone(),
-            writer: shared.writer.clone(),
+            handle: handle.clone(),
+            writer: context.writer.clone(),
         };
         let (pacing, activity) = (Arc::default(), Arc::default());
-        let copies = Arc::new(Copies::new(current.clone(), Arc::clone(&shared.throttle)));
+        let snapshots = Arc::new(SnapshotTransfer::new(
+            handle.clone(),
+            Arc::clone(&context.throttle),
+        ));
         let network = Network {
-            copies: Arc::clone(&copies),
+            snapshots: Arc::clone(&snapshots),
             pacing: Arc::clone(&pacing),
-            mesh: Arc::clone(&shared.mesh) as _,
+            mesh: Arc::clone(&context.mesh) as _,
             group: crate::epoch::channel(id, floor.term),
             activity: Arc::clone(&activity),
         };
-        let config = config(may_campaign(&current, floor))?;
-        let raft = Raft::new(shared.node, config, network, log, machine).await;
+        let config = config(may_campaign(&handle, floor))?;
+        let raft = Raft::new(context.node, config, network, log, machine).await;
         let raft = raft.map_err(io::Error::other)?;
         // The metrics are empty until the library has handled a first message.
         raft.with_raft_state(|_| ())
             .await
             .map_err(io::Error::other)?;
-        let lead = Arc::new(Lead {
+        let lead = Arc::new(Leadership {
             raft: raft.clone(),
-            current: current.clone(),
+            handle: handle.clone(),
             proposals,
             interrupted,
             floor,
             activity,
-            may_sleep,
-            has_slept: AtomicBool::new(false),
+            may_quiesce,
+            was_quiesced: AtomicBool::new(false),
             pacing,
             has_barrier: AtomicBool::new(false),
-            is_over: AtomicBool::new(false),
+            is_terminated: AtomicBool::new(false),
         });
         lead.update(true);
         let mut tasks = JoinSet::new();
@@ -159,26 +163,26 @@ impl Group {
         tasks.spawn(Arc::clone(&lead).watch());
         Ok(Self {
             raft,
-            current,
+            handle,
             lead,
             tasks: Mutex::new(tasks),
             stopped: Notify::new(),
-            copies,
+            snapshots,
         })
     }
 
     /// Answers another node, until the stream ends or the group stops.
-    pub async fn answer(&self, purpose: Purpose, stream: impl Messages) -> io::Result<()> {
+    pub async fn serve(&self, kind: StreamKind, stream: impl MessageStream) -> io::Result<()> {
         let stopped = self.stopped.notified();
-        if self.is_over() {
+        if self.is_terminated() {
             return Ok(());
         }
-        let may_campaign = || may_campaign(&self.current, self.lead.floor);
-        let answered = async {
-            match purpose {
-                Purpose::Copy(_) => self.copies.receive(&self.raft, stream).await,
+        let may_campaign = || may_campaign(&self.handle, self.lead.floor);
+        let served = async {
+            match kind {
+                StreamKind::Snapshot(_) => self.snapshots.receive(&self.raft, stream).await,
                 _ => {
-                    raft::answer(
+                    raft::serve(
                         &self.raft,
                         &self.lead.activity,
                         self.lead.floor,
@@ -192,24 +196,24 @@ impl Group {
         tokio::select! {
             biased;
             () = stopped => Ok(()),
-            answered = answered => answered,
+            served = served => served,
         }
     }
 
     /// The bytes that are done and their estimated total, while this node receives a copy. The total is the size of the sender's file, so
     /// most copies end before they reach it.
     pub fn received(&self) -> Option<(u64, u64)> {
-        self.copies.received()
+        self.snapshots.received()
     }
 
     /// Whether writes are taken here.
     pub fn is_leading(&self) -> bool {
-        self.current.with(Replica::is_leading)
+        self.handle.with(Replica::is_leading)
     }
 
     /// Whether it was stopped or has failed, for example on a full disk. After [`stop`](Self::stop) it can be started again.
-    pub fn is_over(&self) -> bool {
-        self.lead.is_over.load(Ordering::Acquire)
+    pub fn is_terminated(&self) -> bool {
+        self.lead.is_terminated.load(Ordering::Acquire)
     }
 
     /// Why the library has given up, if it has.
@@ -227,7 +231,7 @@ impl Group {
 
     /// The last entry that is applied here.
     pub fn applied(&self) -> Result<u64, bonsaidb_store::Error> {
-        let applied = self.current.get().applied()?;
+        let applied = self.handle.get().applied()?;
         Ok(applied.index.as_u64())
     }
 
@@ -242,13 +246,18 @@ impl Group {
     }
 
     /// For how long nothing was heard of each node, if this one leads.
-    pub fn silent(&self) -> BTreeMap<NodeId, Duration> {
+    pub fn ack_ages(&self) -> BTreeMap<NodeId, Duration> {
         let metrics = self.raft.data_metrics();
         let metrics = metrics.borrow_watched();
-        let heard = metrics.heartbeat.iter().flatten();
-        heard
+        let last_ack = metrics.heartbeat.iter().flatten();
+        last_ack
             .filter(|(node, _)| *node != self.raft.node_id())
-            .map(|(node, heard)| (*node, heard.map_or(Duration::MAX, |heard| heard.elapsed())))
+            .map(|(node, last_ack)| {
+                (
+                    *node,
+                    last_ack.map_or(Duration::MAX, |last_ack| last_ack.elapsed()),
+                )
+            })
             .collect()
     }
 
@@ -276,6 +285,6 @@ impl Group {
         self.lead.end();
         self.stopped.notify_waiters();
         let _ = self.raft.shutdown().await; // It may have failed before.
-        self.current.stop().await;
+        self.handle.stop().await;
     }
 }

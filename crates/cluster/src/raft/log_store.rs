@@ -12,8 +12,8 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
 
 use super::{
-    Current, LogId, Members, RaftEntry, Types, Vote, encode_members, entry_id, log_id, raft_entry,
-    step,
+    LogId, Members, RaftEntry, ReplicaHandle, Types, Vote, encode_members, entry_id, log_id,
+    raft_entry, step,
 };
 use crate::member::GroupMembers;
 use crate::mesh::{decode, encode};
@@ -22,16 +22,16 @@ use crate::mesh::{decode, encode};
 const BATCH_BYTES: usize = 1 << 20;
 
 /// Told when something is durable.
-type Flushed = Box<dyn FnOnce(io::Result<()>) + Send>;
+type FlushCallback = Box<dyn FnOnce(io::Result<()>) + Send>;
 
 /// Syncs the log, and tells a group.
 type Flush = Box<dyn FnOnce() + Send>;
 
 /// Makes durable what the groups of a node have appended, and tells them in order. One sync serves all that waits.
 #[derive(Clone)]
-pub(crate) struct Writer(Arc<dyn Fn(Flush) + Send + Sync>);
+pub(crate) struct LogSyncer(Arc<dyn Fn(Flush) + Send + Sync>);
 
-impl Writer {
+impl LogSyncer {
     /// Starts a thread for it, which ends with the last of its users.
     pub fn start() -> io::Result<Self> {
         let (sender, flushes) = mpsc::channel::<Flush>();
@@ -45,7 +45,7 @@ impl Writer {
         Self(Arc::new(enqueue))
     }
 
-    fn sync(&self, replica: Replica, flushed: Flushed) {
+    fn sync(&self, replica: Replica, flushed: FlushCallback) {
         let point = replica.entries().sync_point();
         self.0(Box::new(move || {
             let synced = replica.entries().sync_up_to(point);
@@ -58,19 +58,19 @@ impl Writer {
 #[derive(Clone)]
 pub(crate) struct LogStore {
     pub group: u64,
-    pub current: Current,
-    pub writer: Writer,
+    pub handle: ReplicaHandle,
+    pub writer: LogSyncer,
 }
 
 /// What a node must not forget.
 #[derive(Serialize, Deserialize)]
-struct Saved {
+struct HardState {
     /// The group, since another database may get the name of one that was deleted.
     group: u64,
     vote: Option<StoredVote>,
 }
 
-impl Saved {
+impl HardState {
     fn of(replica: &Replica) -> io::Result<Option<Self>> {
         let saved = replica.entries().saved();
         (!saved.is_empty()).then(|| decode(&saved)).transpose()
@@ -84,12 +84,12 @@ impl Saved {
 
 /// The group that a replica belongs to, if it has ever belonged to one.
 pub(crate) fn group_of(replica: &Replica) -> Option<u64> {
-    Some(Saved::of(replica).ok()??.group)
+    Some(HardState::of(replica).ok()??.group)
 }
 
 /// The last term that a replica has taken part in.
 pub(crate) fn term_of(replica: &Replica) -> u64 {
-    let vote = Saved::of(replica)
+    let vote = HardState::of(replica)
         .ok()
         .flatten()
         .and_then(|saved| saved.vote);
@@ -98,27 +98,27 @@ pub(crate) fn term_of(replica: &Replica) -> u64 {
 
 /// Has a replica belong to a group. Returns false if it belongs to another one.
 pub(crate) fn claim(replica: &Replica, group: u64) -> io::Result<bool> {
-    if let Some(saved) = Saved::of(replica)? {
+    if let Some(saved) = HardState::of(replica)? {
         return Ok(saved.group == group);
     }
-    Saved { group, vote: None }.save(replica)?;
+    HardState { group, vote: None }.save(replica)?;
     replica.entries().sync().map_err(io::Error::other)?;
     Ok(true)
 }
 
 /// Has a replica begin without a vote. Only a new epoch allows that.
 pub(crate) fn forget_vote(replica: &Replica, group: u64) -> io::Result<()> {
-    Saved { group, vote: None }.save(replica)?;
+    HardState { group, vote: None }.save(replica)?;
     replica.entries().sync().map_err(io::Error::other)
 }
 
 /// Has a group go on from the log of this node with these members, by an entry of this term that counts at once. It can be repeated.
-pub(crate) fn found(
+pub(crate) fn bootstrap(
     replica: &Replica,
     group: u64,
     term: u64,
     (nodes, voters): &GroupMembers,
-    own: bonsaidb_store::LocalEffects<'_>,
+    local_effects: bonsaidb_store::LocalEffects<'_>,
 ) -> Result<(), crate::Error> {
     let entries = replica.entries();
     if entries.last().term < term {
@@ -134,9 +134,9 @@ pub(crate) fn found(
         node: 0,
         is_committed: false,
     });
-    Saved { group, vote }.save(replica)?;
+    HardState { group, vote }.save(replica)?;
     entries.sync()?;
-    Ok(replica.apply(entries.last().index, own)?)
+    Ok(replica.apply(entries.last().index, local_effects)?)
 }
 
 /// A vote for a leader.
@@ -171,7 +171,7 @@ impl From<StoredVote> for Vote {
 impl LogStore {
     fn read(&self, after: u64, up_to: u64, bytes_max: usize) -> io::Result<Vec<RaftEntry>> {
         let (after, up_to) = (LogIndex::from(after), LogIndex::from(up_to));
-        let entries = self.current.get().entries().read(after, up_to);
+        let entries = self.handle.get().entries().read(after, up_to);
         let mut bytes = 0;
         let some = entries.into_iter().take_while(|entry| {
             let fits = bytes < bytes_max;
@@ -211,7 +211,7 @@ impl RaftLogReader<Types> for LogStore {
     }
 
     async fn read_vote(&mut self) -> io::Result<Option<Vote>> {
-        let saved = Saved::of(&self.current.get())?;
+        let saved = HardState::of(&self.handle.get())?;
         Ok(saved.and_then(|saved| saved.vote).map(Vote::from))
     }
 }
@@ -220,7 +220,7 @@ impl RaftLogStorage<Types> for LogStore {
     type LogReader = Self;
 
     async fn get_log_state(&mut self) -> io::Result<LogState<Types>> {
-        let replica = self.current.get();
+        let replica = self.handle.get();
         let entries = replica.entries();
         Ok(LogState {
             last_purged_log_id: log_id(entries.purged()),
@@ -233,12 +233,12 @@ impl RaftLogStorage<Types> for LogStore {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
-        let saved = Saved {
+        let saved = HardState {
             group: self.group,
             vote: Some(vote.into()),
         };
         let save = |replica: &Replica| saved.save(replica).map(|()| replica.clone());
-        let replica = self.current.with(save)?;
+        let replica = self.handle.with(save)?;
         let (sender, flushed) = oneshot::channel();
         self.writer
             .sync(replica, Box::new(|result| _ = sender.send(result)));
@@ -253,7 +253,7 @@ impl RaftLogStorage<Types> for LogStore {
         let steps = entries.into_iter().map(step);
         let steps = steps.collect::<io::Result<Vec<_>>>()?;
         let append = |replica: &Replica| replica.entries().append(steps).map(|()| replica.clone());
-        let replica = self.current.with(append).map_err(io::Error::other)?;
+        let replica = self.handle.with(append).map_err(io::Error::other)?;
         self.writer
             .sync(replica, Box::new(|result| flushed.io_completed(result)));
         Ok(())
@@ -261,14 +261,14 @@ impl RaftLogStorage<Types> for LogStore {
 
     async fn truncate_after(&mut self, last: Option<LogId>) -> io::Result<()> {
         let last = entry_id(last.as_ref());
-        self.current
+        self.handle
             .with(|replica| replica.entries().truncate(last.index));
         Ok(())
     }
 
     async fn purge(&mut self, last: LogId) -> io::Result<()> {
         let last = entry_id(Some(&last));
-        self.current.with(|replica| replica.purge(last.index));
+        self.handle.with(|replica| replica.purge(last.index));
         Ok(())
     }
 }
