@@ -1,4 +1,4 @@
-//! Custom APIs: requests of a program's own, and what the server sends for them without having been asked.
+//! Custom APIs in a client: their errors, and the callbacks for responses that the server pushes.
 
 use std::collections::HashMap;
 use std::fmt::{self, Debug};
@@ -14,13 +14,13 @@ use bonsaidb_wire::{ApiMessage, Control};
 
 use crate::{AsyncClient, Error};
 
-/// Why a request of a custom API has failed.
+/// The error of a request to a custom API.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum ApiError<T> {
-    /// The API answered with this error.
+    /// The API's handler returned this error.
     #[error("{0}")]
     Api(T),
-    /// It did not come to that.
+    /// The request failed outside of the handler.
     #[error(transparent)]
     Client(#[from] Error),
 }
@@ -41,11 +41,11 @@ pub(crate) fn call<A: Api>(request: &A) -> Result<Control, Error> {
 }
 
 impl AsyncClient {
-    /// Sends a request of a custom API, and returns its answer.
+    /// Sends a request of a custom API, and returns its response.
     ///
     /// # Errors
     ///
-    /// [`ApiError::Api`] if the API answers with an error of its own; [`ApiError::Client`] if it does not come to that.
+    /// [`ApiError::Api`] if the handler returns an error, and [`ApiError::Client`] for all other failures.
     pub async fn send_api_request<A: Api>(
         &self,
         request: &A,
@@ -65,7 +65,7 @@ impl AsyncClient {
 
 type Done = Pin<Box<dyn Future<Output = ()> + Send>>;
 
-/// What is done with a response that a custom API sends without a request. Responses are taken one after the other.
+/// A callback for the responses that a custom API pushes without a request. They are handled one at a time, in order.
 pub struct ApiCallback<A: Api>(Arc<dyn Fn(A::Response) -> Done + Send + Sync>);
 
 impl<A: Api> ApiCallback<A> {
@@ -117,7 +117,7 @@ impl Callbacks {
         self.0.is_empty()
     }
 
-    /// Has the callback do what it does.
+    /// Passes a message to the callback of its API.
     pub async fn take(&self, ApiMessage { name, response }: ApiMessage) {
         let Some(callback) = self.0.get(&name) else {
             tracing::debug!(%name, "there is no callback for what this API sends");

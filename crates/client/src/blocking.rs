@@ -1,4 +1,4 @@
-//! The same handles for programs that are not async. The calling thread sleeps; what carries the connection runs elsewhere.
+//! The blocking handles of a client. The calling thread is parked while a runtime drives the connection.
 
 use std::time::Duration;
 
@@ -21,9 +21,9 @@ use crate::api::call;
 use crate::builder::{Blocking, Builder};
 use crate::{ApiError, AsyncClient, AsyncRemoteDatabase, AsyncRemoteSubscriber};
 
-/// A storage at the other side of a network, for programs that are not async. See [`AsyncClient`].
+/// A storage on a server, for blocking programs. See [`AsyncClient`].
 ///
-/// Its methods can be called anywhere, but in an async task they keep a thread of the runtime from other work.
+/// Its methods can be called anywhere, but in an async task they block a thread of the runtime.
 ///
 /// ```no_run
 /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -42,12 +42,11 @@ use crate::{ApiError, AsyncClient, AsyncRemoteDatabase, AsyncRemoteSubscriber};
 #[must_use]
 pub struct BlockingClient(AsyncClient);
 
-/// A database at the other side of a network.
+/// A database on a server, for blocking programs.
 #[derive(Clone, Debug)]
 pub struct BlockingRemoteDatabase(AsyncRemoteDatabase);
 
-/// Receives messages from a database at the other side of a network. When it is dropped, it is subscribed to nothing any
-/// more.
+/// A subscriber of a database on a server. Dropping it ends its subscriptions.
 #[derive(Debug)]
 pub struct BlockingRemoteSubscriber(AsyncRemoteSubscriber);
 
@@ -84,26 +83,26 @@ impl BlockingClient {
         &self.0
     }
 
-    /// Sets for how long requests of this handle, and of later clones, wait for an answer.
+    /// Sets the request timeout of this handle and of its later clones.
     pub fn set_request_timeout(&mut self, timeout: impl Into<Duration>) {
         self.0.set_request_timeout(timeout);
     }
 
-    /// Returns a handle whose databases read at this level where the server is a node of a cluster.
+    /// Returns a handle whose databases read at this level if the server is a node of a cluster.
     pub fn with_read_level(&self, level: connection::ReadLevel) -> Self {
         Self(self.0.with_read_level(level))
     }
 
-    /// Sends a request of a custom API, and returns its answer.
+    /// Sends a request of a custom API, and returns its response.
     ///
     /// # Errors
     ///
-    /// [`ApiError::Api`] if the API answers with an error of its own; [`ApiError::Client`] if it does not come to that.
+    /// [`ApiError::Api`] if the handler returns an error, and [`ApiError::Client`] for all other failures.
     pub fn send_api_request<A: Api>(&self, request: &A) -> Result<A::Response, ApiError<A::Error>> {
         wait(self.0.send_api_request(request))
     }
 
-    /// Sends a request of a custom API without waiting. What becomes of it is not told.
+    /// Sends a request of a custom API without waiting. A failure is only logged.
     ///
     /// # Errors
     ///
@@ -138,7 +137,7 @@ impl HasSession for BlockingClient {
 }
 
 impl BlockingRemoteDatabase {
-    /// Returns a handle that reads at this level where the server is a node of a cluster.
+    /// Returns a handle that reads at this level if the server is a node of a cluster.
     #[must_use]
     pub fn with_read_level(&self, level: connection::ReadLevel) -> Self {
         Self(self.0.with_read_level(level))

@@ -1,4 +1,4 @@
-//! How far the writes of a client have brought each database of a cluster. It tells that to whichever node it asks next.
+//! Read-your-writes bookmarks: the log index of a client's last write to each database of a cluster.
 
 use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -31,7 +31,7 @@ impl Bookmarks {
     pub fn note(&self, database: Option<&str>, Bookmark { epoch, index }: Bookmark) {
         let mut known = self.lock();
         if epoch > known.epoch {
-            // Indexes of an earlier epoch say nothing about this one.
+            // Indexes of different epochs are not comparable.
             *known = OfEpoch {
                 epoch,
                 indexes: HashMap::new(),

@@ -1,4 +1,4 @@
-//! Clients in one expression.
+//! [`Builder`]: the configuration of a client.
 
 #[cfg(target_family = "wasm")]
 mod browser;
@@ -21,7 +21,7 @@ use crate::connect::{self, Connect, Trusted};
 use crate::link::{Link, Options};
 use crate::{AsyncClient, Error};
 
-/// How long a request, or making a connection, may take unless it is told otherwise.
+/// The default timeout of requests and of connecting.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Builds an [`AsyncClient`].
@@ -32,7 +32,7 @@ pub enum Async {}
 #[must_use]
 pub struct Builder<Mode> {
     urls: Vec<Url>,
-    /// Other ways to the server than addresses.
+    /// Custom connectors, in addition to the URLs.
     ways: Vec<Arc<dyn Connect>>,
     trusted: Option<Trusted>,
     callbacks: Callbacks,
@@ -62,44 +62,44 @@ impl<Mode> Builder<Mode> {
         }
     }
 
-    /// Configures a client whose connections are made by `way`.
+    /// Configures a client with a custom connector.
     #[doc(hidden)]
     pub fn over(way: Arc<dyn Connect>) -> Self {
         Self::at(Vec::new(), vec![way])
     }
 
-    /// Adds another address of the server, or that of another node of its cluster. When one of them does not answer, requests and
-    /// subscribers go on with the next one.
+    /// Adds another address of the server, or of another node of its cluster. Requests and subscribers fail over to the
+    /// next address when one does not respond.
     pub fn with_url(mut self, url: Url) -> Self {
         self.urls.push(url);
         self
     }
 
-    /// Says that requests of an API will be sent. They can be sent without.
+    /// Declares a custom API. This is optional, and exists for compatibility with 0.5.
     pub const fn with_api<A: Api>(self) -> Self {
         self
     }
 
-    /// Calls `callback` with what the server sends for an API without having been asked.
+    /// Calls `callback` with each response that the server pushes for an API without a request.
     pub fn with_api_callback<A: Api>(mut self, callback: ApiCallback<A>) -> Self {
         self.callbacks.insert(callback);
         self
     }
 
-    /// Sets for how long a request waits for its answer. 60 seconds unless set.
+    /// Sets the timeout of a request, including its retries. The default is 60 seconds.
     pub fn with_request_timeout(mut self, timeout: impl Into<Duration>) -> Self {
         self.request_timeout = timeout.into();
         self
     }
 
-    /// Sets how long it may take to connect. 60 seconds unless set.
+    /// Sets the timeout for connecting. The default is 60 seconds.
     pub fn with_connect_timeout(mut self, timeout: impl Into<Duration>) -> Self {
         self.connect_timeout = timeout.into();
         self
     }
 
-    /// Sets whether sessions go on when the connection was lost and made anew, for up to ten minutes, also when the server
-    /// was started anew. They do unless set; if not, requests of their handles run as before a login.
+    /// Sets whether sessions are resumed after a reconnect within ten minutes, also across a restart of the server. The
+    /// default is `true`. Otherwise their handles become anonymous.
     pub const fn resume_sessions(mut self, resume: bool) -> Self {
         self.resumes_sessions = resume;
         self

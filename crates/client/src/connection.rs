@@ -1,4 +1,4 @@
-//! One connection to a server: who waits for which answer.
+//! One connection to a server: the table of requests in flight, and the delivery of their responses.
 
 mod reading;
 
@@ -24,40 +24,40 @@ use crate::Error;
 use crate::connect::Stream;
 use crate::deadline::within;
 
-/// How a request is answered: as a whole, or in several pages.
+/// The encoded response to a request, in one or several pages.
 #[derive(Debug)]
 pub(crate) struct Answer {
     /// All pages but the last one.
     pub pages: Vec<Vec<u8>>,
     pub last: Vec<u8>,
-    /// Over which connection it came.
+    /// The number of the connection that delivered it.
     pub connection: u64,
 }
 
-/// Why there is no answer.
+/// The reason why a request got no response.
 #[derive(Debug)]
 pub(crate) enum Failure {
     /// The server did not get the request.
     Unsent,
-    /// The connection has ended, and the request may have been carried out.
+    /// The connection has ended, and the request may have been executed.
     Lost,
-    /// Trying again does not help.
+    /// A retry does not help.
     Final(Error),
 }
 
-/// Is given what comes under the id of a request after its answer.
+/// A callback for the messages that follow a response under the same id.
 pub(crate) type OnMessage = Box<dyn FnMut(Vec<u8>) + Send>;
 
-/// A connection to a server, which a task carries.
+/// A connection to a server. A task drives it.
 pub(crate) struct Connection {
-    /// Which connection of this process it is.
+    /// Unique within the process.
     pub number: u64,
     driver: Driver,
     asked: Mutex<Asked>,
-    /// Told when another request may be sent.
+    /// Notified when another request may be sent.
     room: Notify,
     runtime: Handle,
-    /// Who the server is, once it has said hello.
+    /// The identity of the server, after the handshake.
     server: watch::Sender<Option<Identity>>,
 }
 
@@ -65,29 +65,29 @@ pub(crate) struct Connection {
 struct Asked {
     waiting: HashMap<u32, Waiting>,
     listening: HashMap<u32, OnMessage>,
-    /// Why the server does not want this client.
+    /// The server's reason for rejecting this client.
     refused: Option<Error>,
     is_over: bool,
-    /// Whether the server has said that it shuts down.
+    /// Whether the server has announced its shutdown.
     has_shut_down: bool,
 }
 
-/// What is done with an answer.
+/// The receiver of a response.
 enum Waiting {
-    /// It is put together.
+    /// It collects all pages.
     Whole {
         answer: oneshot::Sender<Result<Answer, Failure>>,
         pages: Vec<Vec<u8>>,
-        /// How long the pages are together.
+        /// The total length of the pages.
         bytes: usize,
-        /// What is done with messages that follow the answer.
+        /// Receives the messages that follow the response.
         on_message: Option<OnMessage>,
     },
-    /// Its pages wait for the program, at most as many as there is credit for.
+    /// It streams the pages. Flow control bounds the queue.
     InPages(UnboundedSender<Result<Part, Failure>>),
 }
 
-/// A connection that is in use. It is closed with its last user.
+/// A guard that closes the connection when it is dropped.
 #[derive(Debug)]
 pub(crate) struct InUse(Arc<Connection>);
 
@@ -101,12 +101,12 @@ impl Deref for InUse {
 
 impl Drop for InUse {
     fn drop(&mut self) {
-        // What is open is answered still.
+        // Requests in flight still get their responses.
         self.0.driver.with(|connection| connection.bye(0, ""));
     }
 }
 
-/// Has those hear of the end who wait, also when the task is dropped with its runtime.
+/// A guard that fails all waiters when the task ends, also if its runtime drops it.
 struct Carried(Arc<Connection>);
 
 impl Drop for Carried {
@@ -115,7 +115,7 @@ impl Drop for Carried {
     }
 }
 
-/// Cancels a request whose caller does not wait any more.
+/// A guard that cancels a request when its future is dropped.
 struct Pending<'a>(&'a Connection, u32);
 
 impl Drop for Pending<'_> {
@@ -124,16 +124,16 @@ impl Drop for Pending<'_> {
     }
 }
 
-/// How long the pages of an answer may be together.
+/// The limit on the total length of a response's pages.
 const ANSWER_BYTES: usize = Limits::new(Side::Client).body_bytes as usize;
 
 /// The code of the goodbye of a server that shuts down.
 const GOING_DOWN: u16 = 0;
-/// The code of a goodbye to a client that the server does not want.
+/// The code of a goodbye to a rejected client.
 const NOT_WANTED: u16 = 1;
 
 impl Connection {
-    /// Begins a connection over `stream`, which is carried by a task of `runtime`.
+    /// Starts a connection over `stream`, and spawns its task on `runtime`.
     pub fn start(
         stream: Box<dyn Stream>,
         client: Identity,
@@ -160,7 +160,7 @@ impl Connection {
         InUse(connection)
     }
 
-    /// Returns who the server is, when it has said so.
+    /// Waits for the handshake, and returns the identity of the server.
     pub async fn server(&self) -> Result<Identity, Error> {
         let mut server = self.server.subscribe();
         let said = server.wait_for(|server| server.is_some() || self.is_over());
@@ -168,17 +168,17 @@ impl Connection {
         said.ok_or_else(|| self.why_over())
     }
 
-    /// Whether no requests can be sent any more.
+    /// Whether the connection accepts no more requests.
     pub fn is_over(&self) -> bool {
         self.lock().is_over
     }
 
-    /// Whether the server has said that it shuts down.
+    /// Whether the server has announced its shutdown.
     pub fn has_shut_down(&self) -> bool {
         self.lock().has_shut_down
     }
 
-    /// Sends a request whose answer does not matter, without waiting.
+    /// Sends a request, and ignores its response.
     pub fn tell(self: &Arc<Self>, request: Vec<u8>) {
         let sent = self
             .driver
@@ -210,7 +210,7 @@ impl Connection {
         self.asked.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Cancels a request, unless it was answered.
+    /// Cancels a request that is still in flight.
     fn give_up(&self, id: u32) {
         if self.lock().waiting.remove(&id).is_some() {
             self.driver.with(|connection| connection.cancel(id));
@@ -228,7 +228,7 @@ impl Connection {
         for (_, waiting) in waiting {
             waiting.fail(refused.clone().map_or(Failure::Lost, Failure::Final));
         }
-        drop(listening); // Subscribers hear of it.
+        drop(listening); // This disconnects the subscribers.
         self.server.send_modify(|_| ());
         self.room.notify_waiters();
     }
@@ -255,7 +255,7 @@ impl Connection {
                         }));
                     }
                     Some(Waiting::InPages(parts)) => _ = parts.send(Ok(Part::Last(last))),
-                    None => _ = asked.listening.remove(&id), // A second answer ends a subscriber.
+                    None => _ = asked.listening.remove(&id), // A second response ends a subscriber.
                 }
             }
             Event::Fault(id, fault) => {
@@ -270,7 +270,7 @@ impl Connection {
                     asked.refused = Some(Error::transport("server", text));
                 }
                 asked.has_shut_down = code == GOING_DOWN;
-                // What is open will be answered; the next request goes over another connection.
+                // Requests in flight complete; the next one uses a new connection.
                 asked.is_over = true;
             }
             Event::Request(..)
@@ -282,7 +282,7 @@ impl Connection {
         self.room.notify_one();
     }
 
-    /// Takes a page of an answer, or what comes after it.
+    /// Handles a push: a page of a response, or a message after it.
     fn take_message(&self, id: u32, message: Vec<u8>) {
         let length = message.len();
         let mut asked = self.lock();
@@ -301,7 +301,7 @@ impl Connection {
             }
             Some(Waiting::InPages(parts)) => {
                 let _ = parts.send(Ok(Part::More(message)));
-                return; // There is credit for more when the program takes it.
+                return; // Credit is returned when the program consumes the page.
             }
             None => {
                 if let Some(on_message) = asked.listening.get_mut(&id) {
@@ -313,7 +313,7 @@ impl Connection {
         self.driver.with(|connection| connection.taken(id, length));
     }
 
-    /// Sends a request when the server takes another one, and returns its id.
+    /// Sends a request once the server's limit allows it, and returns its id.
     async fn send(&self, mut request: Vec<u8>, waiting: Waiting) -> Result<u32, Failure> {
         let is_kept = matches!(&waiting, Waiting::Whole { on_message, .. } if on_message.is_some());
         loop {
@@ -321,7 +321,7 @@ impl Connection {
             tokio::pin!(room);
             room.as_mut().enable();
             {
-                // Locked until it is noted who waits: the answer may come at once.
+                // Locked until the waiter is registered: the response may arrive at once.
                 let mut asked = self.lock();
                 if asked.is_over {
                     let refused = asked.refused.clone();
@@ -346,7 +346,7 @@ impl Connection {
         }
     }
 
-    /// Sends a request and returns its id and its answer. If it begins a subscriber, `on_message` is given what comes for it.
+    /// Sends a request, and returns its id and its response. `on_message` receives later pushes under that id.
     async fn ask_whole(
         &self,
         request: Vec<u8>,
@@ -364,18 +364,18 @@ impl Connection {
         Ok((id, answer.await.unwrap_or(Err(Failure::Lost))?))
     }
 
-    /// Sends a request and returns its answer.
+    /// Sends a request and returns its response.
     pub async fn ask(&self, request: Vec<u8>) -> Result<Answer, Failure> {
         Ok(self.ask_whole(request, None).await?.1)
     }
 
-    /// Sends a request and returns its answer, if it comes in time.
+    /// The same, with a timeout.
     pub async fn ask_within(&self, request: Vec<u8>, time: Duration) -> Result<Answer, Error> {
         let answer = async { Ok(self.ask(request).await?) };
         within(&self.runtime, time, answer).await
     }
 
-    /// Sends a request after whose answer messages come, which `on_message` is given. Returns its id.
+    /// Sends a request that opens a stream of messages for `on_message`. Returns its id.
     pub async fn listen(&self, request: Vec<u8>, on_message: OnMessage) -> Result<u32, Failure> {
         Ok(self.ask_whole(request, Some(on_message)).await?.0)
     }
@@ -383,7 +383,7 @@ impl Connection {
 
 impl Waiting {
     fn fail(self, failure: Failure) {
-        // The caller may have given up.
+        // The caller may be gone.
         match self {
             Self::Whole { answer, .. } => _ = answer.send(Err(failure)),
             Self::InPages(parts) => _ = parts.send(Err(failure)),

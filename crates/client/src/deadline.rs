@@ -1,4 +1,4 @@
-//! Waiting for a limited time, also where there is no runtime.
+//! Timeouts on the client's runtime, for callers that may be outside of it.
 
 use std::future::Future;
 use std::time::Duration;
@@ -15,7 +15,7 @@ pub(crate) fn pause(runtime: &Handle, time: Duration) -> impl Future<Output = ()
     sleep(time)
 }
 
-/// Waits for an answer, and not for longer than `time`.
+/// Fails with a request timeout after `time`.
 pub(crate) async fn within<T>(
     runtime: &Handle,
     time: Duration,

@@ -19,15 +19,15 @@ pub enum Error {
     /// The network failed.
     #[error("{0}")]
     Network(#[from] networking::Error),
-    /// The address is not one of a server.
+    /// The URL has an unknown scheme, or lacks a host or a path.
     #[error(
         "this is not the address of a server: {0}. One looks like `bonsaidb://example.com` or `wss://example.com`"
     )]
     InvalidUrl(String),
-    /// An operation failed as it does on every connection.
+    /// An error of the operation itself.
     #[error(transparent)]
     Core(#[from] core::Error),
-    /// A custom API answered with an error of its own.
+    /// A custom API returned its own error.
     #[error("api `{name}` answered with an error of its own")]
     Api {
         /// The name of the API.

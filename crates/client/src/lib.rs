@@ -1,18 +1,18 @@
-//! BonsaiDb for programs that ask a server.
+//! The network client of BonsaiDb.
 //!
 //! [`AsyncClient`] and [`BlockingClient`] implement the same traits as a storage in the process, so the same generic code works
 //! with both. The address says how they reach the server:
 //!
-//! | address | way |
+//! | address | transport |
 //! |---|---|
 //! | `bonsaidb://host` | QUIC, on UDP port 5645 |
 //! | `wss://host/path`, `ws://host/path` | WebSockets, with and without TLS |
-//! | `bonsaidb+unix:///path` | a socket of this machine |
+//! | `bonsaidb+unix:///path` | a Unix domain socket |
 //!
 //! # In a browser
 //!
 //! On `wasm32-unknown-unknown` there are [`AsyncClient`] and WebSockets, and the browser decides which certificates it trusts.
-//! Tasks run on the event loop, which has to turn for them: what blocks, such as `Receiver::receive`, waits there for ever.
+//! Tasks run on the event loop, so a blocking call such as `Receiver::receive` never returns there.
 //! The repository's example `todo` is a page and its server.
 
 mod api;

@@ -1,4 +1,4 @@
-//! The way to a server: when to connect, to ask again, and to give up.
+//! The connection state of a client: reconnects, retries, timeouts, and failover between addresses.
 
 use std::fmt::{self, Debug};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -25,27 +25,27 @@ use crate::deadline::{pause, within};
 use crate::session::RemoteSession;
 use crate::writes::{Write, Writes};
 
-/// For how long a request is repeated whose connection was lost while the server does not come back.
+/// The time for which a request is retried after its connection was lost.
 const REPEATED_FOR: Duration = Duration::from_secs(10);
-/// For how long a request waits for the only server to come back that has said that it shuts down.
+/// The time that a request waits for the only server to return from an announced shutdown.
 const AFTER_SHUTDOWN: Duration = Duration::from_secs(2);
-/// The longest time that a request may take. The clock cannot tell much longer ones.
+/// The longest timeout. Much longer ones overflow the clock.
 const FOR_EVER: Duration = Duration::from_secs(30 * 365 * 24 * 60 * 60);
-/// How often a request is repeated whose connection was lost.
+/// The number of lost connections per address after which a request fails.
 const REPEATED_MAX: usize = 2;
-/// How long a repetition waits after the server could not be reached, at first and at most.
+/// The first and the longest backoff after a failed connection attempt.
 const PAUSE: (Duration, Duration) = (Duration::from_millis(20), Duration::from_secs(1));
 
-/// What all handles of a client share.
+/// The state that all handles of a client share.
 pub(crate) struct Link {
     pub options: Options,
     pub runtime: Handle,
-    /// Who this client is to servers.
+    /// The random id of this client, the same on all its connections.
     identity: Identity,
     current: Mutex<Current>,
     /// The address that worked last.
     first: AtomicUsize,
-    /// Set from when a server says that it shuts down until a connection is made.
+    /// Set from a server's shutdown announcement until the next connection.
     is_down: AtomicBool,
     writes: Writes,
     bookmarks: Bookmarks,
@@ -53,10 +53,10 @@ pub(crate) struct Link {
 
 #[derive(Debug)]
 pub(crate) struct Options {
-    /// Where servers are, all of the same data.
+    /// The addresses of one server or cluster.
     pub ways: Vec<Arc<dyn Connect>>,
     pub connect_timeout: Duration,
-    /// Whether sessions go on after the connection was lost.
+    /// Whether sessions are resumed after a reconnect.
     pub resumes_sessions: bool,
     pub callbacks: Arc<Callbacks>,
 }
@@ -65,14 +65,14 @@ type Connected = Result<Arc<InUse>, Error>;
 
 enum Current {
     None,
-    /// A task is connecting, and tells all requests that wait.
+    /// A task is connecting, and notifies all waiting requests.
     Connecting(watch::Receiver<Option<Connected>>),
     Connected(Arc<InUse>),
-    /// The runtime has ended that was to connect.
+    /// The client's runtime has shut down.
     Over,
 }
 
-/// What is asked, but for what depends on the connection.
+/// An encoded operation and its options, independent of any connection.
 pub(crate) struct Asked<'a> {
     pub session: Option<&'a RemoteSession>,
     pub database: Option<&'a str>,
@@ -112,7 +112,7 @@ impl Link {
         matches!(&*self.lock(), Current::Connected(connection) if !connection.is_over())
     }
 
-    /// Returns the connection of this number, if requests go over it now.
+    /// Returns the connection of this number, if it is the current one.
     pub fn present(&self, number: u64) -> Option<Arc<InUse>> {
         match &*self.lock() {
             Current::Connected(connection)
@@ -124,7 +124,7 @@ impl Link {
         }
     }
 
-    /// Returns a connection, which is the present one if there is one.
+    /// Returns the current connection, or opens one.
     pub async fn connection(self: &Arc<Self>) -> Connected {
         let mut connecting = match &mut *self.lock() {
             Current::Connected(connection) if !connection.is_over() => {
@@ -167,7 +167,7 @@ impl Link {
         })
     }
 
-    /// Returns a connection, or gives up at `limit`: by QUIC, a server that is gone does not refuse.
+    /// The same, with a deadline: with QUIC, a dead server sends no refusal.
     async fn connection_by(self: &Arc<Self>, limit: Option<Instant>) -> Connected {
         let Some(limit) = limit else {
             return self.connection().await;
@@ -178,7 +178,7 @@ impl Link {
         }
     }
 
-    /// Whether the server of the last connection has said that it shuts down.
+    /// Whether the server of the last connection has announced its shutdown.
     fn has_shut_down(&self) -> bool {
         match &*self.lock() {
             Current::Connected(connection) => connection.has_shut_down(),
@@ -186,7 +186,7 @@ impl Link {
         }
     }
 
-    /// Connects to the first server that answers, and says which one it is.
+    /// Connects to the first server that responds, and returns its index.
     fn connect(&self) -> impl Future<Output = Result<(usize, InUse), Error>> + Send + use<> {
         let Options {
             ways,
@@ -227,8 +227,7 @@ impl Link {
         }
     }
 
-    /// Asks the server, within the time that the caller has. If the connection is lost, what was asked is repeated,
-    /// unless it could be done twice.
+    /// Sends a request within its timeout. After a lost connection it is retried, unless it could be executed twice.
     pub async fn ask(self: &Arc<Self>, asked: &Asked<'_>) -> Result<Answer, Error> {
         let ask = |connection: Arc<InUse>, request| async move { connection.ask(request).await };
         let mut answer = self.ask_by(asked, ask).await?;
@@ -240,8 +239,7 @@ impl Link {
         Ok(answer)
     }
 
-    /// Asks for an answer that is taken page by page, and waits for the first one. Until then, what was asked is repeated
-    /// as by [`ask`](Self::ask).
+    /// Sends a request with a streamed response. It is retried only until the first page arrives.
     pub async fn read(
         self: &Arc<Self>,
         asked: &Asked<'_>,
@@ -249,7 +247,7 @@ impl Link {
         self.ask_by(asked, Reading::begin).await
     }
 
-    /// Has `ask` send a request, again where [`ask`](Self::ask) would.
+    /// Runs the retry loop around a custom way of sending.
     pub async fn ask_by<A, F>(
         self: &Arc<Self>,
         asked: &Asked<'_>,
@@ -267,7 +265,7 @@ impl Link {
         };
         let answer = self.ask_until(asked, Instant::now() + timeout, ask);
         match within(&self.runtime, timeout, answer).await {
-            // It has never left, and the time to connect is over as well.
+            // It was never sent, and the connect timeout has passed as well.
             Err(Error::Core(core::Error::Networking(networking::Error::RequestTimeout)))
                 if timeout >= self.options.connect_timeout
                     && !was_sent.load(Ordering::Relaxed)
@@ -294,7 +292,7 @@ impl Link {
             Some(self.writes.begin().await)
         };
         let mut lost = None::<Lost>;
-        // Until when the only server may come back. It is well before the timeout, so that the error names the cause.
+        // The deadline for the only server to return. It is well before the timeout, so that the error names the cause.
         let mut back_by = None::<Instant>;
         let patience = |time: Duration| {
             let now = Instant::now();
@@ -355,7 +353,7 @@ impl Link {
             let server = connection.server().await?;
             let lost = lost.get_or_insert_with(|| Lost::new(server));
             let is_safe = asked.effect.is_retryable_elsewhere(true);
-            // Only the same server knows what became of other writes, so it is tried first.
+            // Only the same server knows the outcome of other writes, so it is tried first.
             if is_safe || unavailable.is_some() {
                 self.leave(&connection);
             }
@@ -365,12 +363,12 @@ impl Link {
                 }
                 Some(error) => return Err(error.into()),
                 None if lost.times < REPEATED_MAX * self.options.ways.len() => lost.times += 1,
-                None => return Err(disconnected()), // Perhaps this request brings servers down.
+                None => return Err(disconnected()), // This request may be what crashes the servers.
             }
         }
     }
 
-    /// Whether there are other addresses to go on with.
+    /// Whether there are other addresses to fail over to.
     pub fn has_others(&self) -> bool {
         self.options.ways.len() > 1
     }
@@ -379,7 +377,7 @@ impl Link {
         self.has_others() || asked.level.is_some()
     }
 
-    /// Has requests and subscribers go to the next address, if there is one. What is open is answered still.
+    /// Fails over to the next address, if there is one. Requests in flight still complete.
     fn leave(&self, connection: &Connection) {
         let mut current = self.lock();
         if self.has_others()
@@ -393,7 +391,7 @@ impl Link {
         }
     }
 
-    /// Returns the bytes of one attempt. `first_server` has got an earlier one.
+    /// Encodes one attempt. `first_server` received an earlier one.
     async fn request(
         &self,
         asked: &Asked<'_>,
@@ -407,7 +405,7 @@ impl Link {
             && !(has_cluster_options || asked.effect.is_retryable_elsewhere(false))
             && connection.server().await.map_err(Failure::Final)? != first
         {
-            // The server was started anew, and does not know what became of the request.
+            // The server has restarted, and does not know the outcome.
             return Err(Failure::Final(disconnected()));
         }
         let session = match asked.session {
@@ -418,7 +416,7 @@ impl Link {
             None => 0,
         };
         if session == 0 && asked.session.is_some() && first_server.is_some() && write.is_some() {
-            // Without its session, the client may not ask what became of it, nor do it again.
+            // Without its session, the client may neither learn the outcome nor retry.
             return Err(if connection.is_over() {
                 Failure::Lost
             } else {
@@ -442,8 +440,8 @@ impl Link {
     }
 }
 
-/// Connects, and waits for the hello of the server. One with too many new clients at once ends the oldest of them, who try
-/// again.
+/// Connects, and waits for the server's hello. It retries, since a server with too many new connections closes the
+/// oldest.
 async fn greet(
     way: &dyn Connect,
     identity: Identity,
@@ -470,7 +468,7 @@ fn runtime_ended() -> Error {
     core::Error::internal("the Tokio runtime of this client has ended").into()
 }
 
-/// A request whose connection was lost.
+/// The retry state of a request whose connection was lost.
 struct Lost {
     /// The server that got the first attempt.
     server: Identity,
@@ -500,7 +498,7 @@ impl Lost {
     }
 }
 
-/// A request that makes sense on one connection alone.
+/// Encodes an operation that is valid on one connection only.
 pub(crate) fn on_connection(session: u64, control: &Control) -> Result<Vec<u8>, Error> {
     Ok(encode(&Envelope {
         session,
@@ -517,7 +515,7 @@ impl From<Failure> for Error {
     }
 }
 
-/// Has the callbacks of a client get what custom APIs send.
+/// Subscribes the client's callbacks to the pushes of custom APIs.
 async fn listen_to_apis(
     connection: &Connection,
     callbacks: Arc<Callbacks>,

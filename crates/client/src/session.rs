@@ -1,4 +1,4 @@
-//! Sessions of a client, which outlive the connection that they began on.
+//! The sessions of a client, and their resumption after a reconnect.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -19,9 +19,9 @@ pub(crate) struct RemoteSession {
     pub session: Session,
     link: Opaque<Arc<Link>>,
     secret: Secret,
-    /// The connection on which the server knows the session, and what it is called there.
+    /// The connection that has the session, and its number there.
     place: Mutex<Place>,
-    /// Whether the server does not know it any more.
+    /// Whether the session has expired on the server.
     is_lost: AtomicBool,
 }
 
@@ -54,8 +54,8 @@ impl RemoteSession {
         is_resumed || place.is_ok_and(|place| self.link.present(place).is_some())
     }
 
-    /// Returns what the session is called on `connection`, where it is resumed if need be. It is 0 if the server does
-    /// not know it any more: then requests run as before a login.
+    /// Returns the number of the session on `connection`, and resumes it there if needed. An expired session has the
+    /// number 0, which makes its requests anonymous.
     pub async fn number_on(&self, link: &Link, connection: &Connection) -> Result<u64, Error> {
         let mut place = self.place.lock().await;
         if place.connection == connection.number {
@@ -76,7 +76,7 @@ impl RemoteSession {
                 self.is_lost.store(true, Ordering::Relaxed);
                 0
             }
-            // The next attempt to ask finds out what has happened to the connection.
+            // The request itself then fails, and is retried.
             Err(Failure::Unsent | Failure::Lost) => return Ok(0),
             Err(Failure::Final(error)) => return Err(error),
         };
@@ -89,7 +89,7 @@ impl RemoteSession {
 }
 
 impl Drop for RemoteSession {
-    /// Lets the server know, if it still has the session.
+    /// Ends the session on the server, if it is still connected.
     fn drop(&mut self) {
         let place = *self.place.get_mut();
         if place.number > 0

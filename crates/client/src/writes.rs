@@ -1,14 +1,14 @@
-//! Numbers by which a server tells a repetition from another write.
+//! The idempotency slots of a client, by which a server recognizes a retried write.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use bonsaidb_wire::WriteNumber;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
-/// How many writes may be under way. No server takes as many, so the others lose nothing by waiting.
+/// The most writes in flight. It exceeds the request limit of every server.
 const SLOTS: usize = 4_096;
 
-/// The slots of a client that no write has now, with the number of the last one.
+/// The free slots of a client, each with the number of its last write.
 #[derive(Debug)]
 pub(crate) struct Writes {
     slots: Mutex<Slots>,
@@ -21,7 +21,7 @@ struct Slots {
     next: u16,
 }
 
-/// A write that waits for its answer. It has a slot of its own.
+/// A write in flight, which owns a slot.
 #[derive(Debug)]
 pub(crate) struct Write<'a> {
     writes: &'a Writes,
@@ -70,8 +70,7 @@ impl Write<'_> {
 }
 
 impl Drop for Write<'_> {
-    /// The write is answered, or its caller has given up. In that case, the server refuses it when it comes after the
-    /// next one of the slot.
+    /// Frees the slot. If a cancelled write arrives after the slot's next one, the server refuses it.
     fn drop(&mut self) {
         self.writes.lock().free.push(self.number);
     }

@@ -1,4 +1,4 @@
-//! Whom clients believe that it is the server.
+//! The verification of server certificates by clients.
 
 use std::net::Ipv4Addr;
 

@@ -1,4 +1,4 @@
-//! Clients have to do what a storage in the process does, whatever is between them and the server.
+//! The conformance suite over each transport.
 
 use std::sync::LazyLock;
 

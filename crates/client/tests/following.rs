@@ -1,4 +1,4 @@
-//! Following changes in quiet times. It ended with an error when there were none for as long as a request may take.
+//! The change feed of an idle database. It once failed with the request timeout.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Connections that end at the worst moment: reads are answered, writes are done once, and sessions go on.
+//! Retries after a lost connection: reads complete, writes apply once, and sessions resume.
 
 use std::io;
 use std::net::Ipv4Addr;

@@ -1,4 +1,4 @@
-//! What the program of a server has of its clients: custom APIs, callbacks, an orderly end.
+//! A server's hooks for its clients: custom APIs, callbacks, and graceful shutdown.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;

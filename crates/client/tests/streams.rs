@@ -1,4 +1,4 @@
-//! Streams over a network: the server sends what the program takes, and stops when it takes no more.
+//! Flow control and cancellation of streams over a network.
 
 use std::io;
 use std::net::Ipv4Addr;

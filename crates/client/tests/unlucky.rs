@@ -1,4 +1,4 @@
-//! Strangers at the ports of a server, and clients in trouble: those that mean well are served.
+//! Misbehaving peers and failing clients, beside which other clients are still served.
 
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::time::Duration;

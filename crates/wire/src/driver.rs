@@ -1,4 +1,4 @@
-//! Drives a [`Connection`] over anything that carries bytes in order.
+//! The I/O driver: it runs a [`Connection`] on an ordered byte stream.
 
 use std::cell::RefCell;
 use std::future::poll_fn;
@@ -14,15 +14,15 @@ use crate::connection::Violation;
 use crate::runtime::{Instant, Sleep, sleep_until};
 use crate::{Connection, Event, Identity, Limits, Side};
 
-/// How much is read at once.
+/// The size of the read buffer.
 const READ_BYTES: usize = 64 << 10;
 
 thread_local! {
-    /// What is read lies here until the connection has taken it: idle connections need no memory for it.
+    /// One read buffer per thread, so that idle connections need none.
     static RECEIVED: RefCell<Vec<u8>> = RefCell::new(vec![0; READ_BYTES]);
 }
 
-/// One side of a connection, for the task that drives it and for those that have something to send.
+/// One side of a connection, shared by its I/O task and by senders.
 ///
 /// One task reads and writes in one loop: two that wake each other would cost a lone request several microseconds more.
 #[derive(Debug)]
@@ -39,17 +39,17 @@ struct Driven {
     waker: Option<Waker>,
 }
 
-/// What is being written.
+/// The write buffer.
 #[derive(Default)]
 struct Sending {
     bytes: Vec<u8>,
     sent: usize,
-    /// Since when the other side takes nothing.
+    /// The time since which the peer has not read.
     stuck_since: Option<Duration>,
     has_to_flush: bool,
 }
 
-/// Why a connection has ended.
+/// The reason why a connection has ended.
 type End = String;
 
 impl Driver {
@@ -66,7 +66,7 @@ impl Driver {
         }
     }
 
-    /// Does something with the connection, and has what comes of it sent.
+    /// Calls `work` with the connection, and wakes the I/O task to send the result.
     pub fn with<T>(&self, work: impl FnOnce(&mut Connection) -> T) -> T {
         let mut driven = self.lock();
         let done = work(&mut driven.connection);
@@ -78,7 +78,7 @@ impl Driver {
         done
     }
 
-    /// Asks the connection something that has nothing sent.
+    /// The same for work that sends nothing.
     pub fn with_quietly<T>(&self, work: impl FnOnce(&mut Connection) -> T) -> T {
         work(&mut self.lock().connection)
     }
@@ -87,7 +87,8 @@ impl Driver {
         self.driven.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Carries bytes until the connection ends, and returns why it did. `take` is given what comes; it must not wait.
+    /// Runs the I/O loop until the connection ends, and returns the reason. `take` receives each event, and must not
+    /// block.
     pub async fn run<S: AsyncRead + AsyncWrite>(
         &self,
         stream: S,
@@ -109,7 +110,7 @@ impl Driver {
                     return Poll::Ready(end);
                 }
                 if let Some(event) = self.next_event() {
-                    take(event); // Sending may be one.
+                    take(event); // Sending can cause an event.
                     continue;
                 }
                 if received.is_ready() {
@@ -146,13 +147,13 @@ impl Driver {
             }
             let now = self.begin.elapsed();
             let mut driven = self.lock();
-            driven.waker = None; // Whatever is to be sent now, this task looks for it before it sleeps.
+            driven.waker = None; // This task polls for output before it sleeps.
             let received = driven.connection.receive(buffer.filled(), now);
             Poll::Ready(received.map_err(told))
         })
     }
 
-    /// Writes what there is to send. Ready when the connection is over.
+    /// Writes pending output. Ready when the connection has ended.
     fn poll_write(
         &self,
         context: &mut Context<'_>,
@@ -196,7 +197,7 @@ impl Driver {
         }
     }
 
-    /// Ready when something was due.
+    /// Ready when a deadline has passed.
     fn poll_timer(
         &self,
         context: &mut Context<'_>,
@@ -208,7 +209,7 @@ impl Driver {
             .map(|since| since + self.limits.patience);
         let due = self.lock().connection.deadline();
         let due = self.begin + stuck.map_or(due, |stuck| stuck.min(due));
-        // A timer that rings too early is cheaper than one that is set at each frame.
+        // A timer that fires early is cheaper than one that is reset for each frame.
         if timer.deadline() > due || timer.is_elapsed() {
             timer.as_mut().reset(due);
         }
@@ -229,7 +230,7 @@ impl Sending {
         }
     }
 
-    /// Has the stream send what was written, and ends it if the connection `is_done`.
+    /// Flushes the stream, and shuts it down if the connection `is_done`.
     fn poll_flush(
         &mut self,
         context: &mut Context<'_>,

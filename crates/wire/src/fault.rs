@@ -1,4 +1,4 @@
-//! Errors on their way from a server to a client.
+//! [`Fault`]: the encoding of an error in a response.
 
 use bonsaidb_core::Error;
 use bonsaidb_core::api::ApiName;
@@ -8,12 +8,12 @@ use serde::{Deserialize, Serialize};
 use crate::control::ApiMessage;
 use crate::{decode, encode};
 
-/// Why a request failed. A client that does not know the code has the text.
+/// The error of a request. A client that does not know the code still has the message.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Fault {
-    /// Which error it is, see [`Error::code`].
+    /// See [`Error::code`].
     pub code: u16,
-    /// What it says.
+    /// The message.
     pub text: String,
     /// The error itself, encoded.
     pub detail: Vec<u8>,
@@ -67,7 +67,7 @@ impl From<Error> for Fault {
 impl From<Fault> for Error {
     fn from(fault: Fault) -> Self {
         match decode::<Self>(&fault.detail) {
-            // Another version may have another error at the same place.
+            // Another version may have another variant of this number.
             Ok(error) if error.code() == fault.code => error,
             _ => Self::internal(fault.text),
         }

@@ -6,24 +6,23 @@ pub(crate) const HEADER_BYTES: usize = 8;
 /// The longest body of a frame. A longer one travels as several frames, so that none keeps others waiting for long.
 pub(crate) const FRAME_BYTES_MAX: usize = 64 << 10;
 
-/// What a frame says.
+/// The type of a frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub(crate) enum Kind {
     /// The first frame of either side.
     Hello = 0,
-    /// More of the body with this id follows. The first one begins with the length of the whole body, 4 bytes, or 0 if it
-    /// comes in chunks.
+    /// A part of a long body. The first one begins with the length of the whole body, 4 bytes.
     Part = 1,
     /// The last or only frame of a request.
     Request = 2,
-    /// The last or only frame of an answer.
+    /// The last or only frame of a response.
     Answer = 3,
     /// The request has failed.
     Fault = 4,
-    /// The answer, or what a subscriber receives, is not wanted any more.
+    /// Cancels a request, or ends a subscriber.
     Cancel = 5,
-    /// So many more bytes may come, 4 bytes: of the answer or the subscriber with this id, or of requests if it is 0.
+    /// Grants credit, 4 bytes: for the pushes of this id, or for requests if it is 0.
     Credit = 6,
     /// A message for a subscriber.
     Push = 7,
@@ -41,7 +40,7 @@ pub(crate) struct Frame<'a> {
     pub body: &'a [u8],
 }
 
-/// From this one on, kinds that a side does not know are skipped.
+/// Unknown kinds from this number on are skipped.
 const SKIPPED: u8 = 128;
 
 const KINDS: [Kind; 11] = [
@@ -69,8 +68,7 @@ pub(crate) fn write(to: &mut Vec<u8>, kind: Kind, id: u32, begin: &[u8], body: &
     to.extend_from_slice(body);
 }
 
-/// Returns the first frame of `bytes` and how many bytes it takes, or nothing if it is not whole yet. What is wrong with
-/// it is noticed before its body is there.
+/// Returns the first frame of `bytes` and its length, or `None` if it is incomplete. An invalid header fails at once.
 pub(crate) fn read(bytes: &[u8]) -> Result<Option<(Frame<'_>, usize)>, &'static str> {
     let Some((header, rest)) = bytes.split_first_chunk::<HEADER_BYTES>() else {
         return Ok(None);

@@ -10,10 +10,10 @@ use std::time::Duration;
 use quinn::{Connection, RecvStream, SendStream, TransportConfig, VarInt};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-/// After how long without a sound QUIC gives up. The protocol asks for one long before.
+/// QUIC's idle timeout. The protocol pings long before.
 const IDLE: Duration = Duration::from_secs(60);
 
-/// How both sides use QUIC: one stream, and no datagrams.
+/// Returns the transport settings of both sides: one stream, and no datagrams.
 #[must_use]
 pub fn transport() -> TransportConfig {
     let mut transport = TransportConfig::default();

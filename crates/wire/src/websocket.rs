@@ -1,4 +1,4 @@
-//! WebSocket messages as a stream of bytes: where one ends and the next begins means nothing.
+//! A WebSocket as a byte stream. Message boundaries have no meaning.
 
 use std::fmt::Debug;
 use std::io;
@@ -12,12 +12,12 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio_tungstenite::tungstenite;
 use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
 
-/// How many bytes a message has at most.
+/// The longest message that is sent.
 const MESSAGE_BYTES: usize = 256 << 10;
-/// How much an idle connection keeps to read into.
+/// The read buffer of an idle connection.
 const READ_BYTES: usize = 8 << 10;
 
-/// How both sides use WebSockets: what is longer than any message of theirs is refused before it is there.
+/// Returns the WebSocket limits of both sides. An oversized message is refused before it is buffered.
 #[must_use]
 pub fn configuration() -> WebSocketConfig {
     WebSocketConfig::default()
@@ -26,23 +26,23 @@ pub fn configuration() -> WebSocketConfig {
         .max_frame_size(Some(2 * MESSAGE_BYTES))
 }
 
-/// A message of a WebSocket, of whatever library.
+/// A WebSocket message of any library.
 pub trait Message: Sized {
     /// Makes a binary message.
     fn binary(bytes: Vec<u8>) -> Self;
 
-    /// Returns what the message is for the protocol.
+    /// Returns the content of the message.
     fn into_content(self) -> Content;
 }
 
-/// What a message is for the protocol.
+/// The content of a message, as the protocol sees it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Content {
     /// Bytes of the protocol.
     Bytes(Bytes),
-    /// Nothing that concerns it, such as a ping.
+    /// A control message such as a ping, which is ignored.
     Other,
-    /// The end.
+    /// The end of the connection.
     Close,
 }
 
@@ -54,7 +54,7 @@ impl Message for tungstenite::Message {
     fn into_content(self) -> Content {
         match self {
             Self::Binary(bytes) => Content::Bytes(bytes),
-            // What is no frame is refused as such.
+            // It then fails as an invalid frame.
             Self::Text(text) => Content::Bytes(text.into()),
             Self::Close(_) => Content::Close,
             Self::Ping(_) | Self::Pong(_) | Self::Frame(_) => Content::Other,

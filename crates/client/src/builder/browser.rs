@@ -1,4 +1,4 @@
-//! Clients of browsers run where everything does.
+//! The runtime of a client in a browser: the event loop.
 
 use bonsaidb_wire::runtime::Handle;
 

@@ -1,4 +1,4 @@
-//! What clients of browsers do not have: a certificate of their own choice, a choice of runtimes, and threads that wait.
+//! The builder options that browsers lack: certificate pinning, the choice of a runtime, and blocking clients.
 
 use std::sync::OnceLock;
 
@@ -13,14 +13,15 @@ use crate::{BlockingClient, Error};
 pub enum Blocking {}
 
 impl<Mode> Builder<Mode> {
-    /// Trusts exactly this certificate, whatever it says, and no other. For QUIC alone: WebSockets trust whom the system
-    /// trusts.
+    /// Pins the server's certificate: exactly this one is accepted, regardless of its names and validity period. It
+    /// applies to QUIC only; WebSockets use the system's trust store.
     pub fn with_certificate(mut self, certificate: Certificate) -> Self {
         self.trusted = Some(certificate);
         self
     }
 
-    /// Sets the runtime that carries the connection. The present one unless set, and one of the library if there is none.
+    /// Sets the runtime that drives the connection. The default is the current one, or else a shared background
+    /// runtime.
     pub fn with_runtime(mut self, runtime: Handle) -> Self {
         self.runtime = Some(runtime);
         self
@@ -28,7 +29,7 @@ impl<Mode> Builder<Mode> {
 }
 
 impl Builder<Async> {
-    /// The runtime that was chosen, or the present one, or one of the library if there is none.
+    /// Returns the configured runtime, or the default.
     pub(super) fn runtime(&self) -> Result<Handle, Error> {
         let present = self.runtime.clone().or_else(|| Handle::try_current().ok());
         present.map_or_else(own_runtime, Ok)
@@ -42,7 +43,7 @@ impl Builder<Blocking> {
     ///
     /// [`Error::InvalidUrl`].
     pub fn build(self) -> Result<BlockingClient, Error> {
-        // A runtime of one thread does nothing while that thread waits for it.
+        // A single-threaded runtime makes no progress while its thread blocks.
         let is_fit = |runtime: &Handle| runtime.runtime_flavor() != RuntimeFlavor::CurrentThread;
         let present = || Handle::try_current().ok().filter(is_fit);
         let runtime = self.runtime.clone().or_else(present);
@@ -51,7 +52,7 @@ impl Builder<Blocking> {
     }
 }
 
-/// The runtime of all clients whose programs have none: one thread.
+/// The single-threaded background runtime of clients without one.
 fn own_runtime() -> Result<Handle, Error> {
     static RUNTIME: OnceLock<Runtime> = OnceLock::new();
     if let Some(runtime) = RUNTIME.get() {

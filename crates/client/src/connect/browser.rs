@@ -1,4 +1,4 @@
-//! The WebSockets of browsers. One lives in a task of its own, since it cannot leave its thread, and a pipe leads there.
+//! The WebSocket transport in browsers. A socket is not `Send`, so it lives in its own task, behind a pipe.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -18,23 +18,22 @@ use web_sys::{BinaryType, MessageEvent};
 use super::{Connect, Stream};
 use crate::Error;
 
-/// What a program can trust instead of whom the browser trusts: nothing.
+/// Browsers cannot pin a certificate.
 pub(crate) type Trusted = Infallible;
 
-/// What a browser says of a WebSocket.
+/// The error message of a browser's WebSocket.
 pub(crate) type WebSocketError = String;
 
-/// How much is on its way between the client and the task of its socket.
+/// The capacity of the pipe between the client and the socket's task.
 const PIPE_BYTES: usize = 64 << 10;
 
-/// How much the browser may have that it has not sent yet. What is behind it, such as the question whether the server is
-/// still there, has to come through in time.
+/// The limit of the browser's send buffer. A heartbeat behind it must still arrive in time.
 const UNSENT_BYTES: u32 = 1 << 20;
 
-/// How long to wait before looking again how much it has sent, which it does not tell by itself.
+/// The interval for polling the send buffer, which has no event.
 const LOOK_AGAIN_AFTER: Duration = Duration::from_millis(10);
 
-/// Returns the way that an address stands for.
+/// Returns the connector for a URL.
 pub(crate) fn way(url: &Url, _: Option<&Trusted>) -> Result<Arc<dyn Connect>, Error> {
     if matches!(url.scheme(), "ws" | "wss") {
         return Ok(Arc::new(WebSocket { url: url.clone() }));
@@ -58,7 +57,7 @@ impl Connect for WebSocket {
         Handle.spawn(async move {
             let opened = tokio::select! {
                 opened = Socket::open(&url) => opened,
-                () = sender.closed() => return, // It took too long.
+                () = sender.closed() => return, // The attempt has timed out.
             };
             match opened {
                 Ok(socket) => {
@@ -75,7 +74,7 @@ impl Connect for WebSocket {
     }
 }
 
-/// What happens to a socket.
+/// An event of the socket.
 enum Event {
     Open,
     Message(Vec<u8>),
@@ -85,7 +84,7 @@ enum Event {
 /// A WebSocket of the browser. It is closed when it is dropped.
 struct Socket {
     socket: web_sys::WebSocket,
-    /// Browsers hand over what comes whether it is wanted or not. The protocol limits how much it is.
+    /// Browsers apply no back-pressure. The protocol's credit bounds this queue.
     events: mpsc::UnboundedReceiver<Event>,
     /// They have to live as long as the browser may call them.
     _callbacks: [Closure<dyn FnMut(JsValue)>; 3],
@@ -126,7 +125,7 @@ impl Socket {
         }
     }
 
-    /// Carries bytes both ways until one side ends.
+    /// Copies bytes in both directions until one side closes.
     async fn carry(mut self, pipe: DuplexStream) {
         let (mut from_client, mut to_client) = split(pipe);
         let (socket, events) = (&self.socket, &mut self.events);
@@ -163,11 +162,11 @@ impl Drop for Socket {
         self.socket.set_onopen(None);
         self.socket.set_onmessage(None);
         self.socket.set_onclose(None);
-        let _ = self.socket.close(); // What was sent before comes still.
+        let _ = self.socket.close(); // Buffered data is still delivered.
     }
 }
 
-/// The bytes of a message. A text is none of the protocol, and is refused as such.
+/// Returns the bytes of a message. A text message then fails as an invalid frame.
 fn content(message: MessageEvent) -> Vec<u8> {
     let data = message.data();
     match data.dyn_ref::<ArrayBuffer>() {
@@ -176,7 +175,7 @@ fn content(message: MessageEvent) -> Vec<u8> {
     }
 }
 
-/// What an exception says.
+/// Returns the message of an exception.
 fn told(error: &JsValue) -> String {
     let message = error.dyn_ref().map(js_sys::Error::message);
     message.map_or_else(|| format!("{error:?}"), Into::into)

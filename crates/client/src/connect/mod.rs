@@ -1,4 +1,4 @@
-//! Ways to a server: whatever gives a stream of bytes.
+//! The transports of a client: connectors that open a byte stream to a server.
 
 #[cfg(target_family = "wasm")]
 mod browser;
@@ -19,12 +19,12 @@ use tokio::io::{AsyncRead, AsyncWrite};
 
 use crate::Error;
 
-/// What carries bytes in order, both ways.
+/// An ordered, bidirectional byte stream.
 pub trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
 
-/// A way to a server.
+/// A connector for one address of a server.
 #[async_trait]
 pub trait Connect: Debug + Send + Sync + 'static {
     /// Opens a stream to the server.

@@ -1,4 +1,4 @@
-//! Several attempts to connect, of which the first that succeeds counts.
+//! Staggered connection attempts, as in Happy Eyeballs (RFC 8305): the first success wins.
 
 use std::future::{Future, poll_fn};
 use std::pin::Pin;
@@ -9,15 +9,15 @@ use bonsaidb_wire::runtime::sleep;
 
 use crate::Error;
 
-/// After how long without an answer the next attempt begins as well.
+/// The delay before the next attempt starts in parallel.
 const NEXT_AFTER: Duration = Duration::from_millis(300);
 
-/// How long silent addresses of a host are waited for when another one has answered with an error.
+/// The timeout for the remaining addresses of a host after one has failed.
 #[cfg(not(target_family = "wasm"))] // where browsers choose the address
 pub(super) const SILENT: Duration = Duration::from_secs(2);
 
-/// Begins one attempt after the other, each when the last one has failed or takes long. When all have begun and one has failed,
-/// the others have `patience` left. Without any the error is `none`.
+/// Starts each attempt when the previous one has failed or is slow. Once all have started and one has failed, the
+/// others have `timeout` left. Without attempts, the error is `none`.
 pub(crate) async fn first<T, A>(
     attempts: impl IntoIterator<Item = A>,
     none: Error,
@@ -51,7 +51,7 @@ where
     }
 }
 
-/// Waits for the first of several attempts that ends, and takes it out.
+/// Waits for the first attempt to finish, and removes it.
 async fn any<A: Future>(begun: &mut Vec<Pin<Box<A>>>) -> A::Output {
     poll_fn(|context| {
         for at in 0..begun.len() {
@@ -78,7 +78,7 @@ mod tests {
         Box::pin(async move { Err(Error::transport("test", text)) })
     }
 
-    /// An address without a listener need not say so: with QUIC it is silent.
+    /// With QUIC, an address without a listener sends no refusal.
     #[tokio::test]
     async fn neither_silence_nor_failures_keep_the_next_attempt_from_succeeding() {
         let silent: Attempt = Box::pin(pending());

@@ -1,5 +1,5 @@
-//! Answers whose pages the program takes one by one. The server sends as much as it has credit for, which it gets back as
-//! pages are taken: a slow program holds up its own answer, and nothing else of the connection.
+//! Streamed responses. Consuming a page returns its credit to the server, so a slow reader delays only its own
+//! response.
 
 use std::sync::Arc;
 
@@ -8,24 +8,24 @@ use tokio::sync::mpsc::{self, UnboundedReceiver};
 
 use super::{Failure, InUse, Waiting};
 
-/// A page of an answer.
+/// A page of a response.
 #[derive(Debug)]
 pub(super) enum Part {
     More(Vec<u8>),
     Last(Vec<u8>),
 }
 
-/// What is left of an answer. When it is dropped, the server stops reading.
+/// The rest of a response. Dropping it cancels the request.
 #[derive(Debug)]
 pub(crate) struct Reading {
-    /// Nothing after the last page.
+    /// `None` after the last page.
     parts: Option<UnboundedReceiver<Result<Part, Failure>>>,
     id: u32,
     connection: Arc<InUse>,
 }
 
 impl Reading {
-    /// Sends a request, and returns the first page of its answer with what reads the others.
+    /// Sends a request, and returns the first page with the stream of the others.
     pub async fn begin(
         connection: Arc<InUse>,
         request: Vec<u8>,
@@ -40,7 +40,7 @@ impl Reading {
         Ok((reading.next().await?, reading))
     }
 
-    /// Returns the next page, or nothing after the last one.
+    /// Returns the next page, or `None` after the last one.
     pub async fn next(&mut self) -> Result<Option<Vec<u8>>, Failure> {
         let Some(parts) = &mut self.parts else {
             return Ok(None);

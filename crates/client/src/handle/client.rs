@@ -1,4 +1,4 @@
-//! A storage at the other side of a network.
+//! [`AsyncClient`]: the client's handle of a storage.
 
 use std::fmt::{self, Debug};
 use std::sync::{Arc, LazyLock};
@@ -29,11 +29,11 @@ use crate::session::RemoteSession;
 static ADMIN: LazyLock<Arc<Schematic>> =
     LazyLock::new(|| Arc::new(Admin::schematic().expect("the schema of this library is valid")));
 
-/// The session of those who have not logged in. What they may do is the server's business.
+/// The session before a login. Only the server knows its permissions.
 static ANONYMOUS: LazyLock<Session> = LazyLock::new(Session::default);
 
-/// A storage at the other side of a network. Clones share a connection, which is made by the first request, and made anew
-/// when it was lost.
+/// A storage on a server. Clones share one connection, which the first request opens, and which is reopened when it is
+/// lost.
 ///
 /// ```no_run
 /// # async fn example() -> Result<(), Box<dyn std::error::Error>> {
@@ -81,19 +81,19 @@ impl AsyncClient {
         }
     }
 
-    /// Sets for how long requests of this handle, and of later clones, wait for an answer.
+    /// Sets the request timeout of this handle and of its later clones.
     pub fn set_request_timeout(&mut self, timeout: impl Into<Duration>) {
         self.timeout = timeout.into();
     }
 
-    /// Returns what the session of this handle may do, if there is one.
+    /// Returns the permissions that the session had at its login, or `None` without a session.
     #[must_use]
     pub fn effective_permissions(&self) -> Option<Permissions> {
         let session = self.session.as_ref().filter(|session| session.is_live())?;
         Some(session.session.permissions.clone())
     }
 
-    /// Returns a handle whose databases read at this level where the server is a node of a cluster.
+    /// Returns a handle whose databases read at this level if the server is a node of a cluster.
     pub fn with_read_level(&self, level: ReadLevel) -> Self {
         Self {
             level: Some(level),

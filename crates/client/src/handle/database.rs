@@ -1,4 +1,4 @@
-//! A database at the other side of a network.
+//! [`AsyncRemoteDatabase`]: the client's handle of a database.
 
 use std::fmt::{self, Debug};
 use std::ops::Deref;
@@ -18,7 +18,7 @@ use bonsaidb_wire::decode;
 use super::pages::RemotePages;
 use super::{AsyncClient, AsyncRemoteSubscriber};
 
-/// A database at the other side of a network.
+/// A database on a server. Each operation is one request.
 #[derive(Clone)]
 pub struct AsyncRemoteDatabase {
     pub(super) client: AsyncClient,
@@ -41,7 +41,7 @@ impl AsyncRemoteDatabase {
         &self.name
     }
 
-    /// Returns a handle that reads at this level where the server is a node of a cluster.
+    /// Returns a handle that reads at this level if the server is a node of a cluster.
     #[must_use]
     pub fn with_read_level(&self, level: connection::ReadLevel) -> Self {
         Self {

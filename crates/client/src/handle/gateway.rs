@@ -1,4 +1,4 @@
-//! Requests as HTTP has them, for tools: what they say is known to the gateway of the server, and to nothing here.
+//! The tunnel to the server's JSON API, for the command line. The client treats its requests as opaque bytes.
 
 use bonsaidb_core::Error;
 use bonsaidb_core::arc_bytes::serde::Bytes;
@@ -8,21 +8,21 @@ use serde::Serialize;
 use super::AsyncClient;
 use crate::connection::Reading;
 
-/// The rest of a response that comes in parts.
+/// The streamed body of a response.
 #[doc(hidden)]
 #[derive(Debug)]
 pub struct GatewayBody {
     rest: Reading,
-    /// Its session has to last as long.
+    /// Keeps the session alive.
     _client: AsyncClient,
 }
 
 impl GatewayBody {
-    /// Returns the next part of the body. It may be long until there is one.
+    /// Returns the next chunk of the body. It has no timeout.
     ///
     /// # Errors
     ///
-    /// What the server was kept from the rest by, and the loss of the connection.
+    /// The error that ended the body on the server, or the loss of the connection.
     pub async fn next(&mut self) -> Result<Option<Vec<u8>>, Error> {
         let part = self.rest.next().await.map_err(crate::Error::from)?;
         Ok(part.filter(|part| !part.is_empty()))
@@ -30,14 +30,14 @@ impl GatewayBody {
 }
 
 impl AsyncClient {
-    /// Has the gateway of the server answer a request.
+    /// Sends a request to the JSON API.
     #[doc(hidden)]
     pub async fn ask_gateway(&self, request: &impl Serialize) -> Result<HttpResponse, Error> {
         let request = Bytes::from(encode(request)?);
         Ok(self.control(Control::Http(request)).await?)
     }
 
-    /// The same for a request that reads. The body follows.
+    /// Sends a `GET`, and streams the body of its response.
     #[doc(hidden)]
     pub async fn read_gateway(
         &self,

@@ -1,4 +1,4 @@
-//! Pages of documents or mappings, which the server sends as the program takes them.
+//! The pages of a scan on a server, which it sends under flow control.
 
 use async_trait::async_trait;
 use bonsaidb_core::Error;
@@ -10,11 +10,11 @@ use super::AsyncRemoteDatabase;
 use crate::connection::Reading;
 use crate::deadline::within;
 
-/// What is left of a selection that a server reads.
+/// The rest of a scan.
 pub(super) struct RemotePages {
     first: Option<Vec<u8>>,
     rest: Reading,
-    /// Its session has to last as long.
+    /// Keeps the session alive.
     database: AsyncRemoteDatabase,
 }
 

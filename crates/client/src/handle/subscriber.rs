@@ -1,4 +1,4 @@
-//! A subscriber at the other side of a network. With several addresses, it moves to the next server when its connection ends.
+//! The client's pub/sub subscriber. With several addresses, it fails over to the next server when its connection ends.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
@@ -17,24 +17,24 @@ use crate::deadline::pause;
 use crate::link::{Link, on_connection};
 use crate::session::RemoteSession;
 
-/// How much memory the messages may take that wait for a subscriber. Then the oldest ones are dropped.
+/// The capacity of a subscriber's queue. Beyond it, the oldest messages are dropped.
 const WAITING_BYTES: usize = 16 << 20;
-/// How often a subscriber tries to move, and how long it waits in between.
+/// The number of failover attempts, and the interval between them.
 const MOVES_MAX: usize = 20;
 const MOVE_AGAIN: Duration = Duration::from_millis(500);
 
-/// Receives messages from a database at the other side of a network. When it is dropped, it is subscribed to nothing any
-/// more. Its [`Receiver`] hears that nothing more comes when the connection is lost.
+/// A subscriber of a database on a server. Dropping it ends its subscriptions. Its [`Receiver`] is disconnected when
+/// the connection is lost.
 ///
-/// That of a client with several addresses goes on with the next server instead. It misses what is published in between, which
-/// [`Receiver::lost`] counts as one message.
+/// If the client has several addresses, it fails over to the next server instead. It misses the messages published in
+/// between, which [`Receiver::lost`] counts as one.
 #[derive(Debug)]
 pub struct AsyncRemoteSubscriber {
     subscription: Arc<Mutex<Subscription>>,
     receiver: Receiver,
 }
 
-/// It keeps neither the client nor the session from ending.
+/// The topics and the server of a subscriber. It keeps neither the client nor the session alive.
 #[derive(Debug)]
 struct Subscription {
     link: Weak<Link>,
@@ -49,12 +49,12 @@ struct Subscription {
 /// [`Control::Subscribe`] or [`Control::Unsubscribe`].
 type TopicChange = fn(u32, Vec<u8>) -> Control;
 
-/// A subscriber of one server.
+/// The registration of a subscriber on one connection.
 #[derive(Debug)]
 struct Place {
     connection: Weak<Connection>,
     id: u32,
-    /// Told when no more messages come from there.
+    /// Closed when that connection delivers no more messages.
     ended: Option<oneshot::Receiver<()>>,
 }
 
@@ -110,7 +110,7 @@ impl Place {
 
 impl Drop for Place {
     fn drop(&mut self) {
-        // What was published before comes still.
+        // Messages published before are still delivered.
         if let Some(connection) = self.connection.upgrade()
             && let Ok(request) = on_connection(0, &Control::EndSubscriber(self.id))
         {
@@ -120,7 +120,7 @@ impl Drop for Place {
 }
 
 impl Subscription {
-    /// The client, if it is still there and has another server to go on with.
+    /// Returns the client, if it still exists and has another address.
     fn client(&self) -> Option<AsyncClient> {
         let link = self.link.upgrade().filter(|link| link.has_others())?;
         let mut client = AsyncClient::over(link, self.timeout);
@@ -130,7 +130,7 @@ impl Subscription {
         Some(client)
     }
 
-    /// Subscribes to the same topics on another connection. Returns whether that has worked.
+    /// Subscribes to the same topics on another connection. Returns whether it succeeded.
     async fn relocate(&mut self) -> bool {
         for _ in 0..MOVES_MAX {
             let (Some(client), Some(queue)) = (self.client(), self.queue.upgrade()) else {
@@ -171,7 +171,7 @@ impl Subscription {
     }
 }
 
-/// Moves a subscriber whenever its connection is lost. The queue stays open meanwhile.
+/// Fails over whenever the connection is lost. The queue stays open meanwhile.
 async fn follow(subscription: Weak<Mutex<Subscription>>, _queue: Arc<Queue>) -> Option<()> {
     loop {
         let ended = {

@@ -1,4 +1,4 @@
-//! A server and its clients in one process, by each way that there is between them.
+//! A test fixture: a server and its clients in one process, over each transport.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::atomic::{AtomicU32, Ordering};

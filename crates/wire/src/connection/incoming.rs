@@ -5,12 +5,12 @@ use std::time::Duration;
 use super::{Connection, Event, Identity, Limits, Open, SHORT, Side, VERSION, Violation};
 use crate::frame::{self, FRAME_BYTES_MAX, Frame, Kind};
 
-/// While more bytes of requests wait for their answers, the client gets no credit.
+/// With more bytes of requests in flight, the client gets no credit.
 pub(super) const PENDING_BYTES_MAX: usize = 16 << 20;
-/// With more unsent pongs, credits and turns, the other side is taken not to read.
+/// With a longer backlog of control frames and responses, the peer counts as not reading.
 const BACKLOG_MAX: usize = 1 << 20;
 
-/// A body that is coming in.
+/// A body whose frames are still arriving.
 #[derive(Debug)]
 pub(super) struct Unfinished {
     length: usize,
@@ -20,7 +20,7 @@ pub(super) struct Unfinished {
 }
 
 impl Connection {
-    /// How many bytes are kept of what is not whole yet.
+    /// Returns the bytes buffered for incomplete frames and bodies.
     #[doc(hidden)] // for tests
     #[must_use]
     pub fn held_bytes(&self) -> usize {
@@ -28,14 +28,14 @@ impl Connection {
         self.received.len() + unfinished.sum::<usize>()
     }
 
-    /// Takes in bytes, cut anywhere.
+    /// Processes received bytes, which may be split anywhere.
     ///
     /// # Errors
     ///
     /// [`Violation`]: the connection is to be closed.
     pub fn receive(&mut self, bytes: &[u8], now: Duration) -> Result<(), Violation> {
         let used = if self.received.is_empty() {
-            // Most often frames come whole, and are read where they lie.
+            // Frames mostly arrive whole, and are parsed in place.
             let used = self.take_frames(bytes)?;
             self.received.extend_from_slice(&bytes[used..]);
             used
@@ -112,7 +112,7 @@ impl Connection {
         let hello = body.strip_prefix(VERSION);
         let hello = hello.ok_or(Violation("the protocol is another one"))?;
         let (identity, hello) = hello.split_first_chunk::<16>().ok_or(SHORT)?;
-        // What later versions say behind it is left alone.
+        // Fields of later versions are ignored.
         let (sizes, _) = hello.split_first_chunk::<12>().ok_or(SHORT)?;
         let size = |at: usize| {
             let bytes = [sizes[at], sizes[at + 1], sizes[at + 2], sizes[at + 3]];
@@ -174,7 +174,7 @@ impl Connection {
         Ok(())
     }
 
-    /// Takes a frame of a request off the credit, unless that was admitted.
+    /// Charges a frame of a request to the credit, unless the request was admitted.
     fn spend(&mut self, id: u32, bytes: usize) -> Result<(), Violation> {
         match self.unfinished.get(&id) {
             Some(begun) if begun.is_admitted => {}
@@ -195,7 +195,7 @@ impl Connection {
         Ok(())
     }
 
-    /// Fills up the credit for requests, when half of it is used or the rest is less than a frame.
+    /// Replenishes the request credit when half of it is used, or less than a frame is left.
     fn renew_credit(&mut self) {
         let used = self.limits.request_credit as usize - self.request_credit;
         let is_low = self.request_credit <= used || self.request_credit < FRAME_BYTES_MAX;
@@ -205,8 +205,8 @@ impl Connection {
         }
     }
 
-    /// Sets how many bytes of requests may wait for their answers before the client gets no more credit, at a server: 16 MiB at most.
-    /// Returns whether that has left credit to be sent.
+    /// Sets a server's limit on the bytes of requests in flight, up to 16 MiB. Returns whether credit is now waiting to
+    /// be sent.
     pub fn limit_pending(&mut self, bytes: usize) -> bool {
         let (before, credit) = (self.pending_limit, self.request_credit);
         self.pending_limit = bytes.min(PENDING_BYTES_MAX);
@@ -216,7 +216,7 @@ impl Connection {
         self.request_credit > credit
     }
 
-    /// Takes note that a request waits for its answer no longer.
+    /// Records that a request is no longer in flight.
     pub(super) fn release(&mut self, id: u32) {
         if let Some(open) = self.open.get_mut(&id)
             && open.pending_bytes > 0
@@ -226,8 +226,8 @@ impl Connection {
         }
     }
 
-    /// Lets the rest of a [large](Event::Large) request come, at a server that has room for its length.
-    /// Returns false if no such request waits any more.
+    /// Admits the rest of a [large](Event::Large) request, once the server has reserved its memory. Returns false if it
+    /// was cancelled.
     pub fn admit(&mut self, id: u32, length: u32) -> bool {
         let begun = self.unfinished.get_mut(&id);
         let Some(begun) = begun.filter(|one| !one.is_admitted && one.length == length as usize)
@@ -240,7 +240,7 @@ impl Connection {
         true
     }
 
-    /// More of an answer or a message.
+    /// Handles a part of a response or a push.
     fn take_part(&mut self, id: u32, part: &[u8]) -> Result<(), Violation> {
         if !self.open.contains_key(&id) {
             return Ok(()); // It was cancelled meanwhile.
@@ -256,7 +256,7 @@ impl Connection {
         Ok(())
     }
 
-    /// The end of an answer or a message.
+    /// Handles the last frame of a response or a push.
     fn take_last(&mut self, kind: Kind, id: u32, last: &[u8]) -> Result<(), Violation> {
         let Some(open) = self.open.get_mut(&id) else {
             return Ok(()); // It was cancelled meanwhile.

@@ -1,20 +1,19 @@
-//! The protocol as a state machine: bytes and times in, bytes and events out. It knows no socket, no clock and no runtime,
-//! so every transport that carries bytes in order can drive it, and tests do by hand.
+//! The protocol as a state machine without I/O: bytes and times in, bytes and events out.
 //!
-//! Bodies that take several frames are sent in turn, one frame of each, so that a large answer does not keep the small
-//! ones waiting. How much may be on its way is agreed on beforehand, as *credit*:
+//! Long bodies are multiplexed round-robin, one frame each, so that a large response does not delay small ones. Flow
+//! control is by *credit*:
 //!
-//! - Messages for a subscriber, and the parts of an answer that comes in pages, begin while there is credit. Each id has
-//!   [`WINDOW_BYTES`] of it, and the client gives back what its program has taken. An answer itself needs none.
-//! - All requests of a connection share [`Limits::request_credit`]. The server renews it, unless too many bytes of requests wait
-//!   for their answers. A *large* request needs it for its first frame only: then it waits for the server to
-//!   [admit](Connection::admit) it. Requests of several frames come one after the other, so a server keeps one of them at most.
+//! - A push may start while its id has credit. Each id has a window of [`WINDOW_BYTES`], and the client returns what
+//!   its program has consumed. The response itself needs no credit.
+//! - All requests of a connection share [`Limits::request_credit`]. The server renews it, unless too many bytes are in
+//!   flight. A *large* request needs credit for its first frame only, and then waits to be
+//!   [admitted](Connection::admit). Requests of several frames are sent one at a time, so a server buffers at most one.
 //!
 //! Invariants:
-//! 1. No request and no message is sent for which there is no credit.
-//! 2. Of a body that is not whole yet, no more is kept than its length, which is within the limit.
-//! 3. `outgoing_bytes` is the length of all bodies that were not sent whole yet.
-//! 4. An id is open from its request to its answer, and if it is kept, until it is cancelled.
+//! 1. No request and no push is sent without credit.
+//! 2. An incomplete body never exceeds its declared length, which is within the limit.
+//! 3. `outgoing_bytes` is the total length of the bodies that are not completely sent.
+//! 4. An id is open from its request to its response. That of a stream stays open until it is cancelled.
 //! 5. At a server, `request_credit` never exceeds its limit, and `pending_bytes` is the sum of those of the open ids.
 
 mod incoming;
@@ -33,41 +32,41 @@ use silence::Silence;
 
 use crate::frame::{self, FRAME_BYTES_MAX, Kind};
 
-/// The credit that the messages of each id begin with.
+/// The initial push credit of each id, in bytes.
 pub const WINDOW_BYTES: usize = 256 << 10;
-/// What a hello begins with.
+/// The prefix of a hello.
 const VERSION: &[u8] = CURRENT_PROTOCOL_VERSION.as_bytes();
 
-/// Which side of a connection this is.
+/// The role in a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Side {
     /// It sends requests.
     Client,
-    /// It answers them.
+    /// It responds to them.
     Server,
 }
 
-/// What one side takes. The other side learns it from the hello.
+/// The limits and timeouts of one side. The hello announces the limits to the peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
-    /// The longest body: of a request at a server, of an answer at a client.
+    /// The longest body: of a request at a server, of a response at a client.
     pub body_bytes: u32,
-    /// How many requests may be open.
+    /// The most requests in flight.
     pub requests: u32,
-    /// How many bytes of requests may be on their way before there is more credit.
+    /// The flow-control window of requests, in bytes.
     pub request_credit: u32,
-    /// For how long the hello may take, and a frame that was begun.
+    /// The timeout for the hello, for an incomplete frame, and for a blocked write.
     pub patience: Duration,
-    /// After how long without a sound the other side is asked for one.
+    /// The idle time after which the peer is pinged.
     pub quiet: Duration,
-    /// The same while an answer is awaited.
+    /// The same while a request is in flight.
     pub quiet_waiting: Duration,
-    /// For how long the other side may take to make a sound.
+    /// The timeout of a ping.
     pub sound: Duration,
 }
 
 impl Limits {
-    /// What a side takes unless it is told otherwise.
+    /// Returns the defaults.
     #[must_use]
     pub const fn new(side: Side) -> Self {
         Self {
@@ -84,7 +83,7 @@ impl Limits {
         }
     }
 
-    /// The same for a side that has another one to turn to when this one is gone.
+    /// Shortens the heartbeat, for a client that can fail over to another server.
     #[must_use]
     pub const fn with_others(self) -> Self {
         Self {
@@ -101,86 +100,86 @@ impl Limits {
     }
 }
 
-/// Who a side is: a random number, the same for all connections of a client, or of a running server.
+/// The random id of a client or of a running server, the same on all its connections.
 pub type Identity = [u8; 16];
 
-/// What has come from the other side.
+/// An event of a connection.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
-    /// The hello, and whose it is: requests can be sent.
+    /// The peer's hello, with its identity. Requests can now be sent.
     Ready(Identity),
     /// A request, at a server.
     Request(u32, Vec<u8>),
     /// A request of this length waits to be [admitted](Connection::admit), at a server.
     Large(u32, u32),
-    /// The client does not want the answer any more, or ends a subscriber.
+    /// The client has cancelled a request, or ended a subscriber.
     Cancelled(u32),
     /// There is credit again to [push](Connection::push), at a server.
     Room(u32),
-    /// What waits to be sent is not [too much](Connection::is_full) any more, at a server.
+    /// The send queue is no longer [full](Connection::is_full), at a server.
     Drained,
-    /// An answer, at a client. For a subscriber, the second one ends it.
+    /// A response, at a client. For a subscriber, the second one ends it.
     Answer(u32, Vec<u8>),
     /// The request has failed.
     Fault(u32, Vec<u8>),
-    /// A message for a subscriber, or a part of an answer before its end. The program [takes](Connection::taken) it.
+    /// A message for a subscriber, or a page before a response. The client [returns its credit](Connection::taken).
     Push(u32, Vec<u8>),
-    /// The other side takes no new requests, or sends none. Open ones are answered.
+    /// The peer accepts or sends no new requests. Those in flight complete.
     Bye(u16, String),
 }
 
-/// What the other side did that ends the connection.
+/// A protocol violation or a timeout of the peer, which ends the connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Violation(pub &'static str);
 
-/// Why a request was not sent.
+/// The reason why a request was not sent.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Refused {
-    /// As many are open as the server takes, or it has not said how many yet. This is the request.
+    /// The server's request limit is reached, or not known yet. The request is returned.
     Busy(Vec<u8>),
-    /// The server takes no request as long as this one. This is what it takes.
+    /// The request exceeds this limit of the server, in bytes.
     TooLarge(u32),
     /// One of the sides has said goodbye.
     Closed,
 }
 
-/// Why a message was not sent.
+/// The reason why a push was not sent.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Unsent {
-    /// There is no credit. This is the message.
+    /// There is no credit. The message is returned.
     Full(Vec<u8>),
-    /// The client does not want it any more.
+    /// The client has cancelled the request.
     Gone,
 }
 
-/// One side of a connection. Times are counted from any moment that the caller likes.
+/// One side of a connection. Times are durations since an origin of the caller's choice.
 #[derive(Debug)]
 pub struct Connection {
     side: Side,
     limits: Limits,
-    /// What the other side takes, once it has said hello.
+    /// The peer's limits, after its hello.
     peer: Option<Limits>,
-    /// The beginning of a frame.
+    /// An incomplete frame.
     received: Vec<u8>,
-    /// Bodies of which frames are missing.
+    /// Bodies whose frames are still arriving.
     unfinished: BTreeMap<u32, Unfinished>,
     open: BTreeMap<u32, Open>,
     last_id: u32,
-    /// How many of these wait for an answer.
+    /// The number of open ids without a response.
     unanswered: u32,
-    /// What is ready to go, and needs no credit.
+    /// Encoded control frames, which need no credit.
     ready: Vec<u8>,
-    /// The ids that have something to send, one frame after the other.
+    /// The round-robin queue of ids with output.
     turns: VecDeque<u32>,
-    /// How many bytes of bodies wait to be sent.
+    /// The total length of the queued bodies.
     outgoing_bytes: usize,
-    /// Whether the server wants to hear when they are fewer.
+    /// Whether the server waits for [`Event::Drained`].
     was_full: bool,
     /// The request of several frames that is being sent, at a client.
     long_request: Option<u32>,
-    /// How many bytes of requests may be sent, or may come.
+    /// The remaining request credit, in bytes.
     request_credit: usize,
-    /// How many bytes of requests wait for their answers, at a server. Large ones do not count: they were admitted.
+    /// The bytes of requests in flight, at a server. Admitted ones do not count.
     pending_bytes: usize,
     events: VecDeque<Event>,
     /// While `pending_bytes` exceeds it, the client gets no credit.
@@ -189,22 +188,22 @@ pub struct Connection {
     is_closing: bool,
 }
 
-/// A request that is not answered yet, or a subscriber.
+/// A request in flight, or a subscriber.
 #[derive(Debug)]
 #[allow(clippy::struct_excessive_bools)] // they are independent
 struct Open {
     /// Messages may begin while it is above zero. The last one may exceed it.
     credit: isize,
-    /// How many bytes the program has taken since credit was last given back.
+    /// The bytes that the program has consumed since credit was last returned.
     taken: usize,
-    /// Whether messages come under the id after the answer.
+    /// Whether pushes follow the response.
     is_kept: bool,
     is_answered: bool,
-    /// Whether the server wants to hear when there is credit.
+    /// Whether the server waits for credit.
     is_waiting: bool,
     /// Whether the server has admitted the request, at a client.
     is_admitted: bool,
-    /// What the request counts for in `pending_bytes` of the connection.
+    /// The request's share of the connection's `pending_bytes`.
     pending_bytes: usize,
     outgoing: Outgoing,
 }
@@ -248,7 +247,7 @@ impl Connection {
             was_full: false,
             long_request: None,
             request_credit: match side {
-                Side::Client => 0, // The server says it.
+                Side::Client => 0, // The server's hello sets it.
                 Side::Server => limits.request_credit as usize,
             },
             pending_bytes: 0,
@@ -259,7 +258,7 @@ impl Connection {
         }
     }
 
-    /// Returns what has come next.
+    /// Returns the next event.
     pub fn event(&mut self) -> Option<Event> {
         self.events.pop_front()
     }
@@ -277,10 +276,10 @@ impl Connection {
         closed.is_some()
     }
 
-    /// Takes note of the last frame of an answer, sent or received.
+    /// Records the last frame of a response, sent or received.
     fn end_answer(&mut self, id: u32, has_failed: bool) {
         match self.open.get_mut(&id) {
-            // A second answer ends a subscriber.
+            // A second response ends a subscriber.
             Some(open) if open.is_kept && !open.is_answered && !has_failed => {
                 open.is_answered = true;
                 self.unanswered -= 1;
@@ -290,37 +289,37 @@ impl Connection {
         }
     }
 
-    /// Tells the other side that it may send so much more.
+    /// Grants the peer more credit.
     fn give(&mut self, id: u32, credit: usize) {
         let credit = u32::try_from(credit).unwrap_or(u32::MAX).to_le_bytes();
         frame::write(&mut self.ready, Kind::Credit, id, &credit, &[]);
     }
 
-    /// Says that there will be no new requests, and why.
+    /// Announces a graceful close, with a code and a reason.
     pub fn bye(&mut self, code: u16, text: &str) {
         self.is_closing = true;
         let text = &text.as_bytes()[..text.len().min(1_000)];
         frame::write(&mut self.ready, Kind::Bye, 0, &code.to_le_bytes(), text);
     }
 
-    /// Returns whether one of the sides has said goodbye, and nothing is open or to be sent any more.
+    /// Returns whether a side has said goodbye, and no request or output remains.
     #[must_use]
     pub fn is_done(&self) -> bool {
         let is_sent = self.ready.is_empty() && self.turns.is_empty();
         self.is_closing && is_sent && self.unanswered == 0
     }
 
-    /// Returns when [`tick`](Self::tick) is to be called, if nothing comes before.
+    /// Returns the time of the next [`tick`](Self::tick).
     #[must_use]
     pub fn deadline(&self) -> Duration {
         self.silence.deadline(self.unanswered > 0)
     }
 
-    /// Asks the other side for a sound if there was none for long.
+    /// Pings an idle peer.
     ///
     /// # Errors
     ///
-    /// [`Violation`] if something takes too long.
+    /// [`Violation`] on a timeout.
     pub fn tick(&mut self, now: Duration) -> Result<(), Violation> {
         if self.silence.tick(now, self.unanswered > 0)? {
             frame::write(&mut self.ready, Kind::Ping, 0, &[], &[]);

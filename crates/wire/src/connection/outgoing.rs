@@ -1,17 +1,17 @@
-//! Outgoing frames: requests, answers and messages, each in its turn.
+//! Outgoing frames: the round-robin multiplexing of requests, responses and pushes.
 
 use std::collections::VecDeque;
 
 use super::{Connection, Event, Open, Refused, Side, Unsent, WINDOW_BYTES};
 use crate::frame::{self, FRAME_BYTES_MAX, Kind};
 
-/// How many bytes are prepared at once. A side that does not read does not cost more than that.
+/// The most bytes that are framed at once, which bounds the cost of a peer that does not read.
 const TRANSMIT_BYTES: usize = 256 << 10;
 
-/// When more waits to be sent, a server does not begin with other requests of the client.
+/// With more queued output, a server starts no further requests of the client.
 const OUTGOING_BYTES_MAX: usize = 16 << 20;
 
-/// A body that is going out.
+/// A body that is being sent.
 #[derive(Debug)]
 pub(super) struct Body {
     kind: Kind,
@@ -26,14 +26,13 @@ impl Body {
 }
 
 impl Connection {
-    /// Returns whether so much waits to be sent that the client has to take some of it first, at a server.
-    /// [`Event::Drained`](super::Event::Drained) says when it has.
+    /// Returns whether a server's send queue is full. [`Event::Drained`](super::Event::Drained) follows when it is not.
     pub fn is_full(&mut self) -> bool {
         self.was_full |= self.outgoing_bytes > OUTGOING_BYTES_MAX;
         self.was_full
     }
 
-    /// Returns how many bytes of bodies wait to be sent.
+    /// Returns the total length of the queued bodies, in bytes.
     #[must_use]
     pub const fn unsent_bytes(&self) -> usize {
         self.outgoing_bytes
@@ -48,7 +47,7 @@ impl Connection {
         })
     }
 
-    /// Takes note that so many bytes do not wait to be sent any more.
+    /// Records bytes that have left the send queue.
     pub(super) fn note_gone(&mut self, bytes: usize) {
         self.outgoing_bytes -= bytes;
         if self.was_full && self.outgoing_bytes <= OUTGOING_BYTES_MAX / 2 {
@@ -57,12 +56,12 @@ impl Connection {
         }
     }
 
-    /// Sends a request, at a client, and returns its id. If it `is_kept`, the id stays open after the answer, for
-    /// messages, until it is [cancelled](Self::cancel).
+    /// Sends a request, at a client, and returns its id. If it `is_kept`, the id stays open for pushes after the
+    /// response, until it is [cancelled](Self::cancel).
     ///
     /// # Errors
     ///
-    /// [`Refused`], with what can be done about it.
+    /// [`Refused`].
     pub fn request(&mut self, body: Vec<u8>, is_kept: bool) -> Result<u32, Refused> {
         if self.is_closing {
             return Err(Refused::Closed);
@@ -89,19 +88,19 @@ impl Connection {
         Ok(id)
     }
 
-    /// Ends a request whose answer is not wanted any more, or a subscriber, at a client.
+    /// Cancels a request or ends a subscriber, at a client.
     pub fn cancel(&mut self, id: u32) {
         self.unfinished.remove(&id);
         self.long_request = self.long_request.filter(|long| *long != id);
         let request = self.open.get(&id).map(|open| open.outgoing.front());
-        // A request of which nothing was sent is not mentioned.
+        // The server need not hear of a request that was never sent.
         let is_known = request.is_some_and(|request| request.is_none_or(|body| body.sent > 0));
         if self.close(id) && is_known {
             frame::write(&mut self.ready, Kind::Cancel, id, &[], &[]);
         }
     }
 
-    /// Gives back credit for a [message](super::Event::Push) that the program has taken, at a client.
+    /// Returns the credit of a [push](super::Event::Push) that the program has consumed, at a client.
     pub fn taken(&mut self, id: u32, bytes: usize) {
         let Some(open) = self.open.get_mut(&id) else {
             return;
@@ -114,8 +113,8 @@ impl Connection {
         }
     }
 
-    /// Answers a request, at a server, or ends a subscriber. If it `is_kept`, messages can follow. The body is within
-    /// the [limit](Self::answer_bytes) of the client.
+    /// Responds to a request, at a server, or ends a subscriber. If it `is_kept`, pushes can follow. The body must be
+    /// within the client's [limit](Self::answer_bytes).
     pub fn answer(&mut self, id: u32, body: Vec<u8>, is_kept: bool) {
         if let Some(open) = self.open.get_mut(&id) {
             open.is_kept = is_kept;
@@ -123,13 +122,13 @@ impl Connection {
         }
     }
 
-    /// Returns how long an answer or a message may be, at a server.
+    /// Returns the client's limit on a response or a push, in bytes.
     #[must_use]
     pub fn answer_bytes(&self) -> usize {
         self.peer.map_or(0, |peer| peer.body_bytes as usize)
     }
 
-    /// Answers a request with an error, at a server. It has to fit into a frame; what does not is cut off.
+    /// Responds with an error, at a server. It is truncated to one frame.
     pub fn fault(&mut self, id: u32, mut body: Vec<u8>) {
         if self.open.contains_key(&id) {
             body.truncate(FRAME_BYTES_MAX);
@@ -137,7 +136,7 @@ impl Connection {
         }
     }
 
-    /// Sends a message to a subscriber, or a part of an answer before its end, at a server.
+    /// Pushes a message to a subscriber, or a page before a response, at a server.
     ///
     /// # Errors
     ///
@@ -164,7 +163,7 @@ impl Connection {
         }
     }
 
-    /// Moves behind `to` what can be sent now: what is ready, and a frame of each body that has its turn.
+    /// Appends to `to` the control frames, and one frame of each id with output.
     pub fn transmit(&mut self, to: &mut Vec<u8>) {
         to.append(&mut self.ready);
         for _ in 0..self.turns.len() {
@@ -197,7 +196,7 @@ impl Connection {
                 (true, true) => 0,
                 (true, false) => return true,
             };
-            // Long requests go one after the other: what is begun can be ended.
+            // Long requests go one at a time, so that each can complete.
             let has_turn = !is_long || self.long_request.is_none_or(|long| long == id);
             if !has_turn || self.request_credit < cost {
                 return true;
@@ -228,5 +227,5 @@ impl Connection {
     }
 }
 
-/// The bodies of an id that wait for their turn.
+/// The queued bodies of an id.
 pub(super) type Outgoing = VecDeque<Body>;

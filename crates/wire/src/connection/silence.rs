@@ -1,4 +1,4 @@
-//! Who is silent for long is asked for a sound; who does not answer, or takes too long, is given up.
+//! Keep-alive: ping an idle peer, and close the connection on timeout.
 
 use std::time::Duration;
 
@@ -7,12 +7,12 @@ use super::{Limits, Violation};
 #[derive(Debug)]
 pub(super) struct Silence {
     limits: Limits,
-    /// Whether there was a hello.
+    /// Whether the hello has arrived.
     is_ready: bool,
     heard_at: Duration,
-    /// When the frame was begun that is not whole yet.
+    /// The start of the incomplete frame.
     begun_at: Option<Duration>,
-    /// When the other side was asked for a sound.
+    /// The time of the unanswered ping.
     asked_at: Option<Duration>,
 }
 
@@ -27,19 +27,19 @@ impl Silence {
         }
     }
 
-    /// Takes note that there was a hello.
+    /// Records the hello.
     pub const fn ready(&mut self) {
         self.is_ready = true;
     }
 
-    /// Takes note that something has come, whether it ended the frame that was begun before, and whether it began one.
+    /// Records received bytes: whether they completed a frame, and whether they began another.
     pub fn heard(&mut self, now: Duration, has_ended: bool, has_begun: bool) {
         (self.heard_at, self.asked_at) = (now, None);
         let since = self.begun_at.filter(|_| !has_ended).unwrap_or(now);
         self.begun_at = has_begun.then_some(since);
     }
 
-    /// When [`tick`](Self::tick) is to be called, if nothing comes before.
+    /// Returns the time of the next [`tick`](Self::tick).
     pub fn deadline(&self, is_waiting: bool) -> Duration {
         let patience = self.limits.patience;
         let next = match self.asked_at {
@@ -52,7 +52,7 @@ impl Silence {
         begun.map_or(next, |begun| begun.min(next))
     }
 
-    /// Returns whether the other side is to be asked for a sound.
+    /// Returns whether to send a ping.
     pub fn tick(&mut self, now: Duration, is_waiting: bool) -> Result<bool, Violation> {
         if now < self.deadline(is_waiting) {
             return Ok(false);

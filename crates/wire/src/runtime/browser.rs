@@ -1,7 +1,7 @@
-//! Tasks and timers of a browser's event loop, as Tokio has them.
+//! Tasks and timers on a browser's event loop, with Tokio's API.
 //!
-//! Objects of the browser stay on its thread. Futures here can be sent all the same, as connection traits want it: a timer
-//! lives in a task of its own, which tells them when it has rung.
+//! Browser objects are not `Send`, but the connection traits need `Send` futures. So each timer lives in its own task,
+//! and signals through a channel.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -15,10 +15,10 @@ use wasm_bindgen::closure::Closure;
 use wasm_bindgen::{JsCast, JsValue};
 pub use web_time::Instant;
 
-/// The longest time that browsers know. A longer one is several of these.
+/// The longest delay of `setTimeout`. A longer sleep sets several timers.
 const TIMEOUT_MS_MAX: i32 = i32::MAX;
 
-/// For how long one waits who waits for ever.
+/// Replaces a duration that overflows the clock.
 const FOR_EVER: Duration = Duration::from_secs(30 * 365 * 24 * 60 * 60);
 
 /// The event loop.
@@ -26,7 +26,7 @@ const FOR_EVER: Duration = Duration::from_secs(30 * 365 * 24 * 60 * 60);
 pub struct Handle;
 
 impl Handle {
-    /// Carries out a task, beginning soon.
+    /// Spawns a task.
     #[allow(clippy::unused_self)] // a runtime of Tokio is one of several
     pub fn spawn(&self, task: impl Future + 'static) {
         spawn_local(async move {
@@ -34,18 +34,18 @@ impl Handle {
         });
     }
 
-    /// Has timers run here, as they do anyway.
+    /// Does nothing: timers need no runtime context.
     #[allow(clippy::unused_self)]
     pub const fn enter(&self) -> Self {
         Self
     }
 }
 
-/// Waits until a moment.
+/// A future that completes at a deadline.
 #[derive(Debug)]
 pub struct Sleep {
     deadline: Instant,
-    /// Hears when the timer rings, which is set when this is first polled.
+    /// The signal of the timer, which the first poll sets.
     rung: Option<oneshot::Receiver<()>>,
 }
 
@@ -66,19 +66,19 @@ pub const fn sleep_until(deadline: Instant) -> Sleep {
 }
 
 impl Sleep {
-    /// Returns the moment that is waited for.
+    /// Returns the deadline.
     #[must_use]
     pub const fn deadline(&self) -> Instant {
         self.deadline
     }
 
-    /// Returns whether it has come.
+    /// Returns whether the deadline has passed.
     #[must_use]
     pub fn is_elapsed(&self) -> bool {
         Instant::now() >= self.deadline
     }
 
-    /// Waits until another moment.
+    /// Changes the deadline.
     pub fn reset(mut self: Pin<&mut Self>, deadline: Instant) {
         *self = sleep_until(deadline);
     }
@@ -88,7 +88,7 @@ impl Future for Sleep {
     type Output = ();
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<()> {
-        // It may ring too early: browsers round times, and know none of more than 24 days.
+        // It may fire early: browsers round delays, and limit them to 24 days.
         while !self.is_elapsed() {
             let left = self.deadline - Instant::now();
             let rung = self.rung.get_or_insert_with(|| ring_after(left));
@@ -99,7 +99,7 @@ impl Future for Sleep {
     }
 }
 
-/// Sets a timer, for as long as the receiver is there.
+/// Sets a timer. Dropping the receiver cancels it.
 fn ring_after(time: Duration) -> oneshot::Receiver<()> {
     let (mut sender, receiver) = oneshot::channel();
     spawn_local(async move {
@@ -110,22 +110,22 @@ fn ring_after(time: Duration) -> oneshot::Receiver<()> {
             () = sender.closed() => false,
         };
         if has_rung {
-            let _ = sender.send(()); // Perhaps it is not waited for any more.
+            let _ = sender.send(()); // The receiver may be gone.
         }
     });
     receiver
 }
 
-/// A timer of the browser. It does not ring any more when it is dropped.
+/// A browser timer. Dropping it cancels it.
 struct Timer {
     id: JsValue,
-    /// What the browser calls.
+    /// The callback.
     _ring: Closure<dyn FnMut()>,
 }
 
 impl Timer {
     fn set(time: Duration, ring: oneshot::Sender<()>) -> Self {
-        // Rounded up, so that it does not ring just before the time has come.
+        // Rounded up, so that it does not fire just before the deadline.
         let milliseconds = time.as_nanos().div_ceil(1_000_000);
         let milliseconds = i32::try_from(milliseconds).unwrap_or(TIMEOUT_MS_MAX);
         let ring = Closure::once(move || _ = ring.send(()));

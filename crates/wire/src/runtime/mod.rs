@@ -1,4 +1,4 @@
-//! What carries tasks and has a clock: Tokio, or a browser. The few names that are needed of it mean the same in both.
+//! The async runtime behind one set of names: Tokio, or a browser's event loop.
 
 #[cfg(target_family = "wasm")]
 mod browser;

@@ -8,13 +8,13 @@ use serde::{Deserialize, Serialize};
 use super::error;
 use super::fields::Fields;
 
-/// A certificate, in the form DER.
+/// A certificate in DER.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Certificate(Vec<u8>);
 
 impl Certificate {
-    /// Takes the bytes of one certificate, which has not expired and says whom it is for.
+    /// Parses one certificate, which must be valid now and have a subject alternative name.
     ///
     /// # Errors
     ///
@@ -40,7 +40,7 @@ impl Certificate {
         fields.and_then(|one| one.domains).unwrap_or_default()
     }
 
-    /// Returns from when until when it is valid, or nothing if it cannot be read. An earlier time than 1970 is given as that.
+    /// Returns the validity period, or `None` if it cannot be parsed. Times before 1970 are clamped.
     #[must_use]
     pub fn validity(&self) -> Option<Range<SystemTime>> {
         Some(Fields::read(&self.0).ok()?.validity)

@@ -1,4 +1,4 @@
-//! A certificate with those that vouch for it.
+//! X.509 certificate chains.
 
 use std::ops::Index;
 
@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::fields::Fields;
 use super::{Certificate, error};
 
-/// A certificate, followed by the one that vouches for it, and so on.
+/// An end-entity certificate, followed by its issuers.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct CertificateChain(Vec<Certificate>);

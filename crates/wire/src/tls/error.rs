@@ -1,10 +1,10 @@
-//! What is wrong with a certificate or a key.
+//! The validation errors of certificates and keys.
 
 /// The bytes are not a certificate that can be used.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("this certificate cannot be used: {error}")]
 pub struct Certificate {
-    /// What is wrong with it.
+    /// The reason.
     pub error: String,
     /// The bytes.
     pub certificate: Vec<u8>,
@@ -14,7 +14,7 @@ pub struct Certificate {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("this chain of certificates cannot be used: {error}")]
 pub struct CertificateChain {
-    /// What is wrong with it.
+    /// The reason.
     pub error: String,
     /// The certificates.
     pub certificates: Vec<super::Certificate>,
@@ -24,7 +24,7 @@ pub struct CertificateChain {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("this private key cannot be used: {error}")]
 pub struct PrivateKey {
-    /// What is wrong with it.
+    /// The reason.
     pub error: String,
 }
 
@@ -32,6 +32,6 @@ pub struct PrivateKey {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("this certificate and this key cannot be used together: {error}")]
 pub struct KeyPair {
-    /// What is wrong with them.
+    /// The reason.
     pub error: String,
 }

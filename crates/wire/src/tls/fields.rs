@@ -1,4 +1,5 @@
-//! Reads the few fields of a certificate (RFC 5280, section 4.1) that are shown or checked here. Trusting it is up to rustls.
+//! A parser for the few fields of a certificate (RFC 5280, section 4.1) that we show or check. Verification is up to
+//! rustls.
 
 use std::ops::Range;
 use std::time::{Duration, SystemTime};
@@ -80,7 +81,7 @@ fn sequence(sequence: AnyRef<'_>) -> der::Result<Vec<AnyRef<'_>>> {
     Ok(items)
 }
 
-/// What is no time since 1970 counts as the start of that year. Some programs write the year 1 for "always".
+/// An invalid time, or one before 1970, counts as 1970. Some programs write the year 1 for "always".
 fn time(time: AnyRef<'_>) -> SystemTime {
     let since = match time.tag() {
         Tag::UtcTime => time.decode_as().map(|at: UtcTime| at.to_unix_duration()),

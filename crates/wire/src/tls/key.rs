@@ -9,8 +9,8 @@ use zeroize::Zeroizing;
 
 use super::error;
 
-/// The private key of a certificate, in the form DER. It is overwritten when it is dropped, and its bytes are in no
-/// message. It can be read from a file, but not written to one by accident.
+/// The private key of a certificate, in DER. It is zeroed on drop, hidden from `Debug`, and does not implement
+/// `Serialize`.
 #[derive(Clone, PartialEq, Eq)]
 pub struct PrivateKey(Zeroizing<Vec<u8>>);
 
@@ -46,7 +46,7 @@ impl PrivateKey {
         &self.0
     }
 
-    /// Returns the key as the TLS library has it.
+    /// Returns the key for rustls.
     #[doc(hidden)]
     pub fn parse(&self) -> Result<PrivateKeyDer<'_>, &'static str> {
         PrivateKeyDer::try_from(&self.0[..])

@@ -1,4 +1,4 @@
-//! Certificates and private keys, as programs name them.
+//! The public types for TLS certificates and private keys.
 //!
 //! ```
 //! use bonsaidb_wire::tls::KeyPair;

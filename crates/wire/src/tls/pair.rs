@@ -1,4 +1,4 @@
-//! A certificate with its key.
+//! A certificate chain with its private key.
 
 use rcgen::{CertificateParams, DistinguishedName, DnType};
 use rustls::crypto::aws_lc_rs::default_provider;
@@ -6,7 +6,7 @@ use rustls::sign::CertifiedKey;
 
 use super::{Certificate, CertificateChain, PrivateKey, error};
 
-/// A certificate, those that vouch for it, and the private key that belongs to it.
+/// A certificate chain, and the private key of its end-entity certificate.
 #[derive(Clone, Debug)]
 pub struct KeyPair {
     certificates: CertificateChain,
@@ -78,7 +78,7 @@ impl KeyPair {
         }
     }
 
-    /// Returns the pair as the TLS library has it.
+    /// Returns the pair for rustls.
     #[doc(hidden)]
     pub fn certified(&self) -> Result<CertifiedKey, error::KeyPair> {
         let failed = |error: String| error::KeyPair { error };
@@ -91,7 +91,7 @@ impl KeyPair {
         certified.map_err(|error| failed(error.to_string()))
     }
 
-    /// Returns the certificate with those that vouch for it.
+    /// Returns the certificate chain.
     #[must_use]
     pub const fn certificate_chain(&self) -> &CertificateChain {
         &self.certificates

@@ -1,4 +1,4 @@
-//! WebSockets, with or without TLS.
+//! The WebSocket transport, with or without TLS.
 
 use std::sync::Arc;
 
@@ -17,7 +17,7 @@ use url::Url;
 use super::{Connect, Stream, host, tls, to_host};
 use crate::Error;
 
-/// What the library says of a WebSocket.
+/// An error of tungstenite.
 pub(crate) type WebSocketError = Arc<tungstenite::Error>;
 
 #[derive(Debug)]

@@ -1,4 +1,4 @@
-//! The ways that operating systems have.
+//! The transports outside of browsers: QUIC, WebSockets and Unix sockets.
 
 #[cfg(feature = "websockets")]
 mod http;
@@ -19,10 +19,10 @@ use url::Url;
 use super::{Connect, Stream, race};
 use crate::Error;
 
-/// What a program can trust instead of whom the system trusts.
+/// A pinned certificate, which replaces the system's trust store.
 pub(crate) type Trusted = Certificate;
 
-/// Returns the way that an address stands for.
+/// Returns the connector for a URL.
 pub(crate) fn way(url: &Url, trusted: Option<&Trusted>) -> Result<Arc<dyn Connect>, Error> {
     match url.scheme() {
         "bonsaidb" => Ok(Arc::new(quic::Quic::new(url, trusted)?)),
@@ -42,7 +42,7 @@ pub(crate) fn way(url: &Url, trusted: Option<&Trusted>) -> Result<Arc<dyn Connec
     }
 }
 
-/// Connects to whichever address of a host answers first.
+/// Connects to the first address of a host that responds.
 async fn to_host<T, A>(host: &str, port: u16, connect: impl Fn(SocketAddr) -> A) -> Result<T, Error>
 where
     A: Future<Output = Result<T, Error>>,
@@ -59,7 +59,7 @@ where
     .await
 }
 
-/// The host of an address, which has to be there.
+/// Returns the host of a URL, or fails if it has none.
 fn host(url: &Url) -> Result<String, Error> {
     let host = url.host_str().filter(|host| !host.is_empty());
     let host = host.ok_or_else(|| Error::InvalidUrl(format!("{url} names no host")))?;

@@ -1,4 +1,4 @@
-//! QUIC, on which one stream carries the protocol.
+//! The QUIC transport. One stream carries the whole protocol.
 
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
@@ -14,10 +14,10 @@ use url::Url;
 use super::{Connect, Stream, host, tls, to_host};
 use crate::Error;
 
-/// The port of servers unless the address has one.
+/// The default port.
 const PORT: u16 = 5645;
 
-/// What a server answers that knows no protocol which the client speaks (RFC 7301).
+/// The TLS alert for a failed ALPN negotiation (RFC 7301).
 const NO_APPLICATION_PROTOCOL: u8 = 120;
 
 #[derive(Debug)]
@@ -82,7 +82,7 @@ impl From<ConnectionError> for Error {
             ConnectionError::ConnectionClosed(close) if close.error_code == mismatch => {
                 Self::ProtocolVersionMismatch
             }
-            // The client does not know who vouches for the server.
+            // The issuer of the server's certificate is unknown.
             ConnectionError::TransportError(error) if error.reason.contains("UnknownIssuer") => {
                 failed(format!(
                     "{error}: give the client the certificate of the server (`with_certificate`)"

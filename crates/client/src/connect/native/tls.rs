@@ -1,4 +1,4 @@
-//! Whom a client believes that it is the server.
+//! The client's TLS configuration: certificate pinning, or the system's trust store.
 
 use std::sync::{Arc, OnceLock};
 
@@ -13,8 +13,8 @@ use rustls::{
 
 use crate::Error;
 
-/// How connections to servers are secured: with exactly the certificate that is given, or with any that the authorities
-/// vouch for which this system trusts.
+/// Returns a configuration that accepts exactly the pinned certificate, or without one, those of the system's
+/// authorities.
 pub(super) fn configuration(
     certificate: Option<&Certificate>,
     protocol: Option<&str>,
@@ -44,7 +44,7 @@ pub(super) fn configuration(
     Ok(configuration)
 }
 
-/// The authorities that this system trusts.
+/// Loads the system's root certificates.
 fn roots() -> Result<Arc<RootCertStore>, Error> {
     static ROOTS: OnceLock<Arc<RootCertStore>> = OnceLock::new();
     if let Some(roots) = ROOTS.get() {
@@ -64,7 +64,7 @@ fn roots() -> Result<Arc<RootCertStore>, Error> {
     Ok(Arc::clone(ROOTS.get_or_init(|| Arc::new(roots))))
 }
 
-/// Accepts one certificate, whatever it says.
+/// A verifier that accepts one certificate, regardless of its names and validity period.
 #[derive(Debug)]
 struct Pinned {
     certificate: Certificate,

@@ -1,4 +1,4 @@
-//! Sockets of this machine, which are files.
+//! The Unix domain socket transport.
 
 use std::path::PathBuf;
 
