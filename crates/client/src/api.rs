@@ -54,7 +54,7 @@ impl AsyncClient {
             .control::<core::arc_bytes::serde::Bytes>(call(request)?)
             .await
         {
-            Ok(answer) => Ok(serialization::from_slice(&answer).map_err(Error::from)?),
+            Ok(response) => Ok(serialization::from_slice(&response).map_err(Error::from)?),
             Err(Error::Api { error, .. }) => Err(ApiError::Api(
                 serialization::from_slice(&error).map_err(Error::from)?,
             )),

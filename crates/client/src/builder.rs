@@ -17,7 +17,7 @@ pub use native::Blocking;
 use url::Url;
 
 use crate::api::{ApiCallback, Callbacks};
-use crate::connect::{self, Connect, Trusted};
+use crate::connect::{self, Connect, PinnedCertificate};
 use crate::link::{Link, Options};
 use crate::{AsyncClient, Error};
 
@@ -33,8 +33,8 @@ pub enum Async {}
 pub struct Builder<Mode> {
     urls: Vec<Url>,
     /// Custom connectors, in addition to the URLs.
-    ways: Vec<Arc<dyn Connect>>,
-    trusted: Option<Trusted>,
+    connectors: Vec<Arc<dyn Connect>>,
+    pinned: Option<PinnedCertificate>,
     callbacks: Callbacks,
     request_timeout: Duration,
     connect_timeout: Duration,
@@ -48,11 +48,11 @@ impl<Mode> Builder<Mode> {
         Self::at(vec![url], Vec::new())
     }
 
-    fn at(urls: Vec<Url>, ways: Vec<Arc<dyn Connect>>) -> Self {
+    fn at(urls: Vec<Url>, connectors: Vec<Arc<dyn Connect>>) -> Self {
         Self {
             urls,
-            ways,
-            trusted: None,
+            connectors,
+            pinned: None,
             callbacks: Callbacks::default(),
             request_timeout: TIMEOUT,
             connect_timeout: TIMEOUT,
@@ -64,8 +64,8 @@ impl<Mode> Builder<Mode> {
 
     /// Configures a client with a custom connector.
     #[doc(hidden)]
-    pub fn over(way: Arc<dyn Connect>) -> Self {
-        Self::at(Vec::new(), vec![way])
+    pub fn over(connector: Arc<dyn Connect>) -> Self {
+        Self::at(Vec::new(), vec![connector])
     }
 
     /// Adds another address of the server, or of another node of its cluster. Requests and subscribers fail over to the
@@ -106,12 +106,12 @@ impl<Mode> Builder<Mode> {
     }
 
     fn finish(self, runtime: Handle) -> Result<AsyncClient, Error> {
-        let trusted = self.trusted.as_ref();
-        let ways = self.urls.iter().map(|url| connect::way(url, trusted));
-        let mut ways = ways.collect::<Result<Vec<_>, _>>()?;
-        ways.extend(self.ways);
+        let pinned = self.pinned.as_ref();
+        let connectors = self.urls.iter().map(|url| connect::connector(url, pinned));
+        let mut connectors = connectors.collect::<Result<Vec<_>, _>>()?;
+        connectors.extend(self.connectors);
         let options = Options {
-            ways,
+            connectors,
             connect_timeout: self.connect_timeout,
             resumes_sessions: self.resumes_sessions,
             callbacks: Arc::new(self.callbacks),

@@ -1,6 +1,6 @@
 //! One connection to a server: the table of requests in flight, and the delivery of their responses.
 
-mod reading;
+mod response_stream;
 
 use std::collections::HashMap;
 use std::fmt::{self, Debug};
@@ -13,20 +13,20 @@ use bonsaidb_core as core;
 use bonsaidb_core::networking;
 use bonsaidb_wire::runtime::Handle;
 use bonsaidb_wire::{
-    Connection as Driven, Driver, Event, Fault, Identity, Limits, Refused, Side, decode,
+    Connection as Protocol, Driver, Event, Fault, Identity, Limits, Refused, Side, decode,
 };
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::sync::{Notify, oneshot, watch};
 
-use self::reading::Part;
-pub(crate) use self::reading::Reading;
+use self::response_stream::Part;
+pub(crate) use self::response_stream::ResponseStream;
 use crate::Error;
 use crate::connect::Stream;
 use crate::deadline::within;
 
 /// The encoded response to a request, in one or several pages.
 #[derive(Debug)]
-pub(crate) struct Answer {
+pub(crate) struct EncodedResponse {
     /// All pages but the last one.
     pub pages: Vec<Vec<u8>>,
     pub last: Vec<u8>,
@@ -53,30 +53,30 @@ pub(crate) struct Connection {
     /// Unique within the process.
     pub number: u64,
     driver: Driver,
-    asked: Mutex<Asked>,
+    in_flight: Mutex<InFlight>,
     /// Notified when another request may be sent.
-    room: Notify,
+    capacity: Notify,
     runtime: Handle,
     /// The identity of the server, after the handshake.
     server: watch::Sender<Option<Identity>>,
 }
 
 #[derive(Default)]
-struct Asked {
-    waiting: HashMap<u32, Waiting>,
+struct InFlight {
+    waiting: HashMap<u32, Waiter>,
     listening: HashMap<u32, OnMessage>,
     /// The server's reason for rejecting this client.
     refused: Option<Error>,
-    is_over: bool,
+    is_closed: bool,
     /// Whether the server has announced its shutdown.
     has_shut_down: bool,
 }
 
 /// The receiver of a response.
-enum Waiting {
+enum Waiter {
     /// It collects all pages.
     Whole {
-        answer: oneshot::Sender<Result<Answer, Failure>>,
+        response: oneshot::Sender<Result<EncodedResponse, Failure>>,
         pages: Vec<Vec<u8>>,
         /// The total length of the pages.
         bytes: usize,
@@ -89,9 +89,9 @@ enum Waiting {
 
 /// A guard that closes the connection when it is dropped.
 #[derive(Debug)]
-pub(crate) struct InUse(Arc<Connection>);
+pub(crate) struct ConnectionGuard(Arc<Connection>);
 
-impl Deref for InUse {
+impl Deref for ConnectionGuard {
     type Target = Arc<Connection>;
 
     fn deref(&self) -> &Self::Target {
@@ -99,7 +99,7 @@ impl Deref for InUse {
     }
 }
 
-impl Drop for InUse {
+impl Drop for ConnectionGuard {
     fn drop(&mut self) {
         // Requests in flight still get their responses.
         self.0.driver.with(|connection| connection.bye(0, ""));
@@ -107,30 +107,30 @@ impl Drop for InUse {
 }
 
 /// A guard that fails all waiters when the task ends, also if its runtime drops it.
-struct Carried(Arc<Connection>);
+struct TaskGuard(Arc<Connection>);
 
-impl Drop for Carried {
+impl Drop for TaskGuard {
     fn drop(&mut self) {
         self.0.end();
     }
 }
 
 /// A guard that cancels a request when its future is dropped.
-struct Pending<'a>(&'a Connection, u32);
+struct CancelOnDrop<'a>(&'a Connection, u32);
 
-impl Drop for Pending<'_> {
+impl Drop for CancelOnDrop<'_> {
     fn drop(&mut self) {
-        self.0.give_up(self.1);
+        self.0.cancel(self.1);
     }
 }
 
 /// The limit on the total length of a response's pages.
-const ANSWER_BYTES: usize = Limits::new(Side::Client).body_bytes as usize;
+const RESPONSE_BYTES_MAX: usize = Limits::new(Side::Client).body_bytes as usize;
 
 /// The code of the goodbye of a server that shuts down.
-const GOING_DOWN: u16 = 0;
+const BYE_SHUTDOWN: u16 = 0;
 /// The code of a goodbye to a rejected client.
-const NOT_WANTED: u16 = 1;
+const BYE_REJECTED: u16 = 1;
 
 impl Connection {
     /// Starts a connection over `stream`, and spawns its task on `runtime`.
@@ -139,38 +139,38 @@ impl Connection {
         client: Identity,
         limits: Limits,
         runtime: &Handle,
-    ) -> InUse {
+    ) -> ConnectionGuard {
         static LAST: AtomicU64 = AtomicU64::new(0);
         let _context = runtime.enter(); // for its clock
         let connection = Arc::new(Self {
             number: LAST.fetch_add(1, Ordering::Relaxed) + 1,
             driver: Driver::new(Side::Client, client, limits),
-            asked: Mutex::default(),
-            room: Notify::new(),
+            in_flight: Mutex::default(),
+            capacity: Notify::new(),
             runtime: runtime.clone(),
             server: watch::Sender::new(None),
         });
-        let carried = Arc::clone(&connection);
+        let driven = Arc::clone(&connection);
         runtime.spawn(async move {
-            let Carried(carried) = &Carried(carried);
-            let take = |event| carried.take(event);
-            let end = carried.driver.run(stream, take).await;
-            tracing::debug!(number = carried.number, end, "a connection has ended");
+            let TaskGuard(driven) = &TaskGuard(driven);
+            let take = |event| driven.take(event);
+            let end = driven.driver.run(stream, take).await;
+            tracing::debug!(number = driven.number, end, "a connection has ended");
         });
-        InUse(connection)
+        ConnectionGuard(connection)
     }
 
     /// Waits for the handshake, and returns the identity of the server.
     pub async fn server(&self) -> Result<Identity, Error> {
         let mut server = self.server.subscribe();
-        let said = server.wait_for(|server| server.is_some() || self.is_over());
+        let said = server.wait_for(|server| server.is_some() || self.is_closed());
         let said = said.await.ok().and_then(|server| *server);
-        said.ok_or_else(|| self.why_over())
+        said.ok_or_else(|| self.close_reason())
     }
 
     /// Whether the connection accepts no more requests.
-    pub fn is_over(&self) -> bool {
-        self.lock().is_over
+    pub fn is_closed(&self) -> bool {
+        self.lock().is_closed
     }
 
     /// Whether the server has announced its shutdown.
@@ -179,83 +179,85 @@ impl Connection {
     }
 
     /// Sends a request, and ignores its response.
-    pub fn tell(self: &Arc<Self>, request: Vec<u8>) {
+    pub fn send_and_forget(self: &Arc<Self>, request: Vec<u8>) {
         let sent = self
             .driver
             .with(|connection| connection.request(request, false));
         if let Err(Refused::Busy(request)) = sent {
             let connection = Arc::clone(self);
             self.runtime
-                .spawn(async move { connection.ask(request).await });
+                .spawn(async move { connection.call(request).await });
         }
     }
 
     /// Takes no new requests, and ends all subscribers.
     pub fn stop_listening(&self) {
-        let mut asked = self.lock();
-        asked.is_over = true;
-        let listening = std::mem::take(&mut asked.listening);
-        drop(asked);
+        let mut in_flight = self.lock();
+        in_flight.is_closed = true;
+        let listening = std::mem::take(&mut in_flight.listening);
+        drop(in_flight);
         for id in listening.into_keys() {
             self.driver.with(|connection| connection.cancel(id));
         }
     }
 
-    fn why_over(&self) -> Error {
+    fn close_reason(&self) -> Error {
         let refused = self.lock().refused.clone();
         refused.unwrap_or_else(disconnected)
     }
 
-    fn lock(&self) -> MutexGuard<'_, Asked> {
-        self.asked.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> MutexGuard<'_, InFlight> {
+        self.in_flight
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Cancels a request that is still in flight.
-    fn give_up(&self, id: u32) {
+    fn cancel(&self, id: u32) {
         if self.lock().waiting.remove(&id).is_some() {
             self.driver.with(|connection| connection.cancel(id));
-            self.room.notify_one();
+            self.capacity.notify_one();
         }
     }
 
     fn end(&self) {
-        let mut asked = self.lock();
-        asked.is_over = true;
-        let waiting = std::mem::take(&mut asked.waiting);
-        let listening = std::mem::take(&mut asked.listening);
-        let refused = asked.refused.clone();
-        drop(asked);
+        let mut in_flight = self.lock();
+        in_flight.is_closed = true;
+        let waiting = std::mem::take(&mut in_flight.waiting);
+        let listening = std::mem::take(&mut in_flight.listening);
+        let refused = in_flight.refused.clone();
+        drop(in_flight);
         for (_, waiting) in waiting {
             waiting.fail(refused.clone().map_or(Failure::Lost, Failure::Final));
         }
         drop(listening); // This disconnects the subscribers.
         self.server.send_modify(|_| ());
-        self.room.notify_waiters();
+        self.capacity.notify_waiters();
     }
 
     fn take(&self, event: Event) {
         match event {
             Event::Ready(server) => _ = self.server.send_replace(Some(server)),
             Event::Answer(id, last) => {
-                let mut asked = self.lock();
-                match asked.waiting.remove(&id) {
-                    Some(Waiting::Whole {
-                        answer,
+                let mut in_flight = self.lock();
+                match in_flight.waiting.remove(&id) {
+                    Some(Waiter::Whole {
+                        response,
                         pages,
                         on_message,
                         ..
                     }) => {
                         let listening = on_message.map(|on_message| (id, on_message));
-                        asked.listening.extend(listening);
+                        in_flight.listening.extend(listening);
                         let connection = self.number;
-                        let _ = answer.send(Ok(Answer {
+                        let _ = response.send(Ok(EncodedResponse {
                             pages,
                             last,
                             connection,
                         }));
                     }
-                    Some(Waiting::InPages(parts)) => _ = parts.send(Ok(Part::Last(last))),
-                    None => _ = asked.listening.remove(&id), // A second response ends a subscriber.
+                    Some(Waiter::InPages(parts)) => _ = parts.send(Ok(Part::Last(last))),
+                    None => _ = in_flight.listening.remove(&id), // A second response ends a subscriber.
                 }
             }
             Event::Fault(id, fault) => {
@@ -263,15 +265,15 @@ impl Connection {
                     waiting.fail(Failure::Final(error_of(&fault)));
                 }
             }
-            Event::Push(id, message) => return self.take_message(id, message),
+            Event::Push(id, message) => return self.handle_push(id, message),
             Event::Bye(code, text) => {
-                let mut asked = self.lock();
-                if code == NOT_WANTED {
-                    asked.refused = Some(Error::transport("server", text));
+                let mut in_flight = self.lock();
+                if code == BYE_REJECTED {
+                    in_flight.refused = Some(Error::transport("server", text));
                 }
-                asked.has_shut_down = code == GOING_DOWN;
+                in_flight.has_shut_down = code == BYE_SHUTDOWN;
                 // Requests in flight complete; the next one uses a new connection.
-                asked.is_over = true;
+                in_flight.is_closed = true;
             }
             Event::Request(..)
             | Event::Large(..)
@@ -279,58 +281,59 @@ impl Connection {
             | Event::Room(_)
             | Event::Drained => {}
         }
-        self.room.notify_one();
+        self.capacity.notify_one();
     }
 
     /// Handles a push: a page of a response, or a message after it.
-    fn take_message(&self, id: u32, message: Vec<u8>) {
+    fn handle_push(&self, id: u32, message: Vec<u8>) {
         let length = message.len();
-        let mut asked = self.lock();
-        match asked.waiting.get_mut(&id) {
-            Some(Waiting::Whole { pages, bytes, .. }) => {
+        let mut in_flight = self.lock();
+        match in_flight.waiting.get_mut(&id) {
+            Some(Waiter::Whole { pages, bytes, .. }) => {
                 *bytes += length;
                 pages.push(message);
-                if *bytes > ANSWER_BYTES
-                    && let Some(waiting) = asked.waiting.remove(&id)
+                if *bytes > RESPONSE_BYTES_MAX
+                    && let Some(waiting) = in_flight.waiting.remove(&id)
                 {
-                    drop(asked);
-                    let text = format!("the answer has more than {ANSWER_BYTES} bytes");
+                    drop(in_flight);
+                    let text = format!("the answer has more than {RESPONSE_BYTES_MAX} bytes");
                     waiting.fail(Failure::Final(core::Error::LimitExceeded(text).into()));
                     return self.driver.with(|connection| connection.cancel(id));
                 }
             }
-            Some(Waiting::InPages(parts)) => {
+            Some(Waiter::InPages(parts)) => {
                 let _ = parts.send(Ok(Part::More(message)));
                 return; // Credit is returned when the program consumes the page.
             }
             None => {
-                if let Some(on_message) = asked.listening.get_mut(&id) {
+                if let Some(on_message) = in_flight.listening.get_mut(&id) {
                     on_message(message);
                 }
             }
         }
-        drop(asked);
+        drop(in_flight);
         self.driver.with(|connection| connection.taken(id, length));
     }
 
     /// Sends a request once the server's limit allows it, and returns its id.
-    async fn send(&self, mut request: Vec<u8>, waiting: Waiting) -> Result<u32, Failure> {
-        let is_kept = matches!(&waiting, Waiting::Whole { on_message, .. } if on_message.is_some());
+    async fn send(&self, mut request: Vec<u8>, waiting: Waiter) -> Result<u32, Failure> {
+        let is_stream =
+            matches!(&waiting, Waiter::Whole { on_message, .. } if on_message.is_some());
         loop {
-            let room = self.room.notified();
-            tokio::pin!(room);
-            room.as_mut().enable();
+            let capacity = self.capacity.notified();
+            tokio::pin!(capacity);
+            capacity.as_mut().enable();
             {
                 // Locked until the waiter is registered: the response may arrive at once.
-                let mut asked = self.lock();
-                if asked.is_over {
-                    let refused = asked.refused.clone();
+                let mut in_flight = self.lock();
+                if in_flight.is_closed {
+                    let refused = in_flight.refused.clone();
                     return Err(refused.map_or(Failure::Unsent, Failure::Final));
                 }
-                let send = |connection: &mut Driven| connection.request(request, is_kept);
+                let send = |connection: &mut Protocol| connection.request(request, is_stream);
                 match self.driver.with(send) {
                     Ok(id) => {
-                        asked.waiting.insert(id, waiting);
+                        in_flight.waiting.insert(id, waiting);
                         return Ok(id);
                     }
                     Err(Refused::Busy(back)) => request = back,
@@ -342,50 +345,54 @@ impl Connection {
                     Err(Refused::Closed) => return Err(Failure::Unsent),
                 }
             }
-            room.await;
+            capacity.await;
         }
     }
 
     /// Sends a request, and returns its id and its response. `on_message` receives later pushes under that id.
-    async fn ask_whole(
+    async fn exchange(
         &self,
         request: Vec<u8>,
         on_message: Option<OnMessage>,
-    ) -> Result<(u32, Answer), Failure> {
-        let (sender, answer) = oneshot::channel();
-        let waiting = Waiting::Whole {
-            answer: sender,
+    ) -> Result<(u32, EncodedResponse), Failure> {
+        let (sender, response) = oneshot::channel();
+        let waiting = Waiter::Whole {
+            response: sender,
             pages: Vec::new(),
             bytes: 0,
             on_message,
         };
         let id = self.send(request, waiting).await?;
-        let _pending = Pending(self, id);
-        Ok((id, answer.await.unwrap_or(Err(Failure::Lost))?))
+        let _pending = CancelOnDrop(self, id);
+        Ok((id, response.await.unwrap_or(Err(Failure::Lost))?))
     }
 
     /// Sends a request and returns its response.
-    pub async fn ask(&self, request: Vec<u8>) -> Result<Answer, Failure> {
-        Ok(self.ask_whole(request, None).await?.1)
+    pub async fn call(&self, request: Vec<u8>) -> Result<EncodedResponse, Failure> {
+        Ok(self.exchange(request, None).await?.1)
     }
 
     /// The same, with a timeout.
-    pub async fn ask_within(&self, request: Vec<u8>, time: Duration) -> Result<Answer, Error> {
-        let answer = async { Ok(self.ask(request).await?) };
-        within(&self.runtime, time, answer).await
+    pub async fn call_within(
+        &self,
+        request: Vec<u8>,
+        time: Duration,
+    ) -> Result<EncodedResponse, Error> {
+        let response = async { Ok(self.call(request).await?) };
+        within(&self.runtime, time, response).await
     }
 
     /// Sends a request that opens a stream of messages for `on_message`. Returns its id.
     pub async fn listen(&self, request: Vec<u8>, on_message: OnMessage) -> Result<u32, Failure> {
-        Ok(self.ask_whole(request, Some(on_message)).await?.0)
+        Ok(self.exchange(request, Some(on_message)).await?.0)
     }
 }
 
-impl Waiting {
+impl Waiter {
     fn fail(self, failure: Failure) {
         // The caller may be gone.
         match self {
-            Self::Whole { answer, .. } => _ = answer.send(Err(failure)),
+            Self::Whole { response, .. } => _ = response.send(Err(failure)),
             Self::InPages(parts) => _ = parts.send(Err(failure)),
         }
     }

@@ -19,12 +19,12 @@ pub(crate) fn pause(runtime: &Handle, time: Duration) -> impl Future<Output = ()
 pub(crate) async fn within<T>(
     runtime: &Handle,
     time: Duration,
-    answer: impl Future<Output = Result<T, Error>>,
+    response: impl Future<Output = Result<T, Error>>,
 ) -> Result<T, Error> {
-    let is_over = pause(runtime, time);
+    let is_closed = pause(runtime, time);
     tokio::select! {
         biased;
-        answer = answer => answer,
-        () = is_over => Err(core::Error::Networking(networking::Error::RequestTimeout).into()),
+        response = response => response,
+        () = is_closed => Err(core::Error::Networking(networking::Error::RequestTimeout).into()),
     }
 }

@@ -27,7 +27,7 @@ mod error;
 mod handle;
 mod link;
 mod session;
-mod writes;
+mod write_slots;
 
 pub use api::{ApiCallback, ApiError};
 #[cfg(not(target_family = "wasm"))]

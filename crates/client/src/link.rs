@@ -20,21 +20,23 @@ use crate::Error;
 use crate::api::Callbacks;
 use crate::bookmarks::Bookmarks;
 use crate::connect::{Connect, race};
-use crate::connection::{Answer, Connection, Failure, InUse, Reading, disconnected};
+use crate::connection::{
+    Connection, ConnectionGuard, EncodedResponse, Failure, ResponseStream, disconnected,
+};
 use crate::deadline::{pause, within};
 use crate::session::RemoteSession;
-use crate::writes::{Write, Writes};
+use crate::write_slots::{WriteSlot, WriteSlots};
 
 /// The time for which a request is retried after its connection was lost.
-const REPEATED_FOR: Duration = Duration::from_secs(10);
+const RETRY_TIMEOUT: Duration = Duration::from_secs(10);
 /// The time that a request waits for the only server to return from an announced shutdown.
-const AFTER_SHUTDOWN: Duration = Duration::from_secs(2);
+const RESTART_TIMEOUT: Duration = Duration::from_secs(2);
 /// The longest timeout. Much longer ones overflow the clock.
-const FOR_EVER: Duration = Duration::from_secs(30 * 365 * 24 * 60 * 60);
+const TIMEOUT_MAX: Duration = Duration::from_secs(30 * 365 * 24 * 60 * 60);
 /// The number of lost connections per address after which a request fails.
-const REPEATED_MAX: usize = 2;
+const RETRIES_MAX: usize = 2;
 /// The first and the longest backoff after a failed connection attempt.
-const PAUSE: (Duration, Duration) = (Duration::from_millis(20), Duration::from_secs(1));
+const BACKOFF: (Duration, Duration) = (Duration::from_millis(20), Duration::from_secs(1));
 
 /// The state that all handles of a client share.
 pub(crate) struct Link {
@@ -42,38 +44,38 @@ pub(crate) struct Link {
     pub runtime: Handle,
     /// The random id of this client, the same on all its connections.
     identity: Identity,
-    current: Mutex<Current>,
+    current: Mutex<State>,
     /// The address that worked last.
     first: AtomicUsize,
     /// Set from a server's shutdown announcement until the next connection.
     is_down: AtomicBool,
-    writes: Writes,
+    write_slots: WriteSlots,
     bookmarks: Bookmarks,
 }
 
 #[derive(Debug)]
 pub(crate) struct Options {
     /// The addresses of one server or cluster.
-    pub ways: Vec<Arc<dyn Connect>>,
+    pub connectors: Vec<Arc<dyn Connect>>,
     pub connect_timeout: Duration,
     /// Whether sessions are resumed after a reconnect.
     pub resumes_sessions: bool,
     pub callbacks: Arc<Callbacks>,
 }
 
-type Connected = Result<Arc<InUse>, Error>;
+type Connected = Result<Arc<ConnectionGuard>, Error>;
 
-enum Current {
+enum State {
     None,
     /// A task is connecting, and notifies all waiting requests.
     Connecting(watch::Receiver<Option<Connected>>),
-    Connected(Arc<InUse>),
+    Connected(Arc<ConnectionGuard>),
     /// The client's runtime has shut down.
-    Over,
+    Stopped,
 }
 
 /// An encoded operation and its options, independent of any connection.
-pub(crate) struct Asked<'a> {
+pub(crate) struct PreparedCall<'a> {
     pub session: Option<&'a RemoteSession>,
     pub database: Option<&'a str>,
     pub operation: Vec<u8>,
@@ -91,32 +93,32 @@ impl Link {
             options,
             runtime,
             identity,
-            current: Mutex::new(Current::None),
+            current: Mutex::new(State::None),
             first: AtomicUsize::new(0),
             is_down: AtomicBool::new(false),
-            writes: Writes::default(),
+            write_slots: WriteSlots::default(),
             bookmarks: Bookmarks::default(),
         }))
     }
 
-    fn lock(&self) -> MutexGuard<'_, Current> {
+    fn lock(&self) -> MutexGuard<'_, State> {
         self.current.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn is_over(&self) -> bool {
-        matches!(*self.lock(), Current::Over)
+    fn is_closed(&self) -> bool {
+        matches!(*self.lock(), State::Stopped)
     }
 
     /// Whether requests could be sent at once.
     pub fn is_connected(&self) -> bool {
-        matches!(&*self.lock(), Current::Connected(connection) if !connection.is_over())
+        matches!(&*self.lock(), State::Connected(connection) if !connection.is_closed())
     }
 
     /// Returns the connection of this number, if it is the current one.
-    pub fn present(&self, number: u64) -> Option<Arc<InUse>> {
+    pub fn current_connection(&self, number: u64) -> Option<Arc<ConnectionGuard>> {
         match &*self.lock() {
-            Current::Connected(connection)
-                if connection.number == number && !connection.is_over() =>
+            State::Connected(connection)
+                if connection.number == number && !connection.is_closed() =>
             {
                 Some(Arc::clone(connection))
             }
@@ -127,17 +129,17 @@ impl Link {
     /// Returns the current connection, or opens one.
     pub async fn connection(self: &Arc<Self>) -> Connected {
         let mut connecting = match &mut *self.lock() {
-            Current::Connected(connection) if !connection.is_over() => {
+            State::Connected(connection) if !connection.is_closed() => {
                 return Ok(Arc::clone(connection));
             }
-            Current::Connecting(connecting) => connecting.clone(),
-            Current::Over => return Err(runtime_ended()),
+            State::Connecting(connecting) => connecting.clone(),
+            State::Stopped => return Err(runtime_ended()),
             current => {
-                if matches!(current, Current::Connected(last) if last.has_shut_down()) {
+                if matches!(current, State::Connected(last) if last.has_shut_down()) {
                     self.is_down.store(true, Ordering::Relaxed);
                 }
                 let (sender, receiver) = watch::channel(None);
-                *current = Current::Connecting(receiver.clone());
+                *current = State::Connecting(receiver.clone());
                 let link = Arc::downgrade(self);
                 let connecting = self.connect();
                 self.runtime.spawn(async move {
@@ -145,14 +147,14 @@ impl Link {
                     let Some(link) = link.upgrade() else {
                         return;
                     };
-                    let connected = connected.map(|(way, connection)| {
-                        link.first.store(way, Ordering::Relaxed);
+                    let connected = connected.map(|(connector, connection)| {
+                        link.first.store(connector, Ordering::Relaxed);
                         link.is_down.store(false, Ordering::Relaxed);
                         Arc::new(connection)
                     });
                     *link.lock() = match &connected {
-                        Ok(connection) => Current::Connected(Arc::clone(connection)),
-                        Err(_) => Current::None,
+                        Ok(connection) => State::Connected(Arc::clone(connection)),
+                        Err(_) => State::None,
                     };
                     sender.send_replace(Some(connected));
                 });
@@ -162,7 +164,7 @@ impl Link {
         let connected = connecting.wait_for(Option::is_some).await;
         let connected = connected.ok().and_then(|connected| connected.clone());
         connected.unwrap_or_else(|| {
-            *self.lock() = Current::Over;
+            *self.lock() = State::Stopped;
             Err(runtime_ended())
         })
     }
@@ -181,37 +183,39 @@ impl Link {
     /// Whether the server of the last connection has announced its shutdown.
     fn has_shut_down(&self) -> bool {
         match &*self.lock() {
-            Current::Connected(connection) => connection.has_shut_down(),
+            State::Connected(connection) => connection.has_shut_down(),
             _ => self.is_down.load(Ordering::Relaxed),
         }
     }
 
     /// Connects to the first server that responds, and returns its index.
-    fn connect(&self) -> impl Future<Output = Result<(usize, InUse), Error>> + Send + use<> {
+    fn connect(
+        &self,
+    ) -> impl Future<Output = Result<(usize, ConnectionGuard), Error>> + Send + use<> {
         let Options {
-            ways,
+            connectors,
             connect_timeout,
             callbacks,
             ..
         } = &self.options;
         let first = self.first.load(Ordering::Relaxed);
-        let ways = ways.iter().cloned().enumerate().collect::<Vec<_>>();
-        let (before, from) = ways.split_at(first.min(ways.len()));
+        let connectors = connectors.iter().cloned().enumerate().collect::<Vec<_>>();
+        let (before, from) = connectors.split_at(first.min(connectors.len()));
         let (identity, runtime) = (self.identity, self.runtime.clone());
         let callbacks = Arc::clone(callbacks);
         let time = *connect_timeout;
         let timeout = pause(&self.runtime, time);
         let limits = Limits::new(Side::Client);
-        let limits = if ways.len() > 1 {
+        let limits = if connectors.len() > 1 {
             limits.with_others()
         } else {
             limits
         };
         let attempts = [from, before].concat().into_iter();
-        let attempts = attempts.map(move |(number, way)| {
+        let attempts = attempts.map(move |(number, connector)| {
             let (runtime, callbacks) = (runtime.clone(), Arc::clone(&callbacks));
             async move {
-                let connection = greet(&*way, identity, limits, &runtime).await?;
+                let connection = handshake(&*connector, identity, limits, &runtime).await?;
                 listen_to_apis(&connection, callbacks, &runtime).await?;
                 Ok((number, connection))
             }
@@ -228,43 +232,48 @@ impl Link {
     }
 
     /// Sends a request within its timeout. After a lost connection it is retried, unless it could be executed twice.
-    pub async fn ask(self: &Arc<Self>, asked: &Asked<'_>) -> Result<Answer, Error> {
-        let ask = |connection: Arc<InUse>, request| async move { connection.ask(request).await };
-        let mut answer = self.ask_by(asked, ask).await?;
-        if self.has_cluster_options(asked) && asked.effect != Effect::Read {
-            let (bookmark, inner) = decode::<(Bookmark, &[u8])>(&answer.last)?;
-            self.bookmarks.note(asked.database, bookmark);
-            answer.last = inner.to_vec();
+    pub async fn call(
+        self: &Arc<Self>,
+        prepared: &PreparedCall<'_>,
+    ) -> Result<EncodedResponse, Error> {
+        let call = |connection: Arc<ConnectionGuard>, request| async move {
+            connection.call(request).await
+        };
+        let mut response = self.call_with(prepared, call).await?;
+        if self.has_cluster_options(prepared) && prepared.effect != Effect::Read {
+            let (bookmark, inner) = decode::<(Bookmark, &[u8])>(&response.last)?;
+            self.bookmarks.note(prepared.database, bookmark);
+            response.last = inner.to_vec();
         }
-        Ok(answer)
+        Ok(response)
     }
 
     /// Sends a request with a streamed response. It is retried only until the first page arrives.
     pub async fn read(
         self: &Arc<Self>,
-        asked: &Asked<'_>,
-    ) -> Result<(Option<Vec<u8>>, Reading), Error> {
-        self.ask_by(asked, Reading::begin).await
+        prepared: &PreparedCall<'_>,
+    ) -> Result<(Option<Vec<u8>>, ResponseStream), Error> {
+        self.call_with(prepared, ResponseStream::begin).await
     }
 
     /// Runs the retry loop around a custom way of sending.
-    pub async fn ask_by<A, F>(
+    pub async fn call_with<A, F>(
         self: &Arc<Self>,
-        asked: &Asked<'_>,
-        ask: impl Fn(Arc<InUse>, Vec<u8>) -> F,
+        prepared: &PreparedCall<'_>,
+        call: impl Fn(Arc<ConnectionGuard>, Vec<u8>) -> F,
     ) -> Result<A, Error>
     where
         F: Future<Output = Result<A, Failure>>,
     {
-        let timeout = asked.timeout.min(FOR_EVER);
+        let timeout = prepared.timeout.min(TIMEOUT_MAX);
         let was_sent = AtomicBool::new(false);
         let sent = &was_sent;
-        let ask = move |connection: Arc<InUse>, request: Vec<u8>| {
+        let call = move |connection: Arc<ConnectionGuard>, request: Vec<u8>| {
             sent.store(true, Ordering::Relaxed);
-            ask(connection, request)
+            call(connection, request)
         };
-        let answer = self.ask_until(asked, Instant::now() + timeout, ask);
-        match within(&self.runtime, timeout, answer).await {
+        let response = self.call_until(prepared, Instant::now() + timeout, call);
+        match within(&self.runtime, timeout, response).await {
             // It was never sent, and the connect timeout has passed as well.
             Err(Error::Core(core::Error::Networking(networking::Error::RequestTimeout)))
                 if timeout >= self.options.connect_timeout
@@ -273,34 +282,34 @@ impl Link {
             {
                 Err(core::Error::Networking(networking::Error::ConnectTimeout).into())
             }
-            answer => answer,
+            response => response,
         }
     }
 
-    async fn ask_until<A, F>(
+    async fn call_until<A, F>(
         self: &Arc<Self>,
-        asked: &Asked<'_>,
+        prepared: &PreparedCall<'_>,
         deadline: Instant,
-        ask: impl Fn(Arc<InUse>, Vec<u8>) -> F,
+        call: impl Fn(Arc<ConnectionGuard>, Vec<u8>) -> F,
     ) -> Result<A, Error>
     where
         F: Future<Output = Result<A, Failure>>,
     {
-        let write = if asked.effect == Effect::Read {
+        let write = if prepared.effect == Effect::Read {
             None
         } else {
-            Some(self.writes.begin().await)
+            Some(self.write_slots.begin().await)
         };
-        let mut lost = None::<Lost>;
+        let mut lost = None::<RetryState>;
         // The deadline for the only server to return. It is well before the timeout, so that the error names the cause.
         let mut back_by = None::<Instant>;
-        let patience = |time: Duration| {
+        let deadline_after = |time: Duration| {
             let now = Instant::now();
             now + time.min(deadline.saturating_duration_since(now) / 2)
         };
         loop {
-            if !self.has_others() && self.has_shut_down() {
-                back_by = Some(patience(AFTER_SHUTDOWN))
+            if !self.can_fail_over() && self.has_shut_down() {
+                back_by = Some(deadline_after(RESTART_TIMEOUT))
                     .into_iter()
                     .chain(back_by)
                     .min();
@@ -310,7 +319,7 @@ impl Link {
                 Err(error) => match &mut lost {
                     Some(lost)
                         if lost.may_wait()
-                            && !self.is_over()
+                            && !self.is_closed()
                             && back_by.is_none_or(|by| Instant::now() + lost.pause < by) =>
                     {
                         pause(&self.runtime, lost.next_pause()).await;
@@ -321,13 +330,13 @@ impl Link {
             };
             back_by = None;
             let first_server = lost.as_ref().map(|lost| lost.server);
-            let number = write.as_ref().map(Write::number);
+            let number = write.as_ref().map(WriteSlot::number);
             let failure = match self
-                .request(asked, &connection, number, first_server, deadline)
+                .request(prepared, &connection, number, first_server, deadline)
                 .await
             {
-                Ok(request) => match ask(Arc::clone(&connection), request).await {
-                    Ok(answer) => return Ok(answer),
+                Ok(request) => match call(Arc::clone(&connection), request).await {
+                    Ok(response) => return Ok(response),
                     Err(failure) => failure,
                 },
                 Err(failure) => failure,
@@ -336,56 +345,56 @@ impl Link {
                 Failure::Unsent => continue,
                 Failure::Lost => {
                     let time = if connection.has_shut_down() {
-                        AFTER_SHUTDOWN
+                        RESTART_TIMEOUT
                     } else {
-                        REPEATED_FOR
+                        RETRY_TIMEOUT
                     };
-                    back_by = (!self.has_others()).then(|| patience(time));
+                    back_by = (!self.can_fail_over()).then(|| deadline_after(time));
                     None
                 }
                 Failure::Final(Error::Core(error))
-                    if error.is_unavailable() && self.has_others() =>
+                    if error.is_unavailable() && self.can_fail_over() =>
                 {
                     Some(error)
                 }
                 Failure::Final(error) => return Err(error),
             };
             let server = connection.server().await?;
-            let lost = lost.get_or_insert_with(|| Lost::new(server));
-            let is_safe = asked.effect.is_retryable_elsewhere(true);
+            let lost = lost.get_or_insert_with(|| RetryState::new(server));
+            let is_safe = prepared.effect.is_retryable_elsewhere(true);
             // Only the same server knows the outcome of other writes, so it is tried first.
             if is_safe || unavailable.is_some() {
-                self.leave(&connection);
+                self.fail_over(&connection);
             }
             match unavailable {
                 Some(_) if is_safe && lost.may_wait() => {
                     pause(&self.runtime, lost.next_pause()).await;
                 }
                 Some(error) => return Err(error.into()),
-                None if lost.times < REPEATED_MAX * self.options.ways.len() => lost.times += 1,
+                None if lost.times < RETRIES_MAX * self.options.connectors.len() => lost.times += 1,
                 None => return Err(disconnected()), // This request may be what crashes the servers.
             }
         }
     }
 
     /// Whether there are other addresses to fail over to.
-    pub fn has_others(&self) -> bool {
-        self.options.ways.len() > 1
+    pub fn can_fail_over(&self) -> bool {
+        self.options.connectors.len() > 1
     }
 
-    fn has_cluster_options(&self, asked: &Asked<'_>) -> bool {
-        self.has_others() || asked.level.is_some()
+    fn has_cluster_options(&self, prepared: &PreparedCall<'_>) -> bool {
+        self.can_fail_over() || prepared.level.is_some()
     }
 
     /// Fails over to the next address, if there is one. Requests in flight still complete.
-    fn leave(&self, connection: &Connection) {
+    fn fail_over(&self, connection: &Connection) {
         let mut current = self.lock();
-        if self.has_others()
-            && matches!(&*current, Current::Connected(one) if one.number == connection.number)
+        if self.can_fail_over()
+            && matches!(&*current, State::Connected(one) if one.number == connection.number)
         {
-            let next = (self.first.load(Ordering::Relaxed) + 1) % self.options.ways.len();
+            let next = (self.first.load(Ordering::Relaxed) + 1) % self.options.connectors.len();
             self.first.store(next, Ordering::Relaxed);
-            *current = Current::None;
+            *current = State::None;
             drop(current);
             connection.stop_listening();
         }
@@ -394,30 +403,30 @@ impl Link {
     /// Encodes one attempt. `first_server` received an earlier one.
     async fn request(
         &self,
-        asked: &Asked<'_>,
+        prepared: &PreparedCall<'_>,
         connection: &Connection,
         write: Option<WriteNumber>,
         first_server: Option<Identity>,
         deadline: Instant,
     ) -> Result<Vec<u8>, Failure> {
-        let has_cluster_options = self.has_cluster_options(asked);
+        let has_cluster_options = self.has_cluster_options(prepared);
         if let Some(first) = first_server
-            && !(has_cluster_options || asked.effect.is_retryable_elsewhere(false))
+            && !(has_cluster_options || prepared.effect.is_retryable_elsewhere(false))
             && connection.server().await.map_err(Failure::Final)? != first
         {
             // The server has restarted, and does not know the outcome.
             return Err(Failure::Final(disconnected()));
         }
-        let session = match asked.session {
+        let session = match prepared.session {
             Some(session) => session
                 .number_on(self, connection)
                 .await
                 .map_err(Failure::Final)?,
             None => 0,
         };
-        if session == 0 && asked.session.is_some() && first_server.is_some() && write.is_some() {
+        if session == 0 && prepared.session.is_some() && first_server.is_some() && write.is_some() {
             // Without its session, the client may neither learn the outcome nor retry.
-            return Err(if connection.is_over() {
+            return Err(if connection.is_closed() {
                 Failure::Lost
             } else {
                 Failure::Final(disconnected())
@@ -425,8 +434,8 @@ impl Link {
         }
         let left = deadline.saturating_duration_since(Instant::now());
         let cluster = has_cluster_options.then(|| ClusterOptions {
-            level: asked.level,
-            bookmark: self.bookmarks.of(asked.database),
+            level: prepared.level,
+            bookmark: self.bookmarks.of(prepared.database),
             first_server,
         });
         let envelope = Envelope {
@@ -434,7 +443,7 @@ impl Link {
             timeout_ms: u32::try_from(left.as_millis()).unwrap_or(u32::MAX),
             write,
             cluster,
-            ..Envelope::new(asked.database, &asked.operation)
+            ..Envelope::new(prepared.database, &prepared.operation)
         };
         encode(&envelope).map_err(|error| Failure::Final(error.into()))
     }
@@ -442,19 +451,19 @@ impl Link {
 
 /// Connects, and waits for the server's hello. It retries, since a server with too many new connections closes the
 /// oldest.
-async fn greet(
-    way: &dyn Connect,
+async fn handshake(
+    connector: &dyn Connect,
     identity: Identity,
     limits: Limits,
     runtime: &Handle,
-) -> Result<InUse, Error> {
-    let mut pause = PAUSE.0;
+) -> Result<ConnectionGuard, Error> {
+    let mut pause = BACKOFF.0;
     loop {
-        let connection = Connection::start(way.connect().await?, identity, limits, runtime);
+        let connection = Connection::start(connector.connect().await?, identity, limits, runtime);
         match connection.server().await {
             Ok(_) => return Ok(connection),
             Err(Error::Core(core::Error::Networking(error)))
-                if !matches!(error, networking::Error::Connect(_)) && pause < PAUSE.1 =>
+                if !matches!(error, networking::Error::Connect(_)) && pause < BACKOFF.1 =>
             {
                 sleep(pause).await;
                 pause *= 2;
@@ -469,7 +478,7 @@ fn runtime_ended() -> Error {
 }
 
 /// The retry state of a request whose connection was lost.
-struct Lost {
+struct RetryState {
     /// The server that got the first attempt.
     server: Identity,
     since: Instant,
@@ -477,23 +486,23 @@ struct Lost {
     times: usize,
 }
 
-impl Lost {
+impl RetryState {
     fn new(server: Identity) -> Self {
         Self {
             server,
             since: Instant::now(),
-            pause: PAUSE.0,
+            pause: BACKOFF.0,
             times: 0,
         }
     }
 
     fn may_wait(&self) -> bool {
-        self.since.elapsed() < REPEATED_FOR
+        self.since.elapsed() < RETRY_TIMEOUT
     }
 
     fn next_pause(&mut self) -> Duration {
         let pause = self.pause;
-        self.pause = PAUSE.1.min(pause * 2);
+        self.pause = BACKOFF.1.min(pause * 2);
         pause
     }
 }
@@ -542,7 +551,7 @@ async fn listen_to_apis(
 impl Debug for Link {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Link")
-            .field("ways", &self.options.ways)
+            .field("ways", &self.options.connectors)
             .finish_non_exhaustive()
     }
 }

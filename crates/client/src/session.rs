@@ -20,13 +20,13 @@ pub(crate) struct RemoteSession {
     link: Opaque<Arc<Link>>,
     secret: Secret,
     /// The connection that has the session, and its number there.
-    place: Mutex<Place>,
+    binding: Mutex<Binding>,
     /// Whether the session has expired on the server.
     is_lost: AtomicBool,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Place {
+struct Binding {
     connection: u64,
     number: u64,
 }
@@ -38,7 +38,7 @@ impl RemoteSession {
             session: new.session,
             link,
             secret: new.secret,
-            place: Mutex::new(Place { connection, number }),
+            binding: Mutex::new(Binding { connection, number }),
             is_lost: AtomicBool::new(false),
         }
     }
@@ -49,17 +49,17 @@ impl RemoteSession {
             return false;
         }
         // Without resuming, it lives as long as its connection.
-        let place = self.place.try_lock().map(|place| place.connection);
+        let binding = self.binding.try_lock().map(|binding| binding.connection);
         let is_resumed = self.link.options.resumes_sessions && self.secret != Secret::default();
-        is_resumed || place.is_ok_and(|place| self.link.present(place).is_some())
+        is_resumed || binding.is_ok_and(|binding| self.link.current_connection(binding).is_some())
     }
 
     /// Returns the number of the session on `connection`, and resumes it there if needed. An expired session has the
     /// number 0, which makes its requests anonymous.
     pub async fn number_on(&self, link: &Link, connection: &Connection) -> Result<u64, Error> {
-        let mut place = self.place.lock().await;
-        if place.connection == connection.number {
-            return Ok(place.number);
+        let mut binding = self.binding.lock().await;
+        if binding.connection == connection.number {
+            return Ok(binding.number);
         }
         let is_unproven = !matches!(
             self.session.authentication,
@@ -70,8 +70,8 @@ impl RemoteSession {
             return Ok(0);
         }
         let request = on_connection(0, &Control::Login(Login::Resume(self.secret)))?;
-        let number = match connection.ask(request).await {
-            Ok(answer) => decode::<NewSession>(&answer.last)?.number,
+        let number = match connection.call(request).await {
+            Ok(response) => decode::<NewSession>(&response.last)?.number,
             Err(Failure::Final(Error::Core(core::Error::InvalidCredentials))) => {
                 self.is_lost.store(true, Ordering::Relaxed);
                 0
@@ -80,7 +80,7 @@ impl RemoteSession {
             Err(Failure::Unsent | Failure::Lost) => return Ok(0),
             Err(Failure::Final(error)) => return Err(error),
         };
-        *place = Place {
+        *binding = Binding {
             connection: connection.number,
             number,
         };
@@ -91,12 +91,12 @@ impl RemoteSession {
 impl Drop for RemoteSession {
     /// Ends the session on the server, if it is still connected.
     fn drop(&mut self) {
-        let place = *self.place.get_mut();
-        if place.number > 0
-            && let Some(connection) = self.link.present(place.connection)
-            && let Ok(request) = on_connection(place.number, &Control::EndSession)
+        let binding = *self.binding.get_mut();
+        if binding.number > 0
+            && let Some(connection) = self.link.current_connection(binding.connection)
+            && let Ok(request) = on_connection(binding.number, &Control::EndSession)
         {
-            connection.tell(request);
+            connection.send_and_forget(request);
         }
     }
 }

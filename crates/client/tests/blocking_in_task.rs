@@ -8,7 +8,7 @@ use bonsaidb_core::connection::StorageConnection;
 use bonsaidb_server::Server;
 use tokio::runtime::{Builder, Runtime};
 
-use crate::remote::{Way, open_to_all, reach};
+use crate::remote::{TestTransport, open_to_all, reach};
 
 #[test]
 fn many_blocking_requests_in_one_task_complete() {
@@ -16,7 +16,7 @@ fn many_blocking_requests_in_one_task_complete() {
     let server = runtime
         .block_on(Server::open(open_to_all(&folder)))
         .unwrap();
-    let client = runtime.block_on(async { reach(&server, Way::Quic).await.build() });
+    let client = runtime.block_on(async { reach(&server, TestTransport::Quic).await.build() });
     let client = BlockingClient::from(client.unwrap());
     let (done, finished) = mpsc::channel();
     std::thread::spawn(move || {

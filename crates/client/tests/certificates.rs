@@ -2,7 +2,7 @@
 
 use std::net::Ipv4Addr;
 
-use crate::remote::{Way, open_to_all, reach};
+use crate::remote::{TestTransport, open_to_all, reach};
 use bonsaidb_client::fabruic::KeyPair;
 use bonsaidb_client::url::Url;
 use bonsaidb_client::{AsyncClient, Error};
@@ -48,7 +48,7 @@ async fn a_pinned_certificate_is_the_only_one_that_counts() {
     let refused = server.listen_on(1).await.unwrap_err();
     assert!(refused.to_string().contains("certificate"), "{refused}");
 
-    let client = reach(&server, Way::Quic).await;
+    let client = reach(&server, TestTransport::Quic).await;
     let client = client.build().unwrap();
     client.list_databases().await.unwrap();
     let again = server.install_self_signed_certificate(false).await;
@@ -66,15 +66,19 @@ async fn a_pinned_certificate_is_the_only_one_that_counts() {
     let other = KeyPair::new_self_signed("other")
         .end_entity_certificate()
         .clone();
-    let client = reach(&server, Way::Quic).await.with_certificate(other);
+    let client = reach(&server, TestTransport::Quic)
+        .await
+        .with_certificate(other);
     let error = client.build().unwrap().list_databases().await.unwrap_err();
     assert!(is_of_quic(&error), "{error:?}");
     assert!(error.to_string().contains("not the pinned one"), "{error}");
 
     // New handshakes use the new certificate at once.
     server.install_self_signed_certificate(true).await.unwrap();
-    let client = reach(&server, Way::Quic).await;
-    let outdated = reach(&server, Way::Quic).await.with_certificate(first);
+    let client = reach(&server, TestTransport::Quic).await;
+    let outdated = reach(&server, TestTransport::Quic)
+        .await
+        .with_certificate(first);
     client.build().unwrap().list_databases().await.unwrap();
     outdated
         .build()
@@ -104,7 +108,7 @@ async fn a_certificate_needs_its_key() {
 async fn a_client_of_another_version_is_told_so() {
     let folder = tempfile::tempdir().unwrap();
     let server = Server::open(open_to_all(&folder)).await.unwrap();
-    let client = reach(&server, Way::WebSocket).await;
+    let client = reach(&server, TestTransport::WebSocket).await;
     let address = format!("{client:?}");
     let address = address
         .split("ws://")

@@ -2,7 +2,7 @@
 
 use std::sync::LazyLock;
 
-use crate::remote::{Remote, Way};
+use crate::remote::{Remote, TestTransport};
 use bonsaidb_client::{BlockingClient, BlockingRemoteDatabase};
 use bonsaidb_core::permissions::Permissions;
 use bonsaidb_testkit::suite::{AsyncWorld, Schemas, World};
@@ -11,21 +11,21 @@ use tokio::runtime::Runtime;
 mod pipe {
     bonsaidb_testkit::sample!(
         asynchronous,
-        crate::conformance::Remote::by(crate::conformance::Way::Pipe)
+        crate::conformance::Remote::by(crate::conformance::TestTransport::Pipe)
     );
 }
 
 mod quic {
     bonsaidb_testkit::conformance!(
         asynchronous,
-        crate::conformance::Remote::by(crate::conformance::Way::Quic)
+        crate::conformance::Remote::by(crate::conformance::TestTransport::Quic)
     );
 }
 
 mod websocket {
     bonsaidb_testkit::sample!(
         asynchronous,
-        crate::conformance::Remote::by(crate::conformance::Way::WebSocket)
+        crate::conformance::Remote::by(crate::conformance::TestTransport::WebSocket)
     );
 }
 
@@ -56,7 +56,7 @@ mod blocking {
     bonsaidb_testkit::sample!(
         blocking,
         crate::conformance::Blocking(crate::conformance::Remote::by(
-            crate::conformance::Way::Socket
+            crate::conformance::TestTransport::Socket
         ))
     );
 }

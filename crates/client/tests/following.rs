@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::remote::{Way, open_to_all, reach};
+use crate::remote::{TestTransport, open_to_all, reach};
 use bonsaidb_core::Error;
 use bonsaidb_core::connection::{AsyncConnection, AsyncStorageConnection, ChangesError};
 use bonsaidb_core::networking;
@@ -28,7 +28,7 @@ async fn changes_are_awaited_for_longer_than_an_answer() {
         .create_database::<Note>("notes", false)
         .await
         .unwrap();
-    let client = reach(&server, Way::WebSocket).await;
+    let client = reach(&server, TestTransport::WebSocket).await;
     let client = client.with_request_timeout(Duration::from_millis(50));
     let client = client.build().unwrap();
     let notes = client.database::<Note>("notes").await.unwrap();

@@ -1,6 +1,6 @@
 //! Large requests and results.
 
-use crate::remote::{Way, open_to_all, reach};
+use crate::remote::{TestTransport, open_to_all, reach};
 use bonsaidb_core::connection::{AsyncConnection, AsyncStorageConnection};
 use bonsaidb_core::document::{CollectionDocument, Emit};
 use bonsaidb_core::schema::{
@@ -51,8 +51,12 @@ async fn results_are_whole_however_many_pages_they_take() {
         Note { text }.push_in_transaction(&mut transaction).unwrap();
     }
     transaction.apply_async(&here).await.unwrap();
-    for way in [Way::Pipe, Way::Quic, Way::WebSocket] {
-        let client = reach(&server, way).await.build().unwrap();
+    for transport in [
+        TestTransport::Pipe,
+        TestTransport::Quic,
+        TestTransport::WebSocket,
+    ] {
+        let client = reach(&server, transport).await.build().unwrap();
         let there = client.database::<Note>("notes").await.unwrap();
         let list = Note::all_async(&there)
             .descending()
@@ -93,7 +97,10 @@ async fn results_are_whole_however_many_pages_they_take() {
 async fn long_documents_pass_and_too_long_ones_are_refused_with_the_limit() {
     let folder = tempfile::tempdir().unwrap();
     let (server, _here) = notes(&folder).await;
-    let client = reach(&server, Way::WebSocket).await.build().unwrap();
+    let client = reach(&server, TestTransport::WebSocket)
+        .await
+        .build()
+        .unwrap();
     let there = client.database::<Note>("notes").await.unwrap();
     let text = "long ".repeat(4_000_000);
     let note = Note { text }.push_into_async(&there).await.unwrap();

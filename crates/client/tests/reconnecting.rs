@@ -114,21 +114,21 @@ impl Connect for Cutting {
 
 struct Net {
     folder: tempfile::TempDir,
-    way: Cutting,
+    transport: Cutting,
 }
 
 impl Net {
     async fn new() -> (Self, AsyncClient) {
         let net = Self {
             folder: tempfile::tempdir().unwrap(),
-            way: Cutting {
+            transport: Cutting {
                 server: Arc::default(),
                 left: Arc::new(AtomicI64::new(-1)),
             },
         };
         let server = net.start().await;
         server.create_database::<Note>("notes", true).await.unwrap();
-        let client = Builder::<Async>::over(Arc::new(net.way.clone()))
+        let client = Builder::<Async>::over(Arc::new(net.transport.clone()))
             .build()
             .unwrap();
         (net, client)
@@ -139,22 +139,22 @@ impl Net {
             .with_schema::<Note>()
             .unwrap();
         let server = Server::open(configuration).await.unwrap();
-        *self.way.server.lock().unwrap() = Some(server.clone());
+        *self.transport.server.lock().unwrap() = Some(server.clone());
         server
     }
 
     fn cut_after(&self, bytes: i64) {
-        self.way.left.store(bytes, Ordering::SeqCst);
+        self.transport.left.store(bytes, Ordering::SeqCst);
     }
 
     async fn is_cut(&self) {
-        while self.way.left.load(Ordering::SeqCst) >= 0 {
+        while self.transport.left.load(Ordering::SeqCst) >= 0 {
             tokio::task::yield_now().await;
         }
     }
 
     fn is_uncut(&self) -> bool {
-        self.way.left.swap(-1, Ordering::SeqCst) >= 0
+        self.transport.left.swap(-1, Ordering::SeqCst) >= 0
     }
 }
 
@@ -198,7 +198,7 @@ async fn a_session_goes_on_over_another_connection() {
         .authenticate_with_password("ada", "secret".into())
         .await
         .unwrap();
-    let server = net.way.server.lock().unwrap().clone().unwrap();
+    let server = net.transport.server.lock().unwrap().clone().unwrap();
     let identities = || {
         let clients = server.connected_clients();
         let sessions = clients
@@ -227,7 +227,7 @@ async fn a_session_goes_on_over_another_connection() {
 #[tokio::test]
 async fn without_resuming_a_lost_session_is_that_of_nobody() {
     let (net, _) = Net::new().await;
-    let client = Builder::<Async>::over(Arc::new(net.way.clone()));
+    let client = Builder::<Async>::over(Arc::new(net.transport.clone()));
     let client = client.resume_sessions(false).build().unwrap();
     client.create_user("ada").await.unwrap();
     let ada = core::admin::User::assume_identity_async("ada", &client)
@@ -310,7 +310,7 @@ async fn a_transaction_is_done_once_although_the_server_is_started_anew() {
         let note = tokio::select! {
             note = &mut pushed => note,
             () = net.is_cut() => {
-                let server = net.way.server.lock().unwrap().take().unwrap();
+                let server = net.transport.server.lock().unwrap().take().unwrap();
                 server.shutdown(None).await.unwrap();
                 drop(server);
                 let _running = net.start().await;
@@ -368,7 +368,7 @@ async fn a_session_goes_on_although_the_server_is_started_anew() {
     let ada = core::admin::User::assume_identity_async("ada", &client)
         .await
         .unwrap();
-    let server = net.way.server.lock().unwrap().take().unwrap();
+    let server = net.transport.server.lock().unwrap().take().unwrap();
     server.shutdown(None).await.unwrap();
     drop(server);
     let server = net.start().await;
@@ -393,7 +393,7 @@ fn a_client_that_outlives_its_runtime_has_errors() {
         let server = Server::open(crate::remote::open_to_all(&folder))
             .await
             .unwrap();
-        let client = crate::remote::reach(&server, crate::remote::Way::Pipe)
+        let client = crate::remote::reach(&server, crate::remote::TestTransport::Pipe)
             .await
             .build()
             .unwrap();
@@ -432,7 +432,7 @@ async fn clients_are_cut_off_when_nobody_has_the_server_any_more() {
 #[tokio::test]
 async fn a_session_ends_with_its_token_or_its_password_and_does_not_go_on() {
     let (net, client) = Net::new().await;
-    let server = net.way.server.lock().unwrap().clone().unwrap();
+    let server = net.transport.server.lock().unwrap().clone().unwrap();
     let created = server.create_first_administrator("ada", "secret".into());
     created.await.unwrap();
     let admin = client.admin().await;

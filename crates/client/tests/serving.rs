@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use crate::remote::{Way, open_to_all, reach};
+use crate::remote::{TestTransport, open_to_all, reach};
 use bonsaidb_client::{ApiCallback, ApiError, Error};
 use bonsaidb_core as core;
 use bonsaidb_core::api::Api;
@@ -70,7 +70,7 @@ async fn desk(folder: &tempfile::TempDir) -> Server {
 #[tokio::test]
 async fn an_api_answers_with_its_response_or_its_error() {
     let folder = tempfile::tempdir().unwrap();
-    let client = reach(&desk(&folder).await, Way::Pipe)
+    let client = reach(&desk(&folder).await, TestTransport::Pipe)
         .await
         .build()
         .unwrap();
@@ -92,7 +92,7 @@ async fn what_nobody_asked_for_comes_in_order() {
     };
     let callback = ApiCallback::<News>::new_with_context(Arc::clone(&heard), hear);
     let server = desk(&folder).await;
-    let client = reach(&server, Way::Pipe).await;
+    let client = reach(&server, TestTransport::Pipe).await;
     let client = client.with_api_callback(callback).build().unwrap();
     assert_eq!(client.send_api_request(&News).await.unwrap(), 1_000);
     server.broadcast::<News>(&1_000);
@@ -105,7 +105,7 @@ async fn what_nobody_asked_for_comes_in_order() {
 #[tokio::test]
 async fn a_request_that_takes_too_long_is_given_up_and_others_go_on() {
     let folder = tempfile::tempdir().unwrap();
-    let mut client = reach(&desk(&folder).await, Way::WebSocket)
+    let mut client = reach(&desk(&folder).await, TestTransport::WebSocket)
         .await
         .build()
         .unwrap();
@@ -126,10 +126,15 @@ async fn a_request_that_takes_too_long_is_given_up_and_others_go_on() {
 
 #[tokio::test]
 async fn an_orderly_end_answers_what_was_asked() {
-    for way in [Way::Pipe, Way::Quic, Way::WebSocket, Way::Socket] {
+    for transport in [
+        TestTransport::Pipe,
+        TestTransport::Quic,
+        TestTransport::WebSocket,
+        TestTransport::Socket,
+    ] {
         let folder = tempfile::tempdir().unwrap();
         let server = desk(&folder).await;
-        let client = reach(&server, way).await.build().unwrap();
+        let client = reach(&server, transport).await.build().unwrap();
         client.list_databases().await.unwrap();
         let asked = client.clone();
         let milliseconds = 200;
@@ -141,7 +146,7 @@ async fn an_orderly_end_answers_what_was_asked() {
             .shutdown(Some(Duration::from_secs(60)))
             .await
             .unwrap();
-        assert!(begun.elapsed() < Duration::from_secs(30), "{way:?}");
+        assert!(begun.elapsed() < Duration::from_secs(30), "{transport:?}");
         asked.await.unwrap().unwrap();
         assert!(server.connected_clients().is_empty());
         let refused = server.listen_on(5_645).await.unwrap_err();

@@ -92,8 +92,8 @@ async fn the_server_sends_what_is_taken_and_little_more() {
     }
     notes.apply_async(&here).await.unwrap();
     let received = Arc::new(AtomicUsize::new(0));
-    let way = Counting(server, Arc::clone(&received));
-    let client = Builder::<Async>::over(Arc::new(way)).build().unwrap();
+    let transport = Counting(server, Arc::clone(&received));
+    let client = Builder::<Async>::over(Arc::new(transport)).build().unwrap();
     let there = client.database::<Note>("notes").await.unwrap();
 
     // Others are answered meanwhile, and give the server time to send too much.
@@ -157,7 +157,7 @@ async fn a_stream_goes_on_behind_a_damaged_document() {
     std::fs::write(&file, bytes).unwrap();
 
     let server = open().await;
-    let client = crate::remote::reach(&server, crate::remote::Way::Pipe).await;
+    let client = crate::remote::reach(&server, crate::remote::TestTransport::Pipe).await;
     let client = client.build().unwrap();
     let there = client.database::<Note>("notes").await.unwrap();
     let mut notes = Note::all_async(&there).stream().await.unwrap();

@@ -27,13 +27,13 @@ thread_local! {
 /// One task reads and writes in one loop: two that wake each other would cost a lone request several microseconds more.
 #[derive(Debug)]
 pub struct Driver {
-    driven: Mutex<Driven>,
+    state: Mutex<DriverState>,
     limits: Limits,
     begin: Instant,
 }
 
 #[derive(Debug)]
-struct Driven {
+struct DriverState {
     connection: Connection,
     /// Wakes the task when there is something to send.
     waker: Option<Waker>,
@@ -41,7 +41,7 @@ struct Driven {
 
 /// The write buffer.
 #[derive(Default)]
-struct Sending {
+struct WriteBuffer {
     bytes: Vec<u8>,
     sent: usize,
     /// The time since which the peer has not read.
@@ -60,7 +60,7 @@ impl Driver {
         let connection = Connection::new(side, identity, limits, Duration::ZERO);
         let waker = None;
         Self {
-            driven: Mutex::new(Driven { connection, waker }),
+            state: Mutex::new(DriverState { connection, waker }),
             limits,
             begin,
         }
@@ -68,10 +68,10 @@ impl Driver {
 
     /// Calls `work` with the connection, and wakes the I/O task to send the result.
     pub fn with<T>(&self, work: impl FnOnce(&mut Connection) -> T) -> T {
-        let mut driven = self.lock();
-        let done = work(&mut driven.connection);
-        let waker = driven.waker.take();
-        drop(driven);
+        let mut state = self.lock();
+        let done = work(&mut state.connection);
+        let waker = state.waker.take();
+        drop(state);
         if let Some(waker) = waker {
             waker.wake();
         }
@@ -83,8 +83,8 @@ impl Driver {
         work(&mut self.lock().connection)
     }
 
-    fn lock(&self) -> MutexGuard<'_, Driven> {
-        self.driven.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> MutexGuard<'_, DriverState> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Runs the I/O loop until the connection ends, and returns the reason. `take` receives each event, and must not
@@ -96,7 +96,7 @@ impl Driver {
     ) -> End {
         let mut stream = pin!(stream);
         let mut timer = pin!(sleep_until(self.begin + self.limits.patience));
-        let mut sending = Sending::default();
+        let mut sending = WriteBuffer::default();
         poll_fn(|context| {
             loop {
                 let received = self.poll_read(context, stream.as_mut());
@@ -146,10 +146,10 @@ impl Driver {
                 return Poll::Ready(Err("the other side has closed the connection".to_owned()));
             }
             let now = self.begin.elapsed();
-            let mut driven = self.lock();
-            driven.waker = None; // This task polls for output before it sleeps.
-            let received = driven.connection.receive(buffer.filled(), now);
-            Poll::Ready(received.map_err(told))
+            let mut state = self.lock();
+            state.waker = None; // This task polls for output before it sleeps.
+            let received = state.connection.receive(buffer.filled(), now);
+            Poll::Ready(received.map_err(describe))
         })
     }
 
@@ -158,17 +158,17 @@ impl Driver {
         &self,
         context: &mut Context<'_>,
         mut stream: Pin<&mut impl AsyncWrite>,
-        sending: &mut Sending,
+        sending: &mut WriteBuffer,
     ) -> Poll<End> {
         loop {
             if sending.sent == sending.bytes.len() {
                 sending.clear();
-                let mut driven = self.lock();
-                driven.connection.transmit(&mut sending.bytes);
+                let mut state = self.lock();
+                state.connection.transmit(&mut sending.bytes);
                 if sending.bytes.is_empty() {
-                    let is_done = driven.connection.is_done();
-                    driven.waker = Some(context.waker().clone());
-                    drop(driven);
+                    let is_done = state.connection.is_done();
+                    state.waker = Some(context.waker().clone());
+                    drop(state);
                     return sending.poll_flush(context, stream, is_done);
                 }
             }
@@ -202,7 +202,7 @@ impl Driver {
         &self,
         context: &mut Context<'_>,
         mut timer: Pin<&mut Sleep>,
-        sending: &Sending,
+        sending: &WriteBuffer,
     ) -> Poll<Result<(), End>> {
         let stuck = sending
             .stuck_since
@@ -217,11 +217,11 @@ impl Driver {
             return Poll::Pending;
         }
         let ticked = self.lock().connection.tick(self.begin.elapsed());
-        Poll::Ready(ticked.map_err(told))
+        Poll::Ready(ticked.map_err(describe))
     }
 }
 
-impl Sending {
+impl WriteBuffer {
     fn clear(&mut self) {
         self.bytes.clear();
         self.sent = 0;
@@ -237,11 +237,11 @@ impl Sending {
         mut stream: Pin<&mut impl AsyncWrite>,
         is_done: bool,
     ) -> Poll<End> {
-        let told = |error: io::Error| Poll::Ready(error.to_string());
+        let describe = |error: io::Error| Poll::Ready(error.to_string());
         if self.has_to_flush {
             match stream.as_mut().poll_flush(context) {
                 Poll::Ready(Ok(())) => self.has_to_flush = false,
-                Poll::Ready(Err(error)) => return told(error),
+                Poll::Ready(Err(error)) => return describe(error),
                 Poll::Pending => return Poll::Pending,
             }
         }
@@ -250,12 +250,12 @@ impl Sending {
         }
         match stream.poll_shutdown(context) {
             Poll::Ready(Ok(())) => Poll::Ready("both sides have said goodbye".to_owned()),
-            Poll::Ready(Err(error)) => told(error),
+            Poll::Ready(Err(error)) => describe(error),
             Poll::Pending => Poll::Pending,
         }
     }
 }
 
-fn told(violation: Violation) -> End {
+fn describe(violation: Violation) -> End {
     violation.0.to_owned()
 }

@@ -11,7 +11,7 @@ use quinn::{Connection, RecvStream, SendStream, TransportConfig, VarInt};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 /// QUIC's idle timeout. The protocol pings long before.
-const IDLE: Duration = Duration::from_secs(60);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Returns the transport settings of both sides: one stream, and no datagrams.
 #[must_use]
@@ -21,7 +21,7 @@ pub fn transport() -> TransportConfig {
         .max_concurrent_bidi_streams(1_u8.into())
         .max_concurrent_uni_streams(0_u8.into())
         .datagram_receive_buffer_size(None)
-        .max_idle_timeout(IDLE.try_into().ok());
+        .max_idle_timeout(IDLE_TIMEOUT.try_into().ok());
     transport
 }
 

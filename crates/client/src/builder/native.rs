@@ -16,7 +16,7 @@ impl<Mode> Builder<Mode> {
     /// Pins the server's certificate: exactly this one is accepted, regardless of its names and validity period. It
     /// applies to QUIC only; WebSockets use the system's trust store.
     pub fn with_certificate(mut self, certificate: Certificate) -> Self {
-        self.trusted = Some(certificate);
+        self.pinned = Some(certificate);
         self
     }
 
@@ -31,8 +31,8 @@ impl<Mode> Builder<Mode> {
 impl Builder<Async> {
     /// Returns the configured runtime, or the default.
     pub(super) fn runtime(&self) -> Result<Handle, Error> {
-        let present = self.runtime.clone().or_else(|| Handle::try_current().ok());
-        present.map_or_else(own_runtime, Ok)
+        let current_connection = self.runtime.clone().or_else(|| Handle::try_current().ok());
+        current_connection.map_or_else(own_runtime, Ok)
     }
 }
 
@@ -45,8 +45,8 @@ impl Builder<Blocking> {
     pub fn build(self) -> Result<BlockingClient, Error> {
         // A single-threaded runtime makes no progress while its thread blocks.
         let is_fit = |runtime: &Handle| runtime.runtime_flavor() != RuntimeFlavor::CurrentThread;
-        let present = || Handle::try_current().ok().filter(is_fit);
-        let runtime = self.runtime.clone().or_else(present);
+        let current_connection = || Handle::try_current().ok().filter(is_fit);
+        let runtime = self.runtime.clone().or_else(current_connection);
         let runtime = runtime.map_or_else(own_runtime, Ok)?;
         Ok(self.finish(runtime)?.into())
     }

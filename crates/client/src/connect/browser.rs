@@ -19,7 +19,7 @@ use super::{Connect, Stream};
 use crate::Error;
 
 /// Browsers cannot pin a certificate.
-pub(crate) type Trusted = Infallible;
+pub(crate) type PinnedCertificate = Infallible;
 
 /// The error message of a browser's WebSocket.
 pub(crate) type WebSocketError = String;
@@ -31,10 +31,13 @@ const PIPE_BYTES: usize = 64 << 10;
 const UNSENT_BYTES: u32 = 1 << 20;
 
 /// The interval for polling the send buffer, which has no event.
-const LOOK_AGAIN_AFTER: Duration = Duration::from_millis(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Returns the connector for a URL.
-pub(crate) fn way(url: &Url, _: Option<&Trusted>) -> Result<Arc<dyn Connect>, Error> {
+pub(crate) fn connector(
+    url: &Url,
+    _: Option<&PinnedCertificate>,
+) -> Result<Arc<dyn Connect>, Error> {
     if matches!(url.scheme(), "ws" | "wss") {
         return Ok(Arc::new(WebSocket { url: url.clone() }));
     }
@@ -92,7 +95,7 @@ struct Socket {
 
 impl Socket {
     async fn open(url: &Url) -> Result<Self, Error> {
-        let failed = |error: JsValue| Error::WebSocket(told(&error));
+        let failed = |error: JsValue| Error::WebSocket(message_of(&error));
         let socket = web_sys::WebSocket::new_with_str(url.as_str(), CURRENT_PROTOCOL_VERSION);
         let socket = socket.map_err(failed)?;
         socket.set_binary_type(BinaryType::Arraybuffer);
@@ -146,7 +149,7 @@ impl Socket {
                     return;
                 }
                 while socket.buffered_amount() > UNSENT_BYTES {
-                    sleep(LOOK_AGAIN_AFTER).await;
+                    sleep(POLL_INTERVAL).await;
                 }
             }
         };
@@ -176,7 +179,7 @@ fn content(message: MessageEvent) -> Vec<u8> {
 }
 
 /// Returns the message of an exception.
-fn told(error: &JsValue) -> String {
+fn message_of(error: &JsValue) -> String {
     let message = error.dyn_ref().map(js_sys::Error::message);
     message.map_or_else(|| format!("{error:?}"), Into::into)
 }

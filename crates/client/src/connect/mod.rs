@@ -10,11 +10,11 @@ use std::fmt::Debug;
 
 use async_trait::async_trait;
 #[cfg(target_family = "wasm")]
-pub(crate) use browser::{Trusted, WebSocketError, way};
+pub(crate) use browser::{PinnedCertificate, WebSocketError, connector};
 #[cfg(all(feature = "websockets", not(target_family = "wasm")))]
 pub(crate) use native::WebSocketError;
 #[cfg(not(target_family = "wasm"))]
-pub(crate) use native::{Trusted, way};
+pub(crate) use native::{PinnedCertificate, connector};
 use tokio::io::{AsyncRead, AsyncWrite};
 
 use crate::Error;

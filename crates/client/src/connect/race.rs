@@ -10,18 +10,18 @@ use bonsaidb_wire::runtime::sleep;
 use crate::Error;
 
 /// The delay before the next attempt starts in parallel.
-const NEXT_AFTER: Duration = Duration::from_millis(300);
+const ATTEMPT_DELAY: Duration = Duration::from_millis(300);
 
 /// The timeout for the remaining addresses of a host after one has failed.
 #[cfg(not(target_family = "wasm"))] // where browsers choose the address
-pub(super) const SILENT: Duration = Duration::from_secs(2);
+pub(super) const SILENCE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Starts each attempt when the previous one has failed or is slow. Once all have started and one has failed, the
 /// others have `timeout` left. Without attempts, the error is `none`.
 pub(crate) async fn first<T, A>(
     attempts: impl IntoIterator<Item = A>,
     none: Error,
-    patience: Duration,
+    timeout: Duration,
 ) -> Result<T, Error>
 where
     A: Future<Output = Result<T, Error>>,
@@ -36,7 +36,11 @@ where
         if begun.is_empty() {
             return Err(last);
         }
-        let pause = if may_have_next { NEXT_AFTER } else { patience };
+        let pause = if may_have_next {
+            ATTEMPT_DELAY
+        } else {
+            timeout
+        };
         tokio::select! {
             ended = any(&mut begun) => match ended {
                 Ok(connected) => return Ok(connected),
@@ -91,8 +95,8 @@ mod tests {
     async fn what_one_address_has_answered_is_told_although_another_is_silent() {
         let silent: Attempt = Box::pin(pending());
         let attempts = [silent, failing("wrong certificate")];
-        let patience = Duration::from_millis(10);
-        let error = first(attempts, Error::transport("test", "none"), patience).await;
+        let timeout = Duration::from_millis(10);
+        let error = first(attempts, Error::transport("test", "none"), timeout).await;
         assert!(error.unwrap_err().to_string().contains("certificate"));
     }
 

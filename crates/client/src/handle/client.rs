@@ -23,7 +23,7 @@ use url::Url;
 use super::AsyncRemoteDatabase;
 use crate::builder::{Async, Builder};
 
-use crate::link::{Asked, Link};
+use crate::link::{Link, PreparedCall};
 use crate::session::RemoteSession;
 
 static ADMIN: LazyLock<Arc<Schematic>> =
@@ -111,8 +111,8 @@ impl AsyncClient {
         database: Option<&'a str>,
         operation: &impl Serialize,
         effect: Effect,
-    ) -> Result<Asked<'a>, Error> {
-        Ok(Asked {
+    ) -> Result<PreparedCall<'a>, Error> {
+        Ok(PreparedCall {
             session: self.session.as_deref(),
             database,
             operation: encode(operation)?,
@@ -128,16 +128,16 @@ impl AsyncClient {
         control: Control,
     ) -> Result<T, crate::Error> {
         let call = self.prepare(None, &control, control.effect())?;
-        Ok(decode(&self.link.ask(&call).await?.last)?)
+        Ok(decode(&self.link.call(&call).await?.last)?)
     }
 
     /// Begins a session, and returns a handle that has it.
     async fn log_in(&self, login: Login) -> Result<Self, Error> {
         let login = Control::Login(login);
         let call = self.prepare(None, &login, login.effect())?;
-        let answer = self.link.ask(&call).await?;
-        let new = decode(&answer.last)?;
-        let session = RemoteSession::new(self.link.clone(), answer.connection, new);
+        let response = self.link.call(&call).await?;
+        let new = decode(&response.last)?;
+        let session = RemoteSession::new(self.link.clone(), response.connection, new);
         Ok(Self {
             session: Some(Arc::new(session)),
             ..self.clone()

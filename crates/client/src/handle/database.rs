@@ -77,18 +77,18 @@ impl AsyncService for AsyncRemoteDatabase {
         let is_long_poll = matches!(request, Request::FollowTransactions { wait: true, .. });
         let call = self.prepare(Some(&self.name), &request, request.effect())?;
         drop(request);
-        let answer = loop {
-            match self.link.ask(&call).await.map_err(Error::from) {
+        let response = loop {
+            match self.link.call(&call).await.map_err(Error::from) {
                 Err(Error::Networking(RequestTimeout))
                     if is_long_poll && self.link.is_connected() => {}
-                answer => break answer?,
+                response => break response?,
             }
         };
-        if answer.pages.is_empty() {
-            return decode(&answer.last);
+        if response.pages.is_empty() {
+            return decode(&response.last);
         }
         let mut pages = Vec::<Page>::new();
-        for page in answer.pages.into_iter().chain([answer.last]) {
+        for page in response.pages.into_iter().chain([response.last]) {
             tokio::task::yield_now().await; // Decoding a large result takes a while.
             pages.push(decode::<Response>(&page)?.try_into()?);
         }

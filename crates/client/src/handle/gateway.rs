@@ -6,13 +6,13 @@ use bonsaidb_wire::{Control, HttpResponse, decode, encode};
 use serde::Serialize;
 
 use super::AsyncClient;
-use crate::connection::Reading;
+use crate::connection::ResponseStream;
 
 /// The streamed body of a response.
 #[doc(hidden)]
 #[derive(Debug)]
 pub struct GatewayBody {
-    rest: Reading,
+    rest: ResponseStream,
     /// Keeps the session alive.
     _client: AsyncClient,
 }

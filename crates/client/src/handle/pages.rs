@@ -7,13 +7,13 @@ use bonsaidb_core::request::{Request, Response};
 use bonsaidb_wire::decode;
 
 use super::AsyncRemoteDatabase;
-use crate::connection::Reading;
+use crate::connection::ResponseStream;
 use crate::deadline::within;
 
 /// The rest of a scan.
 pub(super) struct RemotePages {
     first: Option<Vec<u8>>,
-    rest: Reading,
+    rest: ResponseStream,
     /// Keeps the session alive.
     database: AsyncRemoteDatabase,
 }

@@ -12,16 +12,16 @@ use bonsaidb_wire::{Control, Delivery, decode};
 use tokio::sync::{Mutex, oneshot};
 
 use super::AsyncClient;
-use crate::connection::{Connection, InUse, disconnected};
+use crate::connection::{Connection, ConnectionGuard, disconnected};
 use crate::deadline::pause;
 use crate::link::{Link, on_connection};
 use crate::session::RemoteSession;
 
 /// The capacity of a subscriber's queue. Beyond it, the oldest messages are dropped.
-const WAITING_BYTES: usize = 16 << 20;
+const QUEUE_BYTES: usize = 16 << 20;
 /// The number of failover attempts, and the interval between them.
-const MOVES_MAX: usize = 20;
-const MOVE_AGAIN: Duration = Duration::from_millis(500);
+const FAILOVER_ATTEMPTS: usize = 20;
+const FAILOVER_INTERVAL: Duration = Duration::from_millis(500);
 
 /// A subscriber of a database on a server. Dropping it ends its subscriptions. Its [`Receiver`] is disconnected when
 /// the connection is lost.
@@ -43,7 +43,7 @@ struct Subscription {
     database: String,
     queue: Weak<Queue>,
     topics: BTreeSet<Vec<u8>>,
-    place: Place,
+    registration: Registration,
 }
 
 /// [`Control::Subscribe`] or [`Control::Unsubscribe`].
@@ -51,20 +51,20 @@ type TopicChange = fn(u32, Vec<u8>) -> Control;
 
 /// The registration of a subscriber on one connection.
 #[derive(Debug)]
-struct Place {
+struct Registration {
     connection: Weak<Connection>,
     id: u32,
     /// Closed when that connection delivers no more messages.
     ended: Option<oneshot::Receiver<()>>,
 }
 
-impl Place {
+impl Registration {
     async fn create(
         client: &AsyncClient,
         database: &str,
         queue: &Arc<Queue>,
     ) -> Result<Self, crate::Error> {
-        let listen = |connection: Arc<InUse>, request| async move {
+        let listen = |connection: Arc<ConnectionGuard>, request| async move {
             let (queue, mut lost_before) = (Arc::clone(queue), 0);
             let (alive, ended) = oneshot::channel();
             let on_message = move |message: Vec<u8>| {
@@ -86,17 +86,17 @@ impl Place {
             })
         };
         let control = Control::CreateSubscriber(database.to_owned());
-        let asked = client.prepare(None, &control, control.effect())?;
-        client.link.ask_by(&asked, listen).await
+        let prepared = client.prepare(None, &control, control.effect())?;
+        client.link.call_with(&prepared, listen).await
     }
 
     fn is_lost(&self) -> bool {
         self.connection
             .upgrade()
-            .is_none_or(|connection| connection.is_over())
+            .is_none_or(|connection| connection.is_closed())
     }
 
-    async fn ask(
+    async fn call(
         &self,
         change: TopicChange,
         topic: &[u8],
@@ -104,17 +104,17 @@ impl Place {
     ) -> Result<(), crate::Error> {
         let connection = self.connection.upgrade().ok_or_else(disconnected)?;
         let request = on_connection(0, &change(self.id, topic.to_vec()))?;
-        connection.ask_within(request, timeout).await.map(drop)
+        connection.call_within(request, timeout).await.map(drop)
     }
 }
 
-impl Drop for Place {
+impl Drop for Registration {
     fn drop(&mut self) {
         // Messages published before are still delivered.
         if let Some(connection) = self.connection.upgrade()
             && let Ok(request) = on_connection(0, &Control::EndSubscriber(self.id))
         {
-            connection.tell(request);
+            connection.send_and_forget(request);
         }
     }
 }
@@ -122,7 +122,7 @@ impl Drop for Place {
 impl Subscription {
     /// Returns the client, if it still exists and has another address.
     fn client(&self) -> Option<AsyncClient> {
-        let link = self.link.upgrade().filter(|link| link.has_others())?;
+        let link = self.link.upgrade().filter(|link| link.can_fail_over())?;
         let mut client = AsyncClient::over(link, self.timeout);
         if let Some(session) = &self.session {
             client.session = Some(session.upgrade()?);
@@ -131,26 +131,26 @@ impl Subscription {
     }
 
     /// Subscribes to the same topics on another connection. Returns whether it succeeded.
-    async fn relocate(&mut self) -> bool {
-        for _ in 0..MOVES_MAX {
+    async fn fail_over(&mut self) -> bool {
+        for _ in 0..FAILOVER_ATTEMPTS {
             let (Some(client), Some(queue)) = (self.client(), self.queue.upgrade()) else {
                 break;
             };
-            if let Ok(place) = self.subscribe_again(&client, &queue).await {
+            if let Ok(registration) = self.subscribe_again(&client, &queue).await {
                 queue.add_lost(1);
-                self.place = place;
+                self.registration = registration;
                 return true;
             }
-            pause(&client.link.runtime, MOVE_AGAIN).await;
+            pause(&client.link.runtime, FAILOVER_INTERVAL).await;
         }
         false
     }
 
     /// Changes a topic, on the next server if the connection is lost.
     async fn change(&mut self, change: TopicChange, topic: &[u8]) -> Result<(), crate::Error> {
-        let changed = self.place.ask(change, topic, self.timeout).await;
-        if changed.is_err() && self.place.is_lost() && self.relocate().await {
-            return self.place.ask(change, topic, self.timeout).await;
+        let changed = self.registration.call(change, topic, self.timeout).await;
+        if changed.is_err() && self.registration.is_lost() && self.fail_over().await {
+            return self.registration.call(change, topic, self.timeout).await;
         }
         changed
     }
@@ -159,15 +159,18 @@ impl Subscription {
         &self,
         client: &AsyncClient,
         queue: &Arc<Queue>,
-    ) -> Result<Place, crate::Error> {
-        let place = Place::create(client, &self.database, queue).await?;
+    ) -> Result<Registration, crate::Error> {
+        let registration = Registration::create(client, &self.database, queue).await?;
         for topic in &self.topics {
-            match place.ask(Control::Subscribe, topic, self.timeout).await {
+            match registration
+                .call(Control::Subscribe, topic, self.timeout)
+                .await
+            {
                 Err(crate::Error::Core(Error::PermissionDenied(_))) => {} // It was revoked since.
                 subscribed => subscribed?,
             }
         }
-        Ok(place)
+        Ok(registration)
     }
 }
 
@@ -176,10 +179,10 @@ async fn follow(subscription: Weak<Mutex<Subscription>>, _queue: Arc<Queue>) -> 
     loop {
         let ended = {
             let mut subscription = subscription.upgrade()?.lock_owned().await;
-            if subscription.place.is_lost() {
-                subscription.relocate().await;
+            if subscription.registration.is_lost() {
+                subscription.fail_over().await;
             }
-            subscription.place.ended.take()?
+            subscription.registration.ended.take()?
         };
         let _ = ended.await; // Its sender is dropped.
     }
@@ -187,10 +190,10 @@ async fn follow(subscription: Weak<Mutex<Subscription>>, _queue: Arc<Queue>) -> 
 
 impl AsyncRemoteSubscriber {
     pub(super) async fn create(client: &AsyncClient, database: &str) -> Result<Self, crate::Error> {
-        let queue = Arc::new(Queue::new(WAITING_BYTES));
+        let queue = Arc::new(Queue::new(QUEUE_BYTES));
         let receiver = Receiver::of_queue(&queue);
         let subscription = Arc::new(Mutex::new(Subscription {
-            place: Place::create(client, database, &queue).await?,
+            registration: Registration::create(client, database, &queue).await?,
             link: Arc::downgrade(&client.link),
             session: client.session.as_ref().map(Arc::downgrade),
             timeout: client.timeout(),
@@ -198,7 +201,7 @@ impl AsyncRemoteSubscriber {
             queue: Arc::downgrade(&queue),
             topics: BTreeSet::new(),
         }));
-        if client.link.has_others() {
+        if client.link.can_fail_over() {
             client
                 .link
                 .runtime

@@ -20,7 +20,7 @@ use tempfile::TempDir;
 
 /// A way from a client to a server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Way {
+pub enum TestTransport {
     /// A pipe in memory.
     Pipe,
     Quic,
@@ -51,11 +51,11 @@ impl Connect for Pipe {
 }
 
 /// Has `server` listen, and returns what connects clients to it.
-pub async fn reach(server: &Server, way: Way) -> Builder<bonsaidb_client::Async> {
+pub async fn reach(server: &Server, transport: TestTransport) -> Builder<bonsaidb_client::Async> {
     let (address, listening) = (address(), server.clone());
-    match way {
-        Way::Pipe => Builder::over(Arc::new(Pipe(server.clone()))),
-        Way::Quic => {
+    match transport {
+        TestTransport::Pipe => Builder::over(Arc::new(Pipe(server.clone()))),
+        TestTransport::Quic => {
             if server.certificate_chain().await.is_err() {
                 server.install_self_signed_certificate(false).await.unwrap();
             }
@@ -64,7 +64,7 @@ pub async fn reach(server: &Server, way: Way) -> Builder<bonsaidb_client::Async>
             let url = Url::parse(&format!("bonsaidb://{address}")).unwrap();
             AsyncClient::build(url).with_certificate(chain.into_end_entity_certificate())
         }
-        Way::WebSocket => {
+        TestTransport::WebSocket => {
             let listen = async move {
                 let listening = listening.listen_for_websockets_on(address, false);
                 listening.await.unwrap();
@@ -75,7 +75,7 @@ pub async fn reach(server: &Server, way: Way) -> Builder<bonsaidb_client::Async>
             }
             AsyncClient::build(Url::parse(&format!("ws://{address}/path")).unwrap())
         }
-        Way::Socket => {
+        TestTransport::Socket => {
             let path = std::env::temp_dir().join(format!("bonsaidb-{address}.socket"));
             let url = format!("bonsaidb+unix://{}", path.display());
             let _ = std::fs::remove_file(&path); // of a former process with the same number
@@ -103,15 +103,15 @@ pub fn open_to_all(folder: &TempDir) -> ServerConfiguration {
 }
 
 pub struct Remote {
-    way: Way,
+    transport: TestTransport,
     folder: TempDir,
     server: Mutex<Option<Server>>,
 }
 
 impl Remote {
-    pub fn by(way: Way) -> Self {
+    pub fn by(transport: TestTransport) -> Self {
         Self {
-            way,
+            transport,
             folder: tempfile::tempdir().unwrap(),
             server: Mutex::default(),
         }
@@ -128,7 +128,7 @@ impl AsyncWorld for Remote {
         let Configuration(configuration) = schemas.register(Configuration(configuration));
         let server = Server::open(configuration).await.unwrap();
         *self.server.lock().unwrap() = Some(server.clone());
-        reach(&server, self.way).await.build().unwrap()
+        reach(&server, self.transport).await.build().unwrap()
     }
 
     fn is_remote(&self) -> bool {
@@ -140,7 +140,7 @@ impl AsyncWorld for Remote {
         let connect = Statement::for_any().allowing(&BonsaiAction::Server(ServerAction::Connect));
         let permissions = Permissions::merged([&permissions, &Permissions::from(connect)]);
         let limited = server.with_effective_permissions(permissions).unwrap();
-        reach(&limited, self.way).await.build().unwrap()
+        reach(&limited, self.transport).await.build().unwrap()
     }
 }
 

@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use super::{Connection, Event, Identity, Limits, Open, SHORT, Side, VERSION, Violation};
+use super::{
+    Connection, Event, Identity, Limits, OpenRequest, SHORT_FRAME, Side, VERSION, Violation,
+};
 use crate::frame::{self, FRAME_BYTES_MAX, Frame, Kind};
 
 /// With more bytes of requests in flight, the client gets no credit.
@@ -12,7 +14,7 @@ const BACKLOG_MAX: usize = 1 << 20;
 
 /// A body whose frames are still arriving.
 #[derive(Debug)]
-pub(super) struct Unfinished {
+pub(super) struct PartialBody {
     length: usize,
     pub body: Vec<u8>,
     /// Whether it is a large request whose rest may come, without credit.
@@ -24,8 +26,8 @@ impl Connection {
     #[doc(hidden)] // for tests
     #[must_use]
     pub fn held_bytes(&self) -> usize {
-        let unfinished = self.unfinished.values().map(|one| one.body.len());
-        self.received.len() + unfinished.sum::<usize>()
+        let partial = self.partial.values().map(|one| one.body.len());
+        self.received.len() + partial.sum::<usize>()
     }
 
     /// Processes received bytes, which may be split anywhere.
@@ -36,25 +38,26 @@ impl Connection {
     pub fn receive(&mut self, bytes: &[u8], now: Duration) -> Result<(), Violation> {
         let used = if self.received.is_empty() {
             // Frames mostly arrive whole, and are parsed in place.
-            let used = self.take_frames(bytes)?;
+            let used = self.handle_frames(bytes)?;
             self.received.extend_from_slice(&bytes[used..]);
             used
         } else {
             let mut received = std::mem::take(&mut self.received);
             received.extend_from_slice(bytes);
-            let used = self.take_frames(&received)?;
+            let used = self.handle_frames(&received)?;
             received.drain(..used);
             if !received.is_empty() {
                 self.received = received;
             }
             used
         };
-        self.silence.heard(now, used > 0, !self.received.is_empty());
+        self.keep_alive
+            .record_received(now, used > 0, !self.received.is_empty());
         self.check();
         Ok(())
     }
 
-    fn take_frames(&mut self, bytes: &[u8]) -> Result<usize, Violation> {
+    fn handle_frames(&mut self, bytes: &[u8]) -> Result<usize, Violation> {
         let mut used = 0;
         while let Some((frame, length)) = frame::read(&bytes[used..]).map_err(Violation)? {
             used += length;
@@ -70,32 +73,32 @@ impl Connection {
         if (kind == Kind::Hello) == self.peer.is_some() {
             return Err(Violation("a hello is out of place"));
         }
-        if self.ready.len() + self.turns.len() > BACKLOG_MAX {
+        if self.ready.len() + self.send_queue.len() > BACKLOG_MAX {
             return Err(Violation("the other side sends, and does not read"));
         }
         match (kind, self.side) {
-            (Kind::Hello, _) => self.take_hello(body),
-            (Kind::Part, Side::Server) => self.take_request_part(id, body),
-            (Kind::Request, Side::Server) => self.take_request(id, body),
+            (Kind::Hello, _) => self.handle_hello(body),
+            (Kind::Part, Side::Server) => self.handle_request_part(id, body),
+            (Kind::Request, Side::Server) => self.handle_request(id, body),
             (Kind::Cancel, Side::Server) => {
-                let was_begun = self.unfinished.remove(&id).is_some();
+                let was_begun = self.partial.remove(&id).is_some();
                 if self.close(id) || was_begun {
                     self.events.push_back(Event::Cancelled(id));
                 }
                 Ok(())
             }
-            (Kind::Part, Side::Client) => self.take_part(id, body),
+            (Kind::Part, Side::Client) => self.handle_part(id, body),
             (Kind::Answer | Kind::Fault | Kind::Push, Side::Client) => {
-                self.take_last(kind, id, body)
+                self.handle_last(kind, id, body)
             }
-            (Kind::Credit, _) => self.take_credit(id, body),
+            (Kind::Credit, _) => self.handle_credit(id, body),
             (Kind::Ping, _) => {
                 frame::write(&mut self.ready, Kind::Pong, id, &[], &[]);
                 Ok(())
             }
             (Kind::Pong, _) => Ok(()),
             (Kind::Bye, _) => {
-                let (code, text) = body.split_first_chunk().ok_or(SHORT)?;
+                let (code, text) = body.split_first_chunk().ok_or(SHORT_FRAME)?;
                 let text = String::from_utf8_lossy(text).into_owned();
                 self.is_closing = true;
                 self.events
@@ -108,12 +111,12 @@ impl Connection {
         }
     }
 
-    fn take_hello(&mut self, body: &[u8]) -> Result<(), Violation> {
+    fn handle_hello(&mut self, body: &[u8]) -> Result<(), Violation> {
         let hello = body.strip_prefix(VERSION);
         let hello = hello.ok_or(Violation("the protocol is another one"))?;
-        let (identity, hello) = hello.split_first_chunk::<16>().ok_or(SHORT)?;
+        let (identity, hello) = hello.split_first_chunk::<16>().ok_or(SHORT_FRAME)?;
         // Fields of later versions are ignored.
-        let (sizes, _) = hello.split_first_chunk::<12>().ok_or(SHORT)?;
+        let (sizes, _) = hello.split_first_chunk::<12>().ok_or(SHORT_FRAME)?;
         let size = |at: usize| {
             let bytes = [sizes[at], sizes[at + 1], sizes[at + 2], sizes[at + 3]];
             u32::from_le_bytes(bytes)
@@ -128,47 +131,47 @@ impl Connection {
         if self.side == Side::Client {
             self.request_credit = peer.request_credit as usize;
         }
-        self.silence.ready();
+        self.keep_alive.ready();
         let identity: Identity = *identity;
         self.events.push_back(Event::Ready(identity));
         Ok(())
     }
 
-    fn take_request_part(&mut self, id: u32, part: &[u8]) -> Result<(), Violation> {
+    fn handle_request_part(&mut self, id: u32, part: &[u8]) -> Result<(), Violation> {
         self.spend(id, part.len())?;
         self.renew_credit();
-        if let Some(unfinished) = self.unfinished.get_mut(&id) {
-            return unfinished.add(part);
+        if let Some(partial) = self.partial.get_mut(&id) {
+            return partial.add(part);
         }
-        if !self.unfinished.is_empty() {
+        if !self.partial.is_empty() {
             return Err(Violation(
                 "a long request came before the last one was whole",
             ));
         }
         self.check_new(id)?;
-        let (unfinished, length) = Unfinished::begin(part)?;
+        let (partial, length) = PartialBody::begin(part)?;
         if length > self.limits.body_bytes {
             return Err(Violation("a request is too long"));
         }
-        self.unfinished.insert(id, unfinished);
+        self.partial.insert(id, partial);
         if self.limits.is_large(length as usize) {
             self.events.push_back(Event::Large(id, length));
         }
         Ok(())
     }
 
-    fn take_request(&mut self, id: u32, last: &[u8]) -> Result<(), Violation> {
+    fn handle_request(&mut self, id: u32, last: &[u8]) -> Result<(), Violation> {
         self.spend(id, last.len())?;
         self.check_new(id)?;
-        let unfinished = self.unfinished.remove(&id);
-        let body = unfinished.map_or_else(|| Ok(last.to_vec()), |one| one.end(last))?;
-        let mut open = Open::new(false);
+        let partial = self.partial.remove(&id);
+        let body = partial.map_or_else(|| Ok(last.to_vec()), |one| one.end(last))?;
+        let mut open = OpenRequest::new(false);
         if !self.limits.is_large(body.len()) {
             open.pending_bytes = body.len();
             self.pending_bytes += body.len();
         }
         self.open.insert(id, open);
-        self.unanswered += 1;
+        self.in_flight += 1;
         self.events.push_back(Event::Request(id, body));
         self.renew_credit();
         Ok(())
@@ -176,10 +179,15 @@ impl Connection {
 
     /// Charges a frame of a request to the credit, unless the request was admitted.
     fn spend(&mut self, id: u32, bytes: usize) -> Result<(), Violation> {
-        match self.unfinished.get(&id) {
+        match self.partial.get(&id) {
             Some(begun) if begun.is_admitted => {}
-            Some(begun) if self.limits.is_large(begun.length) => return Err(MORE),
-            _ => self.request_credit = self.request_credit.checked_sub(bytes).ok_or(MORE)?,
+            Some(begun) if self.limits.is_large(begun.length) => return Err(CREDIT_EXCEEDED),
+            _ => {
+                self.request_credit = self
+                    .request_credit
+                    .checked_sub(bytes)
+                    .ok_or(CREDIT_EXCEEDED)?
+            }
         }
         Ok(())
     }
@@ -189,7 +197,7 @@ impl Connection {
         if id == 0 || self.open.contains_key(&id) {
             return Err(Violation("an id is in use"));
         }
-        if self.unanswered >= self.limits.requests {
+        if self.in_flight >= self.limits.requests {
             return Err(Violation("there are more requests than were allowed"));
         }
         Ok(())
@@ -201,7 +209,7 @@ impl Connection {
         let is_low = self.request_credit <= used || self.request_credit < FRAME_BYTES_MAX;
         if is_low && used > 0 && self.pending_bytes <= self.pending_limit {
             self.request_credit += used;
-            self.give(0, used);
+            self.grant_credit(0, used);
         }
     }
 
@@ -229,42 +237,42 @@ impl Connection {
     /// Admits the rest of a [large](Event::Large) request, once the server has reserved its memory. Returns false if it
     /// was cancelled.
     pub fn admit(&mut self, id: u32, length: u32) -> bool {
-        let begun = self.unfinished.get_mut(&id);
+        let begun = self.partial.get_mut(&id);
         let Some(begun) = begun.filter(|one| !one.is_admitted && one.length == length as usize)
         else {
             return false;
         };
         begun.is_admitted = true;
         let rest = begun.length - begun.body.len();
-        self.give(id, rest);
+        self.grant_credit(id, rest);
         true
     }
 
     /// Handles a part of a response or a push.
-    fn take_part(&mut self, id: u32, part: &[u8]) -> Result<(), Violation> {
+    fn handle_part(&mut self, id: u32, part: &[u8]) -> Result<(), Violation> {
         if !self.open.contains_key(&id) {
             return Ok(()); // It was cancelled meanwhile.
         }
-        if let Some(unfinished) = self.unfinished.get_mut(&id) {
-            return unfinished.add(part);
+        if let Some(partial) = self.partial.get_mut(&id) {
+            return partial.add(part);
         }
-        let (unfinished, length) = Unfinished::begin(part)?;
+        let (partial, length) = PartialBody::begin(part)?;
         if length > self.limits.body_bytes {
             return Err(Violation("an answer is too long"));
         }
-        self.unfinished.insert(id, unfinished);
+        self.partial.insert(id, partial);
         Ok(())
     }
 
     /// Handles the last frame of a response or a push.
-    fn take_last(&mut self, kind: Kind, id: u32, last: &[u8]) -> Result<(), Violation> {
+    fn handle_last(&mut self, kind: Kind, id: u32, last: &[u8]) -> Result<(), Violation> {
         let Some(open) = self.open.get_mut(&id) else {
             return Ok(()); // It was cancelled meanwhile.
         };
-        let unfinished = self.unfinished.remove(&id);
-        let body = unfinished.map_or_else(|| Ok(last.to_vec()), |body| body.end(last))?;
+        let partial = self.partial.remove(&id);
+        let body = partial.map_or_else(|| Ok(last.to_vec()), |body| body.end(last))?;
         let event = match kind {
-            Kind::Push if open.credit <= 0 => return Err(MORE),
+            Kind::Push if open.credit <= 0 => return Err(CREDIT_EXCEEDED),
             Kind::Push => {
                 open.credit -= body.len().cast_signed();
                 Event::Push(id, body)
@@ -273,14 +281,14 @@ impl Connection {
             _ => Event::Answer(id, body),
         };
         if kind != Kind::Push {
-            self.end_answer(id, kind == Kind::Fault);
+            self.end_response(id, kind == Kind::Fault);
         }
         self.events.push_back(event);
         Ok(())
     }
 
-    fn take_credit(&mut self, id: u32, body: &[u8]) -> Result<(), Violation> {
-        let (credit, _) = body.split_first_chunk().ok_or(SHORT)?;
+    fn handle_credit(&mut self, id: u32, body: &[u8]) -> Result<(), Violation> {
+        let (credit, _) = body.split_first_chunk().ok_or(SHORT_FRAME)?;
         let credit = u32::from_le_bytes(*credit) as usize;
         if self.side == Side::Client && id == 0 {
             self.request_credit = self.request_credit.saturating_add(credit);
@@ -298,18 +306,18 @@ impl Connection {
     }
 }
 
-impl Unfinished {
+impl PartialBody {
     /// Begins a body with its first part, which has the length of the whole in front.
     fn begin(part: &[u8]) -> Result<(Self, u32), Violation> {
-        let (length, part) = part.split_first_chunk().ok_or(SHORT)?;
+        let (length, part) = part.split_first_chunk().ok_or(SHORT_FRAME)?;
         let length = u32::from_le_bytes(*length);
-        let mut unfinished = Self {
+        let mut partial = Self {
             length: length as usize,
             body: Vec::new(),
             is_admitted: false,
         };
-        unfinished.add(part)?;
-        Ok((unfinished, length))
+        partial.add(part)?;
+        Ok((partial, length))
     }
 
     fn add(&mut self, part: &[u8]) -> Result<(), Violation> {
@@ -334,4 +342,4 @@ impl Unfinished {
     }
 }
 
-const MORE: Violation = Violation("there is more than was allowed");
+const CREDIT_EXCEEDED: Violation = Violation("there is more than was allowed");

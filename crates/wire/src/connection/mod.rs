@@ -17,8 +17,8 @@
 //! 5. At a server, `request_credit` never exceeds its limit, and `pending_bytes` is the sum of those of the open ids.
 
 mod incoming;
+mod keep_alive;
 mod outgoing;
-mod silence;
 #[cfg(test)]
 mod tests;
 
@@ -26,9 +26,9 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use bonsaidb_core::networking::CURRENT_PROTOCOL_VERSION;
-use incoming::Unfinished;
+use incoming::PartialBody;
+use keep_alive::KeepAlive;
 use outgoing::{Body, Outgoing};
-use silence::Silence;
 
 use crate::frame::{self, FRAME_BYTES_MAX, Kind};
 
@@ -162,15 +162,15 @@ pub struct Connection {
     /// An incomplete frame.
     received: Vec<u8>,
     /// Bodies whose frames are still arriving.
-    unfinished: BTreeMap<u32, Unfinished>,
-    open: BTreeMap<u32, Open>,
+    partial: BTreeMap<u32, PartialBody>,
+    open: BTreeMap<u32, OpenRequest>,
     last_id: u32,
     /// The number of open ids without a response.
-    unanswered: u32,
+    in_flight: u32,
     /// Encoded control frames, which need no credit.
     ready: Vec<u8>,
     /// The round-robin queue of ids with output.
-    turns: VecDeque<u32>,
+    send_queue: VecDeque<u32>,
     /// The total length of the queued bodies.
     outgoing_bytes: usize,
     /// Whether the server waits for [`Event::Drained`].
@@ -184,21 +184,21 @@ pub struct Connection {
     events: VecDeque<Event>,
     /// While `pending_bytes` exceeds it, the client gets no credit.
     pending_limit: usize,
-    silence: Silence,
+    keep_alive: KeepAlive,
     is_closing: bool,
 }
 
 /// A request in flight, or a subscriber.
 #[derive(Debug)]
 #[allow(clippy::struct_excessive_bools)] // they are independent
-struct Open {
+struct OpenRequest {
     /// Messages may begin while it is above zero. The last one may exceed it.
     credit: isize,
     /// The bytes that the program has consumed since credit was last returned.
     taken: usize,
     /// Whether pushes follow the response.
-    is_kept: bool,
-    is_answered: bool,
+    is_stream: bool,
+    has_response: bool,
     /// Whether the server waits for credit.
     is_waiting: bool,
     /// Whether the server has admitted the request, at a client.
@@ -208,13 +208,13 @@ struct Open {
     outgoing: Outgoing,
 }
 
-impl Open {
-    const fn new(is_kept: bool) -> Self {
+impl OpenRequest {
+    const fn new(is_stream: bool) -> Self {
         Self {
             credit: WINDOW_BYTES.cast_signed(),
             taken: 0,
-            is_kept,
-            is_answered: false,
+            is_stream,
+            has_response: false,
             is_waiting: false,
             is_admitted: false,
             pending_bytes: 0,
@@ -237,12 +237,12 @@ impl Connection {
             limits,
             peer: None,
             received: Vec::new(),
-            unfinished: BTreeMap::new(),
+            partial: BTreeMap::new(),
             open: BTreeMap::new(),
-            unanswered: 0,
+            in_flight: 0,
             last_id: 0,
             ready,
-            turns: VecDeque::new(),
+            send_queue: VecDeque::new(),
             outgoing_bytes: 0,
             was_full: false,
             long_request: None,
@@ -253,7 +253,7 @@ impl Connection {
             pending_bytes: 0,
             pending_limit: incoming::PENDING_BYTES_MAX,
             events: VecDeque::new(),
-            silence: Silence::new(limits, now),
+            keep_alive: KeepAlive::new(limits, now),
             is_closing: false,
         }
     }
@@ -269,20 +269,20 @@ impl Connection {
         let closed = self.open.remove(&id);
         let unsent = closed.iter().flat_map(|open| &open.outgoing);
         let unsent = unsent.map(Body::len).sum::<usize>();
-        self.note_gone(unsent);
-        if closed.as_ref().is_some_and(|open| !open.is_answered) {
-            self.unanswered -= 1;
+        self.record_dequeued(unsent);
+        if closed.as_ref().is_some_and(|open| !open.has_response) {
+            self.in_flight -= 1;
         }
         closed.is_some()
     }
 
     /// Records the last frame of a response, sent or received.
-    fn end_answer(&mut self, id: u32, has_failed: bool) {
+    fn end_response(&mut self, id: u32, has_failed: bool) {
         match self.open.get_mut(&id) {
             // A second response ends a subscriber.
-            Some(open) if open.is_kept && !open.is_answered && !has_failed => {
-                open.is_answered = true;
-                self.unanswered -= 1;
+            Some(open) if open.is_stream && !open.has_response && !has_failed => {
+                open.has_response = true;
+                self.in_flight -= 1;
                 self.release(id);
             }
             _ => _ = self.close(id),
@@ -290,7 +290,7 @@ impl Connection {
     }
 
     /// Grants the peer more credit.
-    fn give(&mut self, id: u32, credit: usize) {
+    fn grant_credit(&mut self, id: u32, credit: usize) {
         let credit = u32::try_from(credit).unwrap_or(u32::MAX).to_le_bytes();
         frame::write(&mut self.ready, Kind::Credit, id, &credit, &[]);
     }
@@ -305,14 +305,14 @@ impl Connection {
     /// Returns whether a side has said goodbye, and no request or output remains.
     #[must_use]
     pub fn is_done(&self) -> bool {
-        let is_sent = self.ready.is_empty() && self.turns.is_empty();
-        self.is_closing && is_sent && self.unanswered == 0
+        let is_sent = self.ready.is_empty() && self.send_queue.is_empty();
+        self.is_closing && is_sent && self.in_flight == 0
     }
 
     /// Returns the time of the next [`tick`](Self::tick).
     #[must_use]
     pub fn deadline(&self) -> Duration {
-        self.silence.deadline(self.unanswered > 0)
+        self.keep_alive.deadline(self.in_flight > 0)
     }
 
     /// Pings an idle peer.
@@ -321,7 +321,7 @@ impl Connection {
     ///
     /// [`Violation`] on a timeout.
     pub fn tick(&mut self, now: Duration) -> Result<(), Violation> {
-        if self.silence.tick(now, self.unanswered > 0)? {
+        if self.keep_alive.tick(now, self.in_flight > 0)? {
             frame::write(&mut self.ready, Kind::Ping, 0, &[], &[]);
         }
         Ok(())
@@ -336,11 +336,11 @@ impl Connection {
             assert_eq!(pending.sum::<usize>(), self.pending_bytes);
             let credit_max = self.limits.request_credit as usize;
             assert!(self.side == Side::Client || self.request_credit <= credit_max);
-            for unfinished in self.unfinished.values() {
-                assert!(unfinished.is_within(self.limits.body_bytes as usize));
+            for partial in self.partial.values() {
+                assert!(partial.is_within(self.limits.body_bytes as usize));
             }
         }
     }
 }
 
-const SHORT: Violation = Violation("a frame is too short");
+const SHORT_FRAME: Violation = Violation("a frame is too short");

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use super::{Connection, Event, Open, Refused, Side, Unsent, WINDOW_BYTES};
+use super::{Connection, Event, OpenRequest, Refused, Side, Unsent, WINDOW_BYTES};
 use crate::frame::{self, FRAME_BYTES_MAX, Kind};
 
 /// The most bytes that are framed at once, which bounds the cost of a peer that does not read.
@@ -48,7 +48,7 @@ impl Connection {
     }
 
     /// Records bytes that have left the send queue.
-    pub(super) fn note_gone(&mut self, bytes: usize) {
+    pub(super) fn record_dequeued(&mut self, bytes: usize) {
         self.outgoing_bytes -= bytes;
         if self.was_full && self.outgoing_bytes <= OUTGOING_BYTES_MAX / 2 {
             self.was_full = false;
@@ -56,13 +56,13 @@ impl Connection {
         }
     }
 
-    /// Sends a request, at a client, and returns its id. If it `is_kept`, the id stays open for pushes after the
+    /// Sends a request, at a client, and returns its id. If it `is_stream`, the id stays open for pushes after the
     /// response, until it is [cancelled](Self::cancel).
     ///
     /// # Errors
     ///
     /// [`Refused`].
-    pub fn request(&mut self, body: Vec<u8>, is_kept: bool) -> Result<u32, Refused> {
+    pub fn request(&mut self, body: Vec<u8>, is_stream: bool) -> Result<u32, Refused> {
         if self.is_closing {
             return Err(Refused::Closed);
         }
@@ -72,7 +72,7 @@ impl Connection {
         if body.len() > peer.body_bytes as usize {
             return Err(Refused::TooLarge(peer.body_bytes));
         }
-        if self.unanswered >= peer.requests {
+        if self.in_flight >= peer.requests {
             return Err(Refused::Busy(body));
         }
         loop {
@@ -82,15 +82,15 @@ impl Connection {
             }
         }
         let id = self.last_id;
-        self.open.insert(id, Open::new(is_kept));
-        self.unanswered += 1;
+        self.open.insert(id, OpenRequest::new(is_stream));
+        self.in_flight += 1;
         self.send(Kind::Request, id, body);
         Ok(id)
     }
 
     /// Cancels a request or ends a subscriber, at a client.
     pub fn cancel(&mut self, id: u32) {
-        self.unfinished.remove(&id);
+        self.partial.remove(&id);
         self.long_request = self.long_request.filter(|long| *long != id);
         let request = self.open.get(&id).map(|open| open.outgoing.front());
         // The server need not hear of a request that was never sent.
@@ -109,15 +109,15 @@ impl Connection {
         if open.taken >= WINDOW_BYTES / 2 {
             let credit = std::mem::take(&mut open.taken);
             open.credit += credit.cast_signed();
-            self.give(id, credit);
+            self.grant_credit(id, credit);
         }
     }
 
-    /// Responds to a request, at a server, or ends a subscriber. If it `is_kept`, pushes can follow. The body must be
+    /// Responds to a request, at a server, or ends a subscriber. If it `is_stream`, pushes can follow. The body must be
     /// within the client's [limit](Self::answer_bytes).
-    pub fn answer(&mut self, id: u32, body: Vec<u8>, is_kept: bool) {
+    pub fn answer(&mut self, id: u32, body: Vec<u8>, is_stream: bool) {
         if let Some(open) = self.open.get_mut(&id) {
-            open.is_kept = is_kept;
+            open.is_stream = is_stream;
             self.send(Kind::Answer, id, body);
         }
     }
@@ -155,7 +155,7 @@ impl Connection {
     fn send(&mut self, kind: Kind, id: u32, bytes: Vec<u8>) {
         if let Some(open) = self.open.get_mut(&id) {
             if open.outgoing.is_empty() {
-                self.turns.push_back(id);
+                self.send_queue.push_back(id);
             }
             let sent = 0;
             self.outgoing_bytes += bytes.len();
@@ -166,14 +166,14 @@ impl Connection {
     /// Appends to `to` the control frames, and one frame of each id with output.
     pub fn transmit(&mut self, to: &mut Vec<u8>) {
         to.append(&mut self.ready);
-        for _ in 0..self.turns.len() {
+        for _ in 0..self.send_queue.len() {
             if to.len() >= TRANSMIT_BYTES {
                 break;
             }
-            if let Some(id) = self.turns.pop_front()
+            if let Some(id) = self.send_queue.pop_front()
                 && self.transmit_frame(id, to)
             {
-                self.turns.push_back(id);
+                self.send_queue.push_back(id);
             }
         }
         self.check();
@@ -219,9 +219,9 @@ impl Connection {
         let (kind, length) = (body.kind, body.len());
         open.outgoing.pop_front();
         let has_more = !open.outgoing.is_empty();
-        self.note_gone(length);
+        self.record_dequeued(length);
         if matches!(kind, Kind::Answer | Kind::Fault) {
-            self.end_answer(id, kind == Kind::Fault);
+            self.end_response(id, kind == Kind::Fault);
         }
         has_more
     }

@@ -65,7 +65,7 @@ fn a_large_request_waits_until_it_is_admitted_and_small_ones_go_on() {
     settle(&mut client, &mut server);
     assert_eq!(server.event(), Some(Event::Large(first, 5_000_000)));
     assert_eq!(server.event(), None);
-    assert!(server.unfinished[&first].body.len() <= FRAME_BYTES_MAX);
+    assert!(server.partial[&first].body.len() <= FRAME_BYTES_MAX);
     let small = ask(&mut client, vec![3]);
     settle(&mut client, &mut server);
     assert_eq!(server.event(), Some(Event::Request(small, vec![3])));
@@ -88,7 +88,7 @@ fn a_large_request_that_is_cancelled_halfway_leaves_nothing() {
         settle(&mut client, &mut server);
         assert_eq!(server.event(), Some(Event::Cancelled(id)));
         assert!(!server.admit(id, 5_000_000));
-        assert!(server.unfinished.is_empty() && client.turns.is_empty());
+        assert!(server.partial.is_empty() && client.send_queue.is_empty());
         assert_eq!(client.request_credit, server.request_credit);
     }
 }
@@ -357,8 +357,8 @@ fn every_request_gets_its_answer() {
         }
         settle(&mut client, &mut server);
         for side in [&client, &server] {
-            assert!(side.open.is_empty() && side.unfinished.is_empty() && side.unanswered == 0);
-            assert!(side.turns.is_empty() && side.received.is_empty());
+            assert!(side.open.is_empty() && side.partial.is_empty() && side.in_flight == 0);
+            assert!(side.send_queue.is_empty() && side.received.is_empty());
         }
     }
 }

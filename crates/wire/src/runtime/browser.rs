@@ -19,7 +19,7 @@ pub use web_time::Instant;
 const TIMEOUT_MS_MAX: i32 = i32::MAX;
 
 /// Replaces a duration that overflows the clock.
-const FOR_EVER: Duration = Duration::from_secs(30 * 365 * 24 * 60 * 60);
+const DURATION_MAX: Duration = Duration::from_secs(30 * 365 * 24 * 60 * 60);
 
 /// The event loop.
 #[derive(Clone, Copy, Debug)]
@@ -46,14 +46,14 @@ impl Handle {
 pub struct Sleep {
     deadline: Instant,
     /// The signal of the timer, which the first poll sets.
-    rung: Option<oneshot::Receiver<()>>,
+    fired: Option<oneshot::Receiver<()>>,
 }
 
 /// Waits for some time.
 #[must_use]
 pub fn sleep(time: Duration) -> Sleep {
     let now = Instant::now();
-    sleep_until(now.checked_add(time).unwrap_or_else(|| now + FOR_EVER))
+    sleep_until(now.checked_add(time).unwrap_or_else(|| now + DURATION_MAX))
 }
 
 /// Waits until `deadline`.
@@ -61,7 +61,7 @@ pub fn sleep(time: Duration) -> Sleep {
 pub const fn sleep_until(deadline: Instant) -> Sleep {
     Sleep {
         deadline,
-        rung: None,
+        fired: None,
     }
 }
 
@@ -91,25 +91,25 @@ impl Future for Sleep {
         // It may fire early: browsers round delays, and limit them to 24 days.
         while !self.is_elapsed() {
             let left = self.deadline - Instant::now();
-            let rung = self.rung.get_or_insert_with(|| ring_after(left));
-            let _ = ready!(Pin::new(rung).poll(context));
-            self.rung = None;
+            let fired = self.fired.get_or_insert_with(|| fire_after(left));
+            let _ = ready!(Pin::new(fired).poll(context));
+            self.fired = None;
         }
         Poll::Ready(())
     }
 }
 
 /// Sets a timer. Dropping the receiver cancels it.
-fn ring_after(time: Duration) -> oneshot::Receiver<()> {
+fn fire_after(time: Duration) -> oneshot::Receiver<()> {
     let (mut sender, receiver) = oneshot::channel();
     spawn_local(async move {
-        let (ring, rung) = oneshot::channel();
-        let _timer = Timer::set(time, ring);
-        let has_rung = tokio::select! {
-            _ = rung => true,
+        let (fire, fired) = oneshot::channel();
+        let _timer = Timer::set(time, fire);
+        let has_fired = tokio::select! {
+            _ = fired => true,
             () = sender.closed() => false,
         };
-        if has_rung {
+        if has_fired {
             let _ = sender.send(()); // The receiver may be gone.
         }
     });
@@ -120,17 +120,20 @@ fn ring_after(time: Duration) -> oneshot::Receiver<()> {
 struct Timer {
     id: JsValue,
     /// The callback.
-    _ring: Closure<dyn FnMut()>,
+    _callback: Closure<dyn FnMut()>,
 }
 
 impl Timer {
-    fn set(time: Duration, ring: oneshot::Sender<()>) -> Self {
+    fn set(time: Duration, fire: oneshot::Sender<()>) -> Self {
         // Rounded up, so that it does not fire just before the deadline.
         let milliseconds = time.as_nanos().div_ceil(1_000_000);
         let milliseconds = i32::try_from(milliseconds).unwrap_or(TIMEOUT_MS_MAX);
-        let ring = Closure::once(move || _ = ring.send(()));
-        let id = call("setTimeout", ring.as_ref(), &milliseconds.into());
-        Self { id, _ring: ring }
+        let fire = Closure::once(move || _ = fire.send(()));
+        let id = call("setTimeout", fire.as_ref(), &milliseconds.into());
+        Self {
+            id,
+            _callback: fire,
+        }
     }
 }
 

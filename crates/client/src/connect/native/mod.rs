@@ -1,33 +1,36 @@
 //! The transports outside of browsers: QUIC, WebSockets and Unix sockets.
 
-#[cfg(feature = "websockets")]
-mod http;
 mod quic;
 mod tls;
 #[cfg(unix)]
 mod unix;
+#[cfg(feature = "websockets")]
+mod websocket;
 
 use std::future::Future;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
 use bonsaidb_wire::tls::Certificate;
-#[cfg(feature = "websockets")]
-pub(crate) use http::WebSocketError;
 use url::Url;
+#[cfg(feature = "websockets")]
+pub(crate) use websocket::WebSocketError;
 
 use super::{Connect, Stream, race};
 use crate::Error;
 
 /// A pinned certificate, which replaces the system's trust store.
-pub(crate) type Trusted = Certificate;
+pub(crate) type PinnedCertificate = Certificate;
 
 /// Returns the connector for a URL.
-pub(crate) fn way(url: &Url, trusted: Option<&Trusted>) -> Result<Arc<dyn Connect>, Error> {
+pub(crate) fn connector(
+    url: &Url,
+    pinned: Option<&PinnedCertificate>,
+) -> Result<Arc<dyn Connect>, Error> {
     match url.scheme() {
-        "bonsaidb" => Ok(Arc::new(quic::Quic::new(url, trusted)?)),
+        "bonsaidb" => Ok(Arc::new(quic::Quic::new(url, pinned)?)),
         #[cfg(feature = "websockets")]
-        "ws" | "wss" => Ok(Arc::new(http::WebSocket::new(url)?)),
+        "ws" | "wss" => Ok(Arc::new(websocket::WebSocket::new(url)?)),
         #[cfg(unix)]
         "bonsaidb+unix" => Ok(Arc::new(unix::Unix::new(url)?)),
         scheme => {
@@ -54,7 +57,7 @@ where
     race::first(
         addresses.map(connect),
         unknown(&"it has no address"),
-        race::SILENT,
+        race::SILENCE_TIMEOUT,
     )
     .await
 }

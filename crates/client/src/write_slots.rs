@@ -10,7 +10,7 @@ const SLOTS: usize = 4_096;
 
 /// The free slots of a client, each with the number of its last write.
 #[derive(Debug)]
-pub(crate) struct Writes {
+pub(crate) struct WriteSlots {
     slots: Mutex<Slots>,
     unused: Semaphore,
 }
@@ -23,13 +23,13 @@ struct Slots {
 
 /// A write in flight, which owns a slot.
 #[derive(Debug)]
-pub(crate) struct Write<'a> {
-    writes: &'a Writes,
-    _place: Option<SemaphorePermit<'a>>,
+pub(crate) struct WriteSlot<'a> {
+    write_slots: &'a WriteSlots,
+    _permit: Option<SemaphorePermit<'a>>,
     number: WriteNumber,
 }
 
-impl Default for Writes {
+impl Default for WriteSlots {
     fn default() -> Self {
         Self {
             slots: Mutex::default(),
@@ -38,13 +38,13 @@ impl Default for Writes {
     }
 }
 
-impl Writes {
+impl WriteSlots {
     fn lock(&self) -> MutexGuard<'_, Slots> {
         self.slots.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub async fn begin(&self) -> Write<'_> {
-        let place = self.unused.acquire().await.ok(); // It is never closed.
+    pub async fn begin(&self) -> WriteSlot<'_> {
+        let permit = self.unused.acquire().await.ok(); // It is never closed.
         let mut slots = self.lock();
         let last = slots.free.pop().unwrap_or_else(|| {
             let slot = slots.next;
@@ -55,23 +55,23 @@ impl Writes {
             number: last.number + 1,
             ..last
         };
-        Write {
-            writes: self,
-            _place: place,
+        WriteSlot {
+            write_slots: self,
+            _permit: permit,
             number,
         }
     }
 }
 
-impl Write<'_> {
+impl WriteSlot<'_> {
     pub const fn number(&self) -> WriteNumber {
         self.number
     }
 }
 
-impl Drop for Write<'_> {
+impl Drop for WriteSlot<'_> {
     /// Frees the slot. If a cancelled write arrives after the slot's next one, the server refuses it.
     fn drop(&mut self) {
-        self.writes.lock().free.push(self.number);
+        self.write_slots.lock().free.push(self.number);
     }
 }

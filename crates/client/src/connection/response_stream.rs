@@ -3,10 +3,10 @@
 
 use std::sync::Arc;
 
-use bonsaidb_wire::Connection as Driven;
+use bonsaidb_wire::Connection as Protocol;
 use tokio::sync::mpsc::{self, UnboundedReceiver};
 
-use super::{Failure, InUse, Waiting};
+use super::{ConnectionGuard, Failure, Waiter};
 
 /// A page of a response.
 #[derive(Debug)]
@@ -17,27 +17,27 @@ pub(super) enum Part {
 
 /// The rest of a response. Dropping it cancels the request.
 #[derive(Debug)]
-pub(crate) struct Reading {
+pub(crate) struct ResponseStream {
     /// `None` after the last page.
     parts: Option<UnboundedReceiver<Result<Part, Failure>>>,
     id: u32,
-    connection: Arc<InUse>,
+    connection: Arc<ConnectionGuard>,
 }
 
-impl Reading {
+impl ResponseStream {
     /// Sends a request, and returns the first page with the stream of the others.
     pub async fn begin(
-        connection: Arc<InUse>,
+        connection: Arc<ConnectionGuard>,
         request: Vec<u8>,
     ) -> Result<(Option<Vec<u8>>, Self), Failure> {
         let (sender, parts) = mpsc::unbounded_channel();
-        let id = connection.send(request, Waiting::InPages(sender)).await?;
-        let mut reading = Self {
+        let id = connection.send(request, Waiter::InPages(sender)).await?;
+        let mut response_stream = Self {
             parts: Some(parts),
             id,
             connection,
         };
-        Ok((reading.next().await?, reading))
+        Ok((response_stream.next().await?, response_stream))
     }
 
     /// Returns the next page, or `None` after the last one.
@@ -47,7 +47,7 @@ impl Reading {
         };
         let part = parts.recv().await.unwrap_or(Err(Failure::Lost));
         if let Ok(Part::More(page)) = part {
-            let taken = |connection: &mut Driven| connection.taken(self.id, page.len());
+            let taken = |connection: &mut Protocol| connection.taken(self.id, page.len());
             self.connection.driver.with(taken);
             return Ok(Some(page));
         }
@@ -58,10 +58,10 @@ impl Reading {
     }
 }
 
-impl Drop for Reading {
+impl Drop for ResponseStream {
     fn drop(&mut self) {
         if self.parts.is_some() {
-            self.connection.give_up(self.id);
+            self.connection.cancel(self.id);
         }
     }
 }

@@ -5,25 +5,25 @@ use std::time::Duration;
 use super::{Limits, Violation};
 
 #[derive(Debug)]
-pub(super) struct Silence {
+pub(super) struct KeepAlive {
     limits: Limits,
     /// Whether the hello has arrived.
     is_ready: bool,
-    heard_at: Duration,
+    received_at: Duration,
     /// The start of the incomplete frame.
     begun_at: Option<Duration>,
     /// The time of the unanswered ping.
-    asked_at: Option<Duration>,
+    pinged_at: Option<Duration>,
 }
 
-impl Silence {
+impl KeepAlive {
     pub const fn new(limits: Limits, now: Duration) -> Self {
         Self {
             limits,
             is_ready: false,
-            heard_at: now,
+            received_at: now,
             begun_at: None,
-            asked_at: None,
+            pinged_at: None,
         }
     }
 
@@ -33,8 +33,8 @@ impl Silence {
     }
 
     /// Records received bytes: whether they completed a frame, and whether they began another.
-    pub fn heard(&mut self, now: Duration, has_ended: bool, has_begun: bool) {
-        (self.heard_at, self.asked_at) = (now, None);
+    pub fn record_received(&mut self, now: Duration, has_ended: bool, has_begun: bool) {
+        (self.received_at, self.pinged_at) = (now, None);
         let since = self.begun_at.filter(|_| !has_ended).unwrap_or(now);
         self.begun_at = has_begun.then_some(since);
     }
@@ -42,11 +42,11 @@ impl Silence {
     /// Returns the time of the next [`tick`](Self::tick).
     pub fn deadline(&self, is_waiting: bool) -> Duration {
         let patience = self.limits.patience;
-        let next = match self.asked_at {
-            _ if !self.is_ready => self.heard_at + patience,
-            Some(asked) => asked + self.limits.sound,
-            None if is_waiting => self.heard_at + self.limits.quiet_waiting,
-            None => self.heard_at + self.limits.quiet,
+        let next = match self.pinged_at {
+            _ if !self.is_ready => self.received_at + patience,
+            Some(pinged) => pinged + self.limits.sound,
+            None if is_waiting => self.received_at + self.limits.quiet_waiting,
+            None => self.received_at + self.limits.quiet,
         };
         let begun = self.begun_at.map(|begun| begun + patience);
         begun.map_or(next, |begun| begun.min(next))
@@ -64,10 +64,10 @@ impl Silence {
         if self.begun_at.is_some_and(is_over) {
             return Err(Violation("a frame takes too long"));
         }
-        if self.asked_at.is_some() {
+        if self.pinged_at.is_some() {
             return Err(Violation("the other side is silent"));
         }
-        self.asked_at = Some(now);
+        self.pinged_at = Some(now);
         Ok(true)
     }
 }

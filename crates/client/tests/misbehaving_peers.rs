@@ -14,7 +14,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpStream, UdpSocket};
 use tokio::time::timeout;
 
-use crate::remote::{Way, open_to_all, reach};
+use crate::remote::{TestTransport, open_to_all, reach};
 
 fn free_port() -> SocketAddr {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
@@ -69,8 +69,8 @@ async fn garbage_at_any_port_harms_nobody() {
     let mut page = Vec::new();
     let end = timeout(Duration::from_secs(30), browser.read_to_end(&mut page));
     let _ = end.await.expect("the server ends the connection");
-    for way in [Way::Quic, Way::WebSocket] {
-        let client = reach(&server, way).await.build().unwrap();
+    for transport in [TestTransport::Quic, TestTransport::WebSocket] {
+        let client = reach(&server, transport).await.build().unwrap();
         client.list_databases().await.unwrap();
     }
 }
@@ -125,7 +125,7 @@ async fn a_flood_of_logins_does_not_hold_up_those_who_are_in() {
         .set_user_password("user0", "right".into())
         .await
         .unwrap();
-    let client = reach(&server, Way::Pipe).await.build().unwrap();
+    let client = reach(&server, TestTransport::Pipe).await.build().unwrap();
     let flood = (0..200).map(|number| {
         let client = client.clone();
         tokio::spawn(async move {
@@ -137,7 +137,7 @@ async fn a_flood_of_logins_does_not_hold_up_those_who_are_in() {
     });
     let flood = flood.collect::<Vec<_>>();
     tokio::task::yield_now().await;
-    let other = reach(&server, Way::Pipe).await.build().unwrap();
+    let other = reach(&server, TestTransport::Pipe).await.build().unwrap();
     for _ in 0..10 {
         other.list_databases().await.unwrap();
     }
@@ -196,7 +196,7 @@ async fn many_clients_may_come_at_once() {
     let clients = (0..2_500).map(|_| {
         let server = server.clone();
         tokio::spawn(async move {
-            let client = reach(&server, Way::Pipe).await.build().unwrap();
+            let client = reach(&server, TestTransport::Pipe).await.build().unwrap();
             client.list_databases().await.map(|_| client)
         })
     });
