@@ -1,4 +1,4 @@
-//! Custom APIs in a client: their errors, and the callbacks for responses that the server pushes.
+//! Custom APIs in a client: the encoding of calls, and the callbacks for responses that the server pushes.
 
 use std::collections::HashMap;
 use std::fmt::{self, Debug};
@@ -6,61 +6,17 @@ use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
 
-use bonsaidb_core as core;
 use bonsaidb_core::api::{Api, ApiName};
 
 use bonsaidb_core::serialization;
 use bonsaidb_wire::{ApiMessage, Control};
 
-use crate::{AsyncClient, Error};
-
-/// The error of a request to a custom API.
-#[derive(Clone, Debug, thiserror::Error)]
-pub enum ApiError<T> {
-    /// The API's handler returned this error.
-    #[error("{0}")]
-    Api(T),
-    /// The request failed outside of the handler.
-    #[error(transparent)]
-    Client(#[from] Error),
-}
-
-impl From<ApiError<Self>> for core::Error {
-    fn from(error: ApiError<Self>) -> Self {
-        match error {
-            ApiError::Api(error) => error,
-            ApiError::Client(error) => error.into(),
-        }
-    }
-}
+use crate::Error;
 
 /// Encodes a call of a custom API.
 pub(crate) fn call<A: Api>(request: &A) -> Result<Control, Error> {
     let request = serialization::to_vec(request)?;
     Ok(Control::CallApi(A::name(), request.into()))
-}
-
-impl AsyncClient {
-    /// Sends a request of a custom API, and returns its response.
-    ///
-    /// # Errors
-    ///
-    /// [`ApiError::Api`] if the handler returns an error, and [`ApiError::Client`] for all other failures.
-    pub async fn send_api_request<A: Api>(
-        &self,
-        request: &A,
-    ) -> Result<A::Response, ApiError<A::Error>> {
-        match self
-            .control::<core::arc_bytes::serde::Bytes>(call(request)?)
-            .await
-        {
-            Ok(response) => Ok(serialization::from_slice(&response).map_err(Error::from)?),
-            Err(Error::Api { error, .. }) => Err(ApiError::Api(
-                serialization::from_slice(&error).map_err(Error::from)?,
-            )),
-            Err(error) => Err(error.into()),
-        }
-    }
 }
 
 type Done = Pin<Box<dyn Future<Output = ()> + Send>>;

@@ -15,10 +15,9 @@ use bonsaidb_core::handle::{
 use bonsaidb_core::pubsub::{AsyncSubscriber, Receiver, Subscriber};
 use bonsaidb_core::request::{AsyncService, Request, Response, Service, StorageRequest, block_on};
 use bonsaidb_core::schema::{Schema, Schematic};
-use url::Url;
 
 use crate::api::call;
-use crate::builder::{Blocking, Builder};
+
 use crate::{ApiError, AsyncClient, AsyncRemoteDatabase, AsyncRemoteSubscriber};
 
 /// A storage on a server, for blocking programs. See [`AsyncClient`].
@@ -64,20 +63,6 @@ fn wait<O>(request: impl Future<Output = O>) -> O {
 }
 
 impl BlockingClient {
-    /// Configures a client of the server at `url`.
-    pub fn build(url: Url) -> Builder<Blocking> {
-        Builder::new(url)
-    }
-
-    /// Returns a client of the server at `url`. It connects with the first request.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::InvalidUrl`](crate::Error::InvalidUrl).
-    pub fn new(url: Url) -> Result<Self, crate::Error> {
-        Self::build(url).build()
-    }
-
     /// Returns the async handle.
     pub const fn as_async(&self) -> &AsyncClient {
         &self.0

@@ -144,3 +144,19 @@ impl<Mode> Debug for Builder<Mode> {
             .finish_non_exhaustive()
     }
 }
+
+impl AsyncClient {
+    /// Configures a client of the server at `url`.
+    pub fn build(url: Url) -> Builder<Async> {
+        Builder::new(url)
+    }
+
+    /// Returns a client of the server at `url`. It connects with the first request.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::InvalidUrl`].
+    pub fn new(url: Url) -> Result<Self, Error> {
+        Self::build(url).build()
+    }
+}

@@ -13,7 +13,8 @@ use bonsaidb_core as core;
 use bonsaidb_core::networking;
 use bonsaidb_wire::runtime::Handle;
 use bonsaidb_wire::{
-    Connection as Protocol, Driver, Event, Fault, Identity, Limits, Refused, Side, decode,
+    Connection as Protocol, Control, Driver, Envelope, Event, Fault, Identity, Limits, Refused,
+    Side, decode, encode,
 };
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::sync::{Notify, oneshot, watch};
@@ -30,8 +31,6 @@ pub(crate) struct EncodedResponse {
     /// All pages but the last one.
     pub pages: Vec<Vec<u8>>,
     pub last: Vec<u8>,
-    /// The number of the connection that delivered it.
-    pub connection: u64,
 }
 
 /// The reason why a request got no response.
@@ -249,12 +248,8 @@ impl Connection {
                     }) => {
                         let listening = on_message.map(|on_message| (id, on_message));
                         in_flight.listening.extend(listening);
-                        let connection = self.number;
-                        let _ = response.send(Ok(EncodedResponse {
-                            pages,
-                            last,
-                            connection,
-                        }));
+
+                        let _ = response.send(Ok(EncodedResponse { pages, last }));
                     }
                     Some(Waiter::InPages(parts)) => _ = parts.send(Ok(Part::Last(last))),
                     None => _ = in_flight.listening.remove(&id), // A second response ends a subscriber.
@@ -417,5 +412,22 @@ impl Debug for Connection {
         f.debug_struct("Connection")
             .field("number", &self.number)
             .finish_non_exhaustive()
+    }
+}
+
+/// Encodes an operation that is valid on one connection only.
+pub(crate) fn on_connection(session: u64, control: &Control) -> Result<Vec<u8>, Error> {
+    Ok(encode(&Envelope {
+        session,
+        ..Envelope::new(None, &encode(control)?)
+    })?)
+}
+
+impl From<Failure> for Error {
+    fn from(failure: Failure) -> Self {
+        match failure {
+            Failure::Final(error) => error,
+            Failure::Unsent | Failure::Lost => disconnected(),
+        }
     }
 }

@@ -5,9 +5,10 @@ use bonsaidb_core::api::{ApiName, Infallible};
 use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_core::networking;
 
-use crate::ApiError;
-#[cfg(any(feature = "websockets", target_family = "wasm"))]
-use crate::connect::WebSocketError;
+#[cfg(all(feature = "websockets", not(target_family = "wasm")))]
+type WebSocketError = std::sync::Arc<tokio_tungstenite::tungstenite::Error>;
+#[cfg(target_family = "wasm")]
+type WebSocketError = String;
 
 /// An error of a client.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -85,6 +86,26 @@ impl From<ApiError<Infallible>> for Error {
         match error {
             ApiError::Api(never) => match never {},
             ApiError::Client(error) => error,
+        }
+    }
+}
+
+/// The error of a request to a custom API.
+#[derive(Clone, Debug, thiserror::Error)]
+pub enum ApiError<T> {
+    /// The API's handler returned this error.
+    #[error("{0}")]
+    Api(T),
+    /// The request failed outside of the handler.
+    #[error(transparent)]
+    Client(#[from] Error),
+}
+
+impl From<ApiError<Self>> for core::Error {
+    fn from(error: ApiError<Self>) -> Self {
+        match error {
+            ApiError::Api(error) => error,
+            ApiError::Client(error) => error.into(),
         }
     }
 }

@@ -29,7 +29,7 @@ mod link;
 mod session;
 mod write_slots;
 
-pub use api::{ApiCallback, ApiError};
+pub use api::ApiCallback;
 #[cfg(not(target_family = "wasm"))]
 pub use blocking::{BlockingClient, BlockingRemoteDatabase, BlockingRemoteSubscriber};
 pub use bonsaidb_core as core;
@@ -41,7 +41,7 @@ pub use builder::Blocking;
 pub use builder::{Async, Builder};
 #[doc(hidden)]
 pub use connect::{Connect, Stream};
-pub use error::Error;
+pub use error::{ApiError, Error};
 #[doc(hidden)]
 pub use handle::GatewayBody;
 pub use handle::{AsyncClient, AsyncRemoteDatabase, AsyncRemoteSubscriber};

@@ -22,6 +22,7 @@ use crate::bookmarks::Bookmarks;
 use crate::connect::{Connect, race};
 use crate::connection::{
     Connection, ConnectionGuard, EncodedResponse, Failure, ResponseStream, disconnected,
+    on_connection,
 };
 use crate::deadline::{pause, within};
 use crate::session::RemoteSession;
@@ -112,18 +113,6 @@ impl Link {
     /// Whether requests could be sent at once.
     pub fn is_connected(&self) -> bool {
         matches!(&*self.lock(), State::Connected(connection) if !connection.is_closed())
-    }
-
-    /// Returns the connection of this number, if it is the current one.
-    pub fn current_connection(&self, number: u64) -> Option<Arc<ConnectionGuard>> {
-        match &*self.lock() {
-            State::Connected(connection)
-                if connection.number == number && !connection.is_closed() =>
-            {
-                Some(Arc::clone(connection))
-            }
-            _ => None,
-        }
     }
 
     /// Returns the current connection, or opens one.
@@ -404,7 +393,7 @@ impl Link {
     async fn request(
         &self,
         prepared: &PreparedCall<'_>,
-        connection: &Connection,
+        connection: &Arc<Connection>,
         write: Option<WriteNumber>,
         first_server: Option<Identity>,
         deadline: Instant,
@@ -419,7 +408,7 @@ impl Link {
         }
         let session = match prepared.session {
             Some(session) => session
-                .number_on(self, connection)
+                .number_on(connection)
                 .await
                 .map_err(Failure::Final)?,
             None => 0,
@@ -504,23 +493,6 @@ impl RetryState {
         let pause = self.pause;
         self.pause = BACKOFF.1.min(pause * 2);
         pause
-    }
-}
-
-/// Encodes an operation that is valid on one connection only.
-pub(crate) fn on_connection(session: u64, control: &Control) -> Result<Vec<u8>, Error> {
-    Ok(encode(&Envelope {
-        session,
-        ..Envelope::new(None, &encode(control)?)
-    })?)
-}
-
-impl From<Failure> for Error {
-    fn from(failure: Failure) -> Self {
-        match failure {
-            Failure::Final(error) => error,
-            Failure::Unsent | Failure::Lost => disconnected(),
-        }
     }
 }
 

@@ -1,23 +1,22 @@
 //! The sessions of a client, and their resumption after a reconnect.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Weak};
 
 use bonsaidb_core as core;
-use bonsaidb_core::connection::{Session, SessionAuthentication};
-use bonsaidb_core::opaque::Opaque;
+use bonsaidb_core::connection::Session;
+
 use bonsaidb_wire::{Control, Login, NewSession, Secret, decode};
 use tokio::sync::Mutex;
 
 use crate::Error;
-use crate::connection::{Connection, Failure};
-use crate::link::{Link, on_connection};
+use crate::connection::{Connection, Failure, on_connection};
 
 /// A session of a client. It ends when the last handle is dropped.
 #[derive(Debug)]
 pub(crate) struct RemoteSession {
     pub session: Session,
-    link: Opaque<Arc<Link>>,
+    is_resumable: bool,
     secret: Secret,
     /// The connection that has the session, and its number there.
     binding: Mutex<Binding>,
@@ -25,18 +24,26 @@ pub(crate) struct RemoteSession {
     is_lost: AtomicBool,
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Debug)]
 struct Binding {
-    connection: u64,
+    connection: Weak<Connection>,
     number: u64,
 }
 
+impl Binding {
+    fn open_connection(&self) -> Option<Arc<Connection>> {
+        self.connection.upgrade().filter(|one| !one.is_closed())
+    }
+}
+
 impl RemoteSession {
-    pub fn new(link: Opaque<Arc<Link>>, connection: u64, new: NewSession) -> Self {
-        let number = new.number;
+    pub fn new(connection: &Arc<Connection>, new: NewSession, may_resume: bool) -> Self {
+        let (connection, number) = (Arc::downgrade(connection), new.number);
         Self {
+            is_resumable: may_resume
+                && new.secret != Secret::default()
+                && new.session.identity().is_some(),
             session: new.session,
-            link,
             secret: new.secret,
             binding: Mutex::new(Binding { connection, number }),
             is_lost: AtomicBool::new(false),
@@ -49,23 +56,21 @@ impl RemoteSession {
             return false;
         }
         // Without resuming, it lives as long as its connection.
-        let binding = self.binding.try_lock().map(|binding| binding.connection);
-        let is_resumed = self.link.options.resumes_sessions && self.secret != Secret::default();
-        is_resumed || binding.is_ok_and(|binding| self.link.current_connection(binding).is_some())
+        self.is_resumable
+            || self
+                .binding
+                .try_lock()
+                .is_ok_and(|binding| binding.open_connection().is_some())
     }
 
     /// Returns the number of the session on `connection`, and resumes it there if needed. An expired session has the
     /// number 0, which makes its requests anonymous.
-    pub async fn number_on(&self, link: &Link, connection: &Connection) -> Result<u64, Error> {
+    pub async fn number_on(&self, connection: &Arc<Connection>) -> Result<u64, Error> {
         let mut binding = self.binding.lock().await;
-        if binding.connection == connection.number {
+        if binding.connection.as_ptr() == Arc::as_ptr(connection) {
             return Ok(binding.number);
         }
-        let is_unproven = !matches!(
-            self.session.authentication,
-            SessionAuthentication::Identity(_)
-        );
-        if !link.options.resumes_sessions || is_unproven || self.is_lost.load(Ordering::Relaxed) {
+        if !self.is_resumable || self.is_lost.load(Ordering::Relaxed) {
             self.is_lost.store(true, Ordering::Relaxed);
             return Ok(0);
         }
@@ -81,7 +86,7 @@ impl RemoteSession {
             Err(Failure::Final(error)) => return Err(error),
         };
         *binding = Binding {
-            connection: connection.number,
+            connection: Arc::downgrade(connection),
             number,
         };
         Ok(number)
@@ -91,9 +96,9 @@ impl RemoteSession {
 impl Drop for RemoteSession {
     /// Ends the session on the server, if it is still connected.
     fn drop(&mut self) {
-        let binding = *self.binding.get_mut();
+        let binding = self.binding.get_mut();
         if binding.number > 0
-            && let Some(connection) = self.link.current_connection(binding.connection)
+            && let Some(connection) = binding.open_connection()
             && let Ok(request) = on_connection(binding.number, &Control::EndSession)
         {
             connection.send_and_forget(request);

@@ -81,7 +81,7 @@ fn open_files() -> usize {
 }
 
 #[test]
-fn strangers_that_say_nothing_do_not_keep_others_out() {
+fn intruders_that_say_nothing_do_not_keep_others_out() {
     #[tokio::main(flavor = "current_thread")]
     async fn test() {
         let folder = tempfile::tempdir().unwrap();

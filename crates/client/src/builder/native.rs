@@ -66,3 +66,19 @@ fn own_runtime() -> Result<Handle, Error> {
     let runtime = runtime.map_err(bonsaidb_core::Error::internal)?;
     Ok(RUNTIME.get_or_init(|| runtime).handle().clone())
 }
+
+impl BlockingClient {
+    /// Configures a client of the server at `url`.
+    pub fn build(url: url::Url) -> Builder<Blocking> {
+        Builder::new(url)
+    }
+
+    /// Returns a client of the server at `url`. It connects with the first request.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::InvalidUrl`].
+    pub fn new(url: url::Url) -> Result<Self, Error> {
+        Self::build(url).build()
+    }
+}

@@ -21,9 +21,6 @@ use crate::Error;
 /// Browsers cannot pin a certificate.
 pub(crate) type PinnedCertificate = Infallible;
 
-/// The error message of a browser's WebSocket.
-pub(crate) type WebSocketError = String;
-
 /// The capacity of the pipe between the client and the socket's task.
 const PIPE_BYTES: usize = 64 << 10;
 

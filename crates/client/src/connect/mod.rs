@@ -10,9 +10,7 @@ use std::fmt::Debug;
 
 use async_trait::async_trait;
 #[cfg(target_family = "wasm")]
-pub(crate) use browser::{PinnedCertificate, WebSocketError, connector};
-#[cfg(all(feature = "websockets", not(target_family = "wasm")))]
-pub(crate) use native::WebSocketError;
+pub(crate) use browser::{PinnedCertificate, connector};
 #[cfg(not(target_family = "wasm"))]
 pub(crate) use native::{PinnedCertificate, connector};
 use tokio::io::{AsyncRead, AsyncWrite};

@@ -5,8 +5,9 @@ use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use bonsaidb_core::Error;
 use bonsaidb_core::admin::{ADMIN_DATABASE_NAME, Admin};
+use bonsaidb_core::api::Api;
+use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_core::connection::{
     Authentication, HasSession, IdentityReference, ReadLevel, Session,
 };
@@ -15,13 +16,15 @@ use bonsaidb_core::opaque::Opaque;
 use bonsaidb_core::permissions::Permissions;
 use bonsaidb_core::request::{Effect, Response, StorageRequest};
 use bonsaidb_core::schema::{Schema, Schematic};
+use bonsaidb_core::{Error, serialization};
 use bonsaidb_wire::{Control, Login, decode, encode};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use url::Url;
 
 use super::AsyncRemoteDatabase;
-use crate::builder::{Async, Builder};
+use crate::ApiError;
+use crate::api::call;
+use crate::connection::ConnectionGuard;
 
 use crate::link::{Link, PreparedCall};
 use crate::session::RemoteSession;
@@ -51,27 +54,14 @@ static ANONYMOUS: LazyLock<Session> = LazyLock::new(Session::default);
 #[derive(Clone)]
 #[must_use]
 pub struct AsyncClient {
-    pub(crate) link: Opaque<Arc<Link>>,
+    /// Dropped before the link, so that it can still log out.
     pub(super) session: Option<Arc<RemoteSession>>,
+    pub(crate) link: Opaque<Arc<Link>>,
     timeout: Duration,
     level: Option<ReadLevel>,
 }
 
 impl AsyncClient {
-    /// Configures a client of the server at `url`.
-    pub fn build(url: Url) -> Builder<Async> {
-        Builder::new(url)
-    }
-
-    /// Returns a client of the server at `url`. It connects with the first request.
-    ///
-    /// # Errors
-    ///
-    /// [`Error::InvalidUrl`](crate::Error::InvalidUrl).
-    pub fn new(url: Url) -> Result<Self, crate::Error> {
-        Self::build(url).build()
-    }
-
     pub(crate) fn over(link: Arc<Link>, timeout: Duration) -> Self {
         Self {
             link: Opaque::new(link),
@@ -98,6 +88,24 @@ impl AsyncClient {
         Self {
             level: Some(level),
             ..self.clone()
+        }
+    }
+
+    /// Sends a request of a custom API, and returns its response.
+    ///
+    /// # Errors
+    ///
+    /// [`ApiError::Api`] if the handler returns an error, and [`ApiError::Client`] for all other failures.
+    pub async fn send_api_request<A: Api>(
+        &self,
+        request: &A,
+    ) -> Result<A::Response, ApiError<A::Error>> {
+        match self.control::<Bytes>(call(request)?).await {
+            Ok(response) => Ok(serialization::from_slice(&response).map_err(crate::Error::from)?),
+            Err(crate::Error::Api { error, .. }) => Err(ApiError::Api(
+                serialization::from_slice(&error).map_err(crate::Error::from)?,
+            )),
+            Err(error) => Err(error.into()),
         }
     }
 
@@ -135,9 +143,15 @@ impl AsyncClient {
     async fn log_in(&self, login: Login) -> Result<Self, Error> {
         let login = Control::Login(login);
         let call = self.prepare(None, &login, login.effect())?;
-        let response = self.link.call(&call).await?;
-        let new = decode(&response.last)?;
-        let session = RemoteSession::new(self.link.clone(), response.connection, new);
+        let send = |connection: Arc<ConnectionGuard>, request| async move {
+            Ok((connection.call(request).await?, connection))
+        };
+        let (response, connection) = self.link.call_with(&call, send).await?;
+        let session = RemoteSession::new(
+            &connection,
+            decode(&response.last)?,
+            self.link.options.resumes_sessions,
+        );
         Ok(Self {
             session: Some(Arc::new(session)),
             ..self.clone()

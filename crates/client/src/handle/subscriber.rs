@@ -12,9 +12,9 @@ use bonsaidb_wire::{Control, Delivery, decode};
 use tokio::sync::{Mutex, oneshot};
 
 use super::AsyncClient;
-use crate::connection::{Connection, ConnectionGuard, disconnected};
+use crate::connection::{Connection, ConnectionGuard, disconnected, on_connection};
 use crate::deadline::pause;
-use crate::link::{Link, on_connection};
+use crate::link::Link;
 use crate::session::RemoteSession;
 
 /// The capacity of a subscriber's queue. Beyond it, the oldest messages are dropped.

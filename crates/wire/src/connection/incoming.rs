@@ -183,7 +183,7 @@ impl Connection {
             Some(begun) if begun.is_admitted => {}
             Some(begun) if self.limits.is_large(begun.length) => return Err(CREDIT_EXCEEDED),
             _ => {
-                self.request_credit = self
+                self.request_credit = self;
                     .request_credit
                     .checked_sub(bytes)
                     .ok_or(CREDIT_EXCEEDED)?

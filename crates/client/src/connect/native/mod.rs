@@ -13,8 +13,6 @@ use std::sync::Arc;
 
 use bonsaidb_wire::tls::Certificate;
 use url::Url;
-#[cfg(feature = "websockets")]
-pub(crate) use websocket::WebSocketError;
 
 use super::{Connect, Stream, race};
 use crate::Error;

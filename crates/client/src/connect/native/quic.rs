@@ -19,6 +19,9 @@ const PORT: u16 = 5645;
 
 /// The TLS alert for a failed ALPN negotiation (RFC 7301).
 const NO_APPLICATION_PROTOCOL: u8 = 120;
+/// The TLS alerts for rejected certificates (RFC 8446, section 6.2).
+const UNKNOWN_CA: u8 = 48;
+const ACCESS_DENIED: u8 = 49;
 
 #[derive(Debug)]
 pub(super) struct Quic {
@@ -38,7 +41,7 @@ impl Quic {
 
     fn configuration(&self) -> Result<ClientConfig, Error> {
         let tls = tls::configuration(self.certificate.as_ref(), Some(CURRENT_PROTOCOL_VERSION))?;
-        let tls = QuicClientConfig::try_from(tls).map_err(failed)?;
+        let tls = QuicClientConfig::try_from(tls).map_err(Error::quic)?;
         let mut configuration = ClientConfig::new(Arc::new(tls));
         configuration.transport_config(Arc::new(transport()));
         Ok(configuration)
@@ -54,9 +57,9 @@ async fn connect_to(
         SocketAddr::V4(_) => (Ipv4Addr::UNSPECIFIED, 0).into(),
         SocketAddr::V6(_) => (Ipv6Addr::UNSPECIFIED, 0).into(),
     };
-    let endpoint = Endpoint::client(any).map_err(failed)?;
+    let endpoint = Endpoint::client(any).map_err(Error::quic)?;
     let connecting = endpoint.connect_with(configuration, address, &host);
-    let connection = connecting.map_err(failed)?.await?;
+    let connection = connecting.map_err(Error::quic)?.await?;
     let stream = connection.open_bi().await?;
     Ok(QuicStream::new(stream, connection))
 }
@@ -71,32 +74,28 @@ impl Connect for Quic {
     }
 }
 
-fn failed(error: impl std::fmt::Display) -> Error {
-    Error::quic(error)
-}
-
 impl From<ConnectionError> for Error {
     fn from(error: ConnectionError) -> Self {
-        let mismatch = quinn::TransportErrorCode::crypto(NO_APPLICATION_PROTOCOL);
+        let alert = quinn::TransportErrorCode::crypto;
         match &error {
-            ConnectionError::ConnectionClosed(close) if close.error_code == mismatch => {
+            ConnectionError::ConnectionClosed(close)
+                if close.error_code == alert(NO_APPLICATION_PROTOCOL) =>
+            {
                 Self::ProtocolVersionMismatch
             }
             // The issuer of the server's certificate is unknown.
-            ConnectionError::TransportError(error) if error.reason.contains("UnknownIssuer") => {
-                failed(format!(
+            ConnectionError::TransportError(error) if error.code == alert(UNKNOWN_CA) => {
+                Error::quic(format!(
                     "{error}: give the client the certificate of the server (`with_certificate`)"
                 ))
             }
             // Only the check of a pinned certificate fails like this.
-            ConnectionError::TransportError(error)
-                if error.reason.contains("ApplicationVerificationFailure") =>
-            {
-                failed(
+            ConnectionError::TransportError(error) if error.code == alert(ACCESS_DENIED) => {
+                Error::quic(
                     "the certificate of the server is not the pinned one: give the client its present `pinned-certificate.der`",
                 )
             }
-            _ => failed(error),
+            _ => Error::quic(error),
         }
     }
 }

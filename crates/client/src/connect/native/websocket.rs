@@ -17,9 +17,6 @@ use url::Url;
 use super::{Connect, Stream, host, tls, to_host};
 use crate::Error;
 
-/// An error of tungstenite.
-pub(crate) type WebSocketError = Arc<tungstenite::Error>;
-
 #[derive(Debug)]
 pub(super) struct WebSocket {
     url: Url,
