@@ -33,11 +33,22 @@ mod offload;
 
 pub mod inspect;
 
+mod auth;
+#[cfg(feature = "backup")]
+mod backup_locks;
+mod catalog;
+mod cluster;
+mod database_name;
+mod folder;
+mod host;
+#[cfg(feature = "encryption")]
+mod key_rotation;
 #[cfg(feature = "password-hashing")]
 mod passwords;
 mod protection;
 #[cfg(feature = "recovery")]
 mod recovery;
+mod registry;
 #[doc(hidden)]
 pub mod replication;
 mod service;
@@ -45,6 +56,7 @@ mod shards;
 mod span;
 pub mod statistics;
 mod storage;
+mod storage_id;
 
 #[cfg(feature = "encryption")]
 pub mod vault;
@@ -94,14 +106,15 @@ pub use database::{Database, DatabaseNonBlocking, Subscriber};
 #[doc(hidden)] // for servers
 pub use offload::{CpuMeter, run_blocking, with_cpu_meter};
 
-#[cfg(feature = "recovery")]
-pub use recovery::{RecoveredCollection, RecoveredDatabase};
 #[cfg(feature = "async")]
 #[doc(hidden)]
-pub use storage::delete_with_references_async;
+pub use auth::references::delete_with_references_async;
 #[doc(hidden)]
-pub use storage::{Proof, delete_with_references};
-pub use storage::{Storage, StorageId, StorageNonBlocking};
+pub use auth::{Proof, references::delete_with_references};
+#[cfg(feature = "recovery")]
+pub use recovery::{RecoveredCollection, RecoveredDatabase};
+pub use storage::{Storage, StorageNonBlocking};
+pub use storage_id::StorageId;
 pub use verify::Problem;
 
 use bonsaidb_engine::{

@@ -6,7 +6,7 @@ use bonsaidb_core::schema::Schematic;
 /// Which databases of a storage are encrypted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(not(feature = "encryption"), allow(dead_code))]
-pub(crate) enum Protection {
+pub enum Protection {
     /// None: there is no disk to protect, or this build has no encryption.
     Nowhere,
     /// Those with a collection that asks for it.

@@ -3,16 +3,16 @@
 //! Counting takes no lock and no memory. Asking for it costs little enough to be done every few seconds: databases that are not in
 //! use stay closed, and of views it is counted up to a limit how far behind they are.
 
-use std::sync::Arc;
-use std::sync::Mutex;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_core::permissions::bonsai::ServerAction;
 use bonsaidb_core::request::{Needs, Resource};
 pub use bonsaidb_engine::statistics::{BEHIND_MAX, ViewStatistics};
 pub use bonsaidb_store::{Durations, Health, Histogram, Writing};
 
+pub use crate::auth::Logins;
 use crate::sync::lock;
 use crate::{Error, Storage};
 
@@ -38,18 +38,6 @@ pub struct Statistics {
     pub databases: Vec<DatabaseStatistics>,
 }
 
-/// How many logins came to what.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Logins {
-    /// Those that began a session.
-    pub ok: u64,
-    /// Those with wrong credentials, without the permission, or after too many attempts.
-    pub refused: u64,
-    /// Those that the storage could not check.
-    pub failed: u64,
-}
-
 /// What was counted of one database, and what it takes.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
@@ -68,23 +56,6 @@ pub struct DatabaseStatistics {
     pub has_failed: bool,
     /// Its views, if it was used since the storage was opened.
     pub views: Vec<ViewStatistics>,
-}
-
-/// What is counted of the whole storage.
-#[derive(Debug, Default)]
-pub(crate) struct Counters {
-    /// Those of all subscribers.
-    pub messages_lost: Arc<AtomicU64>,
-    logins: Mutex<Logins>,
-    /// In seconds since 1970; 0 if there was none.
-    last_backup_s: AtomicU64,
-}
-
-impl Counters {
-    fn last_backup(&self) -> Option<SystemTime> {
-        let seconds = self.last_backup_s.load(Ordering::Relaxed);
-        (seconds > 0).then(|| UNIX_EPOCH + Duration::from_secs(seconds))
-    }
 }
 
 impl Storage {
@@ -117,13 +88,20 @@ impl Storage {
     /// [`Error::Store`] if the storage is closed or its folder cannot be read, and
     /// [`core::Error::PermissionDenied`](bonsaidb_core::Error) unless the handle may list databases.
     pub fn statistics(&self) -> Result<Statistics, Error> {
-        self.check_needs(Needs::storage(
+        self.accounts().check_needs(Needs::storage(
             ServerAction::ListDatabases,
             Resource::Storage,
         ))?;
+        let (registry, backup_s) = (
+            self.registry(),
+            self.state.last_backup_s.load(Ordering::Relaxed),
+        );
         let stored = self.store().statistics()?;
         let databases = stored.databases.into_iter().map(|database| {
-            let data = self.data_in_use(&database.name);
+            let data = match &*database.name {
+                ADMIN_DATABASE_NAME => Some(registry.admin()),
+                name => registry.slots.try_database(name),
+            };
             DatabaseStatistics {
                 views: data.map_or_else(Vec::new, |data| data.index_statistics()),
                 name: database.name,
@@ -140,53 +118,22 @@ impl Storage {
             commits: stored.commits,
             log_syncs: stored.log_syncs,
             log_bytes: stored.log_bytes,
-            messages_lost: self.counters().messages_lost.load(Ordering::Relaxed),
+            messages_lost: registry.relays.messages_lost.load(Ordering::Relaxed),
             logins: self.logins(),
-            last_backup: self.counters().last_backup(),
+            last_backup: (backup_s > 0).then(|| UNIX_EPOCH + Duration::from_secs(backup_s)),
         })
     }
 
     /// Returns how many logins came to what since the storage was opened.
     #[must_use]
     pub fn logins(&self) -> Logins {
-        *lock(&self.counters().logins)
+        *lock(&self.state.auth.logins)
     }
 
     /// Counts a token that a server has refused by itself.
     #[doc(hidden)]
     pub fn count_refused_login(&self) {
-        lock(&self.counters().logins).refused += 1;
-    }
-
-    /// Counts and logs what a step of a login has come to. A challenge is no result yet.
-    #[cfg(any(feature = "password-hashing", feature = "token-authentication"))]
-    pub(crate) fn count_login(
-        &self,
-        result: Result<Self, bonsaidb_core::Error>,
-    ) -> Result<Self, bonsaidb_core::Error> {
-        use bonsaidb_core::Error::{
-            InvalidCredentials, PermissionDenied, TooManyLogins, UserNotFound,
-        };
-        use bonsaidb_core::connection::{HasSession, Session};
-
-        let is_refusal = |error: &_| {
-            matches!(
-                error,
-                InvalidCredentials | PermissionDenied(_) | TooManyLogins | UserNotFound
-            )
-        };
-        let logins = || lock(&self.counters().logins);
-        match &result {
-            Ok(storage) => {
-                logins().ok += u64::from(storage.session().and_then(Session::identity).is_some());
-            }
-            Err(error) if is_refusal(error) => {
-                logins().refused += 1;
-                tracing::info!(%error, "authentication was refused");
-            }
-            Err(_) => logins().failed += 1,
-        }
-        result
+        lock(&self.state.auth.logins).refused += 1;
     }
 
     /// Takes note that there is a complete backup, made at this time.
@@ -194,7 +141,7 @@ impl Storage {
     #[cfg(feature = "backup")]
     pub fn note_backup(&self, made_at: SystemTime) {
         let since = made_at.duration_since(UNIX_EPOCH).unwrap_or_default();
-        let last = &self.counters().last_backup_s;
+        let last = &self.state.last_backup_s;
         last.fetch_max(since.as_secs(), Ordering::Relaxed);
     }
 }

@@ -116,7 +116,7 @@ impl ReplicaFiles {
         if self.replica(name)?.is_some_and(|(group, _)| group == id) {
             // A crash must not take back that it is off the list.
             self.node.store().database(ADMIN_DATABASE_NAME)?.flush()?;
-            self.node.storage.delete_replica(name)?;
+            self.node.storage.catalog().delete_replica(name)?;
         }
         if self.node.file().state.was_in(id) && catalog.placement(id).is_none() {
             self.node

@@ -72,6 +72,18 @@ impl Cluster for Router {
         block_on(Writer { peers, local }.write(documents, Some(keys), Some(restored))).map(drop)
     }
 
+    fn bookmark(&self, database: &str) -> Bookmark {
+        let (epoch, id) = (self.node.epoch().into(), self.groups.catalog().id(database));
+        let applied = id.and_then(|id| self.groups.group(id).ok()?.group.applied().ok());
+        let written = id.map(|id| self.groups.routes.get(id).written.load(Ordering::Acquire));
+        Bookmark {
+            epoch,
+            index: applied.max(written).unwrap_or(0),
+        }
+    }
+}
+
+impl bonsaidb_local::replication::Placement for Router {
     fn provide(&self, database: &str) -> Result<(), core::Error> {
         let name = database.to_owned();
         let provided = self.spawned(|this| async move {
@@ -92,16 +104,6 @@ impl Cluster for Router {
             placement.nodes.is_some() || catalog.layout.is_leaving(self.node.id)
         }) && !self.groups.failed().contains(database)
             && !self.has_copy(database)
-    }
-
-    fn bookmark(&self, database: &str) -> Bookmark {
-        let (epoch, id) = (self.node.epoch().into(), self.groups.catalog().id(database));
-        let applied = id.and_then(|id| self.groups.group(id).ok()?.group.applied().ok());
-        let written = id.map(|id| self.groups.routes.get(id).written.load(Ordering::Acquire));
-        Bookmark {
-            epoch,
-            index: applied.max(written).unwrap_or(0),
-        }
     }
 
     fn origins(

@@ -148,6 +148,15 @@ impl Housekeeper {
             });
     }
 
+    /// Catches all indexes up in the background.
+    pub fn catch_up_indexes(&self) {
+        for index in self.indexes.iter().cloned() {
+            let context = Arc::clone(&self.context);
+            let job = move || context.warn_if_failed("indexing", index.catch_up(&context));
+            self.context.options.jobs.spawn(job);
+        }
+    }
+
     /// Schedules space reclamation for the next idle period.
     pub fn reclaim_when_idle(self: &Arc<Self>) {
         let is_due = &self.is_due;

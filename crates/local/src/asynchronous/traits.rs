@@ -99,11 +99,12 @@ impl AsyncStorageHandle for AsyncStorage {
         let login = async {
             let storage = self.storage.clone();
             let login = offload(&self.runtime, move || storage.begin_login(authentication));
-            let outcome = login.await?.wait_async().await?;
+            let mut login = login.await?;
+            login.hashed().await;
             let storage = self.storage.clone();
-            Ok(offload(&self.runtime, move || storage.finish_login(outcome)).await?)
+            Ok(offload(&self.runtime, move || login.finish(&storage.accounts())).await?)
         };
-        let storage = self.storage.count_login(login.await)?;
+        let storage = self.storage.end_login(login.await)?;
         Ok(storage.into_async_with_runtime(self.runtime.clone()))
     }
 }

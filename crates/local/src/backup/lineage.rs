@@ -84,7 +84,7 @@ impl Lineage {
         if storage.is_read_only() {
             return Err(bonsaidb_store::Error::ReadOnly.into());
         }
-        let _writing = lock(&storage.backup_turns().lineage);
+        let _writing = lock(&storage.state.backup_turns.lineage);
         let mut lineage = Self::read(storage)?;
         change(&mut lineage);
         let (folder, json) = (
@@ -100,7 +100,7 @@ impl Lineage {
 impl Storage {
     /// The epoch of the administration database: it tells this storage from a new one in the same folder.
     pub(super) fn epoch(&self) -> u64 {
-        self.internal_admin().data.transaction_log.epoch
+        self.registry().admin().transaction_log.epoch
     }
 }
 

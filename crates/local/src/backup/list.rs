@@ -14,8 +14,8 @@ use bonsaidb_core::schema::{Qualified, Schema, SchemaName};
 
 use super::location::{Container, Objects};
 use crate::Error;
+use crate::database_name::is_database_name;
 use crate::shards;
-use crate::storage::is_database_name;
 
 const CONTAINER: &str = "_backup";
 const NAME: &str = "databases";

@@ -19,7 +19,6 @@ mod selection;
 mod series;
 mod source;
 mod state;
-mod turns;
 mod write;
 
 use std::time::SystemTime;
@@ -31,11 +30,27 @@ pub use place::BackupPlace;
 pub use restore::RestoreOptions;
 #[cfg(feature = "backup-series")]
 pub use series::{BackupSeries, SeriesBackup, UnreadableBackup};
-pub(crate) use turns::{Turn, Turns};
 
+use crate::backup_locks::Turn;
+use crate::config::{BackupProgress, ProgressReporter};
 use crate::{Error, Storage};
 
 impl Storage {
+    /// Waits until no other backup is being made to a place.
+    pub(crate) fn backup_turn(&self, place: String) -> Result<Turn<'_>, Error> {
+        // Its databases would stand beside those of the storage.
+        if std::path::Path::new(&place) == resolved(&self.registry().path) {
+            let text = format!("{place} is the folder of this storage: name another one");
+            return Err(bonsaidb_core::Error::invalid_request(text).into());
+        }
+        Ok(self.state.backup_turns.take(place))
+    }
+
+    /// Tells programs how far a backup is.
+    pub(crate) fn backup_reporter(&self) -> ProgressReporter<BackupProgress> {
+        self.state.configuration.backups.reporter()
+    }
+
     /// Copies all databases, users, groups and roles included, to `location`, such as the path of a folder.
     ///
     /// **What is encrypted in the storage is plain in the backup**, and so are the hashes of passwords: protect the place, or encrypt

@@ -18,7 +18,9 @@ use bonsaidb_engine::write::Write;
 use bonsaidb_engine::write::{IdCounters, Restored};
 
 use super::selection::{Selected, select};
+use crate::catalog::StagedDatabase;
 use crate::config::{BackupProgress, ProgressReporter};
+use crate::database_name::check_database_name;
 use crate::keyvalue::Entry;
 
 use crate::shards::{self, Part};
@@ -136,9 +138,14 @@ pub(super) fn restore_all<T>(
             Ok::<_, Error>(())
         };
         let is_new = name != ADMIN_DATABASE_NAME
-            && storage.create_filled(&name, &schema, shards, is_encrypted, |part, database| {
-                fill(database, Some(part))
-            })?;
+            && create_filled(
+                storage,
+                &name,
+                &schema,
+                shards,
+                is_encrypted,
+                |part, database| fill(database, Some(part)),
+            )?;
         if !is_new {
             let database = storage.opened(&name, &schema)?;
             if is_encrypted && name != ADMIN_DATABASE_NAME {
@@ -355,4 +362,38 @@ fn tell(
         copied,
         is_complete,
     ));
+}
+
+/// Creates a database from what `fill` writes to each of its parts. Returns false if the name exists.
+fn create_filled(
+    storage: &Storage,
+    name: &str,
+    schema: &bonsaidb_core::schema::SchemaName,
+    shards: u16,
+    is_encrypted: bool,
+    mut fill: impl FnMut(Part, &Database) -> Result<(), Error>,
+) -> Result<bool, Error> {
+    check_database_name(storage, name)?;
+    let mut staged = StagedDatabase::new(storage.catalog());
+    for part in Part::all(shards) {
+        let Some(open) = staged.add(&part.name(name), schema, is_encrypted)? else {
+            return Ok(false);
+        };
+        let database = Database::new(open, storage.unrestricted());
+        fill(part, &database)?;
+        database.data.key_value.close()?;
+    }
+    staged.publish(name, schema, shards)?;
+    if let Some(cluster) = storage.cluster() {
+        for part in Part::all(shards) {
+            // Wait without a timeout until a quorum has a replica.
+            let database = storage.named(&part.name(name))?;
+            while let Err(error) = cluster.await_leader(&database) {
+                if !(error.is_unavailable() && cluster.has_lease()) {
+                    return Err(error.into());
+                }
+            }
+        }
+    }
+    Ok(true)
 }

@@ -81,7 +81,7 @@ fn present_schema(storage: &Storage, schema: &SchemaName) -> Option<SchemaName> 
         return Some(schema.clone());
     }
     let present = SchemaName::new("bonsaidb", "hosted");
-    if storage.schematic(&present).is_err() {
+    if storage.registry().schema(&present).is_err() {
         tracing::warn!(
             "the backup is of a server, whose certificate is left out: restore it with a server to keep that"
         );

@@ -11,8 +11,8 @@ use bonsaidb_core::request::{Needs, Resource};
 use bonsaidb_core::schema::{SchemaName, Schematic};
 
 use super::restore::{RestoreOptions, Stored};
+use crate::catalog::expect_schema;
 use crate::shards::{self, Part, refusals};
-use crate::storage::expect_schema;
 use crate::{Error, Storage};
 
 /// A database that is to be restored.
@@ -74,8 +74,8 @@ pub(super) fn select<T>(
         if database.is_encrypted && name != core::admin::ADMIN_DATABASE_NAME {
             bonsaidb_engine::encryption::check_key(&core::document::KeyId::Master)?;
         }
-        storage.check_database_name(name)?;
-        let schematic = storage.schematic(&database.schema)?;
+        crate::database_name::check_database_name(storage, name)?;
+        let schematic = storage.registry().schema(&database.schema)?;
         check(storage, &schematic, name)?;
         match listed.iter().find(|listed| listed.name == *name) {
             Some(listed) => expect_schema(name, &database.schema, &listed.schema)?,

@@ -1,5 +1,6 @@
 //! A database at one moment, as it is read for a backup.
 
+use bonsaidb_core::connection::StorageConnection;
 use bonsaidb_core::request::Scope;
 use bonsaidb_engine::Cursor;
 use std::collections::BTreeSet;
@@ -20,9 +21,9 @@ use bonsaidb_engine::write::IdCounters;
 use bonsaidb_store::{self as store, Read, Snapshot};
 
 use super::location::Container;
-use crate::database::OpenDatabase;
 use crate::documents::{Documents, List};
 use crate::keyvalue::{Entry, Moment};
+use crate::registry::OpenDatabase;
 
 use crate::shards::{self, Part};
 use crate::{Database, Error, Storage};
@@ -46,7 +47,9 @@ pub(super) struct Source {
 impl Source {
     /// Returns all databases that are here, if the handle may read everything that is in them, and the names of those on other nodes.
     pub fn list(storage: &Storage) -> Result<(Vec<connection::Database>, BTreeSet<String>), Error> {
-        let mut databases = storage.list_parts(Part::name_in_backups)?;
+        let mut databases = storage
+            .catalog()
+            .list_parts(storage.list_databases()?, Part::name_in_backups)?;
         let elsewhere = storage.databases_elsewhere()?;
         databases.retain(|database| !elsewhere.contains(shards::name::on_list(&database.name)));
         if let Some(first) = elsewhere.first() {
@@ -60,8 +63,9 @@ impl Source {
             let check = |needs: Needs<'_>| {
                 needs.check(storage.session(), shards::name::plain(&database.name))
             };
-            let schematic =
-                storage.schematic_of(shards::name::on_list(&database.name), &database.schema)?;
+            let schematic = storage
+                .registry()
+                .schema_of(shards::name::on_list(&database.name), &database.schema)?;
             for collection in schematic.collections() {
                 let action = DatabaseAction::Document(DocumentAction::List);
                 check(Needs::action(action, Resource::Collection(collection)))?;

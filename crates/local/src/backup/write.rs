@@ -85,7 +85,10 @@ fn remove_staged(
     databases: &[Listed],
 ) -> Result<(), Error> {
     for (schema, database) in databases {
-        let Ok(schematic) = storage.schematic_of(shards::name::on_list(database), schema) else {
+        let Ok(schematic) = storage
+            .registry()
+            .schema_of(shards::name::on_list(database), schema)
+        else {
             continue;
         };
         let collections = schematic.collections().map(Qualified::encoded);

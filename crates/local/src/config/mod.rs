@@ -17,10 +17,13 @@ use bonsaidb_core::document::KeyId;
 use bonsaidb_core::permissions::Permissions;
 use bonsaidb_core::schema::{Schema, SchemaName, Schematic};
 pub use bonsaidb_engine::Compression;
+use bonsaidb_engine::EngineOptions;
+use bonsaidb_engine::jobs::Jobs;
 pub use bonsaidb_engine::progress::{
     BackupProgress, CompactionProgress, IndexingProgress, VerificationProgress,
 };
 pub(crate) use bonsaidb_engine::progress::{ProgressListener, ProgressReporter};
+use bonsaidb_engine::transactions::retention::Retention;
 pub use bonsaidb_engine::{KeyValuePersistence, PersistenceThreshold};
 use bonsaidb_store::Folder;
 pub use builder::Builder;
@@ -222,16 +225,30 @@ impl StorageConfiguration {
         self
     }
 
-    /// Returns the compression of new values.
-    #[cfg(feature = "compression")]
-    pub(crate) const fn compression(&self) -> Option<Compression> {
-        self.default_compression
-    }
-
-    #[cfg(not(feature = "compression"))]
-    #[allow(clippy::unused_self)]
-    pub(crate) const fn compression(&self) -> Option<Compression> {
-        None
+    /// Returns the options of the storage's engines, with new thread pools.
+    pub(crate) fn engine_options(&self) -> EngineOptions {
+        EngineOptions {
+            id_partition: None,
+            jobs: Arc::new(Jobs::new(self.workers.worker_count)),
+            key_writer: Arc::new(Jobs::new(1)),
+            key_value_persistence: self.key_value_persistence.clone(),
+            parallelization: self.workers.parallelization.max(1),
+            transactions_kept: Retention {
+                count: self.transactions_kept,
+                bytes: self.transactions_kept_bytes,
+                recent: self.transactions_recent,
+                recent_bytes: self.transactions_recent_bytes,
+            },
+            keeps_history: self.keep_history,
+            progress: self.progress.clone(),
+            verification: self.verification.clone(),
+            compaction: self.compaction.clone(),
+            read_only: self.read_only,
+            #[cfg(feature = "compression")]
+            compression: self.default_compression,
+            #[cfg(not(feature = "compression"))]
+            compression: None,
+        }
     }
 
     /// Registers the schema `S`; one of the same name is replaced.

@@ -1,10 +1,7 @@
 //! A database: a connection, and what all connections to it share.
 
-mod open;
 mod pubsub;
 mod routing;
-
-mod relays;
 
 use bonsaidb_core::keyvalue::Timestamp;
 use bonsaidb_core::request::{Request, Service};
@@ -18,16 +15,13 @@ use bonsaidb_core::permissions::Permissions;
 use bonsaidb_core::permissions::bonsai::DocumentAction;
 use bonsaidb_core::request::Needs;
 use bonsaidb_core::schema::{CollectionName, Schema, Schematic};
+use bonsaidb_engine::Access;
 use bonsaidb_engine::Policy;
 use bonsaidb_engine::limits::Budget;
-pub(crate) use bonsaidb_engine::{
-    Access, EngineOptions, described, stored_schema, unrepaired, update_tables,
-};
-pub(crate) use open::OpenDatabase;
 pub use pubsub::Subscriber;
-pub(crate) use relays::{OpenRelay, Relays};
 
 use crate::config::{Builder, StorageConfiguration};
+use crate::registry::OpenDatabase;
 use crate::{Error, Storage};
 pub(crate) use routing::Routing;
 

@@ -16,7 +16,7 @@ use bonsaidb_macros::twin;
 
 use crate::Database;
 
-use crate::storage::Acting;
+use crate::auth::Acting;
 
 /// Receives the messages of the topics of a database that it subscribes to.
 ///

@@ -7,7 +7,8 @@ use bonsaidb_core::connection::{Bookmark, ReadLevel};
 use bonsaidb_core::request::{RequestContext, Scope};
 use bonsaidb_core::transaction::WriteToken;
 
-use crate::replication::{Cluster, REPLICATION};
+use crate::cluster::Cluster;
+use crate::host::REPLICATION;
 use crate::{Database, Error};
 
 /// The options of a handle's requests.
@@ -126,7 +127,9 @@ impl Database {
     pub(crate) fn shard(&self, number: u16) -> Result<Self, Error> {
         match (self.shard_if_open(number), &self.data.shards) {
             (None, Some(layout)) => {
-                Ok(self.as_shard(layout.open(&self.storage, &self.data.name, number)?))
+                let open = |name: &str| self.storage.catalog().open(name, None);
+                let shard = layout.open(self.storage.registry(), &self.data.name, number, open)?;
+                Ok(self.as_shard(shard))
             }
             (shard, _) => shard.ok_or(Error::InternalCommunication),
         }

@@ -61,12 +61,12 @@ use bonsaidb_store::{Direction, Read, Scope, Snapshot};
 use serde_json::Value;
 pub use unreadable::UnreadableDocument;
 
-use crate::database::stored_schema;
 use crate::description::Description;
 use crate::documents::{Packing, packed};
 use crate::shards::{self, Part, refusals};
 use crate::views::{StoredView, stored_views};
 use crate::{Error, Storage};
+use bonsaidb_engine::stored_schema;
 
 /// One state of a database, as the database describes it. Later writes do not change it.
 pub struct Inspection {
@@ -171,7 +171,7 @@ impl Storage {
         refusals::check_not_shard(database)?;
         let mut inspection = self.inspect_part(database)?;
         if database != ADMIN_DATABASE_NAME {
-            for shard in Part::all(self.listed_shard_count(database)?).skip(1) {
+            for shard in Part::all(self.catalog().shard_count(database)?).skip(1) {
                 inspection
                     .shards
                     .push(self.inspect_part(&shard.name(database))?);
@@ -183,7 +183,7 @@ impl Storage {
     fn inspect_part(&self, database: &str) -> Result<Inspection, Error> {
         Ok(Inspection {
             shards: Vec::new(),
-            snapshot: self.stored_database(database)?.snapshot()?,
+            snapshot: self.catalog().stored(database)?.snapshot()?,
             name: database.to_owned(),
             storage: self.clone(),
         })
@@ -301,7 +301,7 @@ impl Inspection {
             .iter()
             .map(Self::file_bytes)
             .sum::<Result<u64, _>>()?;
-        Ok(shards + self.storage.stored_database(&self.name)?.file_bytes()?)
+        Ok(shards + self.storage.catalog().stored(&self.name)?.file_bytes()?)
     }
 
     /// Returns at most `limit` documents of a collection in the order of their ids, from an id on.

@@ -87,7 +87,7 @@ impl Database {
         if self.shards() > 1 {
             return self.storage.inspect(self.name())?.unreadable_documents();
         }
-        self.storage.check_here(self.name())?;
+        self.storage.catalog().check_local(self.name())?;
         let inspection = Inspection {
             shards: Vec::new(),
             storage: self.storage.clone(),

@@ -31,7 +31,7 @@ const COUNTERS_MAX: usize = 30_000;
 
 /// The account of a login.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) enum Account {
+pub enum Account {
     User(u64),
     /// The hash of a name that no user has.
     Unknown(u64),
@@ -45,7 +45,7 @@ enum Key {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct LoginLimiter(Latch<HashMap<Key, Failures>>);
+pub struct LoginLimiter(Latch<HashMap<Key, Failures>>);
 
 #[derive(Debug)]
 struct Failures {

@@ -13,9 +13,12 @@ use bonsaidb_core::circulate::flume::{self, Receiver};
 use bonsaidb_core::connection::SensitiveString;
 
 pub(crate) use self::attempts::{Account, LoginLimiter};
+use crate::Error;
 use crate::config::{ArgonConfiguration, ArgonParams, TimedArgonParams};
 use crate::jobs::Jobs;
-use crate::{Error, Storage};
+
+/// The longest password, in bytes.
+pub const PASSWORD_BYTES_MAX: usize = 4_096;
 
 /// The queue limit. Beyond it the oldest job is shed, which its caller reports as too many logins.
 const WAITING_MAX: usize = 1_000;
@@ -33,7 +36,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(2);
 const ITERATIONS_MIN: u32 = 2;
 
 /// Hashes and checks the passwords of one storage.
-pub(crate) struct Passwords {
+pub struct Passwords {
     jobs: Jobs,
     /// One thread for the attempts of addresses that keep failing, so that others do not queue behind them.
     suspect_jobs: Jobs,
@@ -47,7 +50,7 @@ pub(crate) struct Passwords {
 
 /// The result of verifying a password.
 #[derive(Debug, Default)]
-pub(crate) struct Checked {
+pub struct Checked {
     pub is_right: bool,
     /// A stronger hash, if the password is correct and its stored hash is weak.
     pub renewed: Option<SensitiveString>,
@@ -71,7 +74,7 @@ impl Passwords {
         self: &Arc<Self>,
         password: SensitiveString,
     ) -> Result<Receiver<Result<SensitiveString, Error>>, Error> {
-        let max = Storage::PASSWORD_BYTES_MAX;
+        let max = PASSWORD_BYTES_MAX;
         if password.len() > max {
             return Err(failed(format!("a password has at most {max} bytes")));
         }

@@ -15,10 +15,10 @@ use bonsaidb_engine::tables::META_TABLE;
 use bonsaidb_store::{self as store, Mark, Store};
 
 use crate::config::StorageConfiguration;
-use crate::database::unrepaired::UNFINISHED_RECOVERY_KEY;
 use crate::documents::packed;
-use crate::storage::Opening;
+use crate::folder::Opening;
 use crate::{Error, Storage};
+use bonsaidb_engine::unrepaired::UNFINISHED_RECOVERY_KEY;
 
 /// The marker row of a database that is salvaged and not repaired yet.
 const UNFINISHED: Mark<'_> = Mark {

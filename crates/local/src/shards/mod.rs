@@ -3,13 +3,10 @@
 //! Each shard is an ordinary database. The catalog has a database and all of its shards, or none of them. Their [names](name) are all
 //! that is stored about shards. `tools/chaos/tests/models/shards` has the models.
 
-mod layout;
-
 pub(crate) mod name;
 
 pub(crate) mod refusals;
 
-pub(crate) use layout::{Layout, listed_shards};
 pub(crate) use name::Part;
 
 /// Whether this build has shards. Otherwise it [refuses](refusals::check_schema) to create or open a sharded database, and generates no

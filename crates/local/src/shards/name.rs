@@ -5,11 +5,11 @@ use std::iter::once;
 use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 use bonsaidb_core::limits::SHARDS_MAX;
 
-use crate::storage::is_database_name;
+use crate::database_name::is_database_name;
 
 /// A part of a database. Number 0 is the one with the plain name, and the others are its shards.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Part {
+pub struct Part {
     pub number: u16,
     /// 1 if the database is not sharded: then it has only part 0.
     pub shards: u16,

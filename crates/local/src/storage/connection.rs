@@ -1,16 +1,15 @@
 //! The connection trait of a storage, behind the guard.
 
 use bonsaidb_core::Error;
-use bonsaidb_core::admin::{self, ADMIN_DATABASE_NAME};
 #[cfg(any(feature = "password-hashing", feature = "token-authentication"))]
 use bonsaidb_core::connection::Authentication;
-use bonsaidb_core::connection::{HasSession, IdentityReference, ReadLevel, StorageConnection};
+use bonsaidb_core::connection::{HasSession, IdentityReference, ReadLevel};
 use bonsaidb_core::handle::StorageHandle;
 use bonsaidb_core::request::{Effect, Response, StorageRequest};
-use bonsaidb_core::schema::{NamedCollection, Schema, SchemaName, SerializedCollection};
+use bonsaidb_core::schema::{Schema, SchemaName};
 
+use crate::database_name::check_database_name;
 use crate::shards::refusals;
-use crate::storage::access::Access;
 use crate::{Database, Storage};
 
 impl StorageHandle for Storage {
@@ -21,12 +20,48 @@ impl StorageHandle for Storage {
         // A session changes nothing by permissions that may be stale.
         let needs_current = self.session().is_some() && request.effect() != Effect::Read;
         self.await_lease(needs_current.then_some(ReadLevel::Current))?;
-        self.check_needs(request.needs())?;
-        Ok(Access { storage: self }.execute(request)?)
+        let (catalog, accounts) = (self.catalog(), self.accounts());
+        accounts.check_needs(request.needs())?;
+        Ok(match request {
+            StorageRequest::CreateDatabase {
+                name,
+                schema,
+                shards,
+                only_if_needed,
+            } => {
+                check_database_name(self, &name)?;
+                catalog
+                    .create(&name, &schema, shards, only_if_needed)?
+                    .into()
+            }
+            StorageRequest::DeleteDatabase(name) => catalog.delete(&name)?.into(),
+            StorageRequest::ListDatabases => catalog.databases()?.into(),
+            StorageRequest::ListSchemas => {
+                let schemas = self.registry().schemas();
+                Response::Schemas(schemas.iter().map(|schema| (&**schema).into()).collect())
+            }
+            StorageRequest::CreateUser(name) => accounts.create_user(name)?.into(),
+            StorageRequest::DeleteUser(user) => accounts.delete_user(&user)?.into(),
+            #[cfg(feature = "password-hashing")]
+            StorageRequest::SetPassword(user, password) => {
+                crate::auth::login::password::set_password(&accounts, &user, password)?.into()
+            }
+            #[cfg(not(feature = "password-hashing"))]
+            StorageRequest::SetPassword(..) => {
+                let text = "this storage was built without the feature `password-hashing`";
+                return Err(Error::unsupported(text));
+            }
+            StorageRequest::SetGroup(user, group, is_member) => {
+                accounts.set_membership(&user, &group, is_member)?.into()
+            }
+            StorageRequest::SetRole(user, role, has_role) => {
+                accounts.set_role(&user, &role, has_role)?.into()
+            }
+        })
     }
 
     fn admin_handle(&self) -> Database {
-        Database::new(self.shared.admin(), self.clone())
+        Database::new(self.registry().admin(), self.clone())
     }
 
     fn database_handle<DB: Schema>(&self, name: &str) -> Result<Database, Error> {
@@ -35,29 +70,17 @@ impl StorageHandle for Storage {
 
     fn assumed(&self, identity: IdentityReference<'static>) -> Result<Self, Error> {
         self.try_lease()?;
-        self.session_of(&identity)
+        Ok(self.for_session(self.accounts().assume(&identity, self.proof())?))
     }
 
     #[cfg(any(feature = "password-hashing", feature = "token-authentication"))]
     fn authenticated(&self, authentication: Authentication) -> Result<Self, Error> {
-        let login = || Ok(self.finish_login(self.begin_login(authentication)?.wait()?)?);
-        self.count_login(login())
+        let login = || Ok(self.begin_login(authentication)?.finish(&self.accounts())?);
+        self.end_login(login())
     }
 }
 
 impl Storage {
-    /// Whether this is a running node of a cluster.
-    #[doc(hidden)]
-    pub fn is_node(&self) -> bool {
-        self.cluster().is_some()
-    }
-
-    /// Returns the position that another node must reach to show the writes through this one. `None` without a cluster.
-    #[doc(hidden)]
-    pub fn bookmark(&self, database: &str) -> Option<bonsaidb_core::connection::Bookmark> {
-        Some(self.cluster()?.bookmark(database))
-    }
-
     /// Waits until this node has the users and the catalog of its cluster, if there is one.
     pub(crate) fn await_lease(&self, level: Option<ReadLevel>) -> Result<(), Error> {
         self.cluster()
@@ -73,23 +96,14 @@ impl Storage {
     pub(crate) fn opened(&self, name: &str, wanted: &SchemaName) -> Result<Database, Error> {
         refusals::check_not_shard(name)?;
         self.try_lease()?;
-        if name == ADMIN_DATABASE_NAME {
-            expect_schema(name, wanted, &self.shared.admin().schematic.name)?;
-            return Ok(self.admin());
-        }
-        let data = self.shared.data(name, || {
-            let stored = self.stored_schema(name)?;
-            expect_schema(name, wanted, &stored)?;
-            Ok(stored)
-        })?;
-        expect_schema(name, wanted, &data.schematic.name)?;
+        let database = Database::new(self.catalog().open(name, Some(wanted))?, self.clone());
         if self.is_read_only() {
-            self.shared.schema(wanted)?; // It may have been opened as it describes itself.
+            self.registry().schema(wanted)?; // It may be open with a schema derived from its descriptions.
         }
-        self.shared.check_views(&data);
-        let database = Database::new(data, self.clone());
-        for shard in database.each_shard().flatten() {
-            self.shared.check_views(&shard.data);
+        for part in database.each_shard().flatten().chain([database.clone()]) {
+            if self.state.configuration.views.check_integrity_on_open {
+                part.data.housekeeper.catch_up_indexes();
+            }
         }
         Ok(database)
     }
@@ -97,7 +111,7 @@ impl Storage {
     /// The database `name`, whatever its schema, if it is open already.
     #[cfg(feature = "async")]
     pub(crate) fn opened_by_name(&self, name: &str) -> Option<Database> {
-        let data = self.shared.opened(name)?;
+        let data = self.registry().slots.try_database(name)?;
         Some(Database::new(data, self.clone()))
     }
 
@@ -110,49 +124,22 @@ impl Storage {
 
     /// The same by the list that this node has.
     pub(crate) fn named_here(&self, name: &str) -> Result<Database, crate::Error> {
-        if name == ADMIN_DATABASE_NAME {
-            return Ok(self.admin());
-        }
-        let data = self.shared.data(name, || self.stored_schema(name))?;
-        Ok(Database::new(data, self.clone()))
+        Ok(Database::new(
+            self.catalog().open(name, None)?,
+            self.clone(),
+        ))
     }
 
     /// Opens up to `open_databases_max` databases, so that their indexes are built before the first request.
     #[doc(hidden)] // for servers
     pub fn open_databases(&self, is_stopping: impl Fn() -> bool) {
-        let count_max = self.shared.open_databases_max;
-        let listed = admin::Database::all(&self.internal_admin())
-            .limit(count_max.try_into().unwrap_or(u32::MAX))
-            .query();
-        for admin::Database { name, .. } in
-            listed.into_iter().flatten().map(|listed| listed.contents)
-        {
+        let count_max = self.state.configuration.open_databases_max;
+        for entry in self.catalog().entries().iter().flatten().take(count_max) {
             // The first request reports a failure.
-            drop(self.named(&name));
+            drop(self.named(&entry.name));
             if is_stopping() {
                 return;
             }
         }
     }
-
-    fn stored_schema(&self, name: &str) -> Result<SchemaName, crate::Error> {
-        let found = admin::Database::load(name, &self.internal_admin())?;
-        let found = found.ok_or_else(|| Error::DatabaseNotFound(name.to_owned()))?;
-        Ok(found.contents.schema)
-    }
-}
-
-pub(crate) fn expect_schema(
-    name: &str,
-    wanted: &SchemaName,
-    stored: &SchemaName,
-) -> Result<(), Error> {
-    if wanted == stored {
-        return Ok(());
-    }
-    Err(Error::SchemaMismatch {
-        database_name: name.to_owned(),
-        schema: wanted.clone(),
-        stored_schema: stored.clone(),
-    })
 }

@@ -10,6 +10,7 @@ mod records;
 use std::fmt::{self, Display};
 
 use bonsaidb_core::connection::HasSession;
+use bonsaidb_core::connection::StorageConnection;
 use bonsaidb_core::permissions::bonsai::DatabaseAction;
 use bonsaidb_core::request::{Needs, Resource};
 use bonsaidb_core::schema::{CollectionName, Schematic, ViewName};
@@ -65,12 +66,18 @@ impl Storage {
     /// databases; errors of reading the list of databases.
     pub fn verify(&self) -> Result<Vec<Problem>, Error> {
         let mut problems = Vec::new();
-        for database in self.list_parts(Part::name)? {
+        for database in self
+            .catalog()
+            .list_parts(self.list_databases()?, Part::name)?
+        {
             let name = &database.name;
             check_permission(self, shards::name::plain(name))?;
-            match self.stored_database(name) {
+            match self.catalog().stored(name) {
                 Ok(stored) => {
-                    let (schematic, listener) = self.verification(&database.schema);
+                    let (schematic, listener) = (
+                        self.registry().schema(&database.schema).ok(),
+                        &self.registry().options.verification,
+                    );
                     problems.extend(verify(name, &stored, schematic.as_deref(), listener)?);
                 }
                 Err(error @ Error::Elsewhere(_)) => tracing::warn!(%error, "it is not verified"),
@@ -104,7 +111,7 @@ impl Database {
     /// [`Error::Store`] if it is closed or deleted. Damage is not an error here.
     pub fn verify(&self) -> Result<Vec<Problem>, Error> {
         check_permission(self, self.name())?;
-        self.storage.check_here(self.name())?;
+        self.storage.catalog().check_local(self.name())?;
         let data = self.here()?.data;
         let mut problems = verify(
             self.name(),

@@ -166,7 +166,7 @@ fn has_mark(storage: &Storage, manifest: &Manifest) -> Result<bool, Error> {
         return Ok(false);
     };
     marks::is_successor(
-        &storage.internal_admin().data.store.snapshot()?,
+        &storage.registry().admin().store.snapshot()?,
         &manifest.series,
         admin,
     )

@@ -45,7 +45,7 @@ impl Keys {
     /// Reads those that the vault of a storage opens.
     pub fn open(objects: &dyn Objects, storage: &Storage) -> Result<Self, Error> {
         let mut found = Self::default();
-        let Some(vault) = storage.backup_vault() else {
+        let Some(vault) = storage.state.vault.as_ref() else {
             return Ok(found);
         };
         found.opened = Some(MasterKeys::new()?);
@@ -71,8 +71,11 @@ impl Keys {
         is_plain: bool,
         backup: u32,
     ) -> Result<(), Error> {
-        let vault = match storage.backup_vault() {
-            Some(vault) if !is_plain && (vault.is_used()? || storage.is_to_be_encrypted()?) => {
+        let vault = match storage.state.vault.as_ref() {
+            Some(vault)
+                if !is_plain
+                    && (vault.is_used()? || storage.catalog().requires_encryption()?) =>
+            {
                 vault
             }
             _ => {

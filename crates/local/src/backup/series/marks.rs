@@ -13,7 +13,7 @@ use bonsaidb_store::{Read, Scope, Snapshot};
 
 use super::manifest::StoredDatabase;
 use crate::Error;
-use crate::database::OpenDatabase;
+use crate::registry::OpenDatabase;
 
 /// The table of the marks: what a series is called in its manifests -> its marks, with a space between them.
 const MARKS_TABLE: &str = "backups";

@@ -8,14 +8,15 @@ use bonsaidb_core::arc_bytes::serde::Bytes;
 use bonsaidb_core::connection::{AccessPolicy, SerializedQueryKey, Sort, ViewQuery};
 use bonsaidb_core::document::Header;
 use bonsaidb_core::schema::View;
+use bonsaidb_engine::Access;
 
-use super::{Part, name};
-use crate::database::{Access, OpenDatabase};
+use super::{OpenDatabase, Registry};
+use crate::Error;
+use crate::shards::{Part, name};
 use crate::sync::lock;
-use crate::{Error, Storage};
 
 /// The shards of an open database.
-pub(crate) struct Layout {
+pub struct Layout {
     pub count: u16,
     /// The document of one shard on the list. The next database of the name has another one.
     listed: Header,
@@ -40,32 +41,28 @@ impl Layout {
         lock(&self.opened[usize::from(number) - 1]).upgrade()
     }
 
-    /// Opens a shard.
+    /// Opens a shard by its name with `open`. Fails if the database was deleted meanwhile.
     pub fn open(
         &self,
-        storage: &Storage,
+        registry: &Registry,
         database: &str,
         number: u16,
+        open: impl FnOnce(&str) -> Result<Arc<OpenDatabase>, Error>,
     ) -> Result<Arc<OpenDatabase>, Error> {
-        let shard = storage.named_here(
-            &Part {
-                number,
-                shards: self.count,
-            }
-            .name(database),
-        );
-        let now = Self::read(&storage.internal_admin().data, database)?;
+        let shards = self.count;
+        let shard = open(&Part { number, shards }.name(database));
+        let now = Self::read(&registry.admin(), database)?;
         if now.is_none_or(|now| now.listed.id != self.listed.id) {
             return Err(core::Error::DatabaseNotFound(database.to_owned()).into());
         }
-        let shard = Arc::clone(&shard?.data);
+        let shard = shard?;
         *lock(&self.opened[usize::from(number) - 1]) = Arc::downgrade(&shard);
         Ok(shard)
     }
 }
 
 /// Returns the shards of a database, each with its document on the list.
-pub(crate) fn listed_shards(
+pub fn listed_shards(
     admin: &Arc<OpenDatabase>,
     database: &str,
 ) -> Result<Vec<(Part, Header)>, Error> {

@@ -9,36 +9,45 @@ use std::io;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, Weak};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bonsaidb_core::circulate::Relay;
 use bonsaidb_core::connection::{Session, SessionAuthentication, SessionId};
 use bonsaidb_core::permissions::Permissions;
-use bonsaidb_core::permissions::bonsai::PubSubAction;
-use bonsaidb_core::request::Needs;
 
 use super::Proof;
-use super::grants::{Grants, grants_of};
+use super::grants::Grants;
 use super::proof::has_passed;
-use super::shared::Shared;
+use super::subscriptions::{SessionSubscriber, Subscriptions};
 use crate::Error;
-use crate::database::OpenDatabase;
-use crate::jobs::Jobs;
+use crate::registry::OpenDatabase;
 use crate::sync::lock;
 
-/// All live sessions that have an id, and the subscribers whose permissions may change.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Sessions {
+/// The stored accounts, from which sessions derive their permissions.
+pub trait AccountStore: Send + Sync {
+    /// Returns a number that changes whenever users, groups, roles or tokens may have changed.
+    fn version(&self) -> u64;
+
+    /// Reads the current grants of an identity.
+    fn grants(
+        self: Arc<Self>,
+        authentication: &SessionAuthentication,
+        proof: &Proof,
+    ) -> Result<Grants, Error>;
+}
+
+/// The live sessions that have an id.
+pub struct Sessions {
     live: Arc<Mutex<Live>>,
-    listeners: Arc<Mutex<Vec<Weak<SessionSubscriber>>>>,
-    /// Whether a check of expiries is scheduled. It changes under the lock of the listeners.
-    is_checking_expiries: Arc<AtomicBool>,
+    storage: Weak<dyn AccountStore>,
+    /// The permissions of every authenticated session.
+    pub baseline: Permissions,
+    subscriptions: Arc<Subscriptions>,
 }
 
 type Live = HashMap<SessionId, Weak<Registration>>;
 
 /// A registered session, which lives as long as any of its handles.
-#[derive(Debug)]
 struct Registration {
     id: SessionId,
     authentication: SessionAuthentication,
@@ -56,8 +65,7 @@ impl Drop for Registration {
 }
 
 /// The session that a handle acts for.
-#[derive(Debug)]
-pub(super) struct SessionHandle {
+pub struct SessionHandle {
     acting: Arc<Acting>,
     /// Keeps the session registered, if it has an id.
     registration: Option<Arc<Registration>>,
@@ -65,33 +73,8 @@ pub(super) struct SessionHandle {
     subscribers: Mutex<Vec<Arc<SessionSubscriber>>>,
 }
 
-/// A subscriber that was made for a session.
-#[derive(Debug)]
-struct SessionSubscriber {
-    acting: Arc<Acting>,
-    database: String,
-    relay: Relay,
-    subscriber: u64,
-}
-
-impl SessionSubscriber {
-    /// Cancels the subscriptions that are no longer permitted, and disconnects the subscriber if the session is
-    /// revoked.
-    fn check(&self) {
-        if self.acting.is_revoked() {
-            return self.relay.disconnect(self.subscriber);
-        }
-        let session = self.acting.session();
-        self.relay.retain_topics(self.subscriber, |topic| {
-            let topic = [topic.to_vec()];
-            let needs = Needs::Topics(PubSubAction::SubscribeTo, &topic);
-            needs.check(Some(session), &self.database).is_ok()
-        });
-    }
-}
-
 /// The identity and current permissions of a handle or a subscriber.
-pub(crate) struct Acting {
+pub struct Acting {
     first: Version,
     /// The source of the permissions, or `None` if they are fixed.
     source: Option<GrantSource>,
@@ -104,7 +87,7 @@ struct Version {
 }
 
 struct GrantSource {
-    storage: Weak<Shared>,
+    storage: Weak<dyn AccountStore>,
     proof: Arc<Mutex<Proof>>,
     /// The expiry of the proof's token, since the Unix epoch.
     expiry: Option<Duration>,
@@ -121,10 +104,22 @@ struct GrantSource {
 }
 
 impl Sessions {
+    pub fn new(
+        storage: Weak<dyn AccountStore>,
+        baseline: Permissions,
+        subscriptions: Arc<Subscriptions>,
+    ) -> Self {
+        Self {
+            live: Arc::default(),
+            storage,
+            baseline,
+            subscriptions,
+        }
+    }
+
     /// Begins a session under a new id.
     pub fn begin(
         &self,
-        storage: &Arc<Shared>,
         authentication: SessionAuthentication,
         proof: Proof,
     ) -> Result<SessionHandle, Error> {
@@ -146,58 +141,19 @@ impl Sessions {
         });
         live.insert(id, Arc::downgrade(&registration));
         drop(live); // The handle may be dropped when it cannot be made.
-        SessionHandle::registered(storage, registration, &Permissions::default())
+        SessionHandle::registered(self, registration, &Permissions::default())
     }
 
     /// Joins a live session, with `permissions` besides its own.
     pub fn join(
         &self,
-        storage: &Arc<Shared>,
         id: SessionId,
         permissions: &Permissions,
     ) -> Result<Option<SessionHandle>, Error> {
         let registration = lock(&self.live).get(&id).and_then(Weak::upgrade);
         registration
-            .map(|registration| SessionHandle::registered(storage, registration, permissions))
+            .map(|registration| SessionHandle::registered(self, registration, permissions))
             .transpose()
-    }
-}
-
-impl Sessions {
-    /// Ends the subscriptions of expired tokens each second, for as long as a subscriber has a token that will expire.
-    fn check_expiries(self, jobs: &Arc<Jobs>) {
-        let again = Arc::downgrade(jobs);
-        jobs.spawn_at(Instant::now() + Duration::from_secs(1), move || {
-            let listeners = lock(&self.listeners);
-            let expiring = listeners
-                .iter()
-                .filter_map(Weak::upgrade)
-                .filter(|listener| listener.acting.expiry().is_some());
-            let (expired, waiting) =
-                expiring.partition::<Vec<_>, _>(|listener| has_passed(listener.acting.expiry()));
-            self.is_checking_expiries
-                .store(!waiting.is_empty(), Ordering::Relaxed);
-            drop(listeners);
-            for listener in expired {
-                listener.check();
-            }
-            if let Some(jobs) = again.upgrade().filter(|_| !waiting.is_empty()) {
-                self.check_expiries(&jobs);
-            }
-        });
-    }
-
-    /// Rechecks all subscribers in the background, after a change of users, groups or roles.
-    pub fn changed(&self, jobs: &Jobs) {
-        let listeners = lock(&self.listeners);
-        if !listeners.is_empty() {
-            let listeners = listeners.clone();
-            jobs.spawn(move || {
-                for listener in listeners.iter().filter_map(Weak::upgrade) {
-                    listener.check();
-                }
-            });
-        }
     }
 }
 
@@ -220,18 +176,22 @@ impl SessionHandle {
     }
 
     fn registered(
-        storage: &Arc<Shared>,
+        sessions: &Sessions,
         registration: Arc<Registration>,
         permissions: &Permissions,
     ) -> Result<Self, Error> {
-        let admin_commits = storage.admin_commits();
+        let storage = sessions
+            .storage
+            .upgrade()
+            .ok_or(Error::InternalCommunication)?;
+        let admin_commits = storage.version();
         let proof = lock(&registration.proof).clone();
-        let grants = grants_of(storage, &registration.authentication, &proof)?;
+        let grants = storage.grants(&registration.authentication, &proof)?;
         let additional = if matches!(
             registration.authentication,
             SessionAuthentication::Identity(_)
         ) {
-            &storage.authenticated_permissions
+            &sessions.baseline
         } else {
             &Permissions::default()
         };
@@ -242,7 +202,7 @@ impl SessionHandle {
             permissions: grants.permissions(&additional),
         };
         let source = GrantSource {
-            storage: Arc::downgrade(storage),
+            storage: Weak::clone(&sessions.storage),
             proof: Arc::clone(&registration.proof),
             expiry: proof.expiry,
             has_given_permissions: *permissions != Permissions::default(),
@@ -301,16 +261,7 @@ impl SessionHandle {
             subscriber,
         });
         if self.acting.source.is_some() {
-            let mut listeners = lock(&sessions.listeners);
-            if listeners.len().is_power_of_two() {
-                listeners.retain(|listener| listener.strong_count() > 0);
-            }
-            listeners.push(Arc::downgrade(&listener));
-            if self.acting.expiry().is_some()
-                && !sessions.is_checking_expiries.swap(true, Ordering::Relaxed)
-            {
-                sessions.clone().check_expiries(&data.options.jobs);
-            }
+            sessions.subscriptions.add(&listener);
         }
         let mut subscribers = lock(&self.subscribers);
         if subscribers.len().is_power_of_two() {
@@ -342,11 +293,13 @@ impl Acting {
         else {
             return &source.denied;
         };
-        let commits = storage.admin_commits();
+        let commits = storage.version();
         if source.admin_commits.load(Ordering::Acquire) != commits {
             let mut known = lock(&source.grants);
             let proof = lock(&source.proof).clone();
-            let Ok(grants) = grants_of(&storage, &self.first.session.authentication, &proof) else {
+            let Ok(grants) =
+                Arc::clone(&storage).grants(&self.first.session.authentication, &proof)
+            else {
                 return &source.denied;
             };
             if grants != *known {
@@ -362,7 +315,7 @@ impl Acting {
         &self.newest().session
     }
 
-    fn expiry(&self) -> Option<Duration> {
+    pub fn expiry(&self) -> Option<Duration> {
         self.source.as_ref()?.expiry
     }
 

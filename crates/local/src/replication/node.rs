@@ -6,6 +6,36 @@ use bonsaidb_core::connection::{AccessPolicy, Sort, ViewQuery};
 use crate::{Error, Storage};
 
 impl Storage {
+    /// Returns the catalog entries of this node's replica, in the order of their ids. No id is used twice.
+    ///
+    /// # Errors
+    ///
+    /// Those of reading.
+    #[doc(hidden)]
+    pub fn listed(&self) -> Result<Vec<(u64, super::Listed)>, Error> {
+        super::Listed::all(&self.catalog())
+    }
+
+    /// Makes this storage a node of a cluster, for as long as that is there.
+    #[doc(hidden)]
+    pub fn set_cluster(&self, cluster: std::sync::Weak<dyn super::Cluster>) {
+        *crate::sync::lock(&self.state.cluster) = Some(cluster);
+    }
+
+    /// The key that a node of a cluster encrypts its private key with, if there is a vault.
+    ///
+    /// # Errors
+    ///
+    /// The first call cannot store it.
+    #[doc(hidden)]
+    pub fn node_secret(&self) -> Result<Option<[u8; 32]>, Error> {
+        #[cfg(feature = "encryption")]
+        if let Some(vault) = &self.state.vault {
+            return Ok(vault.node_secret(self.is_read_only())?);
+        }
+        Ok(None)
+    }
+
     /// Does what no operation on this node asks for: trims what the writes of others have left, and on the leader removes expired keys.
     /// A node calls it a few times a second.
     ///
@@ -58,6 +88,6 @@ impl Storage {
     /// Returns the subscribers of a database on this node, if it can have any. It does not wait.
     #[doc(hidden)]
     pub fn relay(&self, database: &str) -> Option<Relay> {
-        self.relays().find(database)
+        self.registry().relays.find(database)
     }
 }

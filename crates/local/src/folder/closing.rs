@@ -72,10 +72,7 @@ fn whole(path: &Path) -> PathBuf {
 
 /// Drops what is left of the storage at `path`: in a runtime, by another thread, as soon as the sender that is
 /// returned is dropped.
-pub(super) fn drop_where_it_may_block(
-    path: &Path,
-    remains: impl Send + 'static,
-) -> Option<Sender<()>> {
+pub fn drop_where_it_may_block(path: &Path, remains: impl Send + 'static) -> Option<Sender<()>> {
     let runtime = Handle::try_current().ok()?;
     let left = (remains, Closing::begin(path));
     let (alive, is_gone) = mpsc::channel();
@@ -96,7 +93,7 @@ pub(super) fn drop_where_it_may_block(
 }
 
 /// Waits until a storage is closed that this process is closing.
-pub(super) fn wait_until_closed(path: &Path) {
+pub fn wait_until_closed(path: &Path) {
     let path = whole(path);
     let mut closing = lock(&CLOSING);
     while closing.contains(&path) {

@@ -2,7 +2,9 @@
 
 use bonsaidb_core as core;
 use bonsaidb_core::admin::{PermissionGroup, Role, User};
-use bonsaidb_core::connection::{HasSession, Identity, IdentityReference, SessionAuthentication};
+use bonsaidb_core::connection::{
+    HasSession, Identity, IdentityReference, Session, SessionAuthentication,
+};
 use bonsaidb_core::permissions::ResourceName;
 use bonsaidb_core::permissions::bonsai::{
     BonsaiAction, ServerAction, role_resource_name, user_resource_name,
@@ -11,9 +13,10 @@ use bonsaidb_core::request::Needs;
 use bonsaidb_core::schema::{NamedCollection, NamedReference, SerializedCollection};
 
 use super::grants;
+use super::references::delete_with_references;
 use super::sessions::SessionHandle;
-use super::{Proof, delete_with_references};
-use crate::{Error, Storage};
+use super::{Auth, Proof};
+use crate::host::Host;
 
 /// How long a chain of assumed identities may be. Each link is checked whenever accounts change.
 const ASSUMED_MAX: usize = 16;
@@ -21,17 +24,38 @@ const ASSUMED_MAX: usize = 16;
 /// A user, group or role that was named.
 type Reference<'a> = NamedReference<'a, u64>;
 
-impl Storage {
+/// The accounts of a storage, and the caller that uses them.
+pub struct Accounts<'a, H> {
+    pub auth: &'a Auth,
+    pub host: &'a H,
+    pub session: Option<&'a SessionHandle>,
+    /// The address for which failed logins are counted.
+    #[cfg(feature = "password-hashing")]
+    pub client_address: Option<std::net::IpAddr>,
+}
+
+impl<H> HasSession for Accounts<'_, H> {
+    fn session(&self) -> Option<&Session> {
+        self.session.map(SessionHandle::session)
+    }
+}
+
+impl<H: Host> Accounts<'_, H> {
+    pub fn create_user(&self, name: String) -> Result<u64, core::Error> {
+        let user = User::default_with_username(name);
+        Ok(user.push_into(&self.host.internal_admin())?.header.id)
+    }
+
     /// Deletes a user and its tokens.
-    pub(super) fn delete_user_named(&self, user: &Reference<'_>) -> Result<(), core::Error> {
-        let admin = self.internal_admin();
+    pub fn delete_user(&self, user: &Reference<'_>) -> Result<(), core::Error> {
+        let admin = self.host.internal_admin();
         let id = self.user_id(user)?;
         let user = User::get(&id, &admin)?.ok_or(core::Error::UserNotFound)?;
         delete_with_references(&user, &admin)
     }
 
     /// Makes a user a member of a group, or ends the membership.
-    pub(super) fn set_membership(
+    pub fn set_membership(
         &self,
         user: &Reference<'_>,
         group: &Reference<'_>,
@@ -43,7 +67,7 @@ impl Storage {
     }
 
     /// Gives a role to a user, or takes it away.
-    pub(super) fn set_role(
+    pub fn set_role(
         &self,
         user: &Reference<'_>,
         role: &Reference<'_>,
@@ -54,52 +78,13 @@ impl Storage {
         self.modify_user(id, |user| set(&mut user.roles, role, has_role))
     }
 
-    /// Begins a session for a user or role. It depends on the token or password that this one does.
-    pub(super) fn session_of(&self, identity: &IdentityReference<'_>) -> Result<Self, core::Error> {
-        self.session_by(identity, self.proof())
-    }
-
-    /// Returns what the session of this handle was proven with.
-    #[doc(hidden)] // for servers, whose sessions go on over other connections
-    #[must_use]
-    pub fn proof(&self) -> Proof {
-        let session = self.session.as_deref();
-        session.map(SessionHandle::proof).unwrap_or_default()
-    }
-
-    /// Returns whether the session of this handle has lost its user, token, password, or the right by which it was assumed.
-    #[doc(hidden)] // likewise
-    #[must_use]
-    pub fn is_revoked(&self) -> bool {
-        self.session
-            .as_ref()
-            .is_some_and(|session| session.acting().is_revoked())
-    }
-
-    /// Assumes an identity again that was proven before.
-    ///
-    /// # Errors
-    ///
-    /// Those of assuming it, and `InvalidCredentials` if the proof does not count any more.
-    #[doc(hidden)] // likewise
-    pub fn resume_session(
-        &self,
-        identity: &IdentityReference<'_>,
-        proof: Proof,
-    ) -> Result<Self, core::Error> {
-        self.try_lease()?;
-        if !proof.counts(&self.internal_admin())? {
-            return Err(core::Error::InvalidCredentials);
-        }
-        self.session_by(identity, proof)
-    }
-
-    fn session_by(
+    /// Starts a session for a user or role, which lasts as long as `proof` is valid.
+    pub fn assume(
         &self,
         identity: &IdentityReference<'_>,
         mut proof: Proof,
-    ) -> Result<Self, core::Error> {
-        let admin = self.internal_admin();
+    ) -> Result<SessionHandle, core::Error> {
+        let admin = self.host.internal_admin();
         let identity = match identity {
             IdentityReference::User(named) => {
                 let user = User::load(named, &admin)?;
@@ -126,7 +111,12 @@ impl Storage {
                 .session
                 .as_ref()
                 .is_some_and(|session| session.acting().has_only_grants())
-                || grants::may_assume(&self.shared, assumer, grants::id_of(&identity)?)?
+                || grants::may_assume(
+                    &admin,
+                    &self.auth.sessions.baseline,
+                    assumer,
+                    grants::id_of(&identity)?,
+                )?
             {
                 proof.assumed_by.push(assumer);
             }
@@ -136,24 +126,17 @@ impl Storage {
                 "at most {ASSUMED_MAX} identities can assume each other in a row"
             )));
         }
-        Ok(self.begin_session(SessionAuthentication::Identity(identity.into()), proof)?)
-    }
-
-    pub(super) fn begin_session(
-        &self,
-        authentication: SessionAuthentication,
-        proof: Proof,
-    ) -> Result<Self, Error> {
-        let sessions = &self.shared.sessions;
-        let session = sessions.begin(&self.shared, authentication, proof)?;
-        Ok(self.for_session(session))
+        Ok(self
+            .auth
+            .sessions
+            .begin(SessionAuthentication::Identity(identity.into()), proof)?)
     }
 
     /// Fails unless the handle may do what an operation needs.
-    pub(crate) fn check_needs(&self, needs: Needs<'_>) -> Result<(), core::Error> {
+    pub fn check_needs(&self, needs: Needs<'_>) -> Result<(), core::Error> {
         match needs {
             Needs::User(action, user) if self.session().is_some() => {
-                let id = user.id::<User, _>(&self.internal_admin())?;
+                let id = user.id::<User, _>(&self.host.internal_admin())?;
                 self.check_on(&user_resource_name(id.unwrap_or(0)), user, action)
             }
             needs => needs.check(self.session(), ""),
@@ -161,7 +144,7 @@ impl Storage {
     }
 
     /// Checks an action on a user or role. A refusal names it as the caller did, so it does not tell whether it exists.
-    pub(super) fn check_on(
+    pub fn check_on(
         &self,
         resource: &ResourceName<'_>,
         named: &Reference<'_>,
@@ -180,8 +163,8 @@ impl Storage {
     }
 
     /// The id of a user.
-    pub(super) fn user_id(&self, user: &Reference<'_>) -> Result<u64, core::Error> {
-        let id = user.id::<User, _>(&self.internal_admin())?;
+    pub fn user_id(&self, user: &Reference<'_>) -> Result<u64, core::Error> {
+        let id = user.id::<User, _>(&self.host.internal_admin())?;
         id.ok_or(core::Error::UserNotFound)
     }
 
@@ -190,17 +173,17 @@ impl Storage {
     where
         C: NamedCollection<PrimaryKey = u64> + SerializedCollection + 'static,
     {
-        let found = C::load(named, &self.internal_admin())?;
+        let found = C::load(named, &self.host.internal_admin())?;
         Ok(found.ok_or(core::Error::UserNotFound)?.header.id)
     }
 
     /// Changes a user; what stays as it was is not stored again.
-    pub(super) fn modify_user(
+    pub fn modify_user(
         &self,
         id: u64,
         change: impl Fn(&mut User) + Send + Sync,
     ) -> Result<(), core::Error> {
-        let admin = self.internal_admin();
+        let admin = self.host.internal_admin();
         let mut user = User::get(&id, &admin)?.ok_or(core::Error::UserNotFound)?;
         match user.modify(&admin, |user| change(&mut user.contents)) {
             Err(core::Error::DocumentNotFound(..)) => Err(core::Error::UserNotFound),
@@ -208,7 +191,7 @@ impl Storage {
         }
     }
 
-    pub(super) fn check<'a>(
+    pub fn check<'a>(
         &self,
         resource: impl AsRef<[core::permissions::Identifier<'a>]>,
         action: ServerAction,

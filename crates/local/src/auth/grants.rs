@@ -1,11 +1,10 @@
 //! The grants of a user or a role, read from the stored groups.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 use bonsaidb_core as core;
 use bonsaidb_core::admin::{PermissionGroup, Role, User};
-use bonsaidb_core::connection::IdentityId;
+use bonsaidb_core::connection::{Connection, IdentityId};
 use bonsaidb_core::connection::{Identity, SessionAuthentication};
 use bonsaidb_core::document::CollectionDocument;
 use bonsaidb_core::permissions::Permissions;
@@ -14,13 +13,12 @@ use bonsaidb_core::permissions::bonsai::{
 };
 use bonsaidb_core::schema::SerializedCollection;
 
-use super::shared::Shared;
-use super::{Proof, Storage};
+use super::Proof;
 use crate::Error;
 
 /// The groups of an identity. They are equal if the same groups are as they were.
 #[derive(Debug, Default)]
-pub(super) struct Grants {
+pub struct Grants {
     /// None if the user or role is not there any more, or what proved it does not count.
     groups: Option<Vec<CollectionDocument<PermissionGroup>>>,
 }
@@ -58,8 +56,9 @@ impl PartialEq for Grants {
 }
 
 /// Reads what the identity of a session is granted: nothing, if its proof does not count any more.
-pub(super) fn grants_of(
-    storage: &Arc<Shared>,
+pub fn grants_of(
+    admin: &impl Connection,
+    baseline: &Permissions,
     authentication: &SessionAuthentication,
     proof: &Proof,
 ) -> Result<Grants, Error> {
@@ -67,21 +66,20 @@ pub(super) fn grants_of(
         let groups = Some(Vec::new());
         return Ok(Grants { groups });
     };
-    let admin = Storage::of(storage).internal_admin();
-    if !proof.counts(&admin)? {
+    if !proof.counts(admin)? {
         return Ok(Grants::default());
     }
     let identity = id_of(identity)?;
     let targets = proof.assumed_by.iter().skip(1).chain([&identity]);
     for (assumer, target) in proof.assumed_by.iter().zip(targets) {
-        if !may_assume(storage, *assumer, *target)? {
+        if !may_assume(admin, baseline, *assumer, *target)? {
             return Ok(Grants::default());
         }
     }
-    read(&admin, identity)
+    read(admin, identity)
 }
 
-pub(super) fn id_of(identity: &Identity) -> Result<IdentityId, core::Error> {
+pub fn id_of(identity: &Identity) -> Result<IdentityId, core::Error> {
     match identity {
         Identity::User { id, .. } => Ok(IdentityId::User(*id)),
         Identity::Role { id, .. } => Ok(IdentityId::Role(*id)),
@@ -90,8 +88,9 @@ pub(super) fn id_of(identity: &Identity) -> Result<IdentityId, core::Error> {
 }
 
 /// Whether the stored groups allow one identity to assume another.
-pub(super) fn may_assume(
-    storage: &Arc<Shared>,
+pub fn may_assume(
+    admin: &impl Connection,
+    baseline: &Permissions,
     assumer: IdentityId,
     target: IdentityId,
 ) -> Result<bool, Error> {
@@ -100,15 +99,14 @@ pub(super) fn may_assume(
         IdentityId::Role(id) => role_resource_name(id),
         _ => return Ok(false),
     };
-    let permissions = read(&Storage::of(storage).internal_admin(), assumer)?
-        .permissions(&storage.authenticated_permissions);
+    let permissions = read(admin, assumer)?.permissions(baseline);
     Ok(permissions.allowed_to(
         resource,
         &BonsaiAction::Server(ServerAction::AssumeIdentity),
     ))
 }
 
-fn read(admin: &crate::Database, identity: IdentityId) -> Result<Grants, Error> {
+fn read(admin: &impl Connection, identity: IdentityId) -> Result<Grants, Error> {
     let memberships = match identity {
         IdentityId::User(id) => {
             User::get(&id, admin)?.map(|user| (user.contents.groups, user.contents.roles))

@@ -4,12 +4,10 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use bonsaidb_core::Error;
 use bonsaidb_core::admin::{AuthenticationToken, User};
-use bonsaidb_core::connection::IdentityId;
+use bonsaidb_core::connection::{Connection, IdentityId};
 use bonsaidb_core::document::Revision;
 use bonsaidb_core::schema::SerializedCollection;
 use serde::{Deserialize, Serialize};
-
-use crate::Database;
 
 /// The token or the password that a session depends on, if any. It tells neither, so servers may store it.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -21,11 +19,11 @@ pub struct Proof {
     verifier: u128,
     /// When it expires, since 1970.
     #[serde(default)]
-    pub(super) expiry: Option<Duration>,
+    pub(crate) expiry: Option<Duration>,
     password: Option<Password>,
     /// The identities that have led to this session: each has assumed the next one, and has to stay allowed to.
     #[serde(default)]
-    pub(super) assumed_by: Vec<IdentityId>,
+    pub(crate) assumed_by: Vec<IdentityId>,
 }
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -62,7 +60,7 @@ impl Proof {
     }
 
     #[cfg(feature = "token-authentication")]
-    pub(super) fn of_token(id: u64, token: &AuthenticationToken) -> Self {
+    pub(crate) fn of_token(id: u64, token: &AuthenticationToken) -> Self {
         Self {
             token: Some(id),
             verifier: fingerprint(&token.verifier()),
@@ -73,7 +71,7 @@ impl Proof {
 
     /// It counts while the user has the hash of now, or `next`.
     #[cfg(feature = "password-hashing")]
-    pub(super) fn of_password(id: u64, user: &User, next: Option<&str>) -> Self {
+    pub(crate) fn of_password(id: u64, user: &User, next: Option<&str>) -> Self {
         let hash = Self::password_fingerprint(user);
         let password = Password {
             user: id,
@@ -88,12 +86,12 @@ impl Proof {
 
     /// Whether it is the password of this user.
     #[cfg(feature = "password-hashing")]
-    pub(super) fn is_password_of(&self, id: u64) -> bool {
+    pub(crate) fn is_password_of(&self, id: u64) -> bool {
         self.password.is_some_and(|password| password.user == id)
     }
 
     /// Whether the token and the password are unchanged, and the token has not expired.
-    pub(super) fn counts(&self, admin: &Database) -> Result<bool, Error> {
+    pub(crate) fn counts(&self, admin: &impl Connection) -> Result<bool, Error> {
         if let Some(id) = self.token {
             let token = AuthenticationToken::get(&id, admin)?;
             return Ok(token
@@ -110,7 +108,7 @@ impl Proof {
 }
 
 /// Whether there is an expiry, and the clock has reached it.
-pub(super) fn has_passed(expiry: Option<Duration>) -> bool {
+pub(crate) fn has_passed(expiry: Option<Duration>) -> bool {
     expiry.is_some_and(|expiry| UNIX_EPOCH.elapsed().is_ok_and(|now| now >= expiry))
 }
 

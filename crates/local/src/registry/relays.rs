@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 use std::ops::Deref;
+use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex, Weak};
 
 use bonsaidb_core::circulate::Relay;
@@ -9,16 +10,29 @@ use bonsaidb_core::circulate::Relay;
 use crate::sync::lock;
 
 /// The relays of a storage, by the names of their databases.
-#[derive(Default)]
-pub(crate) struct Relays(Mutex<HashMap<String, Weak<OpenRelay>>>);
+pub struct Relays {
+    open: Mutex<HashMap<String, Weak<OpenRelay>>>,
+    subscriber_bytes: usize,
+    /// The number of messages that all subscribers have lost to overflow.
+    pub messages_lost: Arc<AtomicU64>,
+}
 
 /// A relay that is closed with the last handle of its database: nothing can be published then.
-pub(crate) struct OpenRelay(Relay);
+pub struct OpenRelay(Relay);
 
 impl Relays {
-    pub fn add(&self, database: &str, relay: Relay) -> Arc<OpenRelay> {
+    pub fn new(subscriber_bytes: usize) -> Self {
+        Self {
+            open: Mutex::default(),
+            subscriber_bytes,
+            messages_lost: Arc::default(),
+        }
+    }
+
+    pub fn open(&self, database: &str) -> Arc<OpenRelay> {
+        let relay = Relay::with_queue_bytes_max(self.subscriber_bytes, self.messages_lost.clone());
         let relay = Arc::new(OpenRelay(relay));
-        let mut relays = lock(&self.0);
+        let mut relays = lock(&self.open);
         if relays.len().is_power_of_two() {
             relays.retain(|_, relay| relay.strong_count() > 0);
         }
@@ -27,7 +41,7 @@ impl Relays {
     }
 
     pub fn find(&self, database: &str) -> Option<Relay> {
-        let relay = lock(&self.0).get(database)?.upgrade()?;
+        let relay = lock(&self.open).get(database)?.upgrade()?;
         Some(relay.0.clone())
     }
 }

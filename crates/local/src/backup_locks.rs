@@ -10,8 +10,8 @@ use crate::sync::lock;
 pub(crate) struct Turns {
     taken: Mutex<HashSet<String>>,
     ended: Condvar,
-    /// Held while the [lineage](super::lineage) is changed.
-    pub(super) lineage: Mutex<()>,
+    /// Held while the backup lineage is changed.
+    pub(crate) lineage: Mutex<()>,
 }
 
 /// Ends when it is dropped.

@@ -25,12 +25,12 @@ impl StorageId {
     }
 
     /// Returns a new id. Ids need not be secret; the standard library's hasher is seeded by the system.
-    pub(super) fn random() -> Self {
+    pub(crate) fn random() -> Self {
         Self(RandomState::new().hash_one(std::process::id()))
     }
 
     /// The file of the storage in `folder`: `storage-id`, or `server-id` of former versions.
-    pub(super) fn file(folder: &Path) -> PathBuf {
+    pub(crate) fn file(folder: &Path) -> PathBuf {
         let former = folder.join("server-id");
         if former.exists() {
             former
@@ -40,7 +40,7 @@ impl StorageId {
     }
 
     /// Reads the id from `file`, which is locked; writes a new one if there is none.
-    pub(super) fn read_or_create(
+    pub(crate) fn read_or_create(
         file: &Path,
         given: Option<u64>,
         read_only: bool,

@@ -1,9 +1,13 @@
 //! The first steps of opening a storage: its folder, its lock, its id and its keys. No database is looked at.
 
+#[cfg(feature = "async")]
+pub mod closing;
+
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
 #[cfg(feature = "encryption")]
 use bonsaidb_core::document::KeyId;
 use bonsaidb_store::{DiskFolder, Folder, Lock, MemoryFolder, Options};
@@ -11,14 +15,13 @@ use bonsaidb_store::{DiskFolder, Folder, Lock, MemoryFolder, Options};
 use crate::Error;
 use crate::config::StorageConfiguration;
 use crate::protection::Protection;
-#[cfg(feature = "async")]
-use crate::storage::closing;
-use crate::storage::{StorageId, found};
+
+use crate::storage_id::StorageId;
 #[cfg(feature = "encryption")]
 use crate::vault::Vault;
 
 /// A folder that this process has locked.
-pub(crate) struct Opening {
+pub struct Opening {
     pub path: PathBuf,
     pub id: StorageId,
     pub folder: Arc<dyn Folder>,
@@ -45,7 +48,7 @@ impl Opening {
             None if configuration.memory_only => Arc::new(MemoryFolder::new()),
             None => Arc::new(DiskFolder::new(&path)),
         };
-        found::refuse_published(&*folder)?;
+        refuse_published(&*folder)?;
         let (lock, id) = if configuration.memory_only {
             (
                 None,
@@ -149,4 +152,23 @@ fn protection(configuration: &StorageConfiguration) -> Result<Protection, Error>
 #[allow(clippy::unnecessary_wraps)] // as the other one
 fn protection(_: &StorageConfiguration) -> Result<Protection, Error> {
     Ok(Protection::Nowhere)
+}
+
+/// Refuses a folder of the published BonsaiDb 0.5, which would look like one without databases.
+fn refuse_published(folder: &dyn Folder) -> Result<(), Error> {
+    let path = folder.locate("");
+    let at = |error| Error::io_at(&path, &error);
+    let is_ours = folder.exists(&format!("{ADMIN_DATABASE_NAME}/data.redb"));
+    if is_ours.map_err(at)? {
+        return Ok(());
+    }
+    let is_published = |file: &String| file.ends_with(".nebari") || file == "_transactions";
+    for name in folder.list("").map_err(at)? {
+        // What cannot be listed is no folder of a database.
+        let files = folder.list(&name).unwrap_or_default();
+        if files.iter().any(is_published) {
+            return Err(Error::PublishedFormat { path });
+        }
+    }
+    Ok(())
 }

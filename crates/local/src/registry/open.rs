@@ -5,21 +5,21 @@ use std::sync::Arc;
 
 use bonsaidb_engine::Engine;
 
+use super::Layout;
 use super::OpenRelay;
 #[cfg(feature = "async")]
 use crate::offload::Scheduler;
-use crate::shards::Layout;
 
 /// An open database. The other fields outlive the engine, which is replaced when a leader changes the tables.
 #[derive(Clone)]
-pub(crate) struct OpenDatabase {
+pub struct OpenDatabase {
     pub engine: Arc<Engine>,
     /// The shards, if the database is sharded.
     pub shards: Option<Arc<Layout>>,
     pub relay: Arc<OpenRelay>,
     /// The recent latency of point reads.
     #[cfg(feature = "async")]
-    pub scheduler: Arc<Scheduler>,
+    pub(crate) scheduler: Arc<Scheduler>,
 }
 
 impl OpenDatabase {

@@ -1,0 +1,95 @@
+//! Logins by password or token.
+//!
+//! A login has two steps. The password is hashed between them, which an async caller awaits without holding a thread.
+
+#[cfg(feature = "password-hashing")]
+pub mod password;
+#[cfg(feature = "token-authentication")]
+pub mod token;
+
+use bonsaidb_core as core;
+use bonsaidb_core::connection::Authentication;
+
+use super::{Accounts, Auth, SessionHandle};
+use crate::Error;
+use crate::host::Host;
+use crate::sync::lock;
+
+/// A login between its two steps.
+pub enum Login {
+    /// A step of the token protocol, which needs no hashing.
+    #[cfg(feature = "token-authentication")]
+    Token(core::connection::SessionAuthentication, super::Proof),
+    #[cfg(feature = "password-hashing")]
+    Password(password::PasswordLogin),
+}
+
+impl Login {
+    /// Authorizes the attempt, and verifies a token or queues the password.
+    pub fn begin(
+        accounts: &Accounts<'_, impl Host>,
+        authentication: Authentication,
+    ) -> Result<Self, Error> {
+        match authentication {
+            #[cfg(feature = "password-hashing")]
+            Authentication::Password { user, password } => {
+                password::begin(accounts, &user, password)
+            }
+            #[cfg(feature = "token-authentication")]
+            Authentication::Token {
+                id,
+                now,
+                now_hash,
+                algorithm,
+            } => {
+                let challenge = token::challenge(accounts, id, now, &now_hash, algorithm)?;
+                Ok(Self::Token(challenge, super::Proof::default()))
+            }
+            #[cfg(feature = "token-authentication")]
+            Authentication::TokenChallengeResponse(response) => {
+                let (identity, proof) = token::verify_response(accounts, &response)?;
+                Ok(Self::Token(identity, proof))
+            }
+            #[allow(unreachable_patterns)] // The core crate may have more features than this one.
+            _ => Err(core::Error::InvalidCredentials.into()),
+        }
+    }
+
+    /// Awaits the password hash, so that [`finish`](Self::finish) need not block for it.
+    #[cfg(feature = "async")]
+    #[allow(clippy::unused_async)] // without passwords
+    pub async fn hashed(&mut self) {
+        match self {
+            #[cfg(feature = "token-authentication")]
+            Self::Token(..) => {}
+            #[cfg(feature = "password-hashing")]
+            Self::Password(login) => login.result = login.checked.recv_async().await.ok(),
+        }
+    }
+
+    /// Starts the session if the credentials are valid.
+    pub fn finish(self, accounts: &Accounts<'_, impl Host>) -> Result<SessionHandle, Error> {
+        match self {
+            #[cfg(feature = "token-authentication")]
+            Self::Token(authentication, proof) => {
+                accounts.auth.sessions.begin(authentication, proof)
+            }
+            #[cfg(feature = "password-hashing")]
+            Self::Password(login) => password::finish(accounts, login),
+        }
+    }
+}
+
+/// Counts and logs the result of a login. A token challenge is no result yet.
+pub fn count(auth: &Auth, result: &Result<SessionHandle, core::Error>) {
+    use core::Error::{InvalidCredentials, PermissionDenied, TooManyLogins, UserNotFound};
+    match result {
+        Ok(session) if session.session().identity().is_none() => {}
+        Ok(_) => lock(&auth.logins).ok += 1,
+        Err(error @ (InvalidCredentials | PermissionDenied(_) | TooManyLogins | UserNotFound)) => {
+            lock(&auth.logins).refused += 1;
+            tracing::info!(%error, "authentication was refused");
+        }
+        Err(_) => lock(&auth.logins).failed += 1,
+    }
+}

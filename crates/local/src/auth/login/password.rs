@@ -1,0 +1,210 @@
+//! Proving a user by its password.
+
+use super::Login;
+use crate::Error;
+use crate::auth::Accounts;
+use crate::auth::{Proof, SessionHandle};
+use crate::host::Host;
+use crate::sync::lock;
+use bonsaidb_core as core;
+use bonsaidb_core::connection::{
+    AuthenticationMethod, HasSession, Identity, SessionAuthentication,
+};
+use bonsaidb_core::permissions::bonsai::ServerAction;
+use bonsaidb_core::permissions::bonsai::user_resource_name;
+use bonsaidb_core::schema::SerializedCollection;
+use std::hash::{BuildHasher, RandomState};
+use std::sync::Arc;
+use std::sync::LazyLock;
+use std::time::Instant;
+
+use bonsaidb_core::admin::{PermissionGroup, User};
+use bonsaidb_core::circulate::flume::Receiver;
+use bonsaidb_core::connection::SensitiveString;
+use bonsaidb_core::document::CollectionDocument;
+use bonsaidb_core::permissions::bonsai::{BonsaiAction, bonsaidb_resource_name};
+use bonsaidb_core::permissions::{Permissions, Statement};
+use bonsaidb_core::schema::{NamedCollection, NamedReference};
+
+use crate::passwords::{Account, Checked, PASSWORD_BYTES_MAX, Passwords};
+
+/// The group of those who may do everything.
+const ADMINISTRATORS: &str = "administrators";
+/// Among how many users one with a password is looked for.
+const USERS_LOOKED_AT: u32 = 100;
+
+pub struct PasswordLogin {
+    user: Option<CollectionDocument<User>>,
+    attempt: Attempt,
+    pub checked: Receiver<Result<Checked, Error>>,
+    /// The result, if an async caller has received it already.
+    pub result: Option<Result<Checked, Error>>,
+}
+
+/// An attempt that is under way. It has failed unless something else is said, also when the caller does not wait for it.
+struct Attempt {
+    passwords: Arc<Passwords>,
+    account: Account,
+    address: Option<std::net::IpAddr>,
+    has_succeeded: bool,
+}
+
+impl Drop for Attempt {
+    fn drop(&mut self) {
+        let attempts = &self.passwords.attempts;
+        attempts.end(
+            self.account,
+            self.address,
+            self.has_succeeded,
+            Instant::now(),
+        );
+    }
+}
+
+/// Has a password checked. What is missing, the user or its password, is not to be noticed: the work is
+/// the same.
+pub fn begin(
+    accounts: &Accounts<'_, impl Host>,
+    user: &NamedReference<'_, u64>,
+    password: SensitiveString,
+) -> Result<Login, Error> {
+    static HASHER: LazyLock<RandomState> = LazyLock::new(RandomState::new);
+    let admin = accounts.host.internal_admin();
+    let found = User::load(user, &admin)?;
+    let id = found.as_ref().map_or(0, |user| user.header.id);
+    let method = AuthenticationMethod::PasswordHash;
+    accounts.check_on(
+        &user_resource_name(id),
+        user,
+        ServerAction::Authenticate(method),
+    )?;
+    if password.len() > PASSWORD_BYTES_MAX {
+        return Err(core::Error::InvalidCredentials.into());
+    }
+    let account = match &found {
+        Some(user) => Account::User(user.header.id),
+        None => Account::Unknown(HASHER.hash_one(format!("{user:?}"))),
+    };
+    let passwords = &accounts.auth.passwords;
+    let due = passwords
+        .attempts
+        .begin(account, accounts.client_address, Instant::now())?;
+    let attempt = Attempt {
+        passwords: Arc::clone(passwords),
+        account,
+        address: accounts.client_address,
+        has_succeeded: false,
+    };
+    let own = found
+        .as_ref()
+        .and_then(|user| user.contents.argon_hash.clone());
+    let is_real = own.is_some();
+    // Without any in sight, a new hash is made.
+    let hash = match own {
+        None => {
+            let users = User::all(&admin).limit(USERS_LOOKED_AT).query()?;
+            let mut hashes = users
+                .into_iter()
+                .filter_map(|user| user.contents.argon_hash);
+            hashes.next()
+        }
+        own => own,
+    };
+    Ok(Login::Password(PasswordLogin {
+        user: found,
+        result: None,
+        attempt,
+        checked: passwords.check(due, accounts.client_address, password, hash, is_real),
+    }))
+}
+
+pub fn finish(
+    accounts: &Accounts<'_, impl Host>,
+    mut login: PasswordLogin,
+) -> Result<SessionHandle, Error> {
+    let checked = login.result.take().or_else(|| login.checked.recv().ok());
+    let checked = checked.ok_or(Error::TooManyLogins)??;
+    let denied = || core::Error::InvalidCredentials;
+    let before = login
+        .user
+        .take()
+        .filter(|_| checked.is_right)
+        .ok_or_else(denied)?;
+    // It may have been deleted, or have got another password, while this one was checked.
+    let user = User::get(&before.header.id, &accounts.host.internal_admin())?;
+    let is_same =
+        |user: &CollectionDocument<User>| user.contents.argon_hash == before.contents.argon_hash;
+    let mut user = user.filter(is_same).ok_or_else(denied)?;
+    login.attempt.has_succeeded = true;
+    let identity = Identity::User {
+        id: user.header.id,
+        username: user.contents.username.clone(),
+    };
+    let renewed = checked.renewed.as_ref().map(|hash| &hash.0[..]);
+    let proof = Proof::of_password(user.header.id, &user.contents, renewed);
+    if let Some(hash) = checked.renewed {
+        user.contents.argon_hash = Some(hash);
+        // The next login tries again, if the user was changed meanwhile.
+        if let Err(error) = user.update(&accounts.host.internal_admin()) {
+            tracing::debug!(%error, "the hash of a password was not renewed");
+        }
+    }
+    accounts
+        .auth
+        .sessions
+        .begin(SessionAuthentication::Identity(Arc::new(identity)), proof)
+}
+
+/// Creates a user with all permissions, unless any user exists.
+pub fn create_first_administrator(
+    accounts: &Accounts<'_, impl Host>,
+    username: &str,
+    password: SensitiveString,
+) -> Result<Option<u64>, Error> {
+    if accounts.session().is_some() {
+        let create = BonsaiAction::Server(ServerAction::CreateUser);
+        Permissions::default().check(bonsaidb_resource_name(), &create)?;
+    }
+    let admin = accounts.host.internal_admin();
+    if User::all(&admin).limit(1).count()? > 0 {
+        return Ok(None);
+    }
+    let hash = accounts.auth.passwords.hash(password)?.recv();
+    let hash = hash.map_err(|_| Error::TooManyLogins)??;
+    // One after the other: there is one process that has the storage open.
+    let _creating = lock(&accounts.auth.passwords.creating);
+    if User::all(&admin).limit(1).count()? > 0 {
+        return Ok(None);
+    }
+    let everything = Statement::allow_all_for_any_resource;
+    let group = PermissionGroup::entry(ADMINISTRATORS, &admin)
+        .update_with(|group: &mut PermissionGroup| group.statements.push(everything()))
+        .or_insert_with(|| PermissionGroup::named(ADMINISTRATORS).with_group_ids([everything()]));
+    let group = group.execute()?.ok_or(Error::InternalCommunication)?;
+    let user = User {
+        groups: vec![group.header.id],
+        argon_hash: Some(hash),
+        ..User::default_with_username(username)
+    };
+    Ok(Some(user.push_into(&admin)?.header.id))
+}
+
+/// Sets the password of a user. That ends the sessions which the former one has proven, except for this one.
+pub fn set_password(
+    accounts: &Accounts<'_, impl Host>,
+    user: &NamedReference<'_, u64>,
+    password: SensitiveString,
+) -> Result<(), Error> {
+    let id = accounts.user_id(user)?;
+    let hash = accounts.auth.passwords.hash(password)?.recv();
+    let hash = hash.map_err(|_| Error::TooManyLogins)??;
+    if let Some(session) = &accounts.session
+        && session.proof().is_password_of(id)
+        && let Some(user) = User::get(&id, &accounts.host.internal_admin())?
+    {
+        session.set_proof(Proof::of_password(id, &user.contents, Some(hash.as_str())));
+    }
+    accounts.modify_user(id, |user| user.argon_hash = Some(hash.clone()))?;
+    accounts.auth.passwords.attempts.forget(Account::User(id));
+    Ok(())
+}

@@ -1,0 +1,110 @@
+//! Proving the identity of a token: by answering a challenge, once.
+
+use crate::Error;
+use crate::auth::Accounts;
+use crate::auth::proof::{Proof, has_passed};
+use crate::host::Host;
+use bonsaidb_core as core;
+use bonsaidb_core::admin::AuthenticationToken;
+use bonsaidb_core::connection::{AuthenticationMethod, Identity, SessionAuthentication};
+use bonsaidb_core::permissions::bonsai::{ServerAction, authentication_token_resource_name};
+use bonsaidb_core::schema::SerializedCollection;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bonsaidb_core::admin::{Role, User};
+use bonsaidb_core::connection::{IdentityId, TokenChallengeAlgorithm};
+use bonsaidb_core::key::time::TimestampAsNanoseconds;
+
+/// How far the clock of a client may be off.
+const CLOCK_TOLERANCE: Duration = Duration::from_secs(300);
+
+/// Checks a request to prove the identity of a token, and answers with a challenge.
+pub fn challenge(
+    accounts: &Accounts<'_, impl Host>,
+    id: u64,
+    time: TimestampAsNanoseconds,
+    time_hash: &[u8],
+    algorithm: TokenChallengeAlgorithm,
+) -> Result<SessionAuthentication, Error> {
+    let action = ServerAction::Authenticate(AuthenticationMethod::Token);
+    accounts.check(authentication_token_resource_name(id), action)?;
+    let now = TimestampAsNanoseconds::now();
+    let is_near = now
+        .duration_between(&time)
+        .is_ok_and(|off| off <= CLOCK_TOLERANCE);
+    let token = AuthenticationToken::get(&id, &accounts.host.internal_admin())?;
+    let token = token
+        .filter(|token| is_near && !has_passed(token.contents.expiry()))
+        .ok_or(core::Error::InvalidCredentials)?;
+    let token = token.contents.token;
+    AuthenticationToken::check_request_time(time, time_hash, algorithm, &token)?;
+    let mut nonce = [0; 32];
+    getrandom::fill(&mut nonce).map_err(core::Error::no_entropy)?;
+    Ok(SessionAuthentication::TokenChallenge {
+        id,
+        algorithm,
+        nonce,
+        server_timestamp: now,
+    })
+}
+
+/// Checks the answer to the challenge of this handle's session, which has no other chance.
+pub fn verify_response(
+    accounts: &Accounts<'_, impl Host>,
+    response: &[u8],
+) -> Result<(SessionAuthentication, Proof), Error> {
+    let denied = || core::Error::InvalidCredentials;
+    let session = accounts.session.as_ref().ok_or_else(denied)?;
+    let SessionAuthentication::TokenChallenge {
+        id,
+        algorithm,
+        nonce,
+        server_timestamp,
+    } = &session.session().authentication
+    else {
+        return Err(denied().into());
+    };
+    if !session.take_challenge() {
+        return Err(denied().into());
+    }
+    let admin = accounts.host.internal_admin();
+    let token = AuthenticationToken::get(id, &admin)?
+        .ok_or_else(denied)?
+        .contents;
+    token.validate_challenge(*algorithm, *server_timestamp, nonce, response)?;
+    let identity = match token.identity {
+        IdentityId::User(id) => {
+            let username = User::get(&id, &admin)?
+                .ok_or_else(denied)?
+                .contents
+                .username;
+            Identity::User { id, username }
+        }
+        IdentityId::Role(id) => {
+            let name = Role::get(&id, &admin)?.ok_or_else(denied)?.contents.name;
+            Identity::Role { id, name }
+        }
+        _ => return Err(denied().into()),
+    };
+    Ok((
+        SessionAuthentication::Identity(Arc::new(identity)),
+        Proof::of_token(*id, &token),
+    ))
+}
+
+/// Replaces the secrets of stored tokens with their verifiers. Earlier versions and their backups have such tokens.
+pub fn convert_tokens(accounts: &Accounts<'_, impl Host>) -> Result<(), core::Error> {
+    let admin = accounts.host.internal_admin();
+    let mut tokens = AuthenticationToken::all(&admin).query()?;
+    tokens.retain(|token| token.contents.has_secret());
+    for token in &mut tokens {
+        token.update(&admin)?;
+    }
+    // Free pages and the log still have the secrets.
+    if tokens.is_empty() {
+        Ok(())
+    } else {
+        core::connection::Connection::compact(&admin)
+    }
+}

@@ -1,0 +1,44 @@
+//! Authentication and accounts: users, groups and roles in the admin database, logins, and the sessions that they start.
+
+mod accounts;
+pub mod grants;
+#[cfg(any(feature = "password-hashing", feature = "token-authentication"))]
+pub mod login;
+mod proof;
+pub mod references;
+mod sessions;
+mod subscriptions;
+
+use std::sync::Mutex;
+
+pub use accounts::Accounts;
+pub use proof::Proof;
+pub use sessions::{AccountStore, Acting, SessionHandle, Sessions};
+pub use subscriptions::Subscriptions;
+
+/// The in-memory authentication state of a storage.
+pub struct Auth {
+    pub sessions: Sessions,
+    pub logins: Mutex<Logins>,
+    #[cfg(feature = "password-hashing")]
+    pub passwords: std::sync::Arc<crate::passwords::Passwords>,
+}
+
+#[cfg(feature = "password-hashing")]
+impl Drop for Auth {
+    fn drop(&mut self) {
+        self.passwords.stop();
+    }
+}
+
+/// How many logins came to what.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Logins {
+    /// Those that began a session.
+    pub ok: u64,
+    /// Those with wrong credentials, without the permission, or after too many attempts.
+    pub refused: u64,
+    /// Those that the storage could not check.
+    pub failed: u64,
+}

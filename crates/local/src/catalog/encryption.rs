@@ -1,0 +1,41 @@
+//! The encryption of existing databases, after the configuration or a schema has started to require it.
+
+use bonsaidb_core::admin;
+
+use super::Catalog;
+use crate::Error;
+use crate::host::Host;
+use crate::protection::Protection;
+
+/// Encrypts each plaintext database that requires encryption. A failure is logged, and retried when the database is opened.
+pub fn encrypt_all(catalog: &Catalog<'_, impl Host>) {
+    let (registry, protection) = (catalog.registry, catalog.registry.protection);
+    let (admin, mut schemas) = (registry.admin(), registry.schemas().into_iter());
+    if protection != Protection::Everywhere
+        && !schemas.any(|schema| schema.name != admin.schematic.name && protection.is_for(&schema))
+    {
+        return;
+    }
+    let entries = catalog.entries().inspect_err(|error| {
+        tracing::error!(%error, "the databases cannot be listed, so some may not be encrypted");
+    });
+    for entry in entries.unwrap_or_default() {
+        if let Err(error) = encrypt(catalog, &entry) {
+            tracing::error!(db.namespace = entry.name, %error, "the database is not encrypted");
+        }
+    }
+}
+
+fn encrypt(catalog: &Catalog<'_, impl Host>, entry: &admin::Database) -> Result<(), Error> {
+    let (registry, name) = (catalog.registry, &entry.name);
+    let is_plain = || registry.store.is_plain_database(name);
+    match registry.schema(&entry.schema) {
+        Ok(schema) if registry.protection.is_for(&schema) && is_plain()? => {
+            catalog.open(name, None).map(drop)
+        }
+        Err(_) if registry.protection == Protection::Everywhere && is_plain()? => {
+            Ok(catalog.stored(name)?.encrypt()?)
+        }
+        _ => Ok(()),
+    }
+}

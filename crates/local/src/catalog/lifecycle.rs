@@ -1,0 +1,185 @@
+//! The creation and deletion of databases. A database's slot stays locked while its files and its catalog entry change.
+
+use bonsaidb_core as core;
+use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
+use bonsaidb_core::schema::SchemaName;
+use bonsaidb_engine::update_tables;
+
+use super::rebuild::holds_documents;
+use super::staging::is_unfinished;
+use super::{Catalog, Listed, replicated};
+use crate::Error;
+use crate::host::{Host, REPLICATION};
+use crate::shards::{self, Part, refusals};
+
+impl<H: Host> Catalog<'_, H> {
+    /// Creates a database, with 1 shard unless `shards` is given. With `only_if_needed`, it may exist already.
+    pub fn create(
+        &self,
+        name: &str,
+        schema: &SchemaName,
+        shards: Option<u16>,
+        only_if_needed: bool,
+    ) -> Result<(), Error> {
+        if self.create_new(name, schema, shards.unwrap_or(1))? {
+            return Ok(());
+        }
+        if !only_if_needed {
+            return Err(name_taken(name));
+        }
+        if let Some(shards) = shards
+            && let stored = self.shard_count(name)?
+            && stored != shards
+        {
+            return Err(refusals::other_count(name, stored, shards).into());
+        }
+        Ok(())
+    }
+
+    /// Creates the files of all parts, and then their entries. Returns false if the database exists.
+    fn create_new(&self, name: &str, schema: &SchemaName, shards: u16) -> Result<bool, Error> {
+        let (registry, store) = (self.registry, &self.registry.store);
+        let schematic = registry.schema(schema)?;
+        let is_encrypted = registry.protection.is_for(&schematic);
+        refusals::check_schema(name, &schematic, shards)?;
+        for part in Part::all(shards) {
+            store.database_exists(&part.name(name))?; // Fails for an invalid folder name.
+        }
+        if name == ADMIN_DATABASE_NAME {
+            return Ok(false);
+        }
+        if REPLICATION && let Some(cluster) = self.host.placement() {
+            if self.contains(name)? {
+                return Ok(false);
+            }
+            let parts = Listed::parts(&*cluster, name, schema, shards, false, is_encrypted)?;
+            return replicated::insert(self, name, &parts);
+        }
+        let slot = registry.slots.get(name);
+        let mut state = slot.lock();
+        if self.contains(name)? {
+            return Ok(false);
+        }
+        // A restore stages part 0 first, and releases it last.
+        if state.is_staged {
+            return Err(name_taken(name));
+        }
+        for part in Part::all(shards).map(|part| part.name(name)) {
+            self.remove_leftovers(&part)?;
+            store.database_or_create(&part, is_encrypted, |store| {
+                update_tables(store, &schematic)
+            })?;
+        }
+        // A sharded database opens only after its shards are in the catalog.
+        let open = (shards == 1)
+            .then(|| registry.open_database(None, name, &schematic))
+            .transpose()?;
+        self.insert(name, schema, shards)?;
+        state.database = open;
+        Ok(true)
+    }
+
+    /// Deletes the files that an interrupted creation left under `name` and its shards. Fails if they hold documents.
+    pub(super) fn remove_leftovers(&self, name: &str) -> Result<(), Error> {
+        let store = &self.registry.store;
+        if store.find_case_variant(name)?.is_some() {
+            return Err(name_taken(name));
+        }
+        if !store.database_exists(name)? {
+            return Ok(());
+        }
+        let mut parts = store.databases()?;
+        parts.retain(|part| part != name && shards::name::plain(part) == name);
+        parts.push(name.to_owned());
+        for part in &parts {
+            let database = store.database(part)?;
+            if !is_unfinished(&database)? && holds_documents(&database)? {
+                let path = self.registry.path.join(part);
+                return Err(Error::UnlistedDatabase { path });
+            }
+        }
+        Ok(parts
+            .iter()
+            .try_for_each(|part| store.delete_database(part))?)
+    }
+
+    /// Deletes a database and its shards.
+    pub fn delete(&self, name: &str) -> Result<(), Error> {
+        if name == ADMIN_DATABASE_NAME {
+            return Err(core::Error::InvalidDatabaseName(name.to_owned()).into());
+        }
+        refusals::check_not_shard(name)?;
+        if REPLICATION && self.host.placement().is_some() {
+            return replicated::remove(self, name);
+        }
+        self.delete_files(name, true, &|| {
+            let shards = Part::all(self.shard_count(name)?).skip(1);
+            self.delete_shards(name, &shards.collect::<Vec<_>>())
+        })
+    }
+
+    /// Nests the deletions, so that all files are marked when one transaction removes all entries.
+    fn delete_shards(&self, name: &str, shards: &[Part]) -> Result<(), Error> {
+        match shards.split_first() {
+            Some((first, rest)) => {
+                self.delete_files(&first.name(name), false, &|| self.delete_shards(name, rest))
+            }
+            None => self.remove(name).map(drop),
+        }
+    }
+
+    /// Deletes this node's files of a database, whatever the catalog says.
+    pub fn delete_replica(&self, name: &str) -> Result<(), Error> {
+        self.delete_files(name, false, &|| Ok(()))
+    }
+
+    /// Marks the files of a database, calls `commit`, and then deletes them.
+    fn delete_files(
+        &self,
+        name: &str,
+        must_be_listed: bool,
+        commit: &dyn Fn() -> Result<(), Error>,
+    ) -> Result<(), Error> {
+        let (store, slot) = (&self.registry.store, self.registry.slots.get(name));
+        let mut state = slot.lock();
+        if must_be_listed {
+            self.schema_name(name)?;
+        }
+        if store.database_exists(name)? {
+            store.delete_listed_database(name, commit)?;
+        } else {
+            commit()?;
+            store.discard_lost(name);
+        }
+        if let Some(open) = state.database.take() {
+            open.key_value.end();
+            open.close();
+            open.transaction_log.commits.notify(); // Ends the change feeds.
+        }
+        Ok(())
+    }
+
+    /// Completes interrupted deletions, releases the WAL of deleted databases, and replays key-value journals.
+    pub(crate) fn recover_from_crash(&self) -> Result<(), Error> {
+        let store = &self.registry.store;
+        store.finish_deletions(|name| self.contains(name))?;
+        // A node has no files of databases that have moved, and gets lost ones from its peers.
+        let is_node = self.registry.admin().store.is_replicated();
+        let is_lost = |name: &str| Ok::<_, Error>(!is_node && self.contains(name)?);
+        for name in store.release_log(is_lost)? {
+            tracing::warn!(
+                db.namespace = name,
+                "the file of a database is missing: the log keeps its last writes, and grows until the file is put back or the database is deleted"
+            );
+        }
+        for name in store.journaled() {
+            // Opening replays the journal. The first request reports a failure.
+            let _ = self.open(&name, None);
+        }
+        Ok(())
+    }
+}
+
+pub(super) fn name_taken(name: &str) -> Error {
+    core::Error::DatabaseNameAlreadyTaken(name.to_owned()).into()
+}

@@ -1,0 +1,132 @@
+//! Checks of a storage's folder for files that are unlisted, foreign or unfinished.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use bonsaidb_core::admin::ADMIN_DATABASE_NAME;
+use bonsaidb_core::schema::{CollectionName, SchemaName, Schematic};
+use bonsaidb_engine::stored_schema;
+use bonsaidb_engine::tables::{collection_of, has_rows};
+use bonsaidb_store::{Database, Store};
+
+use super::Catalog;
+use super::staging::{is_unfinished, note_unfinished};
+use crate::Error;
+use crate::host::Host;
+use crate::shards::{self, Part};
+
+/// Puts every database on the list whose files are there, but for what is left of a creation, or of restoring one,
+/// that was cut short.
+pub fn rebuild(catalog: &Catalog<'_, impl Host>) -> Result<(), Error> {
+    let store = &catalog.registry.store;
+    let mut parts = Vec::new();
+    for name in store.databases()? {
+        if name == ADMIN_DATABASE_NAME || catalog.contains(&name)? {
+            continue;
+        }
+        let database = store.database(&name)?;
+        if !is_unfinished(&database)? {
+            parts.push((name, holds_documents(&database)?));
+        }
+    }
+    // The first part of a database says how many shards it has: one with documents, or else a shard.
+    let order = |(name, holds_documents): &(String, bool)| {
+        (
+            shards::name::plain(name).to_owned(),
+            !holds_documents,
+            shards::name::shard(name).is_none(),
+        )
+    };
+    crate::sort::sort_by(&mut parts, |a, b| order(a).cmp(&order(b)));
+    for (name, holds_documents) in parts {
+        if !catalog.contains(&name)? {
+            insert_by_part(catalog, &name, holds_documents)?;
+        }
+    }
+    Ok(())
+}
+
+/// Lists the database of which a part was found. Other parts that are lost are listed as well, so that using them fails.
+fn insert_by_part(
+    catalog: &Catalog<'_, impl Host>,
+    name: &str,
+    holds_documents: bool,
+) -> Result<(), Error> {
+    let (store, path) = (&catalog.registry.store, catalog.registry.path.join(name));
+    let skip = |error| if holds_documents { Err(error) } else { Ok(()) };
+    let plain = shards::name::plain(name);
+    if catalog.contains(plain)? {
+        return skip(Error::UnlistedDatabase { path });
+    }
+    let Some(schema) = schema_of(&store.database(name)?, &catalog.registry.schemas())? else {
+        return skip(Error::UnknownSchema { path });
+    };
+    let shards = shards::name::shard(name).map_or(1, |part| part.shards);
+    for part in Part::all(shards).map(|part| part.name(plain)) {
+        if store.database_exists(&part)? {
+            // All parts are filled before the first one is finished.
+            let part = store.database(&part)?;
+            if is_unfinished(&part)? {
+                note_unfinished(&part, false)?;
+            }
+        } else if !holds_documents {
+            return Ok(());
+        }
+    }
+    catalog.insert(plain, &schema, shards)
+}
+
+/// Refuses a storage whose databases are there without the one that lists them: a new list would be
+/// empty, and new databases would take the places of the old ones.
+pub fn refuse_without_list(store: &Store, path: &Path) -> Result<(), Error> {
+    if store.database_exists(ADMIN_DATABASE_NAME)? {
+        return Ok(());
+    }
+    let databases = store.databases()?;
+    if databases.is_empty() {
+        return Ok(());
+    }
+    Err(Error::MissingList {
+        path: path.join(ADMIN_DATABASE_NAME),
+        databases,
+    })
+}
+
+/// Whether there is anything in a database that a user has put there.
+pub(super) fn holds_documents(database: &Database) -> Result<bool, Error> {
+    let snapshot = database.snapshot()?;
+    for (name, table) in snapshot.tables() {
+        if collection_of(name).is_some() && has_rows(&snapshot, table)? {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// The schema of a database that is not on the list, as it says itself. Files of earlier versions do
+/// not: theirs is the only one with all of their collections, if there is one.
+pub(super) fn schema_of(
+    database: &Database,
+    schemas: &[Arc<Schematic>],
+) -> Result<Option<SchemaName>, Error> {
+    let snapshot = database.snapshot()?;
+    if let Some(schema) = stored_schema(&snapshot, database.name())? {
+        return Ok(Some(schema));
+    }
+    let collections = snapshot
+        .tables()
+        .filter_map(|(name, _)| collection_of(name))
+        .collect::<Vec<CollectionName>>();
+    if collections.is_empty() {
+        return Ok(None);
+    }
+    let has_all = |schema: &&Arc<Schematic>| {
+        let is_known = |name| schema.collections().any(|known| known == name);
+        collections.iter().all(is_known)
+    };
+    let mut fitting = schemas.iter().filter(has_all);
+    Ok(match (fitting.next(), fitting.next()) {
+        (Some(schema), None) => Some(schema.name.clone()),
+        _ => None,
+    })
+}

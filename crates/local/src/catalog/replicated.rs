@@ -1,0 +1,122 @@
+//! The list of databases in a cluster. A database is created and deleted by one transaction on `_admin`; each node then makes or removes
+//! its files. So no crash leaves a database half made.
+
+use std::collections::HashSet;
+
+use bonsaidb_core as core;
+use bonsaidb_core::admin;
+use bonsaidb_core::arc_bytes::serde::Bytes;
+use bonsaidb_core::connection::Connection;
+use bonsaidb_core::schema::{Collection, SchemaName};
+use bonsaidb_core::serialization;
+use bonsaidb_core::transaction::{Operation, Transaction};
+use serde::{Deserialize, Serialize};
+
+use super::Catalog;
+use super::lifecycle::name_taken;
+use crate::Error;
+use crate::database_name::is_database_name;
+use crate::host::{Host, Placement};
+use crate::shards::{self, Part};
+
+/// A database on the list: an [`admin::Database`], and one more field.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Listed {
+    /// The name of the database.
+    pub name: String,
+    schema: SchemaName,
+    /// See [`Placement::origins`]. Empty for a database that is older than its cluster.
+    #[serde(default)]
+    pub origin: Bytes,
+}
+
+impl Listed {
+    /// The databases on the list as this node has it, in the order of their ids. No id is used twice.
+    pub(crate) fn all(catalog: &Catalog<'_, impl Host>) -> Result<Vec<(u64, Listed)>, Error> {
+        let admin = catalog.host.internal_admin();
+        let documents = admin.collection::<admin::Database>().all().query()?;
+        let listed = documents.iter().map(|document| {
+            let id = document.header.id.deserialize()?;
+            Ok((id, serialization::from_slice(&document.contents)?))
+        });
+        let mut listed = listed.collect::<Result<Vec<(u64, Listed)>, Error>>()?;
+        // A single server lets programs write any name there.
+        let mut names = HashSet::from([admin::ADMIN_DATABASE_NAME.to_owned()]);
+        listed.retain(|(_, one)| {
+            is_database_name(shards::name::plain(&one.name))
+                && names.insert(one.name.to_lowercase())
+        });
+        Ok(listed)
+    }
+
+    /// What the list is to have of a new database: that, and its shards.
+    pub(crate) fn parts(
+        cluster: &dyn Placement,
+        name: &str,
+        schema: &SchemaName,
+        shards: u16,
+        is_filled: bool,
+        is_encrypted: bool,
+    ) -> Result<Vec<Self>, Error> {
+        let names = Part::all(shards)
+            .map(|part| part.name(name))
+            .collect::<Vec<_>>();
+        let origins = cluster.origins(name, names.len(), is_filled, is_encrypted)?;
+        Ok(names
+            .into_iter()
+            .zip(origins)
+            .map(|(name, origin)| Self {
+                name,
+                schema: schema.clone(),
+                origin: origin.into(),
+            })
+            .collect())
+    }
+}
+
+/// Puts a database on the list of the cluster. Returns false if it is there.
+pub fn insert(
+    catalog: &Catalog<'_, impl Host>,
+    name: &str,
+    parts: &[Listed],
+) -> Result<bool, Error> {
+    let is_first = || {
+        let mut names = Listed::all(catalog)?
+            .into_iter()
+            .map(|(_, listed)| listed.name);
+        let first = names.find(|other| other.eq_ignore_ascii_case(name));
+        Ok::<_, Error>(first.map(|first| first == name))
+    };
+
+    if is_first()? == Some(false) || name.eq_ignore_ascii_case(admin::ADMIN_DATABASE_NAME) {
+        return Err(name_taken(name));
+    }
+    let mut transaction = Transaction::new();
+    for part in parts {
+        transaction.push(Operation::insert(
+            admin::Database::collection_name(),
+            None,
+            serialization::to_vec(part)?,
+        ));
+    }
+    match transaction.apply(&catalog.host.internal_admin()) {
+        Err(core::Error::UniqueKeyViolation { .. }) => return Ok(false),
+        pushed => drop(pushed?),
+    }
+    if is_first()? == Some(false) {
+        // Another node was faster with the name in another case.
+        remove(catalog, name)?;
+        return Err(name_taken(name));
+    }
+    Ok(true)
+}
+
+/// Takes a database off the list of the cluster.
+pub fn remove(catalog: &Catalog<'_, impl Host>, name: &str) -> Result<(), Error> {
+    match catalog.remove(name) {
+        Ok(false) | Err(Error::Core(core::Error::DocumentNotFound(..))) => {
+            Err(core::Error::DatabaseNotFound(name.to_owned()).into())
+        }
+        deleted => deleted.map(drop),
+    }
+}

@@ -1,0 +1,131 @@
+//! Staged databases, which a restore fills and then publishes atomically.
+//!
+//! 1. A staged database is not in the catalog. Others can neither see it nor create one of its name.
+//! 2. Its file is marked as unfinished, so the next creation removes what a crash leaves.
+//! 3. It has no views. They are built on first use, and then skip unreadable documents, where a write would fail.
+
+use std::sync::Arc;
+
+use bonsaidb_core::schema::SchemaName;
+use bonsaidb_engine::tables::META_TABLE;
+use bonsaidb_engine::update_tables;
+use bonsaidb_store::{Database, Read, Scope};
+
+use super::lifecycle::name_taken;
+use super::{Catalog, Listed, replicated};
+use crate::Error;
+use crate::host::{Host, REPLICATION};
+use crate::registry::{OpenDatabase, Slot};
+
+/// A new database and its shards. Dropping it deletes them, unless they are published.
+pub struct StagedDatabase<'a, H> {
+    catalog: Catalog<'a, H>,
+    parts: Vec<(Slot<'a>, Arc<OpenDatabase>)>,
+    is_published: bool,
+}
+
+impl<'a, H: Host> StagedDatabase<'a, H> {
+    pub const fn new(catalog: Catalog<'a, H>) -> Self {
+        Self {
+            catalog,
+            parts: Vec::new(),
+            is_published: false,
+        }
+    }
+
+    /// Creates the next part, starting with part 0. Returns `None` if the catalog has the name.
+    pub fn add(
+        &mut self,
+        name: &str,
+        schema: &SchemaName,
+        is_encrypted: bool,
+    ) -> Result<Option<Arc<OpenDatabase>>, Error> {
+        let (registry, store) = (self.catalog.registry, &self.catalog.registry.store);
+        let schematic = Arc::new(registry.schema(schema)?.without_views());
+        let slot = registry.slots.get(name);
+        let mut state = slot.lock();
+        if self.catalog.contains(name)? {
+            return Ok(None);
+        }
+        if state.is_staged {
+            return Err(name_taken(name));
+        }
+        self.catalog.remove_leftovers(name)?;
+        let is_encrypted = is_encrypted || registry.protection.is_for(&schematic);
+        store.database_or_create(name, is_encrypted, |store| {
+            update_tables(store, &schematic)?;
+            note_unfinished(store, true)
+        })?;
+        let open = registry.open_database(None, name, &schematic)?;
+        state.is_staged = true;
+        drop(state);
+        self.parts.push((slot, Arc::clone(&open)));
+        Ok(Some(open))
+    }
+
+    /// Adds all parts to the catalog. The caller has flushed their key-value stores.
+    pub fn publish(&mut self, name: &str, schema: &SchemaName, shards: u16) -> Result<(), Error> {
+        let slot = self.catalog.registry.slots.get(name);
+        let state = slot.lock();
+        // A crash after the first of these leaves a complete database, which `Storage::recover` lists. Shards go first,
+        // because their names reveal the other parts.
+        for (_, part) in self.parts.iter().rev() {
+            note_unfinished(&part.store, false)?;
+        }
+        let (true, Some(cluster)) = (REPLICATION, self.catalog.host.placement()) else {
+            self.catalog.insert(name, schema, shards)?;
+            self.is_published = true;
+            return Ok(());
+        };
+        let is_encrypted = self.parts.iter().any(|(_, part)| part.store.is_encrypted());
+        let listed = Listed::parts(&*cluster, name, schema, shards, true, is_encrypted)?;
+        // The insertion may commit even if it reports a failure. The node then adopts the files, or sets them aside.
+        self.is_published = true;
+        drop(state);
+        let is_new = replicated::insert(&self.catalog, name, &listed)?;
+        is_new.then_some(()).ok_or_else(|| name_taken(name))
+    }
+}
+
+impl<H> Drop for StagedDatabase<'_, H> {
+    fn drop(&mut self) {
+        for (slot, part) in self.parts.iter().rev() {
+            let mut state = slot.lock();
+            // Another node may have created a database of this name meanwhile, whose replica has replaced these files.
+            if !self.is_published && !part.store.is_replicated() {
+                if let Err(error) = self.catalog.registry.store.delete_database(&part.name) {
+                    tracing::warn!(db.namespace = %part.name, %error, "deleting a staged database failed");
+                }
+                part.key_value.end();
+            }
+            part.close(); // The first use reopens it with its views.
+            state.is_staged = false;
+        }
+    }
+}
+
+/// The row of the meta table that a database has as long as it is filled for the first time.
+const UNFINISHED_KEY: &[u8] = b"unfinished";
+
+/// Takes note that a database is not whole, or that it is now.
+pub(super) fn note_unfinished(database: &Database, is_unfinished: bool) -> Result<(), Error> {
+    database.transact(|plan| {
+        let meta = plan.table(META_TABLE, Scope::Replicated)?;
+        if is_unfinished {
+            plan.put(meta, UNFINISHED_KEY.to_vec(), Vec::new());
+        } else {
+            plan.delete(meta, UNFINISHED_KEY.to_vec());
+        }
+        Ok::<_, Error>(())
+    })?;
+    Ok(())
+}
+
+/// Whether a crash has left the database before it was whole.
+pub(super) fn is_unfinished(database: &Database) -> Result<bool, Error> {
+    let snapshot = database.snapshot()?;
+    let Some(meta) = snapshot.find_table(META_TABLE, Scope::Replicated) else {
+        return Ok(false);
+    };
+    Ok(snapshot.get(meta, UNFINISHED_KEY)?.is_some())
+}

@@ -1,0 +1,53 @@
+//! The interface of a cluster node, through which handles route their requests. `bonsaidb-cluster` implements it.
+
+#[cfg(feature = "async")]
+use std::sync::Arc;
+
+use bonsaidb_core::Error;
+use bonsaidb_core::connection::{Bookmark, ReadLevel};
+use bonsaidb_core::keyvalue::KeyTransaction;
+use bonsaidb_core::transaction::Transaction;
+use bonsaidb_engine::write::Restored;
+
+use crate::Database;
+use crate::host::Placement;
+#[cfg(feature = "async")]
+use crate::service::LocalService;
+
+/// A cluster node, as its storage sees it. Methods that wait for other nodes time out as [unavailable](Error::is_unavailable).
+#[allow(clippy::missing_errors_doc)] // said above
+#[cfg_attr(feature = "async", async_trait::async_trait)]
+pub trait Cluster: Placement {
+    /// Wraps the local replica of a database in the routing layer.
+    #[cfg(feature = "async")]
+    fn route(self: Arc<Self>, local: LocalService)
+    -> Box<dyn bonsaidb_core::request::AsyncService>;
+
+    /// Whether this node holds its lease: it has all acknowledged changes of users, permissions and the catalog.
+    fn has_lease(&self) -> bool;
+
+    /// Blocks until it does. A node that reaches no leader continues without, unless the level is current.
+    fn await_lease(&self, level: Option<ReadLevel>) -> Result<(), Error>;
+
+    /// The async form of [`await_lease`](Self::await_lease).
+    #[cfg(feature = "async")]
+    async fn await_lease_async(&self, level: Option<ReadLevel>) -> Result<(), Error>;
+
+    /// Blocks until a quorum has confirmed a leader of the database.
+    fn await_leader(&self, database: &Database) -> Result<(), Error>;
+
+    /// Returns this node's replica for a backup. It may lack the last writes if the database is moving or has lost its quorum.
+    fn local_replica(&self, database: &Database) -> Result<Database, Error>;
+
+    /// Commits a batch of a restore on the leader.
+    fn restore(
+        &self,
+        database: &Database,
+        documents: Transaction,
+        keys: KeyTransaction,
+        restored: Restored,
+    ) -> Result<(), Error>;
+
+    /// Returns the position that another node must reach to show the writes through this one.
+    fn bookmark(&self, database: &str) -> Bookmark;
+}

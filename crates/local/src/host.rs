@@ -1,0 +1,40 @@
+//! The interfaces through which the catalog and the accounts reach the layers above them.
+
+use std::sync::Arc;
+
+use bonsaidb_core::Error;
+use bonsaidb_core::connection::Connection;
+
+/// Whether this build can be a node of a cluster. Unoptimized builds generate no code for a branch that tests this constant first.
+pub(crate) const REPLICATION: bool = cfg!(feature = "replication");
+
+/// A storage, as its catalog and its accounts see it.
+pub trait Host {
+    /// A connection to the admin database.
+    type Admin: Connection;
+
+    /// Returns an unrestricted connection that reads this node's replica, and routes writes to the leader.
+    fn internal_admin(&self) -> Self::Admin;
+
+    /// Returns the placement of databases, if the storage is a running cluster node.
+    fn placement(&self) -> Option<Arc<dyn Placement>>;
+}
+
+/// The assignment of databases to the nodes of a cluster. Methods that wait for other nodes time out as [unavailable](Error::is_unavailable).
+#[allow(clippy::missing_errors_doc)] // said above
+pub trait Placement: Send + Sync {
+    /// Creates the files that handles need. They stay empty if the database is on other nodes.
+    fn provide(&self, database: &str) -> Result<(), Error>;
+
+    /// Whether other nodes have a database instead of this one.
+    fn is_elsewhere(&self, database: &str) -> bool;
+
+    /// Places a new database and its shards. Returns the encoded origin of each group: empty, or filled by this node.
+    fn origins(
+        &self,
+        database: &str,
+        parts: usize,
+        is_filled: bool,
+        is_encrypted: bool,
+    ) -> Result<Vec<Vec<u8>>, Error>;
+}

@@ -1,0 +1,64 @@
+//! Changing the keys that a storage is encrypted with.
+
+use bonsaidb_core as core;
+use bonsaidb_core::connection::HasSession;
+use bonsaidb_core::document::KeyId;
+use bonsaidb_core::permissions::bonsai::{EncryptionKeyAction, encryption_key_resource_name};
+
+use crate::vault::{self, Vault};
+use crate::{Error, Storage};
+
+impl Storage {
+    /// Makes another vault key, puts it into its [storage](vault::VaultKeyStorage), and has it open the vault in the place of
+    /// the former one. Takes no longer than writing a small file twice.
+    ///
+    /// The former key stays in the key storage under another id, since earlier backups of a [series](crate::BackupSeries) and earlier copies of
+    /// the folder need it. If it got into wrong hands, change the master key as well;
+    /// in a cluster, remove the node and join with a new folder.
+    ///
+    /// # Errors
+    ///
+    /// [`core::Error::PermissionDenied`](bonsaidb_core::Error) unless the handle may encrypt and decrypt with the master key;
+    /// [`Error::Vault`]. The storage and its backups still open then, even if the failed write has emptied the slot of the key.
+    pub fn change_vault_key(&self) -> Result<(), Error> {
+        Ok(self.vault()?.change_vault_key()?)
+    }
+
+    /// Makes another master key, and has everything that is encrypted need it in the place of the former ones, which are
+    /// forgotten. Writes a few sectors of each database, and what is in the log to the files of the databases.
+    ///
+    /// Data is encrypted with keys of its own, which this does not change: [compact](bonsaidb_core::connection::Connection::compact) the
+    /// databases for that.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`change_vault_key`](Self::change_vault_key), and [`Error::Store`]. What was done stays so: call it again to finish.
+    pub fn change_master_key(&self) -> Result<(), Error> {
+        self.vault()?
+            .change_master_key(self.store(), || self.commit_journals())
+    }
+
+    /// Commits the keys of all journals, whose records may need a former master key.
+    fn commit_journals(&self) -> Result<(), Error> {
+        for name in self.store().journaled() {
+            let data = match self.unrestricted().named(&name) {
+                Err(Error::Core(core::Error::DatabaseNotFound(_))) => continue,
+                database => database?.data,
+            };
+            data.key_value.write_all()?;
+            data.key_value.remove_journal()?;
+        }
+        Ok(())
+    }
+
+    fn vault(&self) -> Result<&Vault, Error> {
+        for action in [EncryptionKeyAction::Encrypt, EncryptionKeyAction::Decrypt] {
+            self.check_permission(encryption_key_resource_name(&KeyId::Master), &action)?;
+        }
+        if self.is_read_only() {
+            return Err(bonsaidb_store::Error::ReadOnly.into());
+        }
+        let vault = self.state.vault.as_ref();
+        Ok(vault.ok_or(vault::Error::VaultKeyNotFound)?)
+    }
+}

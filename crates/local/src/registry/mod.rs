@@ -1,0 +1,291 @@
+//! The registry of a storage's open databases and schemas. It opens each engine once, and closes them all.
+
+mod layout;
+mod open;
+mod relays;
+mod slots;
+
+use std::collections::HashMap;
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, OnceLock};
+
+use bonsaidb_core as core;
+use bonsaidb_core::admin::{ADMIN_DATABASE_NAME, Admin};
+use bonsaidb_core::schema::{Schema, SchemaName, Schematic};
+use bonsaidb_engine::{Engine, EngineOptions, IdPartition, described, update_tables};
+use bonsaidb_store::Store;
+pub use layout::{Layout, listed_shards};
+pub use open::OpenDatabase;
+use relays::{OpenRelay, Relays};
+pub use slots::Slot;
+use slots::Slots;
+
+use crate::Error;
+use crate::config::{ProgressListener, StorageConfiguration};
+use crate::protection::Protection;
+use crate::shards::{self, refusals};
+use crate::sync::lock;
+
+/// The open databases of a storage. Dropping it stops their background work, and flushes them.
+pub struct Registry {
+    pub path: PathBuf,
+    pub store: Store,
+    pub protection: Protection,
+    /// The template for the options of each engine.
+    pub options: EngineOptions,
+    pub slots: Slots,
+    pub relays: Relays,
+    schemas: Mutex<HashMap<SchemaName, Arc<Schematic>>>,
+    /// The admin database as it was opened with the storage.
+    admin: OnceLock<Arc<OpenDatabase>>,
+    /// Its successor, after replication has changed its tables.
+    reopened_admin: Mutex<Option<Arc<OpenDatabase>>>,
+    /// The number of such successors.
+    admin_changes: AtomicU64,
+    on_admin_change: Arc<dyn Fn() + Send + Sync>,
+}
+
+impl Registry {
+    /// Opens or creates the admin database. `on_admin_change` runs whenever its contents may have changed.
+    pub(crate) fn open(
+        path: PathBuf,
+        store: Store,
+        protection: Protection,
+        options: EngineOptions,
+        configuration: &StorageConfiguration,
+        on_admin_change: Arc<dyn Fn() + Send + Sync>,
+    ) -> Result<Self, Error> {
+        let (mut schemas, admin) = (configuration.schemas.clone(), Arc::new(Admin::schematic()?));
+        schemas.insert(admin.name.clone(), Arc::clone(&admin));
+        let registry = Self {
+            path,
+            store,
+            protection,
+            options,
+            slots: Slots::default(),
+            relays: Relays::new(configuration.subscriber_bytes),
+            schemas: Mutex::new(schemas),
+            admin: OnceLock::new(),
+            reopened_admin: Mutex::default(),
+            admin_changes: AtomicU64::new(0),
+            on_admin_change,
+        };
+        let admin = registry.open_database(None, ADMIN_DATABASE_NAME, &admin)?;
+        registry.admin.get_or_init(|| admin);
+        Ok(registry)
+    }
+
+    pub fn register_schema(&self, schematic: Schematic) -> Result<(), Error> {
+        let mut schemas = lock(&self.schemas);
+        if schemas.contains_key(&schematic.name) {
+            return Err(core::Error::SchemaAlreadyRegistered(schematic.name).into());
+        }
+        schemas.insert(schematic.name.clone(), Arc::new(schematic));
+        Ok(())
+    }
+
+    pub fn schema(&self, name: &SchemaName) -> Result<Arc<Schematic>, Error> {
+        lock(&self.schemas)
+            .get(name)
+            .cloned()
+            .ok_or_else(|| core::Error::SchemaNotRegistered(name.clone()).into())
+    }
+
+    /// The schema of a database. One that is only read, and whose schema is not registered, describes itself.
+    pub fn schema_of(&self, database: &str, name: &SchemaName) -> Result<Arc<Schematic>, Error> {
+        match self.schema(name) {
+            Err(_) if self.options.read_only && self.store.database_exists(database)? => {
+                let snapshot = self.store.database(database)?.snapshot()?;
+                Ok(Arc::new(described::schematic(name.clone(), &snapshot)?))
+            }
+            registered => registered,
+        }
+    }
+
+    pub fn schemas(&self) -> Vec<Arc<Schematic>> {
+        lock(&self.schemas).values().cloned().collect()
+    }
+
+    /// The administration database. It is opened with the storage, and in a cluster again when it is outdated.
+    pub fn admin(&self) -> Arc<OpenDatabase> {
+        let first = self.first_admin();
+        if !first.is_outdated() {
+            return Arc::clone(first);
+        }
+        let mut anew = lock(&self.reopened_admin);
+        let present = anew.as_ref().unwrap_or(first);
+        if !present.is_outdated() {
+            return Arc::clone(present);
+        }
+        match self.open_database(Some(present), ADMIN_DATABASE_NAME, &first.schematic) {
+            Ok(data) => {
+                self.admin_changes.fetch_add(1, Ordering::Relaxed);
+                *anew = Some(Arc::clone(&data));
+                (self.on_admin_change)();
+                data
+            }
+            Err(error) => {
+                tracing::debug!(%error, "the administration database stays as it was");
+                Arc::clone(present)
+            }
+        }
+    }
+
+    fn first_admin(&self) -> &Arc<OpenDatabase> {
+        self.admin
+            .get()
+            .expect("the administration database is opened before any handle exists")
+    }
+
+    /// Changes whenever users, groups and roles may have changed.
+    pub fn admin_commits(&self) -> u64 {
+        let first = self.first_admin();
+        if first.is_outdated() {
+            let commits = self.admin().store.commits();
+            // Each of them counts for itself.
+            commits.wrapping_add(self.admin_changes.load(Ordering::Relaxed) << 48)
+        } else {
+            first.store.commits()
+        }
+    }
+
+    /// Opens a database in the place of what is outdated. Those who follow its changes go on.
+    pub fn open_database(
+        &self,
+        outdated: Option<&Arc<OpenDatabase>>,
+        name: &str,
+        schematic: &Arc<Schematic>,
+    ) -> Result<Arc<OpenDatabase>, Error> {
+        let mut options = self.options.clone();
+        options.id_partition = shards::name::shard(name).map(|part| IdPartition {
+            number: part.number,
+            count: part.shards,
+        });
+        if name == ADMIN_DATABASE_NAME {
+            // Creating and deleting databases waits for the admin views, so a listener that opens a database would deadlock.
+            options.progress = ProgressListener::default();
+        }
+        let shards = match outdated {
+            Some(outdated) => outdated.shards.clone(),
+            None => self.layout(name, schematic)?,
+        };
+        let is_encrypted = self.protection.is_for(schematic);
+        let update = |store: &_| update_tables(store, schematic);
+        let store = self.store.database_or_create(name, is_encrypted, update)?;
+        let relay = outdated.map_or_else(|| self.relays.open(name), |data| Arc::clone(&data.relay));
+        let engine = Arc::new(Engine::open(
+            name,
+            Arc::clone(schematic),
+            store,
+            options,
+            outdated.map(|data| &*data.engine),
+        )?);
+        let data = Arc::new(OpenDatabase {
+            engine,
+            shards,
+            relay,
+            #[cfg(feature = "async")]
+            scheduler: outdated
+                .map(|data| Arc::clone(&data.scheduler))
+                .unwrap_or_default(),
+        });
+        #[cfg(feature = "async")]
+        let scheduler = Arc::clone(&data.scheduler);
+        let on_idle = move || {
+            #[cfg(feature = "async")]
+            scheduler.note_closed();
+        };
+        let on_commit = (name == ADMIN_DATABASE_NAME).then(|| Arc::clone(&self.on_admin_change));
+        data.start(on_idle, move || {
+            on_commit.iter().for_each(|notify| notify())
+        })?;
+        // After the journal, whose records are plain.
+        let store = &data.store;
+        if is_encrypted && !store.is_encrypted() && !self.options.read_only {
+            tracing::info!(db.namespace = name, "encrypting");
+            match self
+                .options
+                .compaction
+                .follow(name, |progress| store.encrypt_with(progress))
+            {
+                // A damaged row or a full disk must not keep all other databases from being opened. It is tried again next time.
+                Err(error) if name == ADMIN_DATABASE_NAME => {
+                    tracing::warn!(%error, "users and the list of databases are not encrypted");
+                }
+                encrypted => encrypted?,
+            }
+        }
+        data.transaction_log.commits.notify(); // A copy may have brought changes.
+        data.housekeeper.start();
+        Ok(data)
+    }
+
+    /// The shards of a database that is being opened. Fails if it has or is one, and its schema does not allow that.
+    fn layout(&self, name: &str, schematic: &Schematic) -> Result<Option<Arc<Layout>>, Error> {
+        if name == ADMIN_DATABASE_NAME {
+            return Ok(None);
+        }
+        let plain = shards::name::plain(name);
+        let Some(layout) = Layout::read(&self.admin(), plain)? else {
+            return Ok(None);
+        };
+        refusals::check_schema(plain, schematic, layout.count)?;
+        Ok((name == plain).then(|| Arc::new(layout)))
+    }
+
+    /// Stops background work, flushes all databases and closes the store.
+    pub fn close(&self) -> Result<(), Error> {
+        let open = self.stop();
+        let mut flushed = Ok(());
+        for database in &open {
+            // Index updates end soon, and their user code may still need a database.
+            database.indexes.wait_until_idle();
+            flushed = flushed.and(database.key_value.close());
+            database.close();
+        }
+        for database in &open {
+            database.housekeeper.tidy_at_close();
+        }
+        let closed = self.store.close();
+        for database in &open {
+            // Only now, or readers of the change feed would wait again.
+            database.transaction_log.commits.notify();
+        }
+        flushed.and(closed.map_err(Error::from))
+    }
+
+    /// Stops the thread pools, and takes all open databases. After a fork, both belong to the parent process.
+    fn stop(&self) -> Vec<Arc<OpenDatabase>> {
+        if self.store.is_forked() {
+            return Vec::new();
+        }
+        self.options.jobs.stop();
+        self.options.key_writer.stop();
+        let mut open = self.slots.take_all();
+        open.extend(
+            lock(&self.reopened_admin)
+                .as_ref()
+                .or(self.admin.get())
+                .cloned(),
+        );
+        open
+    }
+}
+
+impl Drop for Registry {
+    fn drop(&mut self) {
+        let open = self.stop();
+        for database in &open {
+            if let Err(error) = database.key_value.close()
+                && !error.is_final()
+            {
+                tracing::warn!(db.namespace = %database.name, %error, "keys were not written");
+            }
+            database.close();
+        }
+        for database in open.iter().filter(|_| !std::thread::panicking()) {
+            database.housekeeper.tidy_at_close();
+        }
+    }
+}

@@ -1,0 +1,167 @@
+//! The session of a storage handle: logins, assumed identities and limited permissions.
+
+use std::sync::Arc;
+
+use bonsaidb_core as core;
+use bonsaidb_core::connection::{IdentityReference, Session, SessionAuthentication};
+use bonsaidb_core::opaque::Opaque;
+use bonsaidb_core::permissions::Permissions;
+
+use crate::Storage;
+use crate::auth::{Accounts, Acting, Proof, SessionHandle};
+use crate::host::Host;
+use crate::registry::OpenDatabase;
+#[cfg(any(feature = "password-hashing", feature = "token-authentication"))]
+use crate::{Error, auth::login};
+
+impl Storage {
+    pub(crate) fn accounts(&self) -> Accounts<'_, Self> {
+        Accounts {
+            auth: &self.state.auth,
+            host: self,
+            session: self.session.as_deref(),
+            #[cfg(feature = "password-hashing")]
+            client_address: self.client_address,
+        }
+    }
+
+    /// Returns what the session of this handle was proven with.
+    #[doc(hidden)] // for servers, whose sessions go on over other connections
+    #[must_use]
+    pub fn proof(&self) -> Proof {
+        let session = self.session.as_deref();
+        session.map(SessionHandle::proof).unwrap_or_default()
+    }
+
+    /// Returns whether the session of this handle has lost its user, token, password, or the right by which it was assumed.
+    #[doc(hidden)] // likewise
+    #[must_use]
+    pub fn is_revoked(&self) -> bool {
+        self.session
+            .as_ref()
+            .is_some_and(|session| session.acting().is_revoked())
+    }
+
+    /// Assumes an identity again that was proven before.
+    ///
+    /// # Errors
+    ///
+    /// Those of assuming it, and `InvalidCredentials` if the proof does not count any more.
+    #[doc(hidden)] // likewise
+    pub fn resume_session(
+        &self,
+        identity: &IdentityReference<'_>,
+        proof: Proof,
+    ) -> Result<Self, core::Error> {
+        self.try_lease()?;
+        if !proof.counts(&self.internal_admin())? {
+            return Err(core::Error::InvalidCredentials);
+        }
+        Ok(self.for_session(self.accounts().assume(identity, proof)?))
+    }
+
+    /// How long a password may be.
+    #[doc(hidden)] // for servers, which do not let longer ones wait
+    #[cfg(feature = "password-hashing")]
+    pub const PASSWORD_BYTES_MAX: usize = crate::passwords::PASSWORD_BYTES_MAX;
+
+    /// Returns the same handle for a client at `address`, by which failed logins are counted. Sessions that it begins keep the address.
+    #[doc(hidden)] // for servers
+    #[cfg(feature = "password-hashing")]
+    pub fn for_address(&self, address: Option<std::net::IpAddr>) -> Self {
+        Self {
+            client_address: address,
+            ..self.clone()
+        }
+    }
+
+    /// Prepares for the first password, which takes seconds otherwise.
+    #[doc(hidden)] // for servers that invite the first administrator
+    #[cfg(feature = "password-hashing")]
+    pub fn prepare_passwords(&self) {
+        self.state.auth.passwords.prepare();
+    }
+
+    /// Creates the first user, who may do everything, and returns its id; or `None` if there are users already.
+    ///
+    /// It is a member of the group `administrators`, which is created with it. A handle that acts for a session
+    /// cannot do this.
+    ///
+    /// ```
+    /// # fn main() -> Result<(), bonsaidb_local::Error> {
+    /// # let folder = tempfile::tempdir()?;
+    /// use bonsaidb_core::connection::StorageConnection;
+    /// use bonsaidb_local::Storage;
+    /// use bonsaidb_local::config::{Builder, StorageConfiguration};
+    ///
+    /// let storage = Storage::open(StorageConfiguration::new(folder.path()))?;
+    /// if storage.create_first_administrator("admin", "a long secret".into())?.is_some() {
+    ///     println!("log in as `admin`, and change the password");
+    /// }
+    /// let admin = storage.authenticate_with_password("admin", "a long secret".into())?;
+    /// admin.create_user("ana")?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// [`core::Error::PermissionDenied`](bonsaidb_core::Error) for a handle that acts for a session.
+    #[cfg(feature = "password-hashing")]
+    pub fn create_first_administrator(
+        &self,
+        username: &str,
+        password: core::connection::SensitiveString,
+    ) -> Result<Option<u64>, Error> {
+        login::password::create_first_administrator(&self.accounts(), username, password)
+    }
+
+    /// Returns a handle limited to `effective_permissions`, or `None` if this one already acts
+    /// for a session.
+    #[must_use]
+    pub fn with_effective_permissions(&self, effective_permissions: Permissions) -> Option<Self> {
+        if self.session.is_some() {
+            return None;
+        }
+        Some(self.for_session(SessionHandle::unkept(Session {
+            id: None,
+            authentication: SessionAuthentication::None,
+            permissions: effective_permissions,
+        })))
+    }
+
+    pub(super) fn for_session(&self, session: SessionHandle) -> Self {
+        Self {
+            state: self.state.clone(),
+            session: Some(Opaque::new(session)),
+            #[cfg(feature = "password-hashing")]
+            client_address: self.client_address,
+        }
+    }
+
+    /// Whom the handle acts for, for a subscriber that is made by it.
+    pub(crate) fn acting_for(&self, data: &OpenDatabase, subscriber: u64) -> Option<Arc<Acting>> {
+        let session = self.session.as_ref()?;
+        session.add_subscriber(&self.state.auth.sessions, data, subscriber);
+        Some(Arc::clone(session.acting()))
+    }
+
+    #[cfg(any(feature = "password-hashing", feature = "token-authentication"))]
+    pub(crate) fn begin_login(
+        &self,
+        authentication: core::connection::Authentication,
+    ) -> Result<login::Login, Error> {
+        self.await_lease(None)?;
+        login::Login::begin(&self.accounts(), authentication)
+    }
+
+    /// Counts the result of a login, and returns the handle of its session.
+    #[cfg(any(feature = "password-hashing", feature = "token-authentication"))]
+    pub(crate) fn end_login(
+        &self,
+        result: Result<SessionHandle, core::Error>,
+    ) -> Result<Self, core::Error> {
+        login::count(&self.state.auth, &result);
+        Ok(self.for_session(result?))
+    }
+}

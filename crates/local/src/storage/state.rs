@@ -1,0 +1,112 @@
+//! The parts of a storage that all its handles share, their assembly, and their shutdown.
+
+use std::sync::atomic::AtomicU64;
+use std::sync::{Arc, Mutex, Weak};
+
+use bonsaidb_core::connection::SessionAuthentication;
+use bonsaidb_store::Store;
+
+use crate::auth::grants::{Grants, grants_of};
+use crate::auth::{AccountStore, Auth, Proof, Sessions, Subscriptions};
+use crate::catalog::rebuild;
+use crate::cluster::Cluster;
+use crate::config::StorageConfiguration;
+use crate::folder::Opening;
+use crate::host::Host;
+use crate::registry::Registry;
+use crate::{Error, Storage, StorageId};
+
+/// An open storage.
+pub(crate) struct StorageState {
+    pub id: StorageId,
+    pub configuration: StorageConfiguration,
+    pub auth: Arc<Auth>,
+    pub registry: Arc<Registry>,
+    /// `None` in memory, and in a read-only storage without keys.
+    #[cfg(feature = "encryption")]
+    pub vault: Option<crate::vault::Vault>,
+    #[cfg(feature = "backup")]
+    pub backup_turns: crate::backup_locks::Turns,
+    /// The time of the last complete backup in Unix seconds, or 0.
+    pub last_backup_s: AtomicU64,
+    /// The cluster node, while it runs.
+    pub cluster: Mutex<Option<Weak<dyn Cluster>>>,
+    /// Dropped last, which signals the closing thread that it has the last references.
+    #[cfg(feature = "async")]
+    alive: Option<std::sync::mpsc::Sender<()>>,
+}
+
+impl StorageState {
+    /// Opens a storage. `may_lack_catalog` is set when the caller rebuilds the catalog.
+    pub fn open(
+        mut configuration: StorageConfiguration,
+        may_lack_catalog: bool,
+    ) -> Result<Arc<Self>, Error> {
+        let opening = Opening::new(&mut configuration)?;
+        let store = Store::open(opening.folder, opening.options)?;
+        if !may_lack_catalog {
+            rebuild::refuse_without_list(&store, &opening.path)?;
+        }
+        let options = configuration.engine_options();
+        let subscriptions = Arc::new(Subscriptions::new(Arc::clone(&options.jobs)));
+        let notified = Arc::clone(&subscriptions);
+        let registry = Registry::open(
+            opening.path,
+            store,
+            opening.protection,
+            options,
+            &configuration,
+            Arc::new(move || notified.changed()),
+        )?;
+        let baseline = configuration.authenticated_permissions.clone();
+        Ok(Arc::new_cyclic(|this: &Weak<Self>| Self {
+            id: opening.id,
+            auth: Arc::new(Auth {
+                sessions: Sessions::new(this.clone(), baseline, subscriptions),
+                logins: Mutex::default(),
+                #[cfg(feature = "password-hashing")]
+                passwords: crate::passwords::Passwords::new(configuration.argon.clone()).into(),
+            }),
+            registry: Arc::new(registry),
+            configuration,
+            #[cfg(feature = "encryption")]
+            vault: opening.vault,
+            #[cfg(feature = "backup")]
+            backup_turns: crate::backup_locks::Turns::default(),
+            last_backup_s: AtomicU64::new(0),
+            cluster: Mutex::default(),
+            #[cfg(feature = "async")]
+            alive: None,
+        }))
+    }
+}
+
+impl AccountStore for StorageState {
+    fn version(&self) -> u64 {
+        self.registry.admin_commits()
+    }
+
+    fn grants(
+        self: Arc<Self>,
+        authentication: &SessionAuthentication,
+        proof: &Proof,
+    ) -> Result<Grants, Error> {
+        let admin = Storage::of(&self).internal_admin();
+        grants_of(&admin, &self.auth.sessions.baseline, authentication, proof)
+    }
+}
+
+impl Drop for StorageState {
+    fn drop(&mut self) {
+        let Self { auth, registry, .. } = self;
+        if registry.store.is_forked() {
+            // Dropping it would wait for hashing threads, which exist only in the parent process.
+            std::mem::forget(Arc::clone(auth));
+        }
+        #[cfg(feature = "async")]
+        if !registry.store.is_forked() && registry.options.jobs.check_open().is_ok() {
+            let parts = (Arc::clone(auth), Arc::clone(registry));
+            self.alive = crate::folder::closing::drop_where_it_may_block(&registry.path, parts);
+        }
+    }
+}
