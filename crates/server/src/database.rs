@@ -1,4 +1,4 @@
-//! A database of a server.
+//! `ServerDatabase`: the typed handle of a server's database.
 
 use std::ops::Deref;
 

@@ -30,11 +30,11 @@ mod gateway;
 #[doc(hidden)]
 mod handle;
 mod hosted;
+mod idempotency;
 mod listen;
 mod login_limiter;
 #[doc(hidden)]
 mod metrics;
-mod outcomes;
 #[doc(hidden)]
 mod quota;
 mod registry;

@@ -10,7 +10,7 @@ use bonsaidb_core::connection::{AsyncStorageConnection, Authentication};
 use bonsaidb_local::{AsyncStorage, Storage};
 use tokio::sync::Semaphore;
 
-use crate::outcomes::to_the_end;
+use crate::idempotency::run_to_completion;
 use crate::sync::lock;
 
 /// The maximum number of concurrent logins per address.
@@ -39,7 +39,7 @@ impl LoginLimiter {
         let permit = self.of(address).acquire_owned().await;
         let storage = storage.clone();
         // Cancelling does not release the permit early, since the login stays in the hashing queue.
-        let login = to_the_end(async move {
+        let login = run_to_completion(async move {
             let _permit = permit;
             storage.authenticate(authentication).await
         });

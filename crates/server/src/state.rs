@@ -15,9 +15,9 @@ use crate::certificates::Certificates;
 #[cfg(feature = "cluster")]
 use crate::cluster::{Cluster, Selector};
 use crate::hosted::{HOSTED, Hosted};
+use crate::idempotency::IdempotencyCache;
 use crate::login_limiter::LoginLimiter;
 use crate::metrics::Metrics;
-use crate::outcomes::Outcomes;
 use crate::quota::Quotas;
 use crate::registry::{Clients, UnprovenConnections};
 use crate::sessions::SessionStore;
@@ -59,7 +59,7 @@ pub struct ServerState {
     pub unproven: UnprovenConnections,
     pub sessions: SessionStore,
     pub login_limiter: LoginLimiter,
-    pub(crate) outcomes: Outcomes,
+    pub(crate) idempotency: IdempotencyCache,
     pub quotas: Quotas,
     pub metrics: Arc<Metrics>,
     pub write_alarm: WriteAlarm,
@@ -123,7 +123,7 @@ impl ServerState {
             unproven: UnprovenConnections::default(),
             sessions,
             login_limiter: LoginLimiter::default(),
-            outcomes: Outcomes::default(),
+            idempotency: IdempotencyCache::default(),
             quotas: Quotas::new(options.request_workers.max(1), cores),
             metrics: Arc::default(),
             write_alarm: WriteAlarm::default(),

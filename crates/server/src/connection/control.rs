@@ -14,7 +14,7 @@ use bonsaidb_core::request::{Needs, Response, StorageRequest};
 use bonsaidb_local::AsyncStorage;
 use bonsaidb_wire::{Control, Envelope, Fault, Login, NewSession, encode};
 
-use super::replies::{Messages, Reply};
+use super::channel::{Messages, Reply};
 use super::{Connection, limits};
 use crate::format::Format;
 use crate::handle::ApiCall;

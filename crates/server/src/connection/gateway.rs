@@ -93,7 +93,7 @@ impl Connection {
         id: u32,
         parts: &mut dyn BodyStream,
     ) -> Result<Option<Vec<u8>>, Error> {
-        self.await_credit(id, super::replies::STALL_TIMEOUT).await?;
+        self.await_credit(id, super::channel::STALL_TIMEOUT).await?;
         let _permit = if parts.is_endless() {
             None
         } else {

@@ -1,7 +1,4 @@
-//! The quota of a connection, and the limits that are checked before a request is decoded.
-//!
-//! A connection is *unproven* until it has a permission: from the default permissions, a login, or a successful custom
-//! API call. Until then its work is charged to its address, its buffers are small, and it can be evicted.
+//! Checks of a request's size and database name, before it is decoded.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -244,7 +241,7 @@ pub(super) fn hide_database(
 /// The longest name of a database, which is that of a folder.
 const NAME_BYTES_MAX: usize = 255;
 
-/// For clients, there is no database that the server keeps for itself.
+/// Checks a database name, and hides the server's internal database.
 pub(super) fn check_name(name: &str) -> Result<(), Error> {
     match name {
         crate::hosted::HOSTED => Err(Error::DatabaseNotFound(name.to_owned())),

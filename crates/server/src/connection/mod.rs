@@ -1,10 +1,10 @@
 //! The server side of one wire-protocol connection: admission, request tasks and teardown.
 
+mod channel;
 mod control;
 mod envelope;
 mod gateway;
 mod limits;
-mod replies;
 mod requests;
 mod sessions;
 

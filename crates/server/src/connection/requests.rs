@@ -13,8 +13,8 @@ use bonsaidb_core::{Error, networking};
 use bonsaidb_local::{AsyncDatabase, AsyncStorage};
 use bonsaidb_wire::{Control, Envelope, Fault, decode, encode};
 
+use super::channel::{Reply, STALL_TIMEOUT};
 use super::envelope::{Incoming, Operation};
-use super::replies::{Reply, STALL_TIMEOUT};
 use super::{Connection, limits};
 use crate::metrics::{Protocol, SlowRequest};
 use crate::quota::Meter;
@@ -52,7 +52,7 @@ impl Connection {
             }
         });
         let client = self.identity.get().copied().unwrap_or_default();
-        let result = state.outcomes.once(client, is_logged_in, write, work);
+        let result = state.idempotency.once(client, is_logged_in, write, work);
         result.await.map(Reply::Whole)
     }
 

@@ -1,7 +1,7 @@
-//! What became of writes whose client may ask again because its connection was lost.
+//! The idempotency cache: results of recent writes, so that a retry after a lost connection is not applied twice.
 //!
-//! Databases keep the outcome of transactions themselves. This is for everything else that changes something, as long as the
-//! server runs: a client that finds another server does not ask again.
+//! Databases record the results of transactions durably. This in-memory cache covers all other writes, which a client
+//! retries only against the same server process.
 
 use std::cmp::Ordering;
 use std::collections::HashMap;
@@ -16,22 +16,22 @@ use tokio::sync::watch;
 
 use crate::sync::lock;
 
-/// For how long the writes of a client are remembered after the last one.
-const KEPT_FOR: Duration = Duration::from_secs(900);
-/// How many clients are remembered at most, and with how many bytes: of those that have logged in, and of the others.
+/// The time for which a client's results are retained after its last write.
+const RETENTION: Duration = Duration::from_secs(900);
+/// The limits of each pool.
 const CLIENTS_MAX: usize = 10_000;
 const BYTES_MAX: usize = 64 << 20;
-/// About what a write takes beside its outcome.
+/// The approximate overhead of an entry.
 const WRITE_BYTES: usize = 512;
-/// An answer or a fault that is longer is not kept.
+/// A larger result is replaced by an error.
 const OUTCOME_BYTES_MAX: usize = 64 << 10;
 
 pub(crate) type Outcome = Result<Vec<u8>, Fault>;
 
 #[derive(Debug, Default)]
-pub(crate) struct Outcomes(Arc<Mutex<Pools>>);
+pub(crate) struct IdempotencyCache(Arc<Mutex<Pools>>);
 
-/// Those who have not logged in take room from each other only.
+/// Separate pools, so that anonymous clients cannot evict the results of authenticated ones.
 #[derive(Debug, Default)]
 struct Pools {
     logged_in: Pool,
@@ -41,7 +41,7 @@ struct Pools {
 #[derive(Debug, Default)]
 struct Pool {
     clients: HashMap<Identity, Client>,
-    /// Those of all its clients.
+    /// The total size of its entries.
     bytes: usize,
 }
 
@@ -50,7 +50,7 @@ struct Client {
     /// The last write of each slot.
     slots: HashMap<u16, Write>,
     seen: Instant,
-    /// Those of all its writes.
+    /// The total size of its entries.
     bytes: usize,
 }
 
@@ -61,8 +61,8 @@ struct Write {
     outcome: watch::Receiver<Option<Outcome>>,
 }
 
-impl Outcomes {
-    /// Does `work` unless it was done under the same number, and returns what came of it.
+impl IdempotencyCache {
+    /// Runs `work` unless a write with the same number has started, and returns the result of that first run.
     pub async fn once(
         &self,
         client: Identity,
@@ -75,13 +75,15 @@ impl Outcomes {
                 let pools = Arc::clone(&self.0);
                 let work = async move {
                     let outcome = work.await;
-                    let kept = kept(&outcome);
-                    let bytes = size(&kept);
-                    sender.send_replace(Some(kept));
+                    let cacheable = cacheable(&outcome);
+                    let bytes = size(&cacheable);
+                    sender.send_replace(Some(cacheable));
                     lock(&pools).of(client, false).charge(client, write, bytes);
                     outcome
                 };
-                to_the_end(work).await.unwrap_or_else(|| Err(unknown()))
+                run_to_completion(work)
+                    .await
+                    .unwrap_or_else(|| Err(unknown()))
             }
             Err(Some(mut outcome)) => {
                 let outcome = outcome.wait_for(Option::is_some).await;
@@ -94,8 +96,8 @@ impl Outcomes {
         }
     }
 
-    /// Takes note of a new write, or returns the outcome of the one that has its number. There is none if the slot has had
-    /// a later one.
+    /// Registers a new write. Fails with the result of an earlier attempt, or with `None` if the slot has a later
+    /// write.
     fn begin(
         &self,
         identity: Identity,
@@ -105,7 +107,7 @@ impl Outcomes {
         let mut pools = lock(&self.0);
         let pool = pools.of(identity, is_logged_in);
         if !pool.clients.contains_key(&identity) && pool.clients.len().is_power_of_two() {
-            pool.forget_idle();
+            pool.evict_idle();
         }
         let now = Instant::now();
         let client = pool.clients.entry(identity).or_insert_with(|| Client {
@@ -137,7 +139,8 @@ impl Outcomes {
 }
 
 impl Pools {
-    /// The pool of a client. One that has logged in stays with those that have: it may ask again without a session.
+    /// Returns the pool of a client. An authenticated client stays in its pool, since a retry may come without a
+    /// session.
     fn of(&mut self, identity: Identity, is_logged_in: bool) -> &mut Pool {
         if is_logged_in && let Some(client) = self.anonymous.remove(identity) {
             self.logged_in.bytes += client.bytes;
@@ -152,7 +155,7 @@ impl Pools {
 }
 
 impl Pool {
-    /// Counts more bytes for a write that is still remembered. The clients that were not seen for longest make room.
+    /// Adds to the size of an entry, and evicts the least recently used clients.
     fn charge(&mut self, identity: Identity, write: WriteNumber, bytes: usize) {
         if let Some(client) = self.clients.get_mut(&identity)
             && let Some(last) = client.slots.get_mut(&write.slot)
@@ -175,21 +178,21 @@ impl Pool {
         Some(client)
     }
 
-    fn forget_idle(&mut self) {
+    fn evict_idle(&mut self) {
         let clients = &mut self.clients;
-        clients.retain(|_, client| client.seen.elapsed() < KEPT_FOR);
+        clients.retain(|_, client| client.seen.elapsed() < RETENTION);
         self.bytes = clients.values().map(|client| client.bytes).sum();
     }
 }
 
 fn size(outcome: &Outcome) -> usize {
     match outcome {
-        Ok(answer) => answer.len(),
+        Ok(response) => response.len(),
         Err(fault) => fault.text.len() + fault.detail.len(),
     }
 }
 
-fn kept(outcome: &Outcome) -> Outcome {
+fn cacheable(outcome: &Outcome) -> Outcome {
     if size(outcome) <= OUTCOME_BYTES_MAX {
         return outcome.clone();
     }
@@ -208,12 +211,12 @@ fn unknown() -> Fault {
     fault("the operation has panicked")
 }
 
-/// Does `work` to its end, even if the future that waits for it is dropped. Returns nothing if it panics.
-pub(crate) async fn to_the_end<T: Send + 'static>(
+/// Runs `work` to completion, even if the returned future is dropped. Returns `None` if its task panics.
+pub(crate) async fn run_to_completion<T: Send + 'static>(
     work: impl Future<Output = T> + Send + 'static,
 ) -> Option<T> {
     let mut work = Box::pin(work);
-    // What is done at once needs no task.
+    // Work that completes in the first poll needs no task.
     let first = poll_fn(|context| Poll::Ready(work.as_mut().poll(context))).await;
     match first {
         Poll::Ready(done) => Some(done),
@@ -234,8 +237,8 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_has_the_same_number_is_done_once() {
-        let outcomes = Outcomes::default();
+    async fn a_retry_returns_the_first_result() {
+        let idempotency = IdempotencyCache::default();
         let done = Arc::new(AtomicUsize::new(0));
         let work = || {
             let done = Arc::clone(&done);
@@ -246,24 +249,24 @@ mod tests {
         };
         // The second one comes while the first is under way.
         let both = tokio::join!(
-            outcomes.once(CLIENT, false, write(0, 1), work()),
-            outcomes.once(CLIENT, false, write(0, 1), work())
+            idempotency.once(CLIENT, false, write(0, 1), work()),
+            idempotency.once(CLIENT, false, write(0, 1), work())
         );
         assert_eq!(both, (Ok(vec![0]), Ok(vec![0])));
         assert_eq!(
-            outcomes.once(CLIENT, false, write(1, 1), work()).await,
+            idempotency.once(CLIENT, false, write(1, 1), work()).await,
             Ok(vec![1])
         );
         assert_eq!(
-            outcomes.once([2; 16], false, write(0, 1), work()).await,
+            idempotency.once([2; 16], false, write(0, 1), work()).await,
             Ok(vec![2])
         );
         assert_eq!(
-            outcomes.once(CLIENT, false, write(0, 2), work()).await,
+            idempotency.once(CLIENT, false, write(0, 2), work()).await,
             Ok(vec![3])
         );
         assert!(
-            outcomes
+            idempotency
                 .once(CLIENT, false, write(0, 1), work())
                 .await
                 .is_err()
@@ -272,43 +275,43 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_was_begun_is_done_although_the_client_is_gone() {
-        let outcomes = Arc::new(Outcomes::default());
+    async fn a_write_completes_after_its_client_disconnects() {
+        let idempotency = Arc::new(IdempotencyCache::default());
         let work = async {
             tokio::time::sleep(Duration::from_millis(5)).await;
             Ok(vec![7])
         };
         let first = tokio::spawn({
-            let outcomes = Arc::clone(&outcomes);
-            async move { outcomes.once(CLIENT, false, write(0, 1), work).await }
+            let idempotency = Arc::clone(&idempotency);
+            async move { idempotency.once(CLIENT, false, write(0, 1), work).await }
         });
         tokio::task::yield_now().await;
         first.abort();
-        let again = outcomes.once(CLIENT, false, write(0, 1), async { Ok(vec![8]) });
+        let again = idempotency.once(CLIENT, false, write(0, 1), async { Ok(vec![8]) });
         assert_eq!(again.await, Ok(vec![7]));
     }
 
     #[test]
     fn a_long_fault_is_not_kept() {
         let long = Err(fault(&"x".repeat(500 << 10)));
-        assert!(size(&kept(&long)) < 1_024);
+        assert!(size(&cacheable(&long)) < 1_024);
     }
 
     #[tokio::test]
-    async fn strangers_have_a_budget_and_take_no_room_from_those_who_have_logged_in() {
-        let outcomes = Outcomes::default();
-        let first = outcomes.once(CLIENT, true, write(0, 1), async { Ok(vec![7]) });
+    async fn anonymous_clients_cannot_evict_authenticated_ones() {
+        let idempotency = IdempotencyCache::default();
+        let first = idempotency.once(CLIENT, true, write(0, 1), async { Ok(vec![7]) });
         first.await.unwrap();
         for anonymous in 2..20 {
             for slot in 0..100 {
                 let work = async { Ok(vec![0; OUTCOME_BYTES_MAX]) };
-                let done = outcomes.once([anonymous; 16], false, write(slot, 1), work);
+                let done = idempotency.once([anonymous; 16], false, write(slot, 1), work);
                 done.await.unwrap();
             }
         }
-        let bytes = lock(&outcomes.0).anonymous.bytes;
+        let bytes = lock(&idempotency.0).anonymous.bytes;
         assert!((BYTES_MAX / 2..=BYTES_MAX).contains(&bytes));
-        let again = outcomes.once(CLIENT, false, write(0, 1), async { Ok(vec![8]) });
+        let again = idempotency.once(CLIENT, false, write(0, 1), async { Ok(vec![8]) });
         assert_eq!(again.await, Ok(vec![7]));
     }
 }

@@ -13,7 +13,7 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use super::Connection;
-use crate::outcomes::Outcome;
+use crate::idempotency::Outcome;
 
 /// A response of this size is charged to the quota before the next request starts.
 const LONG_BYTES: usize = 64 << 10;
